@@ -203,7 +203,7 @@ def test_pi_when_texts_are_long_then_they_share_the_budget_and_no_transcript_is_
 
 
 def test_pi_when_its_line_is_as_the_docs_have_it_then_it_is_a_completion() -> None:
-    page = (Path(__file__).parents[2] / "docs" / "notify.md").read_text(encoding="utf-8")
+    page = (Path(__file__).parents[2] / "docs" / "internals" / "phone.md").read_text(encoding="utf-8")
     line = page.partition("```json\n")[2].partition("```")[0]
     got = hook.prepare(home_here(), hook.parse(line.encode(), "pi"))
     assert (got.kind, got.completion_id, got.assistant) == ("completion", "…", "…")

@@ -1,4 +1,4 @@
-"""From install to removal on a fresh account, with the commands of docs/install.md: `make torture PART=install`.
+"""From install to removal on a fresh account, by docs/guide/getting-started.md: `make torture PART=install`.
 
 An account is an unused user id with an empty home. Of the dashboard only a project's name, `n`, Esc and `q` are used.
 """
@@ -28,7 +28,7 @@ pytestmark = [
     pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("micromamba"), reason="needs root and micromamba"),
 ]
 
-PAGE = (ROOT / "docs/install.md").read_text()
+PAGE = (ROOT / "docs/guide/getting-started.md").read_text()
 TOOLS = {"wheel": "pip", "pipx": "pipx", "uv": "uv", "git": "pip"}
 PAIRS = list((itertools.product if os.environ.get("EVERY_PAIR") else zip)(TOOLS, ("3.11", "3.12", "3.13", "3.14")))
 OUTSIDE = dict(os.environ)
