@@ -1,6 +1,8 @@
 """From install to removal on a fresh account, by docs/guide/getting-started.md: `make torture PART=install`.
 
 An account is an unused user id with an empty home. Of the dashboard only a project's name, `n`, Esc and `q` are used.
+The test needs root and micromamba. It pairs pip with Python 3.11, pipx with 3.12, uv with 3.13 and a git address with
+3.14; `EVERY_PAIR=1` runs all sixteen combinations.
 """
 
 import itertools
