@@ -255,7 +255,7 @@ def _fault(error: Exception) -> int:
         raise error
     from sot_tui.setup.libraries import conflict
 
-    why = conflict() or f"a fault in this program: {type(error).__name__}: {error}"
+    why = conflict() or f"internal error: {type(error).__name__}: {error}"
     tell(f"sot-tui: {why} (SOT_TRACEBACK=1 shows where)")
     return 1
 

@@ -66,7 +66,7 @@ Stop the daemon if one is running, and start the installed version in the backgr
 Usage: sotd restart
 """,
     "moved": """\
-Tell sot-tui that a folder has moved, so that the agents in it keep their handles and messages.
+Tell sot-tui that a folder has moved, so that the agents in it keep their addresses and messages.
 
 Usage: sotd moved OLD [NEW]
 
@@ -183,7 +183,7 @@ def _comm(words: list[str]) -> int:
 
     verbs = {script.removeprefix("comm-").removesuffix(".sh"): verb for script, verb in SCRIPTS.items()}
     if not words or words[0] not in verbs:
-        wrong = f"comm has no verb {words[0]!r}" if words else "comm needs a verb"
+        wrong = f"comm has no command {words[0]!r}" if words else "comm needs a command"
         raise Misuse(f"{wrong}; use one of {', '.join(verbs)}")
     return cli.main([verbs[words[0]], *words[1:]])
 
@@ -230,12 +230,12 @@ def _bridge_path(values: dict[str, str]) -> str:
     if "--host" in values:
         host = values["--host"]
         if not topology.PLAIN_NAME.fullmatch(host):
-            raise Misuse(f"{host!r} is no name of a box")
+            raise Misuse(f"{host!r} is not a valid machine name")
         return topology.link_socket(topology.runtime_base(), host)
     if "--endpoint" in values:
         where = endpoints.parsed(values["--endpoint"])
         if not isinstance(where, endpoints.Local):
-            raise Misuse(f"cannot bridge to {values['--endpoint']}: only to a unix: socket of this box")
+            raise Misuse(f"cannot bridge to {values['--endpoint']}: only to a unix: socket on this machine")
         return where.path
     path = endpoints.own_socket(home_here(), os.environ)
     if not path:

@@ -28,8 +28,8 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui web                   serve the dashboard to a browser here, to look at only; open the address it prints
-  sot-tui web --write           the same, and the page does all that a dashboard does
+  sot-tui web                   serve a read-only dashboard to a browser on this machine; open the address it prints
+  sot-tui web --write           the same, with every action enabled
   sot-tui web --port 8123       on a port of your choice
 
 Usage: sot-tui web [--write] [--port N]

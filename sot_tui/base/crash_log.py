@@ -48,7 +48,7 @@ def report(environ: Mapping[str, str], error: BaseException) -> str:
     trace = format_error(environ, error)
     while isinstance(error, BaseExceptionGroup):
         error = error.exceptions[0]
-    summary = f"a fault in this program: {_summary(environ, error)}"
+    summary = f"internal error: {_summary(environ, error)}"
     try:
         _append(path(environ), "crash", trace)
     except OSError as failure:

@@ -26,7 +26,7 @@ Examples:
 
 Usage: sot-tui completion bash|zsh|fish
 
-Prints a script that makes Tab complete the commands, options, agents and handles of sot-tui and sotd.
+Prints a script that makes Tab complete the commands, options, agents and addresses of sot-tui and sotd.
 """
 
 SHELLS = ("bash", "zsh", "fish")

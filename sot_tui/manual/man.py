@@ -44,7 +44,7 @@ With \fB\-\-readonly\fR the dashboard changes nothing.
 _FOOT = r""".SH FILES
 .TP
 \(ti/.sot\-comm
-Handles and messages; $SOT_COMM_HOME moves it.
+Addresses and messages; $SOT_COMM_HOME moves it.
 .TP
 \(ti/.config/sot
 Settings; $XDG_CONFIG_HOME moves it.

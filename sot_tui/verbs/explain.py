@@ -30,7 +30,7 @@ def main(argv: list[str]) -> int:
     """Print the reasons; the exit code is 0, 1 (no such handle, or an unreadable registry) or 2 (usage)."""
     given = options.read(argv, USAGE)
     if given.wrong or len(given.words) != 1:
-        return misused(USAGE, f"sot-tui explain: {given.wrong or 'one handle is needed'}")
+        return misused(USAGE, f"sot-tui explain: {given.wrong or 'name one agent'}")
     home = home_here()
     fleet = fleet_look.read(home)
     if fleet is None:

@@ -25,7 +25,7 @@ Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--n
 AGENT is claude, codex, gemini, copilot, opencode, pi, none (a shell), or one of your own (docs/agents.md).
 The agent works in FOLDER, which may be a package in a monorepo, and gets this terminal's environment.
 It is named after its project. To run a second agent in the same project, use `sot-tui worktree-new`.
-An agent that has ended in FOLDER is replaced. The task is your first prompt; from an agent, it is sent as mail.
+An agent that has ended in FOLDER is replaced. The task is your first prompt; from an agent, it is sent as a message.
 Your ARGS are remembered for this project and agent, and used when you give none. A bare -- clears them.
 The command waits up to 90 seconds for the agent to start; set $SOT_COMM_SPAWN_CAPSULE_WAIT to change that.
 """

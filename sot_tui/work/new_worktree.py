@@ -41,7 +41,7 @@ def add(folder: str, shortname: str, requested_base: str = "") -> Added:
     if os.path.lexists(path):
         raise Refused(f"{path} is there already; nothing was made")
     if git.run(repo.main.path, "rev-parse", "--verify", "--quiet", f"refs/heads/{branch}").ok:
-        raise Refused(f"there is a branch {branch} already, which may hold work; nothing was made")
+        raise Refused(f"there is a branch {branch} already, which may contain work; nothing was made")
     setup = project.settings(repo.main.path).setup
     result = git.run(
         repo.main.path, "worktree", "add", "--quiet", "--no-track", "-b", branch, path, commit, bound=git.WRITE_S

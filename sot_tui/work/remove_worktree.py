@@ -48,7 +48,7 @@ def unseen(path: str, ending: Collection[str] = ()) -> str:
     if hidden:
         return f"git was told not to look at {hidden} of its files, which may be changed"
     if os.path.isdir(f"{git.git_folder(path)}/modules"):
-        return "it has submodules, which may hold commits of their own"
+        return "it has submodules, which may have commits of their own"
     pid = git.process_in(path, ending)
     return f"process {pid} works in it" if pid else ""
 

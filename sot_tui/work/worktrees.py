@@ -198,15 +198,15 @@ def why_kept(state: State, cwd: str, *, named: bool, ignored: bool) -> str:
     if tree.missing:
         return "its folder is gone; `git worktree prune` tidies that up"
     if state.fault or state.changes is None or state.ahead is None:
-        return f"it could not be looked at whole: {state.fault or 'git did not say'}"
+        return f"its status could not be read: {state.fault or 'git did not say'}"
     if state.live:
-        return f"@{state.live[0]} is live there"
+        return f"@{state.live[0]} is running there"
     if _lies_in(cwd, tree.path):
-        return "this session stands in it"
+        return "this command is running in it"
     if state.busy:
-        return f"{state.busy} goes on there"
+        return f"{state.busy} is in progress there"
     return _unsaved(state, state.changes, ignored=ignored) or (
-        "nothing was done in it yet; name it to remove it" if tree.head == state.mark.start and not named else ""
+        "it has no work yet; name it to remove it" if tree.head == state.mark.start and not named else ""
     )
 
 
@@ -231,7 +231,7 @@ def based_on(state: State, others: Iterable[State]) -> str:
     """
     branch = state.tree.branch
     dependent = next((other for other in others if other.base == branch and other.tree.path != state.tree.path), None)
-    return "" if dependent is None else f"{dependent.tree.path} has it for its base"
+    return "" if dependent is None else f"{dependent.tree.path} is based on it"
 
 
 def some(names: Sequence[str], limit: int = 8, separator: str = ", ") -> str:
@@ -242,12 +242,12 @@ def some(names: Sequence[str], limit: int = 8, separator: str = ", ") -> str:
 def _unsaved(state: State, changes: Changes, *, ignored: bool) -> str:
     ahead = state.ahead if state.unsaved is None else state.unsaved
     blocking = changes.ignored if state.holding is None else len(state.holding)
-    if changes.changed or changes.untracked:
-        return f"it holds what no commit holds: {changes.changed} changed, {changes.untracked} untracked"
+    if count := changes.changed + changes.untracked:
+        return f"{count} file{'s are' if count > 1 else ' is'} not committed"
     if ahead:
-        return f"{ahead} commit{'s' * (ahead > 1)} of it {'are' if ahead > 1 else 'is'} not in {state.base}"
+        return f"{ahead} commit{'s' * (ahead > 1)} {'are' if ahead > 1 else 'is'} not in {state.base}"
     if blocking and not ignored:
-        return f"git ignores {blocking} of its paths, which would go too; --ignored lets them"
+        return f"{blocking} ignored path{'s' * (blocking > 1)} would be deleted; --ignored allows that"
     return ""
 
 

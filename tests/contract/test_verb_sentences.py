@@ -474,6 +474,6 @@ def test_fault_when_a_verb_lets_one_through_then_it_is_one_sentence(
     monkeypatch.setattr(verb, "main", fail(ZeroDivisionError("by zero")))
     code, _, err = run("list")
     assert (code, err.count("\n")) == (1, 1)
-    assert "a fault in this program: ZeroDivisionError: by zero" in err
+    assert "internal error: ZeroDivisionError: by zero" in err
     monkeypatch.setattr(verb, "main", fail(KeyboardInterrupt()))
     assert run("list") == (130, "", "")

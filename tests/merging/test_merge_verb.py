@@ -32,7 +32,7 @@ def test_conflict_when_found_then_nothing_is_touched_and_it_is_a_task(project, o
     assert project.picture() == before
     assert "`git merge main`" in lines_of(project.box.comm, "a")[0]["msg"]
     project.save(tree, {odd: "ours"})
-    assert "Merged wt/a into main. Its folder stays: @a is live there" in project.merge("a", **path)
+    assert "Merged wt/a into main. Its folder stays: @a is running there" in project.merge("a", **path)
     assert (project.work / "moved").read_text() == f"{LINES}more\n"
     assert (project.tip("main^2"), project.git("status", "-s")) == (project.tip("wt/a"), "")
 
@@ -45,7 +45,7 @@ def test_squash_when_work_goes_on_then_exactly_the_kept_commits_count_as_saved(p
     amended = project.tip("wt/a")
     project.git("commit", "--amend", "-qm", "Second round", at=tree)
     second = project.tip("wt/a")
-    assert "1 commit of it is not in main" in project.run("worktree-clean")[0]
+    assert "1 commit is not in main" in project.run("worktree-clean")[0]
     assert "Removed its worktree and branch" in project.merge("a", "--squash")
     assert project.git("log", "--format=%s").splitlines() == ["Second round", "Write a", "one"]
     kept = {f"merged/wt/a/{first}", f"merged/wt/a/{second}", f"reflog/wt/a/{amended}"}

@@ -42,7 +42,9 @@ def main(argv: list[str]) -> int:
         say(f"{index.update(archive):,} files are indexed in {index.path_of(os.environ)}\n")
         return Exit.OK
     words, limit = search.words_in(" ".join(given.words)), given.values.get("--limit", "9" * 9)
-    wrong = "--index stands alone" if given.has("--index") else "" if words else "say which words to look for"
+    wrong = (
+        "--index takes no other arguments" if given.has("--index") else "" if words else "say which words to look for"
+    )
     if not (limit.isdecimal() and len(limit) <= 9 and int(limit)):
         wrong = "--limit needs a number from 1 to 999999999"
     if wrong := given.wrong or wrong:

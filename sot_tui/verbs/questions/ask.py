@@ -18,7 +18,7 @@ from sot_tui.wire.own_engine import OwnEngine
 USAGE = """\
 Examples:
   sot-tui ask @Docs-box 'which branch?' --choice main --choice v2    ask an agent, and print the question's ID
-  sot-tui ask @operator 'ship it?' --choice yes --choice no          ask the person at this machine
+  sot-tui ask @operator 'ship it?' --choice yes --choice no          ask the user at this machine
   sot-tui ask @Docs-box 'which port?' --wait --timeout 300           wait for the answer, and print it
 
 Usage: sot-tui ask @HANDLE QUESTION... [--choice TEXT] [--wait] [--timeout SECS] [--json]

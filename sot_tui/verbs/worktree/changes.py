@@ -35,7 +35,7 @@ def main(argv: list[str]) -> int:
     """Print the changes; the exit code is 0, 1 (no such agent, no repository, git failed) or 2 (usage)."""
     given = options.read(argv, USAGE)
     if given.wrong or len(given.words) != 1:
-        return misused(USAGE, f"sot-tui changes: {given.wrong or 'one handle is needed'}")
+        return misused(USAGE, f"sot-tui changes: {given.wrong or 'name one agent'}")
     home = home_here()
     fleet = fleet_look.read(home)
     if fleet is None:

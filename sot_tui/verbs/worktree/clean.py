@@ -72,7 +72,7 @@ def main(argv: list[str]) -> int:
         why = why or worktrees.based_on(state, there.values()) or remove_worktree.unseen(state.tree.path)
         why = why or _removed(repo, state, dry=given.has("--dry-run"))
         if why:
-            answer(f"stays: {state.tree.path}: {why}")
+            answer(f"kept {state.tree.path}: {why}")
             code = Exit.FAILED if wanted else code
         else:
             del there[state.tree.path]

@@ -104,5 +104,5 @@ def _row(home: Home, here: Context, wish: spawning.Wish) -> Exit:
     outcome = spawning.spawn(home, os.environ, here, wish)
     code = told(outcome)
     if isinstance(outcome, spawning.Failed) and not outcome.started:
-        tell(f"{_SAYS} the worktree stands; sot-tui spawn {wish.folder} asks again")
+        tell(f"{_SAYS} the worktree was kept; to try again, run: sot-tui spawn {wish.folder}")
     return code

@@ -48,7 +48,7 @@ def main(argv: list[str]) -> int:
         shown = [_as_json(state, cwd) for state in states]
         say_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": shown})
     else:
-        say("".join(_lines(state) for state in states) or f"{repo.main.path} has no worktree but itself\n")
+        say("".join(_lines(state) for state in states) or f"{repo.main.path} has no other worktrees\n")
     return Exit.FAILED if any(state.fault for state in states) else Exit.OK
 
 
@@ -70,7 +70,7 @@ def _facts(state: State) -> list[str]:
         found += [f"{state.ahead} ahead of {state.base}"] if state.ahead else [f"merged into {state.base}"]
         found += ["squashed"] if state.unsaved == 0 else []
         found += [f"{state.behind} behind"] if state.behind else []
-    found += [f"{state.busy} goes on"] if state.busy else []
+    found += [f"{state.busy} is in progress"] if state.busy else []
     found += ["locked"] if state.tree.locked else []
     found += [] if state.mark else ["not made by worktree-new"]
     return found + ([f"not known: {state.fault}"] if state.fault else [])

@@ -64,7 +64,7 @@ def _remind(home: Home, here: Context) -> Exit:
     for tree in repo.linked:
         state = git.state_of(repo, tree, book, home.clock.now())
         if state.behind is None:
-            tell(f"{_SAYS} {tree.path} could not be looked at: {state.fault}")
+            tell(f"{_SAYS} {tree.path} could not be read: {state.fault}")
             code = Exit.FAILED
             continue
         for handle in state.handles if state.behind else ():
@@ -98,18 +98,18 @@ def _merge(home: Home, here: Context) -> Exit:
     folder = os.path.realpath(here.project.folder)
     tree = next((each for each in repo.linked if os.path.realpath(each.path) == folder), None)
     if tree is None:
-        return failed(f"{_SAYS} this is no worktree; nothing was merged")
+        return failed(f"{_SAYS} this is not a worktree; nothing was merged")
     book = registry.read(home)
     state = git.state_of(repo, tree, None if isinstance(book, Unread) else book, home.clock.now())
     why = _unmergeable(state)
     if why:
         return failed(f"{_SAYS} {why}; nothing was merged")
     if not state.behind:
-        answer(f"{tree.branch} has all of {state.base} already")
+        answer(f"{tree.branch} is up to date with {state.base}")
         return Exit.OK
     covered = git.covered(tree.path, state.base)
     if covered:
-        return failed(f"{_SAYS} {state.base} brings {covered}, and what lies there is in no commit; nothing was merged")
+        return failed(f"{_SAYS} {state.base} would overwrite {covered} (not committed); nothing was merged")
     merged = git.run(
         tree.path, "-c", "merge.autoStash=false", "merge", "--no-edit", "--quiet", git.as_ref(state.base),
         bound=git.WRITE_S,
@@ -120,20 +120,20 @@ def _merge(home: Home, here: Context) -> Exit:
     if _is_merging(tree.path):
         back = git.run(tree.path, "merge", "--abort", bound=git.WRITE_S)
         if not back.ok:
-            tell(f"{_SAYS} the merge conflicts and could not be taken back: {back.why}; it is open in {tree.path}")
+            tell(f"{_SAYS} the merge conflicts and could not be undone: {back.why}; it is open in {tree.path}")
             return Exit.FAILED
-        return failed(f"{_SAYS} {state.base} conflicts with {tree.branch}, so it stands as before; merge it by hand")
+        return failed(f"{_SAYS} {state.base} conflicts with {tree.branch}, so the merge was undone; merge it by hand")
     return failed(f"{_SAYS} {merged.why}")
 
 
 def _unmergeable(state: State) -> str:
     if state.changes is None or state.behind is None:
-        return f"the worktree could not be looked at: {state.fault}"
+        return f"the worktree could not be read: {state.fault}"
     if not state.tree.branch:
         return "the worktree is on no branch"
     if state.busy:
-        return f"{state.busy} goes on here"
-    return "there are changes that no commit holds" if state.changes.changed else ""
+        return f"{state.busy} is in progress here"
+    return "there are uncommitted changes" if state.changes.changed else ""
 
 
 def _is_merging(path: str) -> bool:

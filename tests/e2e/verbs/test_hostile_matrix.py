@@ -85,7 +85,7 @@ def check(ran: Ran, *, heard: bool = True) -> None:
     assert ran.code in CODES, ran
     for stream in (ran.out, ran.err):
         assert b"Traceback" not in stream, ran
-        assert b"a fault in this program" not in stream, ran
+        assert b"internal error" not in stream, ran
     assert ran.verb != "hook" or ran.code in {0, 1}, ran  # 2 would hold the agent up
     if heard and ran.code:
         assert ran.err.strip() or ran.out.strip(), ran

@@ -219,8 +219,8 @@ def test_explain_when_there_is_no_comm_home_then_fails_and_makes_none(box: Box) 
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (["explain"], "sot-tui explain: one handle is needed"),
-        (["explain", "a", "b"], "sot-tui explain: one handle is needed"),
+        (["explain"], "sot-tui explain: name one agent"),
+        (["explain", "a", "b"], "sot-tui explain: name one agent"),
         (["explain", "--x", "a"], "sot-tui explain: unknown option --x"),
         (["list", "--json", "x"], "comm-list.sh: unknown argument x"),
         (["doctor", "x"], "sot-tui doctor: unknown argument x"),

@@ -136,7 +136,7 @@ def test_new_when_the_box_has_a_daemon_then_it_is_asked_for_a_row_there(repo: Re
         assert "start an agent there" in repo.run("worktree-new", "y", "--no-row")[0]
         peer.answers["workspace.create"] = {"error": "no room", "code": "spawn_failed"}
         _, err = repo.run("worktree-new", "z", code=1)
-    assert err.endswith(f"the worktree stands; sot-tui spawn {repo.tree('z')} asks again\n")
+    assert err.endswith(f"the worktree was kept; to try again, run: sot-tui spawn {repo.tree('z')}\n")
     assert repo.tree("z").is_dir()
 
 
@@ -221,10 +221,10 @@ def test_clean_when_anything_could_be_lost_then_it_stays_whole(repo: Repository)
     repo.git("update-index", "--assume-unchanged", "one", at=hidden)
     (hidden / "one").write_text("mine\n")
     repo.git("worktree", "add", "--quiet", "-b", "wt/theirs", str(repo.tree("theirs")))
-    kept("changed", "1 changed")
-    kept("untracked", "1 untracked")
-    kept("ignored", "git ignores 1 of its paths")
-    kept("ahead", "1 commit of it is not in main")
+    kept("changed", "1 file is not committed")
+    kept("untracked", "1 file is not committed")
+    kept("ignored", "1 ignored path would be deleted")
+    kept("ahead", "1 commit is not in main")
     kept("locked", "git has it locked")
     kept("hidden", "git was told not to look at 1 of its files")
     kept("theirs", "it was not made by worktree-new")
@@ -245,8 +245,8 @@ def test_clean_when_two_are_merged_into_each_other_then_neither_goes(repo: Repos
     repo.commit("Y", repo.tree("b"))
     repo.run("worktree-sync", "--merge", at=repo.tree("a"))
     out, _ = repo.run("worktree-clean")
-    assert f"stays: {repo.tree('a')}: {repo.tree('b')} has it for its base" in out
-    assert f"stays: {repo.tree('b')}: {repo.tree('a')} has it for its base" in out
+    assert f"kept {repo.tree('a')}: {repo.tree('b')} is based on it" in out
+    assert f"kept {repo.tree('b')}: {repo.tree('a')} is based on it" in out
 
 
 def test_clean_when_one_is_the_base_of_another_then_the_upper_one_goes_first(repo: Repository) -> None:
@@ -256,7 +256,7 @@ def test_clean_when_one_is_the_base_of_another_then_the_upper_one_goes_first(rep
     repo.commit("Y", repo.tree("up"))
     repo.git("merge", "--quiet", "wt/up", at=low)
     repo.git("merge", "--quiet", "wt/low")
-    assert f"{repo.tree('up')} has it for its base" in repo.run("worktree-clean", "low", code=1)[0]
+    assert f"{repo.tree('up')} is based on it" in repo.run("worktree-clean", "low", code=1)[0]
     out, _ = repo.run("worktree-clean")
     assert out == f"removed {repo.tree('up')} and wt/up\nremoved {low} and wt/low\n"
 
@@ -273,7 +273,7 @@ def test_clean_when_a_process_works_there_then_it_stays(repo: Repository) -> Non
 def test_clean_when_a_session_is_live_there_then_it_stays_and_goes_once_it_is_stale(repo: Repository) -> None:
     tree = repo.worked("x")
     repo.run("join", at=tree, SOT_COMM_SELF_FILE=str(repo.box.comm / "self" / "other.txt"))
-    assert "@alpha-wt-x-box is live there" in repo.run("worktree-clean", "x", code=1)[0]
+    assert "@alpha-wt-x-box is running there" in repo.run("worktree-clean", "x", code=1)[0]
     book = repo.box.book()
     book["agents"]["alpha-wt-x-box"]["last_seen"] = stamp(time.time() - 3600)
     repo.box.comm.joinpath("registry.json").write_text(json.dumps(book), encoding="utf-8")
@@ -291,11 +291,11 @@ def test_clean_when_the_registry_cannot_be_read_then_nothing_is_removed(repo: Re
 
 def test_clean_when_run_inside_it_or_with_an_unknown_name_then_it_stays(repo: Repository) -> None:
     tree = repo.worked("x")
-    assert "this session stands in it" in repo.run("worktree-clean", "x", at=tree, code=1)[0]
+    assert "this command is running in it" in repo.run("worktree-clean", "x", at=tree, code=1)[0]
     assert "there is no worktree nope" in repo.run("worktree-clean", "nope", code=1)[1]
     assert tree.exists()
     repo.new("fresh")
-    assert "nothing was done in it yet" in repo.run("worktree-clean", at=tree)[0]
+    assert "it has no work yet" in repo.run("worktree-clean", at=tree)[0]
     repo.run("worktree-clean", "fresh")
     assert not repo.tree("fresh").exists()
 
@@ -304,7 +304,7 @@ def test_clean_when_run_inside_it_or_with_an_unknown_name_then_it_stays(repo: Re
 
 
 def test_status_when_asked_then_says_what_each_holds_that_its_base_has_not(repo: Repository) -> None:
-    assert repo.run("worktree-status")[0] == f"{repo.work} has no worktree but itself\n"
+    assert repo.run("worktree-status")[0] == f"{repo.work} has no other worktrees\n"
     tree = repo.new("x")
     repo.commit("mine", tree)
     repo.commit("theirs")
@@ -321,7 +321,7 @@ def test_status_when_asked_then_says_what_each_holds_that_its_base_has_not(repo:
         False,
     )
     assert (found["made_here"], found["base"], found["branch"], found["live"]) == (True, "main", "wt/x", [])
-    assert found["stays"] == "it holds what no commit holds: 1 changed, 1 untracked"
+    assert found["stays"] == "2 files are not committed"
 
 
 def test_status_when_something_cannot_be_known_then_it_says_so_and_the_code_too(repo: Repository) -> None:
@@ -362,7 +362,7 @@ def test_sync_when_the_base_brings_a_file_that_git_ignores_here_then_that_is_not
     repo.git("add", "--force", "secret.o")
     repo.git("commit", "--quiet", "-m", "it is shared now")
     _, err = repo.run("worktree-sync", "--merge", at=tree, code=1)
-    assert "main brings secret.o, and what lies there is in no commit; nothing was merged" in err
+    assert "main would overwrite secret.o (not committed); nothing was merged" in err
     assert (tree / "secret.o").read_text() == "mine\n"
 
 
@@ -373,7 +373,7 @@ def test_sync_when_a_folder_has_to_be_where_an_ignored_file_is_then_that_stays(r
     (repo.work / "out.o" / "a").write_text("base\n")
     repo.git("add", "--force", "out.o/a")
     repo.git("commit", "--quiet", "-m", "a folder")
-    assert "main brings out.o, and" in repo.run("worktree-sync", "--merge", at=tree, code=1)[1]
+    assert "main would overwrite out.o" in repo.run("worktree-sync", "--merge", at=tree, code=1)[1]
     assert (tree / "out.o").read_text() == "mine\n"
 
 
@@ -391,20 +391,20 @@ def test_sync_when_a_file_was_let_go_by_git_here_then_the_merge_goes_on(repo: Re
 def test_sync_when_told_to_merge_then_only_a_clean_worktree_and_a_conflict_is_taken_back(repo: Repository) -> None:
     tree = repo.new("x")
     repo.commit("two")
-    assert "this is no worktree" in repo.run("worktree-sync", "--merge", code=1)[1]
+    assert "this is not a worktree" in repo.run("worktree-sync", "--merge", code=1)[1]
     (tree / "one").write_text("mine\n")
-    assert "changes that no commit holds" in repo.run("worktree-sync", "--merge", at=tree, code=1)[1]
+    assert "uncommitted changes" in repo.run("worktree-sync", "--merge", at=tree, code=1)[1]
     assert not (tree / "two").exists()
     repo.git("checkout", "--quiet", "one", at=tree)
     assert repo.run("worktree-sync", "--merge", at=tree)[0] == "merged main into wt/x: 1 commit(s)\n"
     assert (tree / "two").exists()
-    assert "has all of main already" in repo.run("worktree-sync", "--merge", at=tree)[0]
+    assert "is up to date with main" in repo.run("worktree-sync", "--merge", at=tree)[0]
     for at, text in ((tree, "mine"), (repo.work, "theirs")):
         (at / "one").write_text(text)
         repo.git("commit", "--quiet", "-am", text, at=at)
     head = repo.git("rev-parse", "HEAD", at=tree)
     _, err = repo.run("worktree-sync", "--merge", at=tree, code=1)
-    assert "main conflicts with wt/x, so it stands as before; merge it by hand" in err
+    assert "main conflicts with wt/x, so the merge was undone; merge it by hand" in err
     assert repo.git("rev-parse", "HEAD", at=tree) == head
     assert repo.git("status", "--porcelain", at=tree) == ""
     assert (tree / "one").read_text() == "mine"

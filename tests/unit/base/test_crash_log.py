@@ -33,7 +33,7 @@ def test_report_when_errors_hold_a_secret_then_a_private_log_has_only_types_and_
     assert crash_log.last_crash(Disk(), environ) is None
     sentence = crash_log.report(environ, crash())
     log = Path(crash_log.path(environ))
-    assert sentence == f"a fault in this program: ValueError. The traceback is in {log}"
+    assert sentence == f"internal error: ValueError. The traceback is in {log}"
     assert "KeyError" in log.read_text()
     assert "in fail_with" in log.read_text()
     assert SECRET not in log.read_text()

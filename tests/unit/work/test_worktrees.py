@@ -98,16 +98,16 @@ def test_worktree_when_nothing_would_be_lost_then_it_may_go() -> None:
         ({"shortname": ""}, "it is not on the branch it was made with (wt/x)"),
         ({"tree": FREE.tree._replace(locked=True)}, "git has it locked"),
         ({"tree": FREE.tree._replace(missing=True)}, "its folder is gone; `git worktree prune` tidies that up"),
-        ({"fault": "no answer"}, "it could not be looked at whole: no answer"),
-        ({"changes": None}, "it could not be looked at whole: git did not say"),
-        ({"ahead": None}, "it could not be looked at whole: git did not say"),
-        ({"live": ("h",)}, "@h is live there"),
-        ({"busy": "a rebase"}, "a rebase goes on there"),
-        ({"changes": Changes(changed=1)}, "it holds what no commit holds: 1 changed, 0 untracked"),
-        ({"changes": Changes(untracked=2)}, "it holds what no commit holds: 0 changed, 2 untracked"),
-        ({"ahead": 1}, "1 commit of it is not in main"),
-        ({"ahead": 2}, "2 commits of it are not in main"),
-        ({"changes": Changes(ignored=1)}, "git ignores 1 of its paths, which would go too; --ignored lets them"),
+        ({"fault": "no answer"}, "its status could not be read: no answer"),
+        ({"changes": None}, "its status could not be read: git did not say"),
+        ({"ahead": None}, "its status could not be read: git did not say"),
+        ({"live": ("h",)}, "@h is running there"),
+        ({"busy": "a rebase"}, "a rebase is in progress there"),
+        ({"changes": Changes(changed=1)}, "1 file is not committed"),
+        ({"changes": Changes(untracked=2)}, "2 files are not committed"),
+        ({"ahead": 1}, "1 commit is not in main"),
+        ({"ahead": 2}, "2 commits are not in main"),
+        ({"changes": Changes(ignored=1)}, "1 ignored path would be deleted; --ignored allows that"),
     ],
 )
 @pytest.mark.parametrize("named", [True, False])
@@ -117,7 +117,7 @@ def test_worktree_when_something_could_be_lost_then_it_stays(change: dict[str, o
 
 def test_worktree_when_nothing_was_done_in_it_yet_then_it_goes_only_by_name() -> None:
     fresh = FREE._replace(tree=FREE.tree._replace(head="a" * 40))
-    assert "nothing was done in it yet" in why_kept(fresh, "/p/repo", named=False, ignored=False)
+    assert "it has no work yet" in why_kept(fresh, "/p/repo", named=False, ignored=False)
     assert why_kept(fresh, "/p/repo", named=True, ignored=False) == ""
 
 
@@ -127,7 +127,7 @@ def test_worktree_when_only_ignored_files_are_left_then_a_word_lets_them_go() ->
 
 @pytest.mark.parametrize("cwd", ["/p/worktrees/repo-wt-x", "/p/worktrees/repo-wt-x/deep/er"])
 def test_worktree_when_this_session_stands_in_it_then_it_stays(cwd: str) -> None:
-    assert why_kept(FREE, cwd, named=True, ignored=True) == "this session stands in it"
+    assert why_kept(FREE, cwd, named=True, ignored=True) == "this command is running in it"
     assert why_kept(FREE, "/p/worktrees/repo-wt-xy", named=True, ignored=True) == ""
 
 
@@ -168,13 +168,13 @@ def test_worktrees_when_one_is_the_base_of_another_then_the_upper_one_can_go_fir
     low, middle, top, other = on("low", "main"), on("middle", "wt/low"), on("top", "wt/middle"), on("other", "main")
     assert worktrees.bases_last([low, middle, other, top]) == [top, middle, low, other]
     every = [low, middle, top, other]
-    assert worktrees.based_on(low, every) == "/w/middle has it for its base"
+    assert worktrees.based_on(low, every) == "/w/middle is based on it"
     assert [worktrees.based_on(one, every) for one in (top, other)] == ["", ""]
 
 
 def test_worktrees_when_two_are_each_others_base_then_each_keeps_the_other() -> None:
     one, two, alone = on("one", "wt/two"), on("two", "wt/one"), on("alone", "wt/alone")
     assert worktrees.bases_last([one, two]) == [one, two]
-    assert worktrees.based_on(one, [one, two]) == "/w/two has it for its base"
-    assert worktrees.based_on(two, [one, two]) == "/w/one has it for its base"
+    assert worktrees.based_on(one, [one, two]) == "/w/two is based on it"
+    assert worktrees.based_on(two, [one, two]) == "/w/one is based on it"
     assert worktrees.based_on(alone, [alone]) == ""
