@@ -35,7 +35,7 @@ def test_origin_is_the_callers_process_whatever_it_claims(machine):
 
 
 def test_agent_is_refused_and_logged_but_gets_through_with_tmux(machine, claude):
-    """The second half is the limit that docs/security.md states."""
+    """The second half is the limit that docs/guide/security.md states."""
     row, need = open_dialog(machine)
     assert "only a person" in claude.start(COMMAND, "answer", need, 1).result()[2]
     logged(machine, r"by a command \(pid \d+.*: refused answer_need: .*Claude Code")

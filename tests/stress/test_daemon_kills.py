@@ -56,7 +56,10 @@ BUSY_SECS = 1.0
 BLOWS_SECS = 4.0
 """How long after its begin a round may strike: its rows are being woken by then."""
 DRAFT_SECS = 4.5
-"""How long a draft stands: when its last key no longer holds the wake (docs/wake.md), the draft itself has to."""
+"""How long a draft stands: when its last key no longer holds the wake, the draft itself has to.
+
+See docs/internals/terminals.md.
+"""
 SENT_SECS = 2.0
 """How soon an accepted push reaches the topic; killing the daemon before then loses it (NFA-04)."""
 FILES = 4

@@ -1,7 +1,7 @@
 """Every recording through the wake: prompt and dialog as the index says, typed only where a prompt is free and at rest.
 
-New files are picked up by themselves (docs/agents.md). Each recording is looked at after every event and just
-before the next one, so that a moment between two events is judged too.
+New files are picked up by themselves (docs/internals/agent-integration.md). Each recording is looked at after every
+event and just before the next one, so that a moment between two events is judged too.
 """
 
 from __future__ import annotations
