@@ -80,8 +80,8 @@ TABLE = Table(
     prompts_by="server",
     hook_hides_dialog=True,
     sandbox_rules="rules/sot-tui.rules",
-    doors="answers and mail by its server, in any terminal; without a server, answers while you are away",
-    closed_doors="answers by its server, and mail once it is idle, in any terminal",
+    doors="can be answered and messaged in any terminal; without its app server, answered only while you are away",
+    closed_doors="can be answered in any terminal, and gets messages once it is idle",
     trial=("--sandbox", "read-only", "--ask-for-approval", "on-request"),
     after_install="Codex runs a hook that is new only after you trust it: type /hooks there.",
 )

@@ -34,7 +34,7 @@ TABLE = Table(
     ),
     newer_hooks=(("ask --agent copilot", ""), ("mail --agent copilot", "")),
     extension="extensions/sot-tui/extension.mjs",
-    after_install="Copilot CLI hears of mail while idle only with its extensions: type /experimental on there.",
+    after_install="Copilot CLI notices messages while idle only with extensions enabled: type /experimental on there.",
     hook_hides_dialog=True,
-    doors="answers by its hook while you are away, else by keys in rows; mail by its bell, with /experimental on",
+    doors="can be answered if started from sot-tui or while you are away; messages need /experimental on",
 )

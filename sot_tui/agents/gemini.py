@@ -43,5 +43,5 @@ TABLE = Table(
     hooks=(Entry("BeforeAgent", "mail --agent gemini"),),
     newer_hooks=(("mail --agent gemini", ""),),
     timeouts_per_second=1000,
-    doors="answers by keys, in rows; mail at its next turn",
+    doors="can be answered if started from sot-tui; gets messages at its next turn",
 )

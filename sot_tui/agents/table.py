@@ -175,9 +175,9 @@ class Table(NamedTuple):
     """Arguments that connect the terminal client to that server, in the folder `{root}`."""
     serverless: Words = ()
     """Arguments used instead of `client` if the server does not start. The user's `start` may also contain them."""
-    doors: str = "answers by keys, in rows; it is not told of mail"
+    doors: str = "can be answered if started from sot-tui; is not notified of messages"
     """How the agent can be answered and messaged once hooks are installed, as shown by `doctor`."""
-    closed_doors: str = "answers by keys, in rows; it is not told of mail"
+    closed_doors: str = "can be answered if started from sot-tui; is not notified of messages"
     """Like `channels_summary`, without hooks."""
     trial: Words = ()
     """Arguments that `doctor --try` uses to trigger a permission request."""

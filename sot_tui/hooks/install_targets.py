@@ -42,6 +42,11 @@ class Target(NamedTuple):
         """The settings file that holds the hooks."""
         return settings.place(self.environ, self.table.key)
 
+    @property
+    def title(self) -> str:
+        """The agent's display name, with the account unless it is the main one."""
+        return f"{self.table.name} (account {self.account})" if self.account else self.table.name
+
     def files(self, *, sandbox: bool = False, with_plugin: bool = False) -> dict[str, str]:
         """Return the files to install besides the hooks, as a mapping from name to path.
 

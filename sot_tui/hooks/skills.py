@@ -36,9 +36,9 @@ class Skill(Enum):
     """The state of the file at a skill's install path. Each member's value describes it to the user."""
 
     MISSING = "is missing"
-    OURS = "stands"
-    OTHER = "stands, of another version"
-    FOREIGN = "is a person's own, and is left alone"
+    OURS = "is up to date"
+    OTHER = "is from another version"
+    FOREIGN = "is your own, and is left alone"
 
 
 def place(environ: Mapping[str, str], agent: str, name: str) -> str:

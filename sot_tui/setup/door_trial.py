@@ -52,12 +52,12 @@ class Trial:
             need = self._until(self._request, "it asked for no permission")
             self._engine.do("answer_need", id=need["id"], text="The test is over. Just say OK.")
             line = self._until(self._at_rest, "its turn did not end after the answer")
-            found.append(Finding(Level.OK, what, f"a request came by its {need['door']}, and it took the answer"))
+            found.append(Finding(Level.OK, what, f"a permission request was answered through its {need['door']}"))
             what, mark = f"mail to {self._table.key}", announced_mail.mark_of(need["session"])
             self._engine.ask("comm.file", to=line["handle"], text="This is a test. Do nothing.", **{"from": "doctor"})
-            self._until(lambda: scratch.read(self._home, mark), "it was not told of its mail")
-            self._until(lambda: self._line()["since"] != line["since"], "it began no turn for its mail")
-            found.append(Finding(Level.OK, what, "it began a turn for a message, without a key"))
+            self._until(lambda: scratch.read(self._home, mark), "it was not notified of the message")
+            self._until(lambda: self._line()["since"] != line["since"], "it did not react to the message")
+            found.append(Finding(Level.OK, what, "it reacted to a message without any typing"))
         except Refused as fault:
             found.append(Finding(Level.FAULT, what, fault.sentence, f"sot-tui hooks status --agent {self._table.key}"))
         finally:
@@ -95,13 +95,13 @@ class Trial:
                 with suppress(Refused):
                     self._engine.do("answer_need", id=need["id"], numbers=yes[:1])
             elif stood > _NO_DOOR_SECS:
-                raise Refused(f"no request came through a door; the session stopped at: {need['title']}")
+                raise Refused(f"no request came through its hook or server; the session stopped at: {need['title']}")
         return None
 
     def _line(self) -> Mapping[str, Any]:
         line = next((one for one in self._engine.ask("tui.fleet")["agents"] if one["row"] == self._row), None)
         if line is None or line["state"] == "ended":
-            raise Refused(f"its session has ended: {line['summary'] if line else 'its row is gone'}")
+            raise Refused(f"its session has ended: {line['summary'] if line else 'its terminal is gone'}")
         return dict(line)
 
     def _at_rest(self) -> Mapping[str, Any] | None:

@@ -52,7 +52,7 @@ class Change(NamedTuple):
     @property
     def title(self) -> str:
         """Return the agent's name, with the account if it is not the main one."""
-        return _title(self.target)
+        return self.target.title
 
 
 class Plan(NamedTuple):
@@ -95,7 +95,7 @@ def plan(home: Home, environ: Mapping[str, str], *, remove: bool = False, notify
             parts = _parts_to_remove(home, target) if remove else _parts_to_add(home, target, notify=notify)
             notes += _left_alone(home, target, remove=remove)
         except SotError as error:
-            problems.append(f"{_title(target)}: {error.sentence}")
+            problems.append(f"{target.title}: {error.sentence}")
         else:
             changes += [Change(target, parts)] if parts else []
     found = scripts.standing(home, about.RELEASE)
@@ -134,13 +134,9 @@ def apply(home: Home, environ: Mapping[str, str], planned: Plan) -> Result:
     try:
         _apply_scripts(home, environ, planned)
     except (SotError, OSError) as error:
-        problems.append(f"Script names: {_sentence(error)}")
+        problems.append(f"Scripts: {_sentence(error)}")
     steps = () if planned.removes else _next_steps(home, environ, done)
     return Result(tuple(done), tuple(backups), tuple(problems), steps)
-
-
-def _title(target: Target) -> str:
-    return f"{target.table.name} (account {target.account})" if target.account else target.table.name
 
 
 def _sentence(error: SotError | OSError) -> str:

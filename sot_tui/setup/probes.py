@@ -48,9 +48,9 @@ class Variable(NamedTuple):
 
 
 VARIABLES = (
-    Variable("COMM_LIVE_SECS", registry.LIVE_SECS, "how long after its last stamp a handle is live"),
-    Variable("SOT_LOCK_WAIT_SECS", Wait.RULED.value, "how long a command waits for the registry lock"),
-    Variable(WRITE_WAIT, DEFAULT_WAITS[WRITE_WAIT], "how long a filing waits for an inbox"),
+    Variable("COMM_LIVE_SECS", registry.LIVE_SECS, "how long a silent agent counts as online"),
+    Variable("SOT_LOCK_WAIT_SECS", Wait.RULED.value, "how long a command waits for the agent list lock"),
+    Variable(WRITE_WAIT, DEFAULT_WAITS[WRITE_WAIT], "how long a send waits for an inbox"),
     Variable(READ_WAIT, DEFAULT_WAITS[READ_WAIT], "how long a poll waits for an inbox"),
 )
 """Every one there is."""
@@ -97,7 +97,7 @@ def links_of(home: Home, host: str) -> Links | None:
     if not endpoint:
         return Links(concern, None)
     if not isinstance(endpoints.parsed(endpoint), Local):
-        return Links(concern, None, f"{endpoint} is asked in the place of this box's own daemon")
+        return Links(concern, None, f"{endpoint} is used instead of this machine's daemon")
     from sot_tui.wire import client as wire  # noqa: PLC0415  (most boxes have no links)
 
     asker = wire.caller(os.environ, host, "", home.path)
@@ -105,7 +105,7 @@ def links_of(home: Home, host: str) -> Links | None:
     if isinstance(answer, wire.NoAnswer):
         return Links(concern, None, answer.why)
     standing = links.standing_in(answer.payload.get("links"))
-    fault = answer.error or ("" if standing is not None else f"the daemon at {endpoint} does not say it")
+    fault = answer.error or ("" if standing is not None else f"the daemon at {endpoint} does not report its links")
     return Links(concern, None if fault else standing, fault)
 
 

@@ -208,16 +208,16 @@ def _install(home: Home, release: str, *, force: bool, steward: bool | None) -> 
     if steward or (steward is None and STEWARD in recorded and _is_ours(stands[STEWARD])):
         names.add(STEWARD)
     if STEWARD in names and _is_foreign(stands[STEWARD]):
-        raise Refused(f"another {STEWARD} stands in {folder}, and nothing was written; it is never written over")
+        raise Refused(f"{folder} has another program named {STEWARD}, which is never overwritten; nothing was written")
     stamp = _text_of(home, f"{home.path}/VERSION")
     if not force:
         foreign = sorted(name for name in SCRIPTS if _is_foreign(stands[name]))
         if stamp is not None and not stamp.startswith(STAMP.encode()):
             foreign.append("../VERSION")
         if foreign:
+            listed = ", ".join(foreign[:3]) + (", ..." if len(foreign) > 3 else "")
             raise Refused(
-                f"another install stands in {folder} ({', '.join(foreign[:3])}{', ...' if len(foreign) > 3 else ''}), "
-                "and nothing was written; --force writes over it"
+                f"{folder} has another program's scripts ({listed}); nothing was written; --force overwrites them"
             )
     retired = [name for name in recorded if name not in names and _is_ours(stands[name])]
     # What another install recorded and we do not ship stays recorded: its files stay too.
@@ -238,7 +238,9 @@ def _make_bin(home: Home, folder: str) -> None:
     except FileExistsError:
         mode = home.disk.stat(folder).st_mode
         if not stat.S_ISDIR(mode):
-            raise Refused(f"{folder} is no folder of its own, and nothing was written; move it away first") from None
+            raise Refused(
+                f"{folder} is a file or a link, not a folder; nothing was written; move it away first"
+            ) from None
         if stat.S_IMODE(mode) != FOLDER_MODE:
             return
         # An install that died left it as it was made.

@@ -82,10 +82,10 @@ class Stand(Enum):
     MISSING = "not installed"
     INSTALLED = "installed"
     """As an install would write it now."""
-    OLDER = "installed, from another place or environment"
+    OLDER = "out of date: it was installed from another path or environment"
     """An install wrote it, and would write another one now."""
-    CHANGED = "installed, and changed by hand since"
-    FOREIGN = "a file that no install of this program wrote"
+    CHANGED = "installed, but edited by hand"
+    FOREIGN = "not a file that sot-tui wrote"
 
 
 class Service(NamedTuple):
@@ -100,11 +100,11 @@ class Service(NamedTuple):
 class Sender(Enum):
     """Whether the daemon that a service file starts can push; the value says it to a person."""
 
-    NONE = "has no sender: the file names no topic"
-    OFF = "has no sender: pushes are switched off"
-    UNREADABLE = "has no sender: the file with the topic cannot be read"
-    HAS = "has a sender"
-    PERHAPS = "has a sender if a file of variables names one"
+    NONE = "sends no phone notifications: no topic is configured"
+    OFF = "sends no phone notifications: they are switched off"
+    UNREADABLE = "sends no phone notifications: the topic file cannot be read"
+    HAS = "sends phone notifications"
+    PERHAPS = "sends phone notifications if its EnvironmentFile sets a topic"
 
 
 class Found(NamedTuple):
@@ -134,7 +134,7 @@ def service(environ: Mapping[str, str], command: str, platform: str = sys.platfo
     said |= {name: os.path.abspath(said[name]) for name in map(_file_of, _SECRETS) if name in said}
     for name, value in {**said, NAME: command}.items():
         if not value.isprintable():
-            raise Refused(f"{name} holds what no service file can, so none was written")
+            raise Refused(f"{name} contains an unprintable character, so no service file was written")
     if platform == "darwin":
         folder = f"{paths.home_folder(environ)}/Library/LaunchAgents"
         log = paths.daemon_log(environ)
@@ -192,7 +192,7 @@ def install(home: Home, one: Service, *, force: bool = False) -> bool:
     if stand is Stand.INSTALLED:
         return False
     if stand in {Stand.FOREIGN, Stand.CHANGED} and not force:
-        raise Refused(f"{one.path} is {stand.value}, and nothing was written; --force writes over it")
+        raise Refused(f"{one.path} is {stand.value}; nothing was written; --force overwrites it")
     folder, name = os.path.split(one.path)
     try:
         paths.make_folder(home.disk, folder)
@@ -209,9 +209,9 @@ def uninstall(home: Home, one: Service) -> bool:
     if found.stand is Stand.MISSING:
         return False
     if found.stand in {Stand.FOREIGN, Stand.CHANGED}:
-        raise Refused(f"{one.path} is {found.stand.value}, and stays; remove it by hand if nothing of it is needed")
+        raise Refused(f"{one.path} is {found.stand.value}, so it was kept; delete it yourself if you do not need it")
     if found.enabled:
-        raise Refused(f"it is enabled, so its manager needs the file yet; first: {stop_command(one)}")
+        raise Refused(f"the service is still enabled; first run: {stop_command(one)}")
     try:
         home.disk.unlink(one.path)
     except OSError as error:
@@ -268,9 +268,9 @@ def said_of(left: tuple[str, ...]) -> str:
     """Return the line about secrets that were left out: what follows, and what is to be done."""
     one = len(left) == 1
     names, files = " and ".join(f"${name}" for name in left), " and ".join(map(_file_of, left))
-    no_file = f"{names} {'is' if one else 'are'} secret, so no service file holds {'it' if one else 'them'}"
-    so = "the daemon pushes nothing" if _TOPIC in left else "the daemon sends without it"
-    return f"{no_file} and {so}: put {'it' if one else 'each'} into a file of yours alone (0600), name it by {files}"
+    no_file = f"{names} {'is' if one else 'are'} secret, so the service file leaves {'it' if one else 'them'} out"
+    so = "the daemon sends no notifications" if _TOPIC in left else "the daemon sends without it"
+    return f"{no_file} and {so}: put {'it' if one else 'each'} in a private file (0600), set {files} to the path"
 
 
 def sender(disk: Disk, one: Service, text: str) -> Sender:

@@ -11,9 +11,8 @@ from sot_tui.agents.catalog import SHIPPED
 from sot_tui.base import config, options, program
 from sot_tui.base.errors import Exit
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import visible
 from sot_tui.comm.home import home_here
-from sot_tui.setup import probes
+from sot_tui.setup import probes, report
 from sot_tui.setup.checks import (
     access_checks,
     box_checks,
@@ -34,7 +33,7 @@ if TYPE_CHECKING:
 USAGE = """\
 Examples:
   sot-tui doctor                check the setup, and show how to fix each problem
-  sot-tui doctor --json         the same as JSON (docs/json.md)
+  sot-tui doctor --json         every check as JSON, unused features too (docs/json.md)
   sot-tui doctor --try          also test answers and messages with real Claude Code and Codex sessions (uses tokens)
 
 Usage: sot-tui doctor [--json] [--try]
@@ -77,23 +76,8 @@ def main(argv: list[str]) -> int:
             }
         )
     else:
-        say("".join(_told(one) for one in findings) + _summary(findings))
+        say(report.format_report(findings))
     return Exit.FAILED if _count(findings, Level.FAULT) else Exit.OK
-
-
-def _told(one: Finding) -> str:
-    line = f"{one.level.value:<6}{visible(f'{one.what}: {one.fact}')}\n"
-    return f"{line}      next: {visible(one.step)}\n" if one.step else line
-
-
-def _summary(findings: list[Finding]) -> str:
-    faults, warnings = _count(findings, Level.FAULT), _count(findings, Level.WARN)
-    if not faults and not warnings:
-        return "all is well\n"
-    told = [
-        f"{number} {word}{'' if number == 1 else 's'}" for number, word in ((faults, "fault"), (warnings, "warning"))
-    ]
-    return ", ".join(told) + "\n"
 
 
 def _count(findings: list[Finding], level: Level) -> int:
@@ -109,10 +93,12 @@ def _tried(home: Home) -> list[Finding]:
     from sot_tui.setup import door_trial  # noqa: PLC0415  (only where it is asked for)
 
     if not endpoints.of_this_box(home, os.environ).endpoint:
-        return [Finding(Level.FAULT, "doors", "they are tried through a daemon, and none runs", "sotd run")]
+        return [Finding(Level.FAULT, "doors", "--try needs the daemon, which is not running", "sotd run")]
     findings = []
     for table in SHIPPED.values():
         if table.trial and program.on_path(table.program, os.environ) and os.path.isdir(table.folder_in(os.environ)):
             tell(f"sot-tui doctor: {door_trial.COST.format(name=table.name)}; Ctrl+C stops it")
             findings += door_trial.Trial(home, os.environ, table).run()
-    return findings or [Finding(Level.WARN, "doors", "neither Claude Code nor Codex is set up here, so none was tried")]
+    return findings or [
+        Finding(Level.WARN, "doors", "neither Claude Code nor Codex is set up here, so none was tested")
+    ]

@@ -60,7 +60,7 @@ status exits with 1 if something is missing or switched off. diff exits with 1 i
 unless it would only update a complete install of an earlier release.
 """
 
-_PASSES_ON = "  its status line passes usage on, and runs your own if you have one"
+_PASSES_ON = "  its status line reports usage, and still runs your own if you have one"
 
 
 def main(argv: list[str]) -> int:
@@ -70,11 +70,11 @@ def main(argv: list[str]) -> int:
     as_json, notify = given.has("--json"), given.has("--notify")
     agents = [values["--agent"]] if "--agent" in values else list(HOOKED)
     if wrong or len(words) != 1 or words[0] not in _DO or agents[0] not in HOOKED:
-        return misused(USAGE, f"sot-tui hooks: {wrong or 'say install, uninstall, status or diff'}")
+        return misused(USAGE, f"sot-tui hooks: {wrong or 'expected install, uninstall, status or diff'}")
     if as_json and words[0] != "status":
-        return misused(USAGE, "sot-tui hooks: --json is for status")
+        return misused(USAGE, "sot-tui hooks: --json works only with status")
     if given.has("--sandbox") and words[0] != "install":
-        return misused(USAGE, "sot-tui hooks: --sandbox is for install")
+        return misused(USAGE, "sot-tui hooks: --sandbox works only with install")
     usage = given.has("--usage")
     do = partial(partial(_install, consents=True) if given.has("--sandbox") else _DO[words[0]], usage=usage)
     home = home_here()
@@ -86,7 +86,7 @@ def main(argv: list[str]) -> int:
     if as_json:
         return _status_as_json(home, here, notify=notify, usage=usage)
     if not here:
-        return failed(f"sot-tui hooks: no agent is here: there is no {' and no '.join(one.folder for one in known)}")
+        return failed(f"sot-tui hooks: no agent found: there is no {' and no '.join(one.folder for one in known)}")
     return max(_each(home, target, do, notify=notify) for target in here)
 
 
@@ -95,7 +95,7 @@ def _each(home: Home, target: Target, do: Callable[[Home, Target, bool], Exit], 
     try:
         return do(home, target, notify)
     except SotError as error:
-        return failed(f"{target.name}: {error.sentence}")
+        return failed(f"{target.title}: {error.sentence}")
 
 
 def _installed(was: dict[str, Any], target: Target, *, notify: bool, usage: bool) -> dict[str, Any]:
@@ -113,18 +113,18 @@ def _install(home: Home, target: Target, notify: bool, *, usage: bool, consents:
         try:
             paths.make_folder(home.disk, usage_folder(os.environ))
         except OSError as error:
-            return failed(f"{target.name}: {usage_folder(os.environ)} could not be made: {error.strerror}")
+            return failed(f"{target.title}: {usage_folder(os.environ)} could not be created: {error.strerror}")
     done = hook_settings.change(home, path, partial(_installed, target=target, notify=notify, usage=usage))
     entries = hook_entries.wanted(hook_settings.read(home, path).settings, agent, notify=notify)
     count = len(entries)
     if isinstance(done, Changed):
-        answer(f"{target.name}: {count} hooks stand in {path}{_kept(done)}")
-        answer(f"  they run {program} at {', '.join(dict.fromkeys(entry.event for entry in entries))}")
-        answer("  restart running sessions to use them")
+        answer(f"{target.title}: {_count_hooks(count)} installed in {path}{_kept(done)}")
+        answer(f"  they run {program} on {', '.join(dict.fromkeys(entry.event for entry in entries))}")
+        answer("  restart running agents to use them")
         if HOOKED[agent].after_install:
             answer(f"  {HOOKED[agent].after_install}")
     else:
-        answer(f"{target.name}: all {count} hooks stand in {path} already")
+        answer(f"{target.title}: {_count_hooks(count)} already installed in {path}")
     if usage and target.table.status_line:
         answer(_PASSES_ON)
     pushing = sum(entry in HOOKED[agent].push_hooks for entry in entries)
@@ -133,7 +133,7 @@ def _install(home: Home, target: Target, notify: bool, *, usage: bool, consents:
     files = target.files(sandbox=consents)
     for name, file in files.items():
         found = skills.install(home, file, name)
-        new = "stands" if found is Skill.MISSING else "is brought up to date"
+        new = "was added" if found is Skill.MISSING else "was updated"
         answer(f"  {_called(name)} {found.value if found in {Skill.OURS, Skill.FOREIGN} else new}: {file}")
     if HOOKED[agent].sandbox_rules not in {"", *files}:
         answer(f"  its sandbox blocks the message commands; to allow them: {as_typed(SANDBOX_STEP, os.environ)}")
@@ -155,16 +155,16 @@ def _called(name: str) -> str:
 def _tell_of_pushes(home: Home, agent: str, pushing: int) -> None:
     """Say what is between the hooks that push, of which so many stand, and a push."""
     if not HOOKED[agent].push_hooks:
-        answer(f"  none of them pushes: the notifier knows no {agent}")
+        answer("  its hooks cannot send phone notifications")
         return
     if pushing < len(HOOKED[agent].push_hooks):
-        answer("  another entry pushes there already, and goes on to: one need is one push")
+        answer("  another hook already sends notifications there; it is kept, so you get none twice")
     if pushing and settings.target(home, os.environ) is None:
-        answer("  they push nothing before STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE, is set where the agent runs")
+        answer("  for notifications, set STEWARD_NTFY_URL or STEWARD_NTFY_URL_FILE where the agent runs")
 
 
 def _uninstall(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit:
-    path, what = target.path, "hook that pushes" if notify else "status line of ours" if usage else "hook"
+    path, what = target.path, "notification hooks" if notify else "status line" if usage else "hooks"
 
     def without(was: dict[str, Any]) -> dict[str, Any]:
         was = status_line.uninstalled(was) if usage or not notify else was
@@ -172,9 +172,9 @@ def _uninstall(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit
 
     done = hook_settings.change(home, path, without, make=False)
     if isinstance(done, Changed):
-        answer(f"{target.name}: no {what} stands in {path} any more{_kept(done)}")
+        answer(f"{target.title}: removed sot-tui's {what} from {path}{_kept(done)}")
     else:
-        answer(f"{target.name}: no {what} stood in {path}")
+        answer(f"{target.title}: no {what} to remove from {path}")
     if (usage or not notify) and status_line.is_installed(hook_settings.read(home, path).settings):
         answer(f'  but "{status_line.KEY}" was edited by hand, so it is left as it is')
     if notify or usage:
@@ -182,7 +182,7 @@ def _uninstall(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit
     for name, file in target.files().items():
         found = skills.uninstall(home, file, name)
         if found is not Skill.MISSING:
-            answer(f"  {_called(name)} {found.value if found is Skill.FOREIGN else 'is gone'}: {file}")
+            answer(f"  {_called(name)} {found.value if found is Skill.FOREIGN else 'was removed'}: {file}")
     return Exit.OK
 
 
@@ -191,12 +191,12 @@ def _status(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit:
     there = hook_settings.read(home, path).settings
     missing = hook_entries.missing(there, agent, program, notify=notify)
     count = len(hook_entries.required(there, agent, notify=notify))
-    answer(f"{target.name}: {count - len(missing)} of {count} hooks stand in {path}")
+    answer(f"{target.title}: {count - len(missing)} of {_count_hooks(count)} installed in {path}")
     for entry in missing:
         answer(f"  missing: {entry.event}{f' ({entry.matcher})' if entry.matcher else ''}: {_said(entry)}")
     absent = usage and _lacks_usage(target, there)
     if absent or status_line.is_installed(there):
-        answer("  missing: the status line that passes usage on" if absent else _PASSES_ON)
+        answer("  missing: the status line that reports usage" if absent else _PASSES_ON)
     for name, file in target.files().items():
         found = skills.standing(home, file, name)
         answer(f"  {_called(name)} {found.value}")
@@ -204,7 +204,7 @@ def _status(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit:
     if _tell_if_off(home, target) or missing or absent:
         return Exit.FAILED
     if not hook_entries.is_complete(there, agent, program, notify=notify):
-        answer("  others of ours stand there too, of another version or place; an install takes them out")
+        answer("  it also has hooks from another sot-tui version or path; sot-tui hooks install removes them")
         return Exit.FAILED
     return Exit.OK
 
@@ -250,7 +250,7 @@ def _difference(path: str, before: bytes | None, after: bytes) -> str:
     from difflib import unified_diff  # noqa: PLC0415  (only what shows a difference needs it)
 
     old, new = (data.decode("utf-8", "replace").splitlines(keepends=True) for data in (before or b"", after))
-    lines = unified_diff(old, new, path, f"{path} (after an install)")
+    lines = unified_diff(old, new, path, f"{path} (after install)")
     return "".join(line if line.endswith("\n") else f"{line}\n\\ No newline at end of file\n" for line in lines)
 
 
@@ -267,4 +267,8 @@ def _said(entry: Entry) -> str:
 
 
 def _kept(done: Changed) -> str:
-    return f"; as it was: {done.backup}" if done.backup else ""
+    return f" (backup: {done.backup})" if done.backup else ""
+
+
+def _count_hooks(count: int) -> str:
+    return f"{count} hook{'' if count == 1 else 's'}"

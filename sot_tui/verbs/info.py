@@ -31,12 +31,12 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui info                  every path, and every setting with where its value comes from
-  sot-tui info --json           the same for a program (docs/json.md)
+  sot-tui info                  show every path and setting, and where each value comes from
+  sot-tui info --json           the same as JSON (docs/json.md)
 
 Usage: sot-tui info [--json]
 
-It looks and changes nothing; `sot-tui doctor` says whether what it finds is well.
+It changes nothing. To check for problems, run `sot-tui doctor`.
 """
 
 
@@ -227,29 +227,32 @@ def _lines(facts: dict[str, Any]) -> list[str]:
     lines = [
         _line("version", f"sot-tui {versions['sot-tui'] or '(not installed)'}, sot-comm protocol v{PROTOCOL_VERSION}"),
         _line("", ", ".join(told)),
-        _line("host", facts["host"] or f"none: {facts['host_fault']}"),
-        _line("operator", f"@{facts['operator']}" if facts["operator"] else "none"),
+        _line("machine", facts["host"] or f"none: {facts['host_fault']}"),
+        _line("your address", f"@{facts['operator']}" if facts["operator"] else "none"),
         "",
     ]
-    lines += [_line(one["name"], one["path"] + _THERE[one["there"]]) for one in facts["paths"]]
+    lines += [
+        _line(_PATH_LABELS.get(one["name"], one["name"]), one["path"] + _THERE[one["there"]]) for one in facts["paths"]
+    ]
     lines.append("")
     lines += [_line(one["key"], f"{_value(one['value'])}  ({one['source']})") for one in facts["settings"]]
     lines.append("")
     for one in facts["variables"]:
         said = one["fault"] or f"{one['value']:g} s  ({one['source']}; {one['help']})"
         lines.append(_line(one["name"], said))
-    on = f"{mount['kind']}, {mount['source']} mounted on {mount['point']}" if mount["kind"] else "not known"
-    fresh = "reads are fresh" if mount["fresh_reads"] else "reads are not known to be fresh"
+    on = f"{mount['kind']}, {mount['source']} mounted on {mount['point']}" if mount["kind"] else "unknown"
+    fresh = "reads are up to date" if mount["fresh_reads"] else "reads may be out of date"
     record = manager["recorded"] or (f"could not be read: {manager['fault']}" if manager["fault"] else "none")
-    files = "a session here files mail by itself" if manager["files_here"] else "a session here files no mail by itself"
+    files = "sending works without a daemon" if manager["files_here"] else "sending needs a running daemon"
     boxes, ways, stubs = facts["topology"], facts["endpoints"], facts["scripts"]
+    role = daemon_checks.describe_role(boxes["role"] or "")
     state = f"{stubs['state']}{': ' + stubs['fault'] if stubs['fault'] else ''}"
     lines += [
         "",
-        _line("role", boxes["role"] or f"not known: {boxes['fault'] or 'this box is not listed'}"),
+        _line("role", role or f"unknown: {boxes['fault'] or 'this machine is not listed'}"),
         _line("daemon socket", ways["socket"] or "none"),
-        _line("daemon", ways["daemon"] or "none listens"),
-        _line("relay", ways["relay"] or "none"),
+        _line("daemon", ways["daemon"] or "not running"),
+        _line("hub", ways["relay"] or "none"),
         *(_line("", note) for note in ways["notes"]),
         *_link_lines(facts["links"]),
         _line("scripts", f"{state}{', ' + stubs['version'] if stubs['version'] else ''}, in {stubs['folder']}"),
@@ -258,9 +261,9 @@ def _lines(facts: dict[str, Any]) -> list[str]:
     lines += ["", *_notifier_lines(facts["notifier"])]
     lines += [
         "",
-        _line("mount", f"{on}; {fresh}"),
-        _line("lock manager here", manager["here"]),
-        _line("lock manager recorded", record + (f", by {manager['writer']}" if manager["writer"] else "")),
+        _line("file system", f"{on}; {fresh}"),
+        _line("file locks here", manager["here"]),
+        _line("file locks recorded", record + (f", by {manager['writer']}" if manager["writer"] else "")),
         _line("", files),
     ]
     return lines
@@ -271,43 +274,43 @@ def _link_lines(found: dict[str, Any] | None) -> list[str]:
         return []
     stands, hub = found["standing"], found["to"]
     if stands is None:
-        return [_line("link" if hub else "links", found["fault"] or "no daemon runs here that keeps any")]
+        return [_line("link" if hub else "links", found["fault"] or "none: the daemon is not running")]
     if not hub:
         missing = f"; not linked: {', '.join(stands['missing'])}" if stands["missing"] else ""
-        return [_line("links", f"linked: {', '.join(stands['linked']) or 'nobody'}{missing}")]
+        return [_line("links", f"linked: {', '.join(stands['linked']) or 'none'}{missing}")]
     age = age_text(stands["since_s"])
     if stands["up"]:
-        return [_line("link", f"to {stands['hub']}, which stands for {age}")]
+        return [_line("link", f"connected to {stands['hub']} for {age}")]
     if not stands["hub"]:
-        return [_line("link", f"none: the daemon started before the list of boxes had one to {hub}")]
-    again = f"next try in {stands['next_try_s']} s" if stands["next_try_s"] else "it is being tried"
+        return [_line("link", f"none: the daemon started before {hub} was set as the hub")]
+    again = f"next try in {stands['next_try_s']} s" if stands["next_try_s"] else "trying now"
     why = f"{stands['why']}; " if stands["why"] else ""
-    return [_line("link", f"to {stands['hub']}, which does not stand for {age}: {why}{again}")]
+    return [_line("link", f"disconnected from {stands['hub']} for {age}: {why}{again}")]
 
 
 def _notifier_lines(found: dict[str, Any]) -> list[str]:
     serves, last, held = found["served_by"], found["last"], found["held"]
-    sender = "switched off ($STEWARD_NTFY_DISABLED)" if found["disabled"] else "none is configured"
+    sender = "switched off ($STEWARD_NTFY_DISABLED)" if found["disabled"] else "off: no topic is configured"
     hours = f"{found['quiet_hours']}{', now' if found['quiet_now'] else ''}" if found["quiet_hours"] else "none"
-    kept = "what is held back cannot be read" if held is None else f"{held} held back" if held else ""
+    kept = "the held notifications cannot be read" if held is None else f"{held} held back" if held else ""
     return [
-        _line("push sender", "configured" if found["sender"] else sender),
-        _line("hooks' socket", found["socket"]),
-        _line("served by", f"the {serves['what']} of pid {serves['pid']}" if serves else "none of ours"),
+        _line("phone notifications", "on" if found["sender"] else sender),
+        _line("notification socket", found["socket"]),
+        _line("served by", f"the {serves['what']} (pid {serves['pid']})" if serves else "nothing"),
         *(
-            _line("" if at else "pushes", f"the {one['what']} of pid {one['pid']} {_SENDS[one['sends']]}{_reads(one)}")
+            _line("" if at else "senders", f"the {one['what']} (pid {one['pid']}) {_SENDS[one['sends']]}{_reads(one)}")
             for at, one in enumerate(found["serving"])
         ),
         _line("quiet hours", f"{hours}; {kept}" if kept else hours),
-        _line("last push", f"{last['result']} at {last['at']} ({last['reason']})" if last else "none"),
+        _line("last notification", f"{last['result']} at {last['at']} ({last['reason']})" if last else "none"),
     ]
 
 
 _SENDS = {
-    "as here": "sends as this environment says",
-    "nowhere": "has no sender: its environment names none",
-    "elsewhere": "sends to another topic, or with another token, than this environment names",
-    "somewhere": "has a sender of its own environment",
+    "as here": "uses the same topic as this shell",
+    "nowhere": "has no topic",
+    "elsewhere": "uses a different topic or token than this shell",
+    "somewhere": "has a topic from its own environment",
 }
 """What is said of a process that pushes, by how it stands to this environment."""
 
@@ -316,7 +319,20 @@ def _reads(one: dict[str, Any]) -> str:
     return f"; its settings are {one['settings']}" if one["settings"] else ""
 
 
-_THERE = {True: "", False: "  (not there)", None: "  (cannot be looked at)"}
+_THERE = {True: "", False: "  (does not exist)", None: "  (cannot be read)"}
+_PATH_LABELS = {
+    "comm home": "message folder",
+    "registry": "agent list",
+    "registry lock": "agent list lock",
+    "cursors": "read positions",
+    "self files": "agent identities",
+    "lock manager": "file lock record",
+    "topology": "machines",
+    "state root": "data folder",
+    "own state": "dashboard data",
+    "events": "event log",
+    "set aside": "snoozed agents",
+}
 
 
 def _line(name: str, said: str) -> str:

@@ -30,7 +30,7 @@ Examples:
 Usage: sot-tui service install [--force] | uninstall | status
 
 On Linux this is the systemd user unit sotd.service in ~/.config/systemd/user (or below $XDG_CONFIG_HOME); on macOS, a
-launch agent in ~/Library/LaunchAgents. It records your PATH, comm home, $STEWARD_NTFY_URL_FILE and
+launch agent in ~/Library/LaunchAgents. It records your PATH, $SOT_COMM_HOME, $STEWARD_NTFY_URL_FILE and
 $STEWARD_NTFY_TOKEN_FILE, but no secrets; install it again when they change. A file that you wrote or edited is
 overwritten only with --force. status exits with 1 if install would change something.
 
@@ -45,10 +45,10 @@ def main(argv: list[str]) -> int:
         return misused(USAGE, f"sot-tui service: {given.wrong}")
     words, force = given.words, given.has("--force")
     if len(words) != 1 or words[0] not in {"install", "uninstall", "status"} or (force and words[0] != "install"):
-        return misused(USAGE, "sot-tui service: say install, uninstall or status")
+        return misused(USAGE, "sot-tui service: expected install, uninstall or status")
     home, command = home_here(), services.daemon_command()
     if not command:
-        return failed("sot-tui service: there is no `sotd` beside this program or on the search path")
+        return failed("sot-tui service: cannot find `sotd` next to this program or on your PATH")
     try:
         one = services.service(os.environ, command)
         if words[0] == "install":
@@ -61,22 +61,22 @@ def main(argv: list[str]) -> int:
 def _install(home: Home, one: Service, *, force: bool) -> Exit:
     refuse_cache(os.environ)
     written = services.install(home, one, force=force)
-    answer(f"{one.path} {'was written' if written else 'stands already'}")
+    answer(f"wrote {one.path}" if written else f"{one.path} is up to date")
     left = services.left_out(os.environ)
     if left:
         answer(f"  {services.said_of(left)}, and install again")
     answer(f"  next: {services.start_command(one)}")
     if one.manager is Manager.SYSTEMD and services.lingers(home.disk) is False:
-        answer("  linger is off, so the daemon and its rows end with your last logout; next: loginctl enable-linger")
+        answer("  linger is off, so the daemon and its agents end at your last logout; next: loginctl enable-linger")
     return Exit.OK
 
 
 def _uninstall(home: Home, one: Service) -> Exit:
     if services.uninstall(home, one):
-        answer(f"{one.path} was removed")
+        answer(f"removed {one.path}")
         answer(f"  next: {services.forget_command(one)}")
     else:
-        answer(f"{one.path} is not there; nothing was removed")
+        answer(f"{one.path} does not exist; nothing was removed")
     return Exit.OK
 
 
@@ -90,7 +90,7 @@ def _status(home: Home, one: Service) -> Exit:
             answer(f"  {services.said_of(left)}")
     said = daemon_lock.holder(home, os.environ)
     if said.pid:
-        answer(f"  the duties were last taken by a {said.what or 'process'}, pid {said.pid}, which runs")
+        answer(f"  running now: {said.what or 'process'}, pid {said.pid}")
     else:
-        answer("  nobody does the duties now: a dashboard or `sotd run` takes them")
+        answer("  the daemon is not running; the dashboard or `sotd run` starts it")
     return Exit.OK if found.stand is Stand.INSTALLED else Exit.FAILED

@@ -216,10 +216,10 @@ def test_home_when_two_boxes_share_it_then_each_sends_to_the_other_and_doctor_fi
         assert server.send("shop-client", "and back") == "filed -> @shop-client"
         for box, words in ((server, "over there"), (client, "and back")):
             assert words in box.run("sot-tui", "poll")[1]
-            told = box.run("sot-tui", "doctor")[1]
+            told = box.run("sot-tui", "doctor", "--json")[1]
             assert f"nfs4, {source(rig)} mounted on {box.comm}" in told
-            assert "this box proves deaths here" in told
-            assert "FAULT" not in told
+            assert "this machine can tell when a lock's holder has died" in told
+            assert '"level": "FAULT"' not in told
 
 
 def test_mount_when_its_locks_are_local_then_it_is_recognised_and_said(rig: Rig) -> None:
@@ -230,7 +230,7 @@ def test_mount_when_its_locks_are_local_then_it_is_recognised_and_said(rig: Rig)
         machine = (server.own / "machine-id").read_text(encoding="ascii").strip()
         record = server.path(server.comm / "inbox-lock-manager").read_text(encoding="utf-8")
         assert record == f"none@{machine}\n{machine}\n"
-        assert "its locks exclude no other box (local_lock=all)" in server.run("sot-tui", "doctor")[1]
+        assert "its locks do not work across machines (local_lock=all)" in server.run("sot-tui", "doctor")[1]
 
 
 def test_mount_when_local_locks_were_asked_of_version_4_then_what_the_kernel_made_of_it_counts(rig: Rig) -> None:

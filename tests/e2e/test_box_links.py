@@ -327,13 +327,13 @@ def test_doctor_when_the_link_stands_or_not_then_both_boxes_say_so_and_what_to_d
         assert json.loads(box.run("info", "--json")[1])["links"]["standing"] is None
     boxes.serve()
     assert told(boxes.hub, "links", "ok")["fact"] == "linked: lab"
-    assert told(boxes.lab, "link", "ok")["fact"].startswith("it leads to hub, and stands for ")
+    assert told(boxes.lab, "link", "ok")["fact"].startswith("connected to hub for ")
     said = json.loads(boxes.lab.run("info", "--json")[1])["links"]
     assert (said["to"], said["from"], said["fault"]) == ("hub", [], None)
     assert (said["standing"]["up"], said["standing"]["why"]) == (True, "")
     said = json.loads(boxes.hub.run("info", "--json")[1])["links"]
     assert (said["to"], said["from"], said["standing"]["linked"]) == (None, ["lab"], ["lab"])
-    assert "\nlink                      to hub, which stands for " in boxes.lab.run("info")[1]
+    assert "\nlink                      connected to hub for " in boxes.lab.run("info")[1]
     assert "\nlinks                     linked: lab\n" in boxes.hub.run("info")[1]
     boxes.hub.fault.write_text("me@hub: Permission denied (publickey).")
     boxes.hub.end()
@@ -344,8 +344,8 @@ def test_doctor_when_the_link_stands_or_not_then_both_boxes_say_so_and_what_to_d
     assert found["step"].startswith("ssh -o BatchMode=yes -- hub 'sh -c ")
     assert found["step"].endswith(" sh sotd stdio-bridge </dev/null'")
     found = told(boxes.hub, "links", "warn")
-    assert (found["fact"], found["step"]) == ("not linked: lab; linked: nobody", "ssh -- lab sot-tui doctor")
-    assert "which does not stand for " in boxes.lab.run("info")[1]
+    assert (found["fact"], found["step"]) == ("not linked: lab; linked: none", "ssh -- lab sot-tui doctor")
+    assert "disconnected from hub for " in boxes.lab.run("info")[1]
 
 
 def test_daemon_when_it_ends_then_its_ssh_does_too(boxes: Two) -> None:

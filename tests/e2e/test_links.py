@@ -32,9 +32,9 @@ def test_install_when_done_then_both_commands_are_found_by_their_names(tmp_path:
         ran = subprocess.run([name, *words], env=environ, cwd=tmp_path, capture_output=True, text=True, check=False)
         assert (ran.returncode, ran.stderr) == (0, "")
         assert name in ran.stdout
-    doctor = subprocess.run(["sot-tui", "doctor"], env=environ, capture_output=True, text=True, check=False)
-    assert f"ok    command: sot-tui is {folder()}/sot-tui\n" in doctor.stdout
-    assert "next: sot-tui join\n" in doctor.stdout  # the name holds: it is this very command
+    doctor = subprocess.run(["sot-tui", "doctor", "--json"], env=environ, capture_output=True, text=True, check=False)
+    assert f'"sot-tui is {folder()}/sot-tui"' in doctor.stdout
+    assert '"sot-tui join"' in doctor.stdout  # the name holds: it is this very command
     assert links("install")[0] == 0  # again: they stand
 
 

@@ -60,7 +60,7 @@ def sotd(**more: str) -> Iterator[subprocess.Popen[bytes]]:
 def unlike(**more: str) -> list[tuple[str, str, str]]:
     found = json.loads(ran("doctor", "--json", **more))["findings"]
     return [
-        (one["level"], one["fact"], one["step"]) for one in found if "keeps what it was started with" in one["fact"]
+        (one["level"], one["fact"], one["step"]) for one in found if "keeps the settings it started with" in one["fact"]
     ]
 
 
@@ -69,21 +69,21 @@ def test_daemon_when_the_topic_has_changed_since_then_info_and_doctor_say_so_and
 ) -> None:
     put(comm_home)
     with sotd(STEWARD_NTFY_URL=url(topic), STEWARD_NTFY_TOKEN=TOKEN) as daemon:
-        who = f"the daemon of pid {daemon.pid}"
+        who = f"the daemon (pid {daemon.pid})"
         same = {"STEWARD_NTFY_URL": url(topic), "STEWARD_NTFY_TOKEN": TOKEN}
         assert unlike(**same) == []
-        assert f"pushes                    {who} sends as this environment says\n" in ran("info", **same)
-        words = "sends to another topic, or with another token, than this environment names"
+        assert f"senders                   {who} sends as this environment says\n" in ran("info", **same)
+        words = "uses a different topic or token than this shell"
         for other in ({"STEWARD_NTFY_URL": url(topic, "another")}, {"STEWARD_NTFY_TOKEN": "another"}):
             ((level, fact, step),) = unlike(**(same | other))
             assert (level, fact, step) == (
                 "warn",
-                f"{who} {words}; it keeps what it was started with",
+                f"{who} {words}; it keeps the settings it started with",
                 f"kill {daemon.pid} && sot-tui",
             )
-        assert f"pushes                    {who} {words}\n" in ran("info", STEWARD_NTFY_URL=url(topic, "another"))
+        assert f"senders                   {who} {words}\n" in ran("info", STEWARD_NTFY_URL=url(topic, "another"))
         ((level, fact, _),) = unlike()
-        assert (level, f"{who} has a sender, and this environment names none" in fact) == ("ok", True)
+        assert (level, f"{who} has a topic, but this shell has none" in fact) == ("ok", True)
         said = ran("info") + ran("doctor") + ran("info", "--json")
         kept = "".join(
             one.read_text(errors="replace")
@@ -104,7 +104,7 @@ def test_daemon_when_it_has_no_sender_and_this_environment_has_then_that_is_said
         assert unlike() == []
         ((level, fact, _),) = unlike(STEWARD_NTFY_URL=url(topic))
         assert level == "warn"
-        assert f"the daemon of pid {daemon.pid} has no sender, and this environment names one" in fact
+        assert f"the daemon (pid {daemon.pid}) has no topic, but this shell has one" in fact
         assert info()["serving"] == [{"pid": daemon.pid, "what": "daemon", "sends": "as here", "settings": None}]
 
 
@@ -128,7 +128,7 @@ def test_daemon_when_it_reads_other_settings_then_which_is_said(comm_home: Path)
     with sotd(XDG_CONFIG_HOME="/elsewhere") as daemon:
         ((level, fact, step),) = unlike()
         assert (level, step) == ("warn", f"kill {daemon.pid} && sot-tui")
-        assert "reads its quiet hours in /elsewhere/sot/tui.toml" in fact
+        assert "reads its quiet hours from /elsewhere/sot/tui.toml" in fact
         assert "; its settings are /elsewhere/sot/tui.toml\n" in ran("info")
 
 
@@ -137,7 +137,7 @@ def test_notifyd_when_the_topic_has_changed_since_then_that_is_said(topic: Ntfy)
     try:
         assert unlike(STEWARD_NTFY_URL=url(topic)) == []
         ((_, fact, step),) = unlike(STEWARD_NTFY_URL=url(topic, "another"))
-        assert fact.startswith(f"the notifyd of pid {daemon.process.pid} sends to another topic")
+        assert fact.startswith(f"the notifyd (pid {daemon.process.pid}) uses a different topic")
         assert step == f"kill {daemon.process.pid} && sot-tui notifyd"
     finally:
         daemon.end()
@@ -191,5 +191,5 @@ def test_pushes_when_one_is_unlike_this_environment_then_this_step(found: Unlike
 
 def test_pushes_when_only_an_engine_has_a_sender_then_that_nothing_is_pushed_is_not_said() -> None:
     first, second = notifier_checks.of_notifier(SOMEBODY._replace(sender=False, unlike=(ENGINE,)))
-    assert "nothing is pushed and no hook is served" not in first.fact
+    assert first.fact == "off for programs started from this shell"
     assert (first.level, second.level, second.step) == (Level.OK, Level.OK, "")

@@ -79,11 +79,11 @@ def test_notifier_when_nothing_is_configured_then_said_so_and_well() -> None:
         "last": None,
         "serving": [],
     }
-    assert "push sender               none is configured\n" in ran("info")
-    assert "push sender               switched off ($STEWARD_NTFY_DISABLED)\n" in ran(
+    assert "phone notifications       off: no topic is configured\n" in ran("info")
+    assert "phone notifications       switched off ($STEWARD_NTFY_DISABLED)\n" in ran(
         "info", STEWARD_NTFY_DISABLED="true"
     )
-    assert findings() == {"pushes": ("ok", "no sender is configured, so nothing is pushed and no hook is served")}
+    assert findings() == {"pushes": ("ok", "off: no topic is configured")}
 
 
 def test_notifier_when_a_daemon_serves_in_quiet_hours_then_who_what_and_how_many(topic: Ntfy) -> None:
@@ -97,12 +97,12 @@ def test_notifier_when_a_daemon_serves_in_quiet_hours_then_who_what_and_how_many
         assert (found["quiet_hours"], found["quiet_now"], found["held"]) == (hours, True, 1)
         assert found["last"]["result"] == "held back"
         words = ran("info", STEWARD_NTFY_URL=topic.url)
-        assert f"served by                 the notifyd of pid {daemon.process.pid}\n" in words
+        assert f"served by                 the notifyd (pid {daemon.process.pid})\n" in words
         assert f"quiet hours               {hours}, now; 1 held back\n" in words
         assert topic.url not in words
         told = findings(STEWARD_NTFY_URL=topic.url)
         assert told["quiet hours"] == ("ok", f"{hours}, now; 1 held back")
-        start = f"a sender is configured; served by the notifyd, pid {daemon.process.pid}; last push: held back at "
+        start = f"on; sent by the notifyd, pid {daemon.process.pid}; last one: held back at "
         assert told["pushes"][1].startswith(start)
     finally:
         daemon.kill()
@@ -177,7 +177,7 @@ def test_rehearsal_when_it_is_of_anything_then_is_never_told_as_a_push(
     assert [one.came for one in decisions()] == [Came.REHEARSED]
     assert topic.got == []
     assert info(STEWARD_NTFY_URL=topic.url)["last"] is None
-    assert findings(STEWARD_NTFY_URL=topic.url)["pushes"][1].endswith("last push: none")
+    assert findings(STEWARD_NTFY_URL=topic.url)["pushes"][1].endswith("last one: none")
 
 
 def test_rehearsal_when_a_frame_asks_for_it_then_is_told_as_one(topic: Ntfy) -> None:

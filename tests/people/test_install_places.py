@@ -120,10 +120,10 @@ def test_hooks_when_there_is_a_second_account_then_every_command_covers_it(run):
     run("hooks install --agent claude")
     settings = write(".claude-auth/work/settings.json", "{}")
     assert run("hooks status")[0] == 1
-    assert "warn  hooks of claude (account work)" in run("doctor")[1]
+    assert "warn  Claude Code hooks (account work)" in run("doctor")[1]
     assert (run("hooks install")[0], run("hooks status")[0]) == (0, 0)
     shutil.rmtree(settings.parent / "skills/sot-comm")
-    assert "warn  files of claude (account work)" in run("doctor")[1]
+    assert "warn  Claude Code files (account work)" in run("doctor")[1]
     run("hooks uninstall")
     assert (settings.read_text(), settings.with_name("skills").exists()) == ("{}", False)
 

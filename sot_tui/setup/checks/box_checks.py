@@ -65,9 +65,11 @@ def check_clock(home: Home, book: Registry | registry.Unread) -> Finding:
             at = seconds_of(entry.get("last_seen"))
             if at is not None:
                 host = entry.get("host")
-                found.append(Seen(f"@{handle} on {host if isinstance(host, str) and host else 'an unknown box'}", at))
+                found.append(
+                    Seen(f"@{handle} on {host if isinstance(host, str) and host else 'an unknown machine'}", at)
+                )
     with suppress(OSError):  # the registry's own finding says so
-        found.append(Seen("the file server on registry.json", home.disk.stat(home.registry).st_mtime))
+        found.append(Seen("registry.json", home.disk.stat(home.registry).st_mtime))
     return of_clock(home.clock.now(), found)
 
 
@@ -106,10 +108,10 @@ def of_clock(now: float, newest: Sequence[Seen]) -> Finding:
     if ahead is None or ahead.at - now <= CLOCK_SLACK_SECS:
         return Finding(Level.OK, what, "no timestamp is in the future")
     by = ahead.at - now
-    fact = f"the stamp of {ahead.of} lies {age_text(by)} in the future: this clock is behind, or that one ahead"
+    fact = f"the timestamp of {ahead.of} is {age_text(by)} in the future: this clock is slow, or that one is fast"
     if by < LIVE_SECS:
         return Finding(Level.WARN, what, fact, "timedatectl status")
-    return Finding(Level.FAULT, what, f"{fact}; live handles may seem stale", "timedatectl status")
+    return Finding(Level.FAULT, what, f"{fact}; running agents may look offline", "timedatectl status")
 
 
 def of_host(host: str, fault: str) -> Finding:
@@ -134,7 +136,8 @@ def of_settings(path: str, warnings: Sequence[str], *, there: bool) -> tuple[Fin
     if warnings:
         step = f"${{EDITOR:-vi}} {word(path)}"
         return tuple(Finding(Level.WARN, "settings", warning, step) for warning in warnings)
-    return (Finding(Level.OK, "settings", path if there else f"{path} does not exist, so the defaults apply"),)
+    fact = path if there else f"{path} does not exist, so the defaults apply"
+    return (Finding(Level.OK, "settings", fact, quiet=not there),)
 
 
 def of_variable(sentence: str, name: str) -> Finding:
@@ -152,7 +155,7 @@ def of_state_root(path: str, mount: Mount | None, found: Entry) -> Finding:
     if found.mode is not None and not stat.S_ISDIR(found.mode):
         return Finding(Level.FAULT, what, f"{path} is not a folder", f"mv {word(path)} {word(path + '.aside')}")
     if mount is not None and mount.kind in NETWORK_KINDS:
-        fact = f"{path} lies on {mount.kind}, which other boxes share; it is this box's own"
+        fact = f"{path} is on {mount.kind}, a network file system, but must not be shared with other machines"
         return Finding(Level.WARN, what, fact, "export XDG_STATE_HOME=/a/folder/on/a/local/disk")
     return Finding(Level.OK, what, path if found.mode is not None else f"{path} (created when needed)")
 
@@ -171,13 +174,13 @@ def of_command(name: str, found: str, own: str, link: str) -> Finding:
     """
     what = "command"
     if not found and name != NAME:
-        fact = f"{NAMED_BY} names {name}, which cannot be run, so the scripts in bin/ run nothing"
+        fact = f"{NAMED_BY} names {name}, which cannot be run, so the comm-*.sh scripts fail"
         return Finding(Level.WARN, what, fact, f"unset {NAMED_BY}")
     if not found:
-        fact = f"{name} is not on the search path, so neither you nor the scripts in bin/ can run it"
+        fact = f"{name} is not on your PATH, so agents in other terminals cannot run it"
         return Finding(Level.WARN, what, fact, link)
     if os.path.realpath(found) != os.path.realpath(own):
-        fact = f"the scripts in bin/ run {found}, not this program, {own}"
+        fact = f"the comm-*.sh scripts run {found} instead of this program, {own}"
         return Finding(Level.WARN, what, fact, f"export {NAMED_BY}={word(own)}")
     return Finding(Level.OK, what, f"{name} is {found}")
 
@@ -194,11 +197,11 @@ def of_scripts(found: Standing) -> Finding:
             fact = f"none in {found.folder}, so agents in other terminals cannot run comm-poll.sh"
             return Finding(Level.WARN, what, fact, install)
         case Stand.INCOMPLETE:
-            return Finding(Level.WARN, what, f"not there in {found.folder}: {some}", install)
+            return Finding(Level.WARN, what, f"missing from {found.folder}: {some}", install)
         case Stand.OTHER_VERSION:
-            return Finding(Level.WARN, what, f"another release wrote those in {found.folder}: {said}", install)
+            return Finding(Level.WARN, what, f"those in {found.folder} are from another release: {said}", install)
         case Stand.FOREIGN:
-            fact = f"another install has its scripts in {found.folder} ({some}); {said}; ours would replace them"
+            fact = f"{found.folder} has another program's scripts ({some}); {said}; --force replaces them"
             return Finding(Level.WARN, what, fact, f"{install} --force")
         case Stand.UNREAD:
             return Finding(Level.FAULT, what, f"{found.folder}: {found.fault}", f"ls -la {word(found.folder)}")

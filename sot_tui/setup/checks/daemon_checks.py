@@ -43,7 +43,7 @@ def check(subject: Subject) -> list[Finding]:
     own = endpoints.of_this_box(home, os.environ)
     socket, silence = endpoints.own_socket(home, os.environ), probes.silence_of(home, host, own.endpoint)
     pid = daemon_lock.holder(home, os.environ).pid if silence and own.endpoint == f"unix:{socket}" else ""
-    findings.append(of_daemon(socket, own.endpoint, own.notes, silence, pid))
+    findings.append(of_daemon(own.endpoint, own.notes, silence, pid))
     if not silence:
         findings += of_version(versions.running(home, os.environ, host, own.endpoint), about.version())
     if not os.environ.get("SOT_SELF_HOST"):
@@ -83,6 +83,11 @@ def role(host: str, found: Topology | Unlisted | None) -> str:
     return f"{kind} of the hub {found.hub}"
 
 
+def describe_role(role_name: str) -> str:
+    """Return a role in the user's words; `info --json` keeps the released ones."""
+    return role_name.replace("a box of", "a member of", 1)
+
+
 def of_topology(path: str, host: str, found: Topology | Unlisted | None) -> tuple[Finding, ...]:
     """Judge the list of boxes: one that cannot be used names no hub and gives no way to it."""
     what, edit = "topology", f"${{EDITOR:-vi}} {word(path)}"
@@ -90,13 +95,13 @@ def of_topology(path: str, host: str, found: Topology | Unlisted | None) -> tupl
         return (Finding(Level.FAULT, what, found.why, edit),)
     told = role(host, found)
     if not told:
-        return (Finding(Level.FAULT, what, f"{path} does not list this box, {host}", edit),)
+        return (Finding(Level.FAULT, what, f"{path} does not list this machine, {host}", edit),)
     warnings = () if found is None else found.warnings
     warned = (Finding(Level.WARN, what, f"{path}: {warning}", edit) for warning in warnings)
-    return (Finding(Level.OK, what, f"this box is {told}"), *warned)
+    return (Finding(Level.OK, what, f"this machine is {describe_role(told)}", quiet=found is None), *warned)
 
 
-def of_daemon(socket: str, endpoint: str, notes: Sequence[str], silence: str = "", pid: str = "") -> Finding:
+def of_daemon(endpoint: str, notes: Sequence[str], silence: str = "", pid: str = "") -> Finding:
     """Judge where this box's daemon is asked; that none runs is well, for mail on this box needs none.
 
     `silence` is why one that listens has not answered, `pid` the process that has its duties.
@@ -104,17 +109,15 @@ def of_daemon(socket: str, endpoint: str, notes: Sequence[str], silence: str = "
     if notes:
         return Finding(Level.FAULT, "daemon", notes[0], "unset SOT_SPAWN_ENDPOINT")
     if silence.startswith("hello refused"):  # what is to be set instead, it says itself
-        return Finding(Level.WARN, "daemon", f"{endpoint} serves none of this: {silence}", "sot-tui info")
+        return Finding(Level.WARN, "daemon", f"{endpoint} refuses this client: {silence}", "sot-tui info")
     if silence.endswith(peers.FOREIGN):
         return Finding(Level.FAULT, "daemon", silence, f"ls -l {word(endpoint.removeprefix('unix:'))}")
     if silence:  # one that is stopped hears nothing else
         step = f"kill -CONT {pid}; kill {pid}" if pid else "pgrep -af 'sotd|sot-tui'"
-        return Finding(Level.FAULT, "daemon", f"{endpoint} is there, and does not answer: {silence}", step)
+        return Finding(Level.FAULT, "daemon", f"{endpoint} does not answer: {silence}", step)
     if endpoint:
-        return Finding(Level.OK, "daemon", endpoint)
-    return Finding(
-        Level.OK, "daemon", f"none listens at {socket or 'any path'}; the dashboard or `sotd run` starts one"
-    )
+        return Finding(Level.OK, "daemon", f"running at {endpoint}")
+    return Finding(Level.OK, "daemon", "not running; it starts when you open the dashboard")
 
 
 def of_kept_name(kept: str, now: str, path: str) -> tuple[Finding, ...]:
@@ -137,10 +140,10 @@ def of_relay(endpoint: str, notes: Sequence[str], missing: str = "", hub: str = 
     if notes:
         return Finding(Level.WARN, "relay", notes[0], "unset SOT_RELAY_ENDPOINT SOT_SPAWN_ENDPOINT")
     if missing:
-        fact = f"{endpoint} is not there: nothing carries the socket of {hub} to this box"
+        fact = f"{endpoint} does not exist: the socket of {hub} is not forwarded to this machine"
         to = f"{word(missing)}:$(ssh -- {word(hub)} sotd session-socket-path sot)"
         return Finding(Level.FAULT, "relay", fact, f"ssh -f -N -L {to} -- {word(hub)}")
-    return Finding(Level.OK, "relay", endpoint or "the hub is this box, where no daemon listens")
+    return Finding(Level.OK, "relay", endpoint or "this machine is the hub, and its daemon is not running")
 
 
 def of_links(
@@ -153,37 +156,37 @@ def of_links(
     """
     what = "link" if concern.hub else "links"
     if fault:
-        return (Finding(Level.WARN, what, f"how it stands is not known: {fault}", f"tail {word(log)}"),)
+        return (Finding(Level.WARN, what, f"state unknown: {fault}", f"tail {word(log)}"),)
     if standing is None:
-        lacks = f"holds its link to {concern.hub}" if concern.hub else "takes the links of the other boxes"
-        fact = f"no daemon runs here that {lacks}, so mail passes on to no session behind it"
+        route = f"from {concern.hub} to agents here" if concern.hub else "to agents on other machines"
+        fact = f"the daemon is not running, so no messages get {route}"
         return (Finding(Level.WARN, what, fact, "sotd run"),)
     return (_of_own_link(concern.hub, standing, host),) if concern.hub else (_of_others(standing),)
 
 
 def of_behind_link(path: str, mount: Mount | None) -> Finding:
     """Judge the comm home of a box whose daemon may not append there itself: it refuses whatever the hub offers it."""
-    kind = mount.kind if mount is not None else "its mount"
-    fact = f"{path} lies on {kind}, not known as this box's own disk, so its daemon is a guest there and files no offer"
+    kind = mount.kind if mount is not None else "an unknown file system"
+    fact = f"{path} is on {kind}, which may not be a local disk, so messages from the hub are refused"
     return Finding(Level.FAULT, "link", fact, "export SOT_COMM_HOME=/a/folder/on/a/local/disk")
 
 
 def _of_own_link(hub: str, standing: LinkStanding, host: tuple[str, int]) -> Finding:
     age = age_text(standing.since_s)
     if standing.hub != hub:
-        held = f"one to {standing.hub}" if standing.hub else "none"
+        held = f"the hub {standing.hub}" if standing.hub else "no hub"
         what, pid = host
         anew = "close the dashboard (q) and open it again" if what == "dashboard" else "restart it"
-        holds = f"the {what or 'daemon'} holds {held}, as it was when it started"
-        fact = f"the list of boxes has a link to {hub}, and {holds}: {anew}"
+        holds = f"the {what or 'daemon'} was started with {held}"
+        fact = f"the hub is now {hub}, but {holds}: {anew}"
         step = "sot-tui" if what == "dashboard" else f"kill {pid} && sot-tui" if pid else "sot-tui service status"
         return Finding(Level.FAULT, "link", fact, step)
     if standing.up:
-        return Finding(Level.OK, "link", f"it leads to {hub}, and stands for {age}")
+        return Finding(Level.OK, "link", f"connected to {hub} for {age}")
     if not standing.why:
-        return Finding(Level.WARN, "link", f"it leads to {hub}, and is just being tried", "sot-tui doctor")
-    again = f"next try in {standing.next_try_s} s" if standing.next_try_s else "it is just being tried"
-    fact = f"it leads to {hub}, and does not stand for {age}: {standing.why}; {again}"
+        return Finding(Level.WARN, "link", f"connecting to {hub}", "sot-tui doctor")
+    again = f"next try in {standing.next_try_s} s" if standing.next_try_s else "trying again now"
+    fact = f"disconnected from {hub} for {age}: {standing.why}; {again}"
     if standing.why.startswith("hello refused"):
         return Finding(Level.FAULT, "link", fact, f"ssh -- {word(hub)} sot-tui doctor")
     target, bridge = wire.bridge_command(Remote(hub, ""), shared=())[-2:]
@@ -191,7 +194,7 @@ def _of_own_link(hub: str, standing: LinkStanding, host: tuple[str, int]) -> Fin
 
 
 def _of_others(standing: LinkStanding) -> Finding:
-    linked = f"linked: {', '.join(standing.linked) or 'nobody'}"
+    linked = f"linked: {', '.join(standing.linked) or 'none'}"
     if not standing.missing:
         return Finding(Level.OK, "links", linked)
     fact = f"not linked: {', '.join(standing.missing)}; {linked}"
@@ -223,12 +226,11 @@ def of_service(found: Service) -> tuple[Finding, ...]:
         return (Finding(Level.WARN, what, found.fault, f"ls -l {word(found.path)}"),)
     if found.stand is Stands.MISSING:
         fact = "none is installed: the dashboard acts as the daemon, and starts `sotd run` if you quit while agents run"
-        return (Finding(Level.OK, what, fact),)
+        return (Finding(Level.OK, what, fact, quiet=True),)
     by_hand = found.stand in {Stands.FOREIGN, Stands.CHANGED}
     install = f"sot-tui service install{' --force' if by_hand else ''}"
     findings = [
-        Finding(_WITHOUT[one][0], what, f"{found.path} does not say {one}: {_WITHOUT[one][1]}", install)
-        for one in found.lacks
+        Finding(_WITHOUT[one][0], what, f"{found.path} lacks {one}: {_WITHOUT[one][1]}", install) for one in found.lacks
     ]
     if found.stand is Stands.OLDER:
         findings.append(Finding(Level.WARN, what, f"{found.path} is {found.stand.value}", install))
@@ -238,10 +240,10 @@ def of_service(found: Service) -> tuple[Finding, ...]:
     if found.left_out:
         findings.append(Finding(Level.WARN, what, found.left_out, "sot-tui service install"))
     if found.lingers is False:
-        fact = "off, so the daemon, and what it started, ends with your last logout"
+        fact = "linger is off, so the daemon and its agents end at your last logout"
         findings.append(Finding(Level.WARN, "linger", fact, "loginctl enable-linger"))
     elif found.lingers:
-        findings.append(Finding(Level.OK, "linger", "on: the daemon outlives a logout"))
+        findings.append(Finding(Level.OK, "linger", "linger is on, so the daemon keeps running after you log out"))
     return tuple(findings)
 
 
@@ -254,7 +256,8 @@ def _service(home: Home) -> Service:
         lacks = () if found.stand is services.Stand.MISSING else services.lacks(home.disk, one, found.text)
         lingers = services.lingers(home.disk) if systemd else None
         there = found.stand is not services.Stand.MISSING
-        sender = services.sender(home.disk, one, found.text).value if there else ""
+        sends = services.sender(home.disk, one, found.text) if there else services.Sender.NONE
+        sender = "" if sends is services.Sender.NONE else sends.value
         left = services.left_out(os.environ) if there else ()
         said = services.said_of(left) if left else ""
         return Service(path, found.stand, lacks, found.enabled, lingers, sender=sender, left_out=said)

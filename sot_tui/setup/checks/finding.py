@@ -36,6 +36,8 @@ class Finding(NamedTuple):
     """What was found. It may hold foreign text."""
     step: str = ""
     """The next step, a command; empty when there is nothing to be done."""
+    quiet: bool = False
+    """Listed only in `--json`: the feature is not in use, or the finding adds nothing for the user."""
 
 
 class Subject(NamedTuple):

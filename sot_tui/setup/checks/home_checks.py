@@ -13,7 +13,7 @@ from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_proof import UNREAD, own_record
 from sot_tui.comm import cursor, lock_look, mounts, names, registry
-from sot_tui.comm.home import ANOTHERS, PROTOCOL_VERSION, is_anothers, open_entries
+from sot_tui.comm.home import PROTOCOL_VERSION, is_anothers, open_entries
 from sot_tui.comm.lock_files import LockIs
 from sot_tui.comm.mounts import NFS_KINDS, NO_MANAGER, Mount
 from sot_tui.comm.registry import Registry, Unread
@@ -75,7 +75,7 @@ def of_home(path: str, found: Entry, uid: int, *, anothers: bool = False) -> Fin
     if found.fault:
         return Finding(Level.FAULT, what, f"{path} cannot be read: {found.fault}", f"ls -ld {quoted}")
     if found.mode is None:
-        return Finding(Level.WARN, what, f"{path} is not there yet; the first join makes it", JOIN)
+        return Finding(Level.WARN, what, f"{path} does not exist yet; it is created when needed", JOIN, quiet=True)
     if not stat.S_ISDIR(found.mode):
         return Finding(Level.FAULT, what, f"{path} is not a folder", f"mv {quoted} {word(path + '.aside')}")
     if found.owner != uid:
@@ -85,7 +85,9 @@ def of_home(path: str, found: Entry, uid: int, *, anothers: bool = False) -> Fin
     if mode & FOLDER_MODE != FOLDER_MODE:
         return Finding(Level.FAULT, what, f"{path} is {mode:04o}, so you cannot use it", f"chmod 700 {quoted}")
     if mode != FOLDER_MODE and anothers:
-        return Finding(Level.FAULT, what, f"{path} is no comm home: {ANOTHERS}", "unset SOT_COMM_HOME")
+        return Finding(
+            Level.FAULT, what, f"{path} cannot be used for messages: it contains unrelated files", "unset SOT_COMM_HOME"
+        )
     if mode != FOLDER_MODE:
         return Finding(Level.FAULT, what, f"{path} is {mode:04o}, open to others", f"chmod -R go-rwx {quoted}")
     return Finding(Level.OK, what, f"{path} ({mode:04o}, yours)")
@@ -98,7 +100,7 @@ def of_modes(home: Home, open_entries: Sequence[str]) -> Finding:
     tops = sorted({name.partition("/")[0] for name in open_entries})
     more = f" and {len(open_entries) - 1} more" if len(open_entries) > 1 else ""
     are = "are" if more else "is"
-    fact = f"{open_entries[0]}{more} {are} open to others, behind the closed comm home"
+    fact = f"{open_entries[0]}{more} {are} open to others, although {home.path} is private"
     paths = " ".join(word(f"{home.path}/{name}") for name in tops)
     return Finding(Level.WARN, "modes", fact, f"chmod -R go-rwx {paths}")
 
@@ -107,15 +109,15 @@ def of_mount(path: str, mount: Mount | None, *, linux: bool) -> Finding:
     """Judge the mount that the comm home lies on."""
     if mount is None:
         if not linux:
-            return Finding(Level.OK, "mount", "not told by this system")
-        return Finding(Level.WARN, "mount", f"which mount {path} lies on cannot be told", "cat /proc/self/mountinfo")
+            return Finding(Level.OK, "mount", "not reported by this system")
+        return Finding(Level.WARN, "mount", f"cannot tell which file system {path} is on", "cat /proc/self/mountinfo")
     told = f"{mount.kind}, {mount.source} mounted on {mount.point}"
     if "ro" in mount.options:
         return Finding(Level.FAULT, "mount", f"{told}, read-only", f"findmnt --target {word(path)}")
     if mount.kind in NFS_KINDS and not mounts.locks_at_server(mount):
         why = next((one for one in mount.options if one.startswith("local_lock=")), "NFS before version 4")
         why = "NFS before version 4" if why == "local_lock=none" else why
-        fact = f"{told}: its locks exclude no other box ({why}), so every box but one files through the hub"
+        fact = f"{told}: its locks do not work across machines ({why}), so other machines send through the hub"
         return Finding(Level.WARN, "mount", fact, f"findmnt --target {word(path)} -o OPTIONS")
     return Finding(Level.OK, "mount", told)
 
@@ -123,9 +125,11 @@ def of_mount(path: str, mount: Mount | None, *, linux: bool) -> Finding:
 def of_room(path: str, room: Room | Fault, what: str = "room") -> Finding:
     """Judge whether there is room for a line of mail: on a full file system nothing is filed and nobody joins."""
     if isinstance(room, Fault):
-        return Finding(Level.WARN, what, f"how much is left for {path} cannot be told: {room.why}", f"df {word(path)}")
+        return Finding(Level.WARN, what, f"cannot read the free space of {path}: {room.why}", f"df {word(path)}")
     if room.free_files == 0:
-        return Finding(Level.FAULT, what, f"no file can be made in {path}: no inode is left", f"df -i {word(path)}")
+        return Finding(
+            Level.FAULT, what, f"no file can be created in {path}: no inodes are left", f"df -i {word(path)}"
+        )
     if room.free_bytes == 0:
         return Finding(Level.FAULT, what, f"the file system of {path} is full", f"df -h {word(path)}")
     if room.free_bytes < ROOM_BYTES:
@@ -139,14 +143,14 @@ def of_proof(me: Record, mount: Mount | None, *, fresh: bool) -> Finding:
     what = "proof of death"
     if me.proves:
         return Finding(Level.OK, what, "this machine can tell when a lock's holder has died, and clears the lock")
-    told = "this machine cannot tell when a lock's holder has died, so it clears no lock"
+    told = "this machine cannot tell when a lock's holder has died, so stale locks are not cleared"
     if not fresh:
-        kind = mount.kind if mount else "its mount"
-        on = f"a read on {kind} is not known to be fresh"
+        kind = mount.kind if mount else "this file system"
+        on = f"reads on {kind} may be out of date"
         return Finding(Level.WARN, what, f"{told}: {on}", "export SOT_COMM_HOME=/a/folder/on/a/local/disk")
     if me.machine == UNREAD:
         return Finding(Level.WARN, what, f"{told}: this machine has no id", _MACHINE_ID)
-    return Finding(Level.WARN, what, f"{told}: /proc does not tell who this process is", "ls -l /proc/self")
+    return Finding(Level.WARN, what, f"{told}: /proc does not identify this process", "ls -l /proc/self")
 
 
 def of_registry(home: Home, found: Registry | Unread, *, dangling: str = "") -> Finding:
@@ -156,15 +160,15 @@ def of_registry(home: Home, found: Registry | Unread, *, dangling: str = "") -> 
     """
     if isinstance(found, Registry):
         handles = len(found.agents)
-        return Finding(Level.OK, "registry", f"readable, and lists {handles} handle{'' if handles == 1 else 's'}")
+        return Finding(Level.OK, "registry", f"readable, and lists {handles} agent{'' if handles == 1 else 's'}")
     if found.missing and dangling:
         return leads_nowhere("registry", home.registry, dangling)
     if found.missing:
-        return Finding(Level.WARN, "registry", "there is none yet; the first join makes it", JOIN)
-    fact = f"it could not be read: {found.why}"
+        return Finding(Level.WARN, "registry", "does not exist yet; it is created when needed", JOIN, quiet=True)
+    fact = f"could not be read: {found.why}"
     step = _way_to_read(home.registry, Fault(found.why, found.errno))
     if step.startswith("mv "):
-        fact += "; moved aside, the next comm command creates an empty one"
+        fact += "; if you move it away, the next command creates an empty one"
     return Finding(Level.FAULT, "registry", fact, step)
 
 
@@ -182,7 +186,7 @@ def of_version(version: object) -> Finding:
     if version == PROTOCOL_VERSION and not isinstance(version, bool):
         return Finding(Level.OK, "protocol", f"v{PROTOCOL_VERSION} here and in the registry")
     said = "names no version" if version is None else f"names v{version}"
-    fact = f"the registry {said}, this client speaks v{PROTOCOL_VERSION}: update all machines"
+    fact = f"the agent list {said}, but this program uses v{PROTOCOL_VERSION}: update all machines"
     return Finding(Level.WARN, "protocol", fact, "sot-tui --version")
 
 
@@ -225,11 +229,9 @@ def of_filing(home: Home, own: str, record: LockRecord | str | None, *, hub: boo
         fact = f"the inbox lock record at {home.lock_manager} could not be read: {record}"
         return Finding(Level.FAULT, what, fact, f"ls -l {word(home.lock_manager)}")
     if record is None and hub:
-        return Finding(
-            Level.WARN, what, "no inbox lock record yet, so messages fail until you open the dashboard once", DASHBOARD
-        )
+        return Finding(Level.WARN, what, "messages cannot be sent until you open the dashboard once", DASHBOARD)
     if not hub and (record is None or record.manager != own):
-        fact = "this box is no hub of the comm folder and shares no lock manager with it, so only a daemon files here"
+        fact = "this machine is not the hub and shares no file locks with it, so sending needs a running daemon"
         return Finding(Level.WARN, what, fact, f"cat {word(home.lock_manager)}")
     if record is not None and record.manager != own:
         if record.writer == home.procs.machine_id():
@@ -238,8 +240,8 @@ def of_filing(home: Home, own: str, record: LockRecord | str | None, *, hub: boo
         fact = mounts.another_manager(home, record, own)
         return Finding(Level.FAULT, what, fact, f"rm {word(home.lock_manager)}")
     if not linux:
-        return Finding(Level.WARN, what, f"{own}; on this system a daemon files, not a session itself", DASHBOARD)
-    return Finding(Level.OK, what, f"this box files by itself: {own}")
+        return Finding(Level.WARN, what, f"{own}; on this system, sending needs a running daemon", DASHBOARD)
+    return Finding(Level.OK, what, f"works without a daemon: {own}")
 
 
 def of_cursors(home: Home, odd: Sequence[str]) -> tuple[Finding, ...]:
@@ -247,7 +249,7 @@ def of_cursors(home: Home, odd: Sequence[str]) -> tuple[Finding, ...]:
     if not odd:
         return ()
     path = home.cursor(odd[0])
-    fact = f"{path} says neither how many lines were read nor until when, so all mail of @{odd[0]} counts as read"
+    fact = f"{path} is damaged, so all messages to @{odd[0]} count as read"
     return (Finding(Level.WARN, "cursors", fact, f"rm {word(path)}"),)
 
 
@@ -290,7 +292,7 @@ def _modes(home: Home) -> Finding:
     try:
         return of_modes(home, open_entries(home))
     except OSError as error:
-        fact = f"the entries of the comm home cannot be looked at: {error.strerror}"
+        fact = f"the files in {home.path} cannot be checked: {error.strerror}"
         return Finding(Level.FAULT, "modes", fact, f"ls -la {word(home.path)}")
 
 

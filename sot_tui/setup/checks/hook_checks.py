@@ -14,7 +14,6 @@ from sot_tui.notify import settings as notifier
 from sot_tui.setup import probes
 from sot_tui.setup.checks import start_checks
 from sot_tui.setup.checks.finding import SETUP, Finding, Level, word
-from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
     from sot_tui.agents.table import Table
@@ -41,7 +40,7 @@ class Hooks(NamedTuple):
 def check(subject: Subject) -> list[Finding]:
     """Check each agent's hooks, and how the installed agents can be answered and prompted."""
     home = subject.home
-    findings, engine = [], bool(endpoints.of_this_box(home, os.environ).endpoint)
+    findings = []
     for table in SHIPPED.values():
         each = [(target, _hooks(home, target)) for target in install_targets.of(table, os.environ) if table.hooks]
         judged = [_of_hooks(home, target, hooks) for target, hooks in each if hooks.here or table in IN_CONTRACT]
@@ -49,7 +48,7 @@ def check(subject: Subject) -> list[Finding]:
         if each[0][1].here if each else program.on_path(table.program, os.environ):
             rules = os.path.isfile(f"{table.folder_in(os.environ)}/{table.sandbox_rules}")
             run = not each or judged[0][0].level is Level.OK
-            findings.append(of_doors(table, hooks=run, engine=engine, rules=rules))
+            findings.append(of_doors(table, hooks=run, rules=rules))
             findings += start_checks.check_start(home, table, os.environ)
             findings += [one for target, hooks in each if hooks.here for one in start_checks.check_plugin(home, target)]
     return findings + start_checks.check_sessions(home, os.environ)
@@ -59,24 +58,24 @@ def of_hooks(found: Hooks) -> Finding:
     """Judge whether an agent runs our hooks; a session without them says nothing of its state by itself."""
     what = f"hooks of {found.agent}"
     if not found.here:
-        return Finding(Level.OK, what, f"{found.agent} is not here: there is no {os.path.dirname(found.path)}")
+        return Finding(
+            Level.OK, what, f"{found.agent} is not installed: there is no {os.path.dirname(found.path)}", quiet=True
+        )
     if found.fault:
         return Finding(Level.FAULT, what, found.fault, f"${{EDITOR:-vi}} {word(found.path)}")
     if not found.missing:
-        return Finding(Level.OK, what, f"all {found.total} are in {found.path}")
-    none = "none" if found.missing == found.total else f"only {found.total - found.missing}"
-    fact = f"{none} of {found.total} are in {found.path}, so its sessions in other terminals may show no state"
+        return Finding(Level.OK, what, f"installed in {found.path}", quiet=True)
+    none = "not" if found.missing == found.total else f"only {found.total - found.missing} of {found.total}"
+    fact = f"{none} installed in {found.path}, so agents in other terminals may show no state"
     return Finding(Level.WARN, what, fact, SETUP)
 
 
-def of_doors(table: Table, *, hooks: bool, engine: bool, rules: bool) -> Finding:
+def of_doors(table: Table, *, hooks: bool, rules: bool) -> Finding:
     """Judge the doors of an agent that is here; `hooks` says whether it runs ours."""
     fact, step = table.doors if hooks else table.closed_doors, ""
     if table.sandbox_rules and not rules:
         fact, step = f"{fact}; its sandbox blocks the message commands", SANDBOX_STEP
-    return Finding(
-        Level.OK, f"doors of {table.key}", fact if engine else f"once a dashboard or sotd runs: {fact}", step
-    )
+    return Finding(Level.OK, f"doors of {table.key}", fact, step)
 
 
 def _of_hooks(home: Home, target: Target, hooks: Hooks) -> list[Finding]:

@@ -45,13 +45,13 @@ def of_unlike(found: Unlike, *, here: bool) -> Finding:
     """Judge a process that began with another environment: that this one alone names no sender is no harm."""
     facts = []
     if not found.same:
-        other = "sends to another topic, or with another token, than this environment names"
-        only = "has a sender, and this environment names none"
-        facts.append((other if here else only) if found.sends else "has no sender, and this environment names one")
+        other = "uses a different topic or token than this shell"
+        only = "has a topic, but this shell has none"
+        facts.append((other if here else only) if found.sends else "has no topic, but this shell has one")
     if found.settings:
-        facts.append(f"reads its quiet hours in {found.settings}")
+        facts.append(f"reads its quiet hours from {found.settings}")
     until = ", until you close it (q) and open it again" if found.what == "dashboard" else ""
-    fact = f"the {found.what} of pid {found.pid} {' and '.join(facts)}; it keeps what it was started with{until}"
+    fact = f"the {found.what} (pid {found.pid}) {' and '.join(facts)}; it keeps the settings it started with{until}"
     if not (here or found.settings):
         return Finding(Level.OK, "pushes", fact)
     return Finding(Level.WARN, "pushes", fact, _anew(found))
@@ -98,17 +98,16 @@ def of_notifier(found: Notifier) -> tuple[Finding, ...]:
     if found.disabled:
         findings.append(Finding(Level.OK, what, "switched off by $STEWARD_NTFY_DISABLED"))
     elif not found.sender:
-        nothing = "nothing is pushed and no hook is served"
-        if any(one.sends for one in found.unlike):
-            nothing = "what is started from here pushes nothing"
-        findings.append(Finding(Level.OK, what, f"no sender is configured, so {nothing}"))
+        elsewhere = any(one.sends for one in found.unlike)
+        fact = "off for programs started from this shell" if elsewhere else "off: no topic is configured"
+        findings.append(Finding(Level.OK, what, fact, quiet=not elsewhere))
     else:
-        serves = f"served by the {found.served_by}" if found.served_by else "each hook sends by itself: nothing serves"
-        fact = f"a sender is configured; {serves}; last push: {found.last or 'none'}"
+        serves = f"sent by the {found.served_by}" if found.served_by else "sent by each agent's hooks"
+        fact = f"on; {serves}; last one: {found.last or 'none'}"
         step = PUSH if found.last_failed else ""
         findings.append(Finding(Level.WARN if found.last_failed else Level.OK, what, fact, step))
     if found.held is None:
-        findings.append(Finding(Level.WARN, "quiet hours", "what is held back cannot be read", PUSHES))
+        findings.append(Finding(Level.WARN, "quiet hours", "the held notifications cannot be read", PUSHES))
     elif found.quiet or found.held:
         now = ", now" if found.quiet_now else ""
         findings.append(Finding(Level.OK, "quiet hours", f"{found.quiet or 'none'}{now}; {found.held} held back"))
@@ -119,7 +118,7 @@ def of_notifier(found: Notifier) -> tuple[Finding, ...]:
 def of_taken(path: str) -> Finding:
     """Judge a socket of the notifier, or its folder, that another account has made."""
     fact = (
-        f"{path} belongs to another account, so hooks send nothing there and push by themselves; "
+        f"{path} belongs to another account, so hooks send their notifications directly; "
         "set XDG_RUNTIME_DIR to a folder of your own"
     )
     return Finding(Level.WARN, "pushes", fact, f"ls -ld {word(path)}")

@@ -24,9 +24,9 @@ def check_start(home: Home, table: Table, environ: Mapping[str, str]) -> list[Fi
     if why := plugin.why_no_module(home, table, environ):
         return [Finding(Level.WARN, what, f"{why}, so {_FALLBACK}", f"{table.program} update")]
     if why := plugin.why_no_plugins(home, table, environ):
-        fact = f"{why}, so it starts without our plugins; where none is loaded, {_FALLBACK}"
+        fact = f"{why}, so it starts without the sot-tui plugins; where none is loaded, {_FALLBACK}"
         return [Finding(Level.WARN, what, fact, "ask your administrator to allow it" if " forbids " in why else "")]
-    return [Finding(Level.OK, what, f"gets {summary} from its start command")] if summary else []
+    return [Finding(Level.OK, what, f"gets {summary} from its start command", quiet=True)] if summary else []
 
 
 def check_sessions(home: Home, environ: Mapping[str, str]) -> list[Finding]:
@@ -41,9 +41,9 @@ def check_plugin(home: Home, target: Target) -> list[Finding]:
         return []
     what, folder = f"plugin of {target.name}", f"{target.folder}/{plugin.INSTALL_FOLDER}"
     if plugin.is_current(home, target.folder):
-        return [Finding(Level.OK, what, f"installed in {folder}")]
+        return [Finding(Level.OK, what, f"installed in {folder}", quiet=True)]
     if plugin.is_installed(target.folder):
         return [Finding(Level.WARN, what, f"{folder} is out of date or was edited, so prompts may not arrive", SETUP)]
     if plugin.is_name_taken(target.folder):
-        return [Finding(Level.WARN, what, f"{folder} is your own, so ours cannot be installed; rename it", SETUP)]
-    return [Finding(Level.OK, what, "not installed, so sessions in other terminals take no prompts from here", SETUP)]
+        return [Finding(Level.WARN, what, f"{folder} is your own, so the plugin cannot be installed; rename it", SETUP)]
+    return [Finding(Level.OK, what, "not installed, so you cannot send prompts to agents in other terminals", SETUP)]

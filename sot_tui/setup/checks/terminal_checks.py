@@ -41,7 +41,7 @@ def check(subject: Subject) -> list[Finding]:
 def of_terminal(seen: Terminal, *, ascii_signs: bool) -> tuple[Finding, ...]:
     """Judge the terminal: that there is one, its colours, its signs, whether tmux lets a copy out, its size."""
     if not seen.there:
-        return (Finding(Level.OK, "terminal", "none here, so colours, symbols and size were not checked"),)
+        return (Finding(Level.OK, "terminal", "none here, so colours, symbols and size were not checked", quiet=True),)
     if seen.term in {"", "dumb", "unknown"}:
         fact = f"TERM is {seen.term!r}, so nothing can be drawn"
         return (Finding(Level.FAULT, "terminal", fact, "export TERM=xterm-256color"),)
@@ -69,7 +69,7 @@ def _signs(seen: Terminal, *, ascii_signs: bool) -> Finding:
         return Finding(Level.OK, "signs", "ASCII, as the settings ask")
     if seen.utf8:
         return Finding(Level.OK, "signs", "UTF-8")
-    fact = "the locale is not UTF-8, so shapes and lines may show as other signs"
+    fact = "the locale is not UTF-8, so symbols and lines may look wrong"
     return Finding(Level.WARN, "signs", fact, "export LC_ALL=C.UTF-8")
 
 
@@ -82,13 +82,13 @@ def _clipboard(seen: Terminal) -> tuple[Finding, ...]:
 
 def _size(seen: Terminal) -> Finding:
     if seen.size is None:
-        return Finding(Level.WARN, "size", "it could not be asked", "stty size")
+        return Finding(Level.WARN, "size", "could not be read", "stty size")
     told = f"{seen.size[0]}x{seen.size[1]}"
     if seen.size[0] < SMALLEST[0] or seen.size[1] < SMALLEST[1]:
-        fact = f"{told} has too little room: the dashboard needs {SMALLEST[0]}x{SMALLEST[1]}"
+        fact = f"{told} is too small: the dashboard needs {SMALLEST[0]}x{SMALLEST[1]}"
         return Finding(Level.WARN, "size", fact, "stty size")
     if seen.size[0] < SMALL[0] or seen.size[1] < SMALL[1]:
-        return Finding(Level.OK, "size", f"{told}: the narrow layout; from {SMALL[0]}x{SMALL[1]} on there is more")
+        return Finding(Level.OK, "size", f"{told}: narrow layout; the full one needs {SMALL[0]}x{SMALL[1]}")
     return Finding(Level.OK, "size", told)
 
 

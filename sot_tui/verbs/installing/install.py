@@ -15,7 +15,7 @@ from sot_tui.verbs.shared.console import answer, failed, misused, tell
 
 USAGE = """\
 Examples:
-  sot-tui install               write comm-join.sh, comm-poll.sh and the other scripts to bin/ in the comm home
+  sot-tui install               write comm-join.sh, comm-poll.sh and the other scripts to ~/.sot-comm/bin
   sot-tui install --force       overwrite scripts that another client installed
   sot-tui install --steward     also write steward, for hooks and services that call the notifier by that name
 
@@ -33,27 +33,27 @@ def main(argv: list[str]) -> int:
     if given.stray:
         return misused(USAGE, f"sot-tui install: {given.stray}")
     if {"--steward", "--no-steward"} <= given.values.keys():
-        return misused(USAGE, "sot-tui install: --steward and --no-steward are one too many")
+        return misused(USAGE, "sot-tui install: give --steward or --no-steward, not both")
     steward = given.has("--steward") or (False if given.has("--no-steward") else None)
     home = home_here()
     if steward and (other := _other_steward(f"{home.path}/bin")):
-        tell(f"sot-tui install: {other} is another program of that name, and nothing was written; it stays the one")
+        tell(f"sot-tui install: {other} is another program of that name and would be hidden; nothing was written")
         return Exit.FAILED
     try:
         done = scripts.install(home, probes.release(), force=given.has("--force"), steward=steward)
     except SotError as error:
         return failed(f"sot-tui install: {error.sentence}")
     if done.written:
-        answer(f"{len(done.written)} of {done.total} scripts were written into {done.folder}")
+        answer(f"wrote {len(done.written)} of {done.total} scripts to {done.folder}")
     else:
-        answer(f"all {done.total} scripts stand in {done.folder} already")
+        answer(f"all {done.total} scripts are already in {done.folder}")
     if done.removed:
-        answer(f"removed, as they are no longer of this install: {', '.join(done.removed)}")
+        answer(f"removed scripts that are no longer needed: {', '.join(done.removed)}")
     if done.folder not in os.environ.get("PATH", "").split(os.pathsep):
-        tell(f'  sessions find them once it is on their search path: export PATH="{done.folder}:$PATH"')
+        tell(f'  so that agents find them, add it to PATH: export PATH="{done.folder}:$PATH"')
     name, found = program.of_the_scripts(os.environ)
     if not found:
-        tell(f"  they run {name}, which this search path does not have: {program.to_link(os.environ)}")
+        tell(f"  they run {name}, which is not on your PATH: {program.to_link(os.environ)}")
     return Exit.OK
 
 

@@ -407,8 +407,8 @@ def test_settings_when_installed_and_taken_out_then_they_are_as_they_were_byte_f
     assert settings.read_bytes() == before
     code, out, err = agents.run("hooks", "install")
     assert (code, err) == (0, b"")
-    assert f"claude: 13 hooks stand in {settings}; as it was: {settings}.".encode() in out
-    assert f"codex: 5 hooks stand in {codex}\n".encode() in out
+    assert f"Claude Code: 13 hooks installed in {settings} (backup: {settings}.".encode() in out
+    assert f"Codex: 5 hooks installed in {codex}\n".encode() in out
     there = settings.read_bytes()
     code, out, err = agents.run("hooks", "install")
     assert (code, out.count(b"already"), err) == (0, 2, b"")
@@ -429,14 +429,14 @@ def test_notifiers_hooks_when_asked_for_or_a_topic_is_configured_then_they_stand
     settings = Path(agents.env["HOME"]) / ".claude" / "settings.json"
     before = settings.read_bytes()
     bare = agents.run("hooks", "install")[1]
-    assert (b"claude: 13 hooks stand" in bare, b"push" in bare) == (True, False)
+    assert (b"Claude Code: 13 hooks installed" in bare, b"notifications" in bare) == (True, False)
     six = settings.read_bytes()
     assert agents.run("hooks", "status", "--notify")[1].count(b"  missing: ") == 3
     code, out, err = agents.run("hooks", "install", "--notify")
     assert (code, err) == (0, b"")
-    assert f"claude: 14 hooks stand in {settings}".encode() in out
-    assert b"they push nothing before STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE, is set" in out
-    assert b"none of them pushes: the notifier knows no codex" in out
+    assert f"Claude Code: 14 hooks installed in {settings}".encode() in out
+    assert b"for notifications, set STEWARD_NTFY_URL or STEWARD_NTFY_URL_FILE" in out
+    assert b"its hooks cannot send phone notifications" in out
     eight = settings.read_bytes()
     for words in (["status"], ["diff"], ["install"]):  # once there, they are looked after
         assert agents.run("hooks", *words)[0] == 0
@@ -451,9 +451,9 @@ def test_notifiers_hooks_when_asked_for_or_a_topic_is_configured_then_they_stand
         14,
         [("Stop", "hook"), ("Notification", "notify"), ("SessionEnd", "notify")],
     )
-    assert b"only 11 of 14 are in" in agents.run("doctor")[1]
+    assert b"only 11 of 14 installed in" in agents.run("doctor")[1]
     code, out, _ = agents.run("hooks", "install")
-    assert (code, b"push nothing" in out, settings.read_bytes()) == (0, False, eight)
+    assert (code, b"for notifications, set" in out, settings.read_bytes()) == (0, False, eight)
     assert agents.run("hooks", "uninstall")[0] == 0
     assert settings.read_bytes() == before
 
@@ -464,7 +464,7 @@ def test_notifiers_hooks_when_steward_is_run_already_then_ours_stay_away(agents:
     table = {"hooks": {event: [theirs] for event in ("Stop", "Notification", "SessionEnd")}}
     settings.write_text(json.dumps(table))
     code, out, _ = agents.run("hooks", "install", "--notify", "--agent", "claude")
-    assert (code, b"another entry pushes there already" in out) == (0, True)
+    assert (code, b"another hook already sends notifications there" in out) == (0, True)
     assert settings.read_text().count(" notify ") == 3
     assert agents.run("hooks", "status", "--notify")[0] == 1  # codex has none of its hooks
     assert agents.run("hooks", "status", "--notify", "--agent", "claude")[0] == 0
@@ -513,8 +513,8 @@ def test_newcomer_when_the_pages_three_commands_are_typed_then_a_push_comes_and_
         env = {**agents.env, "PATH": f"{Path(COMMAND).parent}:{os.defpath}"}
         ran = subprocess.run(["sh", "-ec", script], env=env, cwd=agents.work, capture_output=True, check=False)
     assert (ran.returncode, ran.stderr) == (0, b"")
-    assert ran.stdout.startswith(b"delivered: the server answered 200\nclaude: ")
-    assert b"\nclaude: 14 hooks stand in " in ran.stdout
+    assert ran.stdout.startswith(b"delivered: the server answered 200\nClaude Code: ")
+    assert b"\nClaude Code: 14 hooks installed in " in ran.stdout
     assert len(topic.got) == 1
 
 
@@ -578,8 +578,8 @@ def test_install_when_settings_are_no_json_then_they_are_left_alone_and_the_othe
     settings.write_text("{ // mine\n}")
     code, out, err = agents.run("hooks", "install")
     assert code == 1
-    assert err.startswith(f"claude: {settings} is left alone: not JSON".encode())
-    assert b"codex: 5 hooks stand" in out
+    assert err.startswith(f"Claude Code: {settings} is left alone: not JSON".encode())
+    assert b"Codex: 5 hooks installed" in out
     assert settings.read_text() == "{ // mine\n}"
     assert agents.run("hooks", "status", "--json")[0] == 1
 

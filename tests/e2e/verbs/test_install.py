@@ -31,11 +31,11 @@ def test_install_when_run_then_a_session_joins_sends_and_polls_by_the_scripts(jo
     code, out, err = joined.run("install")
     assert (code, out) == (
         0,
-        f"{len(SCRIPTS)} of {len(SCRIPTS)} scripts were written into {joined.comm}/bin\n".encode(),
+        f"wrote {len(SCRIPTS)} of {len(SCRIPTS)} scripts to {joined.comm}/bin\n".encode(),
     )
     assert b"export PATH=" in err
     assert b"they run sot-tui" not in err  # it is found here, and more need not be said
-    assert joined.run("install")[1] == f"all {len(SCRIPTS)} scripts stand in {joined.comm}/bin already\n".encode()
+    assert joined.run("install")[1] == f"all {len(SCRIPTS)} scripts are already in {joined.comm}/bin\n".encode()
     assert run(joined, "comm-send.sh", "@beta-box", "two  words 'q'", SOT_TUI_BIN=COMMAND)[:2] == (
         0,
         "  filed -> @beta-box\n",
@@ -51,7 +51,7 @@ def test_script_when_the_box_has_no_sot_tui_then_one_sentence_and_exit_1(box: Bo
     code, _, err = box.run("install", env={**box.env, "PATH": "/usr/bin:/bin"})
     assert code == 0
     told = err.decode().splitlines()[-1]
-    assert told.startswith("  they run sot-tui, which this search path does not have: ")
+    assert told.startswith("  they run sot-tui, which is not on your PATH: ")
     assert f"ln -s {COMMAND} ~/.local/bin/" in told
     said = "comm-poll.sh: sot-tui was not found on this box; install sot-tui here, or let SOT_TUI_BIN name it\n"
     assert run(box, "comm-poll.sh") == (1, "", said)
@@ -76,7 +76,7 @@ def test_install_when_another_client_stands_there_then_one_sentence_and_exit_1(b
     (box.comm / "bin" / "comm-join.sh").write_text("#!/bin/sh\n")
     code, out, err = box.run("install")
     assert (code, out) == (1, b"")
-    assert err.startswith(b"sot-tui install: another install stands in ")
+    assert err.startswith(f"sot-tui install: {box.comm}/bin has another program's scripts".encode())
     assert err.count(b"\n") == 1
     assert box.run("install", "--force")[0] == 0
     assert box.run("install", "--what")[0] == 2
@@ -86,7 +86,7 @@ def test_steward_when_asked_for_then_it_runs_the_notifier_and_nothing_else(box: 
     code, out, _ = box.run("install", "--steward")
     assert (code, out) == (
         0,
-        f"{len(SCRIPTS) + 1} of {len(SCRIPTS) + 1} scripts were written into {box.comm}/bin\n".encode(),
+        f"wrote {len(SCRIPTS) + 1} of {len(SCRIPTS) + 1} scripts to {box.comm}/bin\n".encode(),
     )
     assert run(box, "steward", "notify", "--dry-run", "x", SOT_TUI_BIN=COMMAND) == (
         0,
@@ -101,7 +101,7 @@ def test_steward_when_asked_for_then_it_runs_the_notifier_and_nothing_else(box: 
         assert run(box, "steward", *words, SOT_TUI_BIN=COMMAND) == (2, "", said)
     assert run(box, "steward", "notify")[:2] == (1, "")
     assert box.run("install")[1].startswith(b"all ")
-    assert b"removed, as they are no longer of this install: steward\n" in box.run("install", "--no-steward")[1]
+    assert b"removed scripts that are no longer needed: steward\n" in box.run("install", "--no-steward")[1]
     assert not (box.comm / "bin" / "steward").exists()
     assert box.run("install", "--steward", "--no-steward")[0] == 2
 
@@ -113,7 +113,7 @@ def test_steward_when_the_search_path_has_another_then_it_is_not_put_before_that
     path = {**box.env, "PATH": f"{box.comm}/bin:{tmp_path}:{box.env['PATH']}"}
     code, out, err = box.run("install", "--steward", "--force", env=path)
     assert (code, out) == (1, b"")
-    said = f"sot-tui install: {other} is another program of that name, and nothing was written; it stays the one\n"
+    said = f"sot-tui install: {other} is another program of that name and would be hidden; nothing was written\n"
     assert err == said.encode()
     assert not box.comm.exists()
     other.unlink()

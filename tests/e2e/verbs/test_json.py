@@ -268,25 +268,33 @@ def test_look_when_taken_then_nothing_is_made_stamped_or_written(box: Box, verb:
     assert tree(box) == before
 
 
-def test_doctor_when_all_is_well_then_says_so_line_by_line(joined: Box) -> None:
+def test_doctor_when_all_is_well_then_says_so_briefly(joined: Box) -> None:
     code, out, err = joined.run("doctor")
     lines = out.decode().splitlines()
     assert (code, err) == (0, b"")
-    assert lines[-1] == "all is well"
-    assert {line[:6] for line in lines[:-1]} == {"ok    "}
-    assert f"ok    comm home: {joined.comm} (0700, yours)" in lines
+    assert lines[-2:] == ["", "No problems found."]
+    assert [line.partition(":")[0] for line in lines[:-2]] == ["ok    machine", "ok    your address", "ok    daemon"]
     assert levels(joined) == {}
 
 
-def test_doctor_when_there_is_no_comm_home_then_warns_with_the_command_that_makes_one(box: Box) -> None:
+def test_doctor_when_the_home_is_empty_then_only_json_lists_what_is_not_in_use(box: Box) -> None:
     assert levels(box) == {"comm home": ("warn", "sot-tui join")}
+    listed = {finding["what"] for finding in asked(box, "doctor")["findings"]}
+    assert listed >= {"topology", "relay", "service", "pushes", "hooks of claude", "hooks of codex"}
     code, out, _ = box.run("doctor")
-    assert code == 0
-    assert out.decode().splitlines()[:2] == [
-        f"warn  comm home: {box.comm} is not there yet; the first join makes it",
-        "      next: sot-tui join",
-    ]
-    assert out.endswith(b"\n0 faults, 1 warning\n")
+    assert (code, out.count(b"\n"), b"warn" in out) == (0, 5, False)
+    assert out.endswith(b"\nNo problems found.\n")
+
+
+def test_doctor_when_things_are_wrong_then_faults_lead_with_their_fixes_and_warnings_follow(joined: Box) -> None:
+    joined.comm.joinpath("bin", "comm-poll.sh").unlink()  # checked before the variable
+    joined.env["SOT_INBOX_READ_WAIT_SECS"] = "soon"
+    code, out, _ = joined.run("doctor")
+    problems, passed, summary = (section.splitlines() for section in out.decode().split("\n\n"))
+    assert [line.partition(":")[0] for line in problems[::2]] == ["FAULT environment", "warn  scripts"]
+    assert problems[1::2] == ["      next: unset SOT_INBOX_READ_WAIT_SECS", "      next: sot-tui install"]
+    assert {line[:6] for line in passed} == {"ok    "}
+    assert (code, summary) == (1, ["1 fault, 1 warning"])
 
 
 def test_doctor_when_the_scripts_find_no_command_then_its_step_has_them_find_it(joined: Box) -> None:
@@ -297,7 +305,7 @@ def test_doctor_when_the_scripts_find_no_command_then_its_step_has_them_find_it(
     assert ran.returncode == 1
     step = f"mkdir -p ~/.local/bin && ln -s {COMMAND} ~/.local/bin/"
     assert levels(joined) == {"command": ("warn", step)}
-    assert joined.run("doctor")[1].endswith(b"\n0 faults, 1 warning\n")
+    assert joined.run("doctor")[1].endswith(b"\n1 warning\n")
     subprocess.run(["bash", "-c", step], env=joined.env, check=True)
     assert levels(joined) == {}
     ran = subprocess.run([script], env=joined.env, cwd=joined.work, capture_output=True, check=False)
@@ -417,7 +425,7 @@ def test_doctor_when_a_stamp_lies_in_the_future_then_the_clock_is_doubted(joined
     found = asked(joined, "doctor")
     clock = next(one for one in found["findings"] if one["what"] == "clock")
     assert clock["level"] == "warn"
-    assert clock["fact"].startswith("the stamp of @far-box on far lies ")
+    assert clock["fact"].startswith("the timestamp of @far-box on far is ")
 
 
 def test_doctor_when_it_has_a_terminal_then_judges_it(joined: Box) -> None:
@@ -425,9 +433,9 @@ def test_doctor_when_it_has_a_terminal_then_judges_it(joined: Box) -> None:
     code, seen = joined.on_terminal("doctor")
     text = seen.decode()
     assert code == 0
-    assert "ok    colours: 16 million\r\n" in text
-    assert "ok    signs: UTF-8\r\n" in text
-    assert " size: " in text
+    assert "ok    terminal: xterm-256color\r\n" in text
+    joined.env["LC_ALL"] = "POSIX"
+    assert b"warn  symbols: the locale is not UTF-8" in joined.on_terminal("doctor")[1]
 
 
 def listed(*lines: str) -> Path:
@@ -452,7 +460,7 @@ def test_info_when_boxes_are_listed_then_the_role_and_where_daemons_are_asked(jo
     lines = joined.run("info")[1].decode().splitlines()
     for told in (f"role                      {role}", f"daemon socket             {ways['socket']}"):
         assert told in lines
-    assert "relay                     ssh:atlas" in lines
+    assert "hub                       ssh:atlas" in lines
 
 
 def test_doctor_when_the_list_of_boxes_cannot_be_used_then_its_file_is_named(joined: Box) -> None:

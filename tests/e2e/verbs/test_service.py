@@ -25,7 +25,7 @@ def test_service_when_installed_and_uninstalled_then_each_step_says_what_comes_n
     code, out, _ = box.run("service", "status")
     assert (code, out.decode().splitlines()[0]) == (1, f"{path}: not installed")
     code, out, _ = box.run("service", "install")
-    assert (code, out.decode().splitlines()[0]) == (0, f"{path} was written")
+    assert (code, out.decode().splitlines()[0]) == (0, f"wrote {path}")
     assert out.decode().splitlines()[1].startswith("  next: ")
     assert str(Path(sys.executable).with_name("sotd")) in path.read_text()
     assert f"SOT_COMM_HOME={box.comm}" in path.read_text().replace("</key><string>", "=")
@@ -34,13 +34,13 @@ def test_service_when_installed_and_uninstalled_then_each_step_says_what_comes_n
         0,
         [
             f"{path}: installed",
-            "  its daemon has no sender: the file names no topic",
-            "  nobody does the duties now: a dashboard or `sotd run` takes them",
+            "  its daemon sends no phone notifications: no topic is configured",
+            "  the daemon is not running; the dashboard or `sotd run` starts it",
         ],
     )
     assert f"ok    service: {path}" in box.run("doctor")[1].decode()
     code, out, _ = box.run("service", "uninstall")
-    assert (code, path.exists(), out.decode().splitlines()[0]) == (0, False, f"{path} was removed")
+    assert (code, path.exists(), out.decode().splitlines()[0]) == (0, False, f"removed {path}")
     assert box.run("service", "uninstall")[0] == 0
 
 
@@ -51,21 +51,21 @@ def test_service_when_pushes_are_configured_by_value_then_what_the_daemon_lacks_
         return box.run(*words, env=box.env | more)[1].decode()
 
     secret = {"STEWARD_NTFY_URL": "https://ntfy.example/SECRET"}
-    line = "$STEWARD_NTFY_URL is secret, so no service file holds it and the daemon pushes nothing: "
+    line = "$STEWARD_NTFY_URL is secret, so the service file leaves it out and the daemon sends no notifications: "
     out = said(secret, "service", "install")
     assert line in out
-    assert "name it by STEWARD_NTFY_URL_FILE, and install again\n" in out
+    assert "set STEWARD_NTFY_URL_FILE to the path, and install again\n" in out
     assert "SECRET" not in unit(box).read_text() + out
     out = said(secret, "service", "status")
-    assert "  its daemon has no sender: the file names no topic\n" in out
+    assert "  its daemon sends no phone notifications: no topic is configured\n" in out
     assert line in out
     assert f"warn  service: {line}" in said(secret, "doctor")
     (tmp_path / "topic").write_text(secret["STEWARD_NTFY_URL"])
     mended = {"STEWARD_NTFY_URL_FILE": str(tmp_path / "topic")}
-    assert "installed, from another place or environment" in said(mended, "service", "status")
+    assert "installed from another path or environment" in said(mended, "service", "status")
     assert line not in said(mended, "service", "install")
-    assert "  its daemon has a sender\n" in said(mended, "service", "status")
-    assert "; its daemon has a sender" in said(mended, "doctor")
+    assert "  its daemon sends phone notifications\n" in said(mended, "service", "status")
+    assert "; its daemon sends phone notifications" in said(mended, "doctor")
 
 
 def test_service_when_the_file_is_another_s_then_refused_and_left_as_it_is(box: Box) -> None:
@@ -77,7 +77,7 @@ def test_service_when_the_file_is_another_s_then_refused_and_left_as_it_is(box: 
         assert (code, out) == (1, b"")
         assert err.startswith(b"sot-tui service: ")
     assert path.read_text() == "[Service]\nExecStart=/usr/bin/other\n"
-    assert b"does not say" in box.run("doctor")[1]
+    assert b"lacks " in box.run("doctor")[1]
     assert box.run("service", "install", "--force")[0] == 0
 
 

@@ -115,10 +115,10 @@ def test_modes_when_entries_are_open_then_the_folders_they_are_in_are_closed() -
     assert of(home_checks.of_modes(HOME, [])) == (OK, "")
     found = home_checks.of_modes(HOME, ["inbox", "inbox/a.jsonl", "registry.json"])
     assert of(found) == (WARN, "chmod -R go-rwx /c/inbox /c/registry.json")
-    assert found.fact == "inbox and 2 more are open to others, behind the closed comm home"
+    assert found.fact == "inbox and 2 more are open to others, although /c is private"
     found = home_checks.of_modes(HOME, ["inbox", "inbox/a.jsonl"])
-    assert found.fact == "inbox and 1 more are open to others, behind the closed comm home"
-    assert home_checks.of_modes(HOME, ["inbox"]).fact == "inbox is open to others, behind the closed comm home"
+    assert found.fact == "inbox and 1 more are open to others, although /c is private"
+    assert home_checks.of_modes(HOME, ["inbox"]).fact == "inbox is open to others, although /c is private"
 
 
 def test_modes_when_looked_at_then_what_the_contract_wants_closed_counts_and_nothing_else(comm_home: Path) -> None:
@@ -170,7 +170,7 @@ def test_mount_when_its_locks_are_this_machines_own_then_says_so_and_what_follow
     found = home_checks.of_mount("/c", mount, linux=True)
     told = f"{kind}, nas:/home mounted on /c"
     if why:
-        told += f": its locks exclude no other box ({why}), so every box but one files through the hub"
+        told += f": its locks do not work across machines ({why}), so other machines send through the hub"
     assert (found.level, found.fact) == (WARN if why else OK, told)
 
 
@@ -196,9 +196,9 @@ def test_proof_when_a_field_is_missing_then_warns_with_the_way_to_it(
 
 def test_proof_when_reads_are_not_known_to_be_fresh_then_names_the_mount_if_there_is_one() -> None:
     me = Record("box", "-", "-", "-", "10", "-")
-    for mount, named in ((OVERLAY, "overlay"), (None, "its mount")):
+    for mount, named in ((OVERLAY, "overlay"), (None, "this file system")):
         found = home_checks.of_proof(me, mount, fresh=False)
-        assert found.fact.endswith(f": a read on {named} is not known to be fresh")
+        assert found.fact.endswith(f": reads on {named} may be out of date")
 
 
 @pytest.mark.parametrize(
@@ -219,7 +219,7 @@ def test_command_when_the_scripts_find_it_or_not_then_this(name: str, found: str
 
 
 def test_registry_when_read_or_not_then_this() -> None:
-    assert home_checks.of_registry(HOME, Registry({"agents": {"a": {}}})).fact == "readable, and lists 1 handle"
+    assert home_checks.of_registry(HOME, Registry({"agents": {"a": {}}})).fact == "readable, and lists 1 agent"
     assert of(home_checks.of_registry(HOME, Unread(missing=True, why="x"))) == (WARN, "sot-tui join")
     found = home_checks.of_registry(HOME, Unread(missing=False, why="it is empty"))
     assert of(found) == (FAULT, "mv /c/registry.json /c/registry.json.aside")
@@ -243,7 +243,7 @@ def test_registry_when_it_merely_cannot_be_read_then_it_is_not_moved_aside(found
     """A whole registry that a mode of 000 hid was once to be moved aside: everybody would have lost their handles."""
     judged = home_checks.of_registry(HOME, found)
     assert of(judged) == (FAULT, step)
-    assert ("moved aside" in judged.fact) is step.startswith("mv ")
+    assert ("move it away" in judged.fact) is step.startswith("mv ")
 
 
 def test_registry_when_a_link_leads_nowhere_then_a_join_would_not_make_it() -> None:
@@ -272,7 +272,7 @@ def test_inboxes_when_one_cannot_be_read_then_names_it_and_the_way_to_it() -> No
     denied, pipe = Fault("Permission denied", errno.EACCES), Fault("it is no regular file", errno.ENXIO)
     found = home_checks.of_inboxes(HOME, [("a", denied), ("b", pipe)])
     assert found == (FAULT, "inboxes", "the inbox of @a could not be read: Permission denied, and 1 more",
-                     "chmod 600 /c/inbox/a.jsonl")  # fmt: skip
+                     "chmod 600 /c/inbox/a.jsonl", False)  # fmt: skip
     found = home_checks.of_inboxes(HOME, [("b", pipe)])
     assert found.step == "mv /c/inbox/b.jsonl /c/inbox/b.jsonl.aside"
     assert found.fact == "the inbox of @b could not be read: it is no regular file"
@@ -284,9 +284,9 @@ def test_version_when_it_is_not_ours_then_warns(version: object, level: Level) -
 
 
 def test_version_when_none_is_named_then_that_is_said_and_not_another_one() -> None:
-    update = "this client speaks v1: update all machines"
-    assert home_checks.of_version(None).fact == f"the registry names no version, {update}"
-    assert home_checks.of_version(2).fact == f"the registry names v2, {update}"
+    update = "but this program uses v1: update all machines"
+    assert home_checks.of_version(None).fact == f"the agent list names no version, {update}"
+    assert home_checks.of_version(2).fact == f"the agent list names v2, {update}"
 
 
 HELD = LockLook(LockIs.HELD, ME, 30.0, "dead: same boot, pid 10 is gone", True, "R", "S")
@@ -375,13 +375,13 @@ BRIDGE = (
 @pytest.mark.parametrize(
     ("concern", "standing", "fault", "level", "fact", "step"),
     [
-        (LAB, UP, "", OK, "it leads to hub, and stands for 3m", ""),
+        (LAB, UP, "", OK, "connected to hub for 3m", ""),
         (
             LAB,
             DOWN,
             "",
             FAULT,
-            "it leads to hub, and does not stand for 2h: Permission denied (publickey).; next try in 30 s",
+            "disconnected from hub for 2h: Permission denied (publickey).; next try in 30 s",
             BRIDGE,
         ),
         (
@@ -389,16 +389,16 @@ BRIDGE = (
             DOWN._replace(why="hello refused: no", next_try_s=0),
             "",
             FAULT,
-            "it leads to hub, and does not stand for 2h: hello refused: no; it is just being tried",
+            "disconnected from hub for 2h: hello refused: no; trying again now",
             "ssh -- hub sot-tui doctor",
         ),
-        (LAB, LinkStanding("hub"), "", WARN, "it leads to hub, and is just being tried", "sot-tui doctor"),
+        (LAB, LinkStanding("hub"), "", WARN, "connecting to hub", "sot-tui doctor"),
         (
             LAB,
             LinkStanding(),
             "",
             FAULT,
-            "the list of boxes has a link to hub, and the daemon holds none, as it was when it started: restart it",
+            "the hub is now hub, but the daemon was started with no hub: restart it",
             "sot-tui service status",
         ),
         (
@@ -406,10 +406,10 @@ BRIDGE = (
             None,
             "",
             WARN,
-            "no daemon runs here that holds its link to hub, so mail passes on to no session behind it",
+            "the daemon is not running, so no messages get from hub to agents here",
             "sotd run",
         ),
-        (LAB, None, "it slept", WARN, "how it stands is not known: it slept", "tail /s/events.log"),
+        (LAB, None, "it slept", WARN, "state unknown: it slept", "tail /s/events.log"),
         (HUB, LinkStanding(linked=("lab", "desk")), "", OK, "linked: lab, desk", ""),
         (
             HUB,
@@ -419,13 +419,13 @@ BRIDGE = (
             "not linked: lab, desk; linked: moon",
             "ssh -- lab sot-tui doctor",
         ),
-        (HUB, LinkStanding(missing=("lab",)), "", WARN, "not linked: lab; linked: nobody", "ssh -- lab sot-tui doctor"),
+        (HUB, LinkStanding(missing=("lab",)), "", WARN, "not linked: lab; linked: none", "ssh -- lab sot-tui doctor"),
         (
             HUB,
             None,
             "",
             WARN,
-            "no daemon runs here that takes the links of the other boxes, so mail passes on to no session behind it",
+            "the daemon is not running, so no messages get to agents on other machines",
             "sotd run",
         ),
     ],
@@ -441,11 +441,11 @@ def test_links_when_they_stand_so_then_so_bad_and_the_next_step(
 def test_behind_link_when_the_folder_is_not_known_as_its_own_disk_then_no_offer_is_filed_there() -> None:
     found = daemon_checks.of_behind_link("/c", OVERLAY)
     assert of(found) == (FAULT, "export SOT_COMM_HOME=/a/folder/on/a/local/disk")
-    words = "lies on overlay, not known as this box's own disk, so its daemon is a guest there and files no offer"
+    words = "is on overlay, which may not be a local disk, so messages from the hub are refused"
     assert found.fact == f"/c {words}"
 
 
-# -- this box ---------------------------------------------------------------------------------------------------------
+# -- this machine -----------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -478,7 +478,7 @@ def test_settings_when_there_are_warnings_then_one_finding_each() -> None:
     ]
     assert box_checks.of_settings("/t", (), there=True) == (Finding(OK, "settings", "/t"),)
     absent = "/t does not exist, so the defaults apply"
-    assert box_checks.of_settings("/t", (), there=False) == (Finding(OK, "settings", absent),)
+    assert box_checks.of_settings("/t", (), there=False) == (Finding(OK, "settings", absent, quiet=True),)
 
 
 @pytest.mark.parametrize(
@@ -524,25 +524,25 @@ def test_set_aside_when_its_file_cannot_be_read_then_that_alone_is_worth_a_line(
         (
             Standing(Stand.INCOMPLETE, "/c/bin", "2.0", ("a", "b", "c")),
             WARN,
-            "not there in /c/bin: a, b, c",
+            "missing from /c/bin: a, b, c",
             "sot-tui install",
         ),
         (
             Standing(Stand.INCOMPLETE, "/c/bin", "2.0", ("a", "b", "c", "d")),
             WARN,
-            "not there in /c/bin: a, b, c, …",
+            "missing from /c/bin: a, b, c, …",
             "sot-tui install",
         ),
         (
             Standing(Stand.OTHER_VERSION, "/c/bin", "1.0", ("a",)),
             WARN,
-            "another release wrote those in /c/bin: VERSION says '1.0'",
+            "those in /c/bin are from another release: VERSION says '1.0'",
             "sot-tui install",
         ),
         (
             Standing(Stand.FOREIGN, "/c/bin", "", ("a",)),
             WARN,
-            "another install has its scripts in /c/bin (a); there is no VERSION; ours would replace them",
+            "/c/bin has another program's scripts (a); there is no VERSION; --force replaces them",
             "sot-tui install --force",
         ),
         (Standing(Stand.UNREAD, "/c/bin", fault="no"), FAULT, "/c/bin: no", "ls -la /c/bin"),
@@ -576,43 +576,42 @@ def test_topology_when_it_can_be_used_or_not_then_this() -> None:
     edit = "${EDITOR:-vi} /t"
     assert daemon_checks.of_topology("/t", "hub", Unlisted("no hub")) == (Finding(FAULT, "topology", "no hub", edit),)
     assert daemon_checks.of_topology("/t", "moon", BOXES) == (
-        Finding(FAULT, "topology", "/t does not list this box, moon", edit),
+        Finding(FAULT, "topology", "/t does not list this machine, moon", edit),
     )
-    alone = "this box is on its own: no other machines are set up"
-    assert daemon_checks.of_topology("/t", "hub", None) == (Finding(OK, "topology", alone),)
+    alone = "this machine is on its own: no other machines are set up"
+    assert daemon_checks.of_topology("/t", "hub", None) == (Finding(OK, "topology", alone, quiet=True),)
     assert daemon_checks.of_topology("/t", "hub", BOXES._replace(warnings=("w",))) == (
-        Finding(OK, "topology", "this box is the hub"),
+        Finding(OK, "topology", "this machine is the hub"),
         Finding(WARN, "topology", "/t: w", edit),
     )
 
 
 def test_daemon_and_relay_when_they_are_found_or_not_then_this() -> None:
-    assert daemon_checks.of_daemon("/r/s", "", ("odd",)) == Finding(FAULT, "daemon", "odd", "unset SOT_SPAWN_ENDPOINT")
-    assert daemon_checks.of_daemon("/r/s", "unix:/r/s", ()) == Finding(OK, "daemon", "unix:/r/s")
-    silent = daemon_checks.of_daemon("/r/s", "unix:/r/s", (), "no answer within 2s", "7")
-    said = "unix:/r/s is there, and does not answer: no answer within 2s"
+    assert daemon_checks.of_daemon("", ("odd",)) == Finding(FAULT, "daemon", "odd", "unset SOT_SPAWN_ENDPOINT")
+    assert daemon_checks.of_daemon("unix:/r/s", ()) == Finding(OK, "daemon", "running at unix:/r/s")
+    silent = daemon_checks.of_daemon("unix:/r/s", (), "no answer within 2s", "7")
+    said = "unix:/r/s does not answer: no answer within 2s"
     assert silent == Finding(FAULT, "daemon", said, "kill -CONT 7; kill 7")
-    assert daemon_checks.of_daemon("/r/s", "unix:/r/s", (), "no answer within 2s").step.startswith("pgrep ")
-    other = daemon_checks.of_daemon("/r/s", "unix:/r/s", (), "hello refused: it serves /a", "7")
+    assert daemon_checks.of_daemon("unix:/r/s", (), "no answer within 2s").step.startswith("pgrep ")
+    other = daemon_checks.of_daemon("unix:/r/s", (), "hello refused: it serves /a", "7")
     assert (other.level, other.step) == (WARN, "sot-tui info"), "one that answers is not to be killed"
-    assert daemon_checks.of_daemon("/r/s", "", ()).fact.startswith("none listens at /r/s; ")
-    assert daemon_checks.of_daemon("", "", ()).fact.startswith("none listens at any path; ")
+    assert daemon_checks.of_daemon("", ()).fact.startswith("not running; ")
     unset = "unset SOT_RELAY_ENDPOINT SOT_SPAWN_ENDPOINT"
     assert daemon_checks.of_relay("", ("odd",)) == Finding(WARN, "relay", "odd", unset)
     assert daemon_checks.of_relay("ssh:hub", ()) == Finding(OK, "relay", "ssh:hub")
     gone = daemon_checks.of_relay("unix:/r/sot-relay.sock", (), "/r/sot-relay.sock", "hub")
-    fact = "unix:/r/sot-relay.sock is not there: nothing carries the socket of hub to this box"
+    fact = "unix:/r/sot-relay.sock does not exist: the socket of hub is not forwarded to this machine"
     step = "ssh -f -N -L /r/sot-relay.sock:$(ssh -- hub sotd session-socket-path sot) -- hub"
     assert gone == Finding(FAULT, "relay", fact, step)
-    assert daemon_checks.of_relay("", ()).fact == "the hub is this box, where no daemon listens"
+    assert daemon_checks.of_relay("", ()).fact == "this machine is the hub, and its daemon is not running"
 
 
 # -- the notifier -----------------------------------------------------------------------------------------------------
 
 PUSHES = Notifier(True, False, "daemon, pid 7", "", False, 0, "delivered", False)
-CONFIGURED = "a sender is configured; served by the daemon, pid 7; last push: "
+CONFIGURED = "on; sent by the daemon, pid 7; last one: "
 HELD_BACK = Notifier(False, False, "", "22:00-07:00", True, 2, "", False)
-NO_SENDER = Finding(OK, "pushes", "no sender is configured, so nothing is pushed and no hook is served")
+NO_SENDER = Finding(OK, "pushes", "off: no topic is configured", quiet=True)
 
 
 @pytest.mark.parametrize(
@@ -627,11 +626,7 @@ NO_SENDER = Finding(OK, "pushes", "no sender is configured, so nothing is pushed
         ),
         pytest.param(
             PUSHES._replace(served_by="", last=""),
-            [
-                Finding(
-                    OK, "pushes", "a sender is configured; each hook sends by itself: nothing serves; last push: none"
-                )
-            ],
+            [Finding(OK, "pushes", "on; sent by each agent's hooks; last one: none")],
             id="not-served",
         ),
         pytest.param(
@@ -655,7 +650,7 @@ NO_SENDER = Finding(OK, "pushes", "no sender is configured, so nothing is pushed
         ),
         pytest.param(
             HELD_BACK._replace(held=None),
-            [NO_SENDER, Finding(WARN, "quiet hours", "what is held back cannot be read", "sot-tui info")],
+            [NO_SENDER, Finding(WARN, "quiet hours", "the held notifications cannot be read", "sot-tui info")],
             id="unreadable",
         ),
     ],
@@ -664,20 +659,20 @@ def test_notifier_when_pushes_stand_so_then_this(found: Notifier, expected: list
     assert list(notifier_checks.of_notifier(found)) == expected
 
 
-KEEPS = "; it keeps what it was started with"
-ANOTHER = "sends to another topic, or with another token, than this environment names"
+KEEPS = "; it keeps the settings it started with"
+ANOTHER = "uses a different topic or token than this shell"
 BY_HAND = Unlike(7, "daemon", managed=False, sends=True, same=False, settings="")
 
 
 @pytest.mark.parametrize(
     ("found", "here", "level", "fact", "step"),
     [
-        pytest.param(BY_HAND, True, WARN, f"the daemon of pid 7 {ANOTHER}{KEEPS}", "kill 7 && sot-tui", id="another"),
+        pytest.param(BY_HAND, True, WARN, f"the daemon (pid 7) {ANOTHER}{KEEPS}", "kill 7 && sot-tui", id="another"),
         pytest.param(
             BY_HAND,
             False,
             OK,
-            f"the daemon of pid 7 has a sender, and this environment names none{KEEPS}",
+            f"the daemon (pid 7) has a topic, but this shell has none{KEEPS}",
             "",
             id="only-there",
         ),
@@ -685,7 +680,7 @@ BY_HAND = Unlike(7, "daemon", managed=False, sends=True, same=False, settings=""
             BY_HAND._replace(what="notifyd", sends=False),
             True,
             WARN,
-            f"the notifyd of pid 7 has no sender, and this environment names one{KEEPS}",
+            f"the notifyd (pid 7) has no topic, but this shell has one{KEEPS}",
             "kill 7 && sot-tui notifyd",
             id="only-here",
         ),
@@ -693,7 +688,8 @@ BY_HAND = Unlike(7, "daemon", managed=False, sends=True, same=False, settings=""
             BY_HAND._replace(what="dashboard", same=True, settings="/o.toml"),
             False,
             WARN,
-            f"the dashboard of pid 7 reads its quiet hours in /o.toml{KEEPS}, until you close it (q) and open it again",
+            f"the dashboard (pid 7) reads its quiet hours from /o.toml{KEEPS}, "
+            "until you close it (q) and open it again",
             "sot-tui",
             id="other-settings",
         ),
@@ -701,7 +697,7 @@ BY_HAND = Unlike(7, "daemon", managed=False, sends=True, same=False, settings=""
             BY_HAND._replace(managed=True, settings="/o.toml"),
             True,
             WARN,
-            f"the daemon of pid 7 {ANOTHER} and reads its quiet hours in /o.toml{KEEPS}",
+            f"the daemon (pid 7) {ANOTHER} and reads its quiet hours from /o.toml{KEEPS}",
             "sot-tui service install && systemctl --user daemon-reload && systemctl --user restart sotd.service",
             id="both-of-a-service",
         ),
@@ -732,9 +728,9 @@ def test_hooks_when_they_stand_so_then_this(found: Hooks, expected: tuple[Level,
     assert of(hook_checks.of_hooks(found)) == expected
 
 
-@pytest.mark.parametrize(("missing", "stand"), [(6, "none of 6"), (5, "only 1 of 6"), (1, "only 5 of 6")])
+@pytest.mark.parametrize(("missing", "stand"), [(6, "not"), (5, "only 1 of 6"), (1, "only 5 of 6")])
 def test_hooks_when_some_are_missing_then_says_how_many_stand(missing: int, stand: str) -> None:
-    assert hook_checks.of_hooks(HOOKS._replace(missing=missing)).fact.startswith(f"{stand} are in ")
+    assert hook_checks.of_hooks(HOOKS._replace(missing=missing)).fact.startswith(f"{stand} installed in ")
 
 
 # -- the terminal -----------------------------------------------------------------------------------------------------
@@ -770,11 +766,11 @@ def test_terminal_when_it_can_do_so_much_then_this(seen: Terminal, ascii_signs: 
 @pytest.mark.parametrize(
     ("size", "level", "words"),
     [
-        ((50, 15), WARN, "50x15 has too little room"),
-        ((49, 16), WARN, "49x16 has too little room"),
-        ((50, 16), OK, "50x16: the narrow layout"),
-        ((79, 24), OK, "79x24: the narrow layout"),
-        ((80, 23), OK, "80x23: the narrow layout"),
+        ((50, 15), WARN, "50x15 is too small"),
+        ((49, 16), WARN, "49x16 is too small"),
+        ((50, 16), OK, "50x16: narrow layout"),
+        ((79, 24), OK, "79x24: narrow layout"),
+        ((80, 23), OK, "80x23: narrow layout"),
         ((80, 24), OK, "80x24"),
     ],
 )

@@ -97,7 +97,7 @@ def test_install_when_one_of_ours_is_older_or_closed_then_it_is_set_right(home: 
 def test_install_when_another_client_stands_there_then_refused_and_nothing_is_written(home: Home) -> None:
     another_install(home, "comm-join.sh", "comm-matrix.sh")
     before = {path: path.read_bytes() for path in bin_of(home).iterdir()}
-    with pytest.raises(Refused, match=r"another install stands in .*/bin \(comm-join\.sh\), and nothing was written"):
+    with pytest.raises(Refused, match=r"/bin has another program's scripts \(comm-join\.sh\); nothing was written"):
         install(home, "1.2.3")
     assert {path: path.read_bytes() for path in bin_of(home).iterdir()} == before
     assert not Path(home.path, "VERSION").exists()
@@ -141,7 +141,7 @@ def test_install_when_the_folder_is_a_link_then_refused_even_by_force(home: Home
     checkout.mkdir()
     Path(home.path).mkdir()
     bin_of(home).symlink_to(checkout)
-    with pytest.raises(Refused, match="no folder of its own"):
+    with pytest.raises(Refused, match="not a folder"):
         install(home, "1.2.3", force=True)
     assert os.listdir(checkout) == []
 
@@ -231,7 +231,7 @@ def test_steward_when_another_program_bears_the_name_then_refused_even_by_force(
     bin_of(home).mkdir(parents=True)
     bin_of(home).joinpath(STEWARD).symlink_to(theirs)
     for force in (False, True):
-        with pytest.raises(Refused, match=r"another steward stands in .*/bin, and nothing was written"):
+        with pytest.raises(Refused, match=r"/bin has another program named steward, .*; nothing was written"):
             install(home, "1.2.3", force=force, steward=True)
     assert os.listdir(bin_of(home)) == [STEWARD]
     assert theirs.read_text() == THEIRS

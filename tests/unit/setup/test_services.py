@@ -142,23 +142,23 @@ def test_secrets_when_they_are_there_by_value_alone_then_said_with_what_to_do() 
     files = {"STEWARD_NTFY_URL_FILE": "/t", "STEWARD_NTFY_TOKEN_FILE": "/k"}
     assert services.left_out({}) == services.left_out(files) == services.left_out({**url, **token, **files}) == ()
     assert services.said_of(services.left_out({**url, "STEWARD_NTFY_TOKEN_FILE": "/k"})) == (
-        "$STEWARD_NTFY_URL is secret, so no service file holds it and the daemon pushes nothing: "
-        "put it into a file of yours alone (0600), name it by STEWARD_NTFY_URL_FILE"
+        "$STEWARD_NTFY_URL is secret, so the service file leaves it out and the daemon sends no notifications: "
+        "put it in a private file (0600), set STEWARD_NTFY_URL_FILE to the path"
     )
     both = services.said_of(services.left_out({**url, **token}))
     assert both.startswith("$STEWARD_NTFY_URL and $STEWARD_NTFY_TOKEN are secret, ")
     assert both.endswith(
-        "put each into a file of yours alone (0600), name it by STEWARD_NTFY_URL_FILE and STEWARD_NTFY_TOKEN_FILE"
+        "put each in a private file (0600), set STEWARD_NTFY_URL_FILE and STEWARD_NTFY_TOKEN_FILE to the path"
     )
     only = services.said_of(services.left_out({**token, "STEWARD_NTFY_URL_FILE": "/t"}))
-    assert "and the daemon sends without it: put it into" in only
+    assert "and the daemon sends without it: put it in " in only
 
 
 def test_service_when_a_value_cannot_be_written_down_then_refused() -> None:
     for more in ({"PATH": "/a\n[Service]\nExecStart=/evil"}, {"SOT_COMM_HOME": "/a\udcff"}):
-        with pytest.raises(Refused, match="holds what no service file can"):
+        with pytest.raises(Refused, match="contains an unprintable character"):
             services.service(environ(**more), SOTD, "linux")
-    with pytest.raises(Refused, match="sotd holds"):
+    with pytest.raises(Refused, match="sotd contains"):
         services.service(environ(), "/a\tb", "linux")
 
 
@@ -197,9 +197,9 @@ def test_file_when_another_hand_wrote_or_changed_it_then_neither_written_over_no
     path.write_text(text)
     stand = Stand.CHANGED if how == "changed" else Stand.FOREIGN
     assert services.look(home.disk, one).stand is stand
-    with pytest.raises(Refused, match=f"is {stand.value}, and nothing was written; --force writes over it"):
+    with pytest.raises(Refused, match=f"is {stand.value}; nothing was written; --force overwrites it"):
         services.install(home, one)
-    with pytest.raises(Refused, match=f"is {stand.value}, and stays"):
+    with pytest.raises(Refused, match=f"is {stand.value}, so it was kept"):
         services.uninstall(home, one)
     assert path.read_text() == text
     assert services.install(home, one, force=True) is True
@@ -213,7 +213,7 @@ def test_uninstall_when_it_is_enabled_then_refused_with_the_command_that_stops_i
     wants.mkdir()
     (wants / "sotd.service").symlink_to(one.path)
     assert services.look(home.disk, one).enabled
-    with pytest.raises(Refused, match=r"first: systemctl --user disable --now sotd\.service"):
+    with pytest.raises(Refused, match=r"first run: systemctl --user disable --now sotd\.service"):
         services.uninstall(home, one)
     (wants / "sotd.service").unlink()
     assert services.uninstall(home, one)

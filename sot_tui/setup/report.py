@@ -1,0 +1,91 @@
+"""Formats the findings of `sot-tui doctor` for the user: problems first, then the features that are in use.
+
+`--json` lists every finding under its `what`. This report renames those, and leaves out unused features and internals
+that work.
+"""
+
+from __future__ import annotations
+
+from sot_tui.agents.catalog import SHIPPED
+from sot_tui.base.text import visible
+from sot_tui.setup.checks.finding import Finding, Level
+
+_TITLES = {
+    "comm home": "message folder",
+    "cursors": "unread messages",
+    "doors": "agents",
+    "filing mail": "message delivery",
+    "host": "machine",
+    "host name": "machine name",
+    "left behind": "old data",
+    "linger": "logout",
+    "link": "link to the hub",
+    "links": "other machines",
+    "modes": "permissions",
+    "mount": "file system",
+    "operator": "your address",
+    "proof of death": "stale locks",
+    "pushes": "phone notifications",
+    "registry": "agent list",
+    "registry lock": "agent list lock",
+    "relay": "hub",
+    "room": "disk space",
+    "set aside": "snoozed agents",
+    "signs": "symbols",
+    "size": "terminal size",
+    "state root": "data folder",
+    "topology": "machines",
+}
+_AGENT_TITLES = {
+    "doors of": "{}",
+    "hooks of": "{} hooks",
+    "files of": "{} files",
+    "plugin of": "{} plugin",
+    "answers to": "{} answers",
+    "mail to": "{} messages",
+}
+_SILENT_WHEN_OK = frozenset(
+    {
+        "clock",
+        "command",
+        "scripts",
+        "state root",
+        "protocol",
+        "relay",
+        "linger",
+        "clipboard",
+        "colours",
+        "signs",
+        "size",
+    }
+    | {"comm home", "modes", "mount", "room", "proof of death", "registry", "registry lock", "filing mail", "inboxes"}
+)
+
+
+def format_report(findings: list[Finding]) -> str:
+    """Return the faults, the warnings, the checks that passed and a summary, in that order."""
+    faults, warnings, passed = (
+        [finding for finding in findings if finding.level is level and _is_shown(finding)]
+        for level in (Level.FAULT, Level.WARN, Level.OK)
+    )
+    sections = ["".join(map(_format_finding, section)) for section in (faults + warnings, passed) if section]
+    problems = {"fault": faults, "warning": warnings}
+    counts = [f"{len(items)} {noun}{'' if len(items) == 1 else 's'}" for noun, items in problems.items() if items]
+    return "\n".join([*sections, f"{', '.join(counts) or 'No problems found.'}\n"])
+
+
+def _is_shown(finding: Finding) -> bool:
+    return not finding.quiet and not (finding.level is Level.OK and finding.what in _SILENT_WHEN_OK)
+
+
+def _format_finding(finding: Finding) -> str:
+    line = f"{finding.level.value:<6}{visible(f'{_format_title(finding.what)}: {finding.fact}')}\n"
+    return f"{line}      next: {visible(finding.step)}\n" if finding.step else line
+
+
+def _format_title(what: str) -> str:
+    for prefix, template in _AGENT_TITLES.items():
+        if what.startswith(f"{prefix} "):
+            key, space, account = what.removeprefix(f"{prefix} ").partition(" ")
+            return template.format(SHIPPED[key].name) + space + account
+    return _TITLES.get(what, what)
