@@ -1,1 +1,1 @@
-"""One question to a daemon, one answer; and the machines that can be asked."""
+"""The client side of the daemon protocol: requests, endpoints, and routes to other machines."""

@@ -1,8 +1,8 @@
-"""The bridge between standard input and output and a daemon on this box (docs/wire.md).
+"""Connects standard input and output to a local daemon's socket (docs/wire.md).
 
-A script, or another box over ssh, speaks to a daemon by way of it. Output carries the daemon's bytes and nothing else,
-each as it comes; the end of the input closes the side of the daemon at once, and so does its own end. Not a byte is
-sent before it is known that our own account listens. Nothing here waits for one side with bytes of the other in hand.
+Scripts use this bridge, as do other machines over ssh. Standard output carries only the daemon's bytes, unbuffered. The
+bridge closes as soon as either side ends. Nothing is sent until the listener is known to run as the same user. Both
+directions are non-blocking, so neither can stall the other.
 """
 
 from __future__ import annotations
@@ -19,14 +19,17 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 CONNECT_SECS = 5.0
-"""Seconds for which a daemon's full queue is waited for."""
+"""How long to keep trying while the daemon's accept queue is full."""
 _CHUNK = 1 << 16
 _SURE = 4096
-"""Bytes that a pipe which can be written to takes without waiting (POSIX, PIPE_BUF)."""
+"""A writable pipe accepts this many bytes without blocking (POSIX PIPE_BUF)."""
 
 
 def run(home: Home, path: str, source: int = 0, target: int = 1) -> str:
-    """Bridge two descriptors to the daemon at `path` until either side ends; return what went wrong, if anything."""
+    """Copy data between two descriptors and the daemon's socket until either side closes.
+
+    Return an error message, or "" after a clean close.
+    """
     connection = wire.connected(home.clock, path, home.clock.monotonic() + CONNECT_SECS)
     if isinstance(connection, str):
         return connection or f"{path}: nobody answers there"
@@ -46,7 +49,7 @@ def _carried(connection: socket, source: int, target: int) -> str:
     while True:
         if ended and not to_target:
             return ""
-        # Input is read when what was read before is on its way, so that at its end nothing is left to be sent.
+        # Read more input only after the previous chunk was sent, so that nothing is pending at end of input.
         reading = ([source] if not to_daemon else []) + ([daemon] if not to_target and not ended else [])
         writing = ([daemon] if to_daemon else []) + ([target] if to_target else [])
         readable, writable, _ = select.select(reading, writing, [])

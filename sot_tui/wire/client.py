@@ -1,9 +1,9 @@
-"""One question to a daemon, and its one answer (docs/wire.md).
+"""Sends one request to a daemon and reads its response (docs/wire.md).
 
-A frame is one line of compact JSON, its fields in the order `v,id,kind,op,payload`, at most a mebibyte. Hello and
-request leave in one burst, both with id 1, and the answer is the first response that names the request's op. Once it
-has arrived, errors from the transport no longer matter (RES-06). Before a byte is sent, the account that listens is
-known to be our own. Nothing is asked twice here, and nobody is waited for past the window.
+A frame is one line of compact JSON of at most 1 MiB, with fields in the order `v,id,kind,op,payload`. The hello and the
+request are sent together, both with id 1. The first response with the request's op is the answer; transport errors
+after it are ignored (RES-06). Nothing is sent until the listener is known to run as the same user. Requests are never
+retried and always have a timeout.
 """
 
 from __future__ import annotations
@@ -28,82 +28,80 @@ if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
 
 PROTOCOL = 3
-"""The number of the protocol that both sides have to name (docs/wire.md)."""
+"""The protocol version, on which both sides must agree (docs/wire.md)."""
 FRAME_LIMIT = 1 << 20
-"""Bytes of one frame, its newline not counted (docs/wire.md)."""
+"""The maximum frame size in bytes, without the newline (docs/wire.md)."""
 WINDOW_SECS = 10.0
-"""Seconds in which an answer is read; `$SOT_SEND_TIMEOUT`, else `$SEND_TIMEOUT`, sets others (docs/wire.md)."""
+"""The default response timeout. `$SOT_SEND_TIMEOUT`, or else `$SEND_TIMEOUT`, overrides it (docs/wire.md)."""
 NOT_LISTENING = "no daemon is listening (`sotd run` starts one)"
 
 _CHUNK = 1 << 16
 _NUMBER_LIMIT = (1 << 64) - 1
-"""The highest id of a request: what the widest of the usual whole numbers holds."""
 _BUSY_PAUSE_S = 0.02
-"""Between two tries at a socket whose queue is full."""
+"""The delay between connection attempts while the socket's accept queue is full."""
 _QUOTED_LIMIT = 200
-"""Characters of a payload that a sentence quotes."""
 _STDERR_LIMIT = 4096
-"""Bytes of what a transport says when no answer came."""
+"""How many bytes of ssh's stderr to report when no response arrives."""
 
 _SSH = ("ssh", "-T", "-o", "BatchMode=yes", "-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=3")
 OWN_CONNECTION = ("-o", "ControlMaster=no", "-o", "ControlPath=none")
-"""What keeps a connection from being another one's, whatever the person's own settings say: each ends by itself."""
+"""Options that turn off ssh connection sharing, even if the user's ssh config enables it."""
 _PRELUDE = 'PATH="$HOME/.local/share/sot/bin:$HOME/.cargo/bin:$HOME/.local/bin:$PATH"'
 
 
 class Caller(NamedTuple):
-    """Who asks, as the hello says it."""
+    """The client's identity, as sent in the hello frame."""
 
     host: str
-    """The declared host."""
+    """The host name that the client declares."""
     name: str
     """The session's handle; empty when it has none."""
     role: str
-    """`agent` in a row, else `cli`."""
+    """`agent` inside a row, otherwise `cli`."""
     comm_home: str = ""
-    """The comm home, so that a daemon of this box that serves another one refuses; empty: it is not said."""
+    """Lets a local daemon refuse the request if it serves a different comm home. Not sent if empty."""
 
 
 def caller(environ: Mapping[str, str], host: str, name: str, comm_home: str = "") -> Caller:
-    """Return who this process is to a daemon."""
+    """Return the identity that this process presents to a daemon."""
     return Caller(host, name, "agent" if environ.get("SOT_WORKSPACE") else "cli", comm_home)
 
 
 class Answer(NamedTuple):
-    """The daemon answered; what it said."""
+    """A response from the daemon, either a success or a refusal."""
 
     payload: dict[str, Any]
 
     @property
     def error(self) -> str:
-        """The daemon's own sentence when it refuses, else nothing."""
-        said = self.payload.get("error")
-        if said is None:
+        """The daemon's error message, or "" if it did not refuse."""
+        error = self.payload.get("error")
+        if error is None:
             return ""
-        return said if isinstance(said, str) and said else shown(said)
+        return error if isinstance(error, str) and error else shown(error)
 
     @property
     def code(self) -> str:
-        """The code of a refusal, when it has one."""
+        """The error code of a refusal, or "" if there is none."""
         return jsonline.text_at(self.payload, "code")
 
 
 class NoAnswer(NamedTuple):
-    """There is no answer, and nothing is known of what was asked, unless `unsent` says that it never left."""
+    """A request that got no response. The daemon may still have carried it out, unless `unsent` is set."""
 
     why: str
-    """The reason, as the one result words it."""
+    """The error message to show to the user."""
     unsent: bool = False
 
 
 class Frame(NamedTuple):
-    """One frame as it was read."""
+    """A decoded frame of the daemon protocol."""
 
     kind: str
     op: str
     payload: Any
     number: int = -1
-    """The request's id; -1 where the frame has none that is a whole number."""
+    """The request id, or -1 if the frame has no valid integer id."""
 
     @property
     def blob_bytes(self) -> int:
@@ -114,42 +112,42 @@ class Frame(NamedTuple):
 
 
 class _Transport(Protocol):
-    """A way to a daemon that is open."""
+    """An open connection to a daemon, over a Unix socket or ssh."""
 
     def send(self, data: bytes, seconds: float) -> None:
-        """Send all of it, or raise OSError."""
+        """Send all of `data`. Raises OSError on failure."""
 
     def receive(self, seconds: float) -> bytes:
-        """Return what came, "" at the end; raise OSError, TimeoutError when nothing came in time."""
+        """Return the next bytes, or b"" at end of stream. Raises TimeoutError or another OSError."""
 
     def close(self) -> str:
-        """End it, and return what it has to say when no answer came."""
+        """Close the connection and return any diagnostic output, to be shown if no response arrived."""
 
 
 def encode(number: int, kind: str, op: str, payload: Mapping[str, Any], rev: int | None = None) -> bytes:
-    """Return one frame with its newline; what is no text becomes U+FFFD, as in an inbox line."""
+    """Encode a frame as a JSON line. Invalid Unicode becomes U+FFFD, as in inbox lines."""
     revision = {} if rev is None else {"rev": rev}
     text = jsonline.compact({"v": 1, "id": number, "kind": kind, "op": op, **revision, "payload": payload})
     return frames.utf8(text) + b"\n"
 
 
 def decode(line: bytes) -> Frame | None:
-    """Return the frame in a line, or None when it is no envelope of this version."""
+    """Parse a line as a frame. Return None if it is not a valid version 1 envelope."""
     try:
-        found = jsonline.decode_object(line)
+        fields = jsonline.decode_object(line)
     except jsonline.NotStrict:
         return None
-    kind, op = found.get("kind"), found.get("op")
-    if found.get("v") != 1 or not isinstance(kind, str) or not isinstance(op, str) or "payload" not in found:
+    kind, op = fields.get("kind"), fields.get("op")
+    if fields.get("v") != 1 or not isinstance(kind, str) or not isinstance(op, str) or "payload" not in fields:
         return None
-    number = found.get("id")
+    number = fields.get("id")
     if not isinstance(number, int) or isinstance(number, bool) or not 0 <= number <= _NUMBER_LIMIT:
         number = -1
-    return Frame(kind, op, found["payload"], number)
+    return Frame(kind, op, fields["payload"], number)
 
 
 def window(environ: Mapping[str, str]) -> float:
-    """Return the seconds in which most answers are read; raises Misuse when a variable makes no sense."""
+    """Return the default response timeout in seconds. Raises Misuse if the environment sets an invalid one."""
     name = "SOT_SEND_TIMEOUT" if environ.get("SOT_SEND_TIMEOUT") else "SEND_TIMEOUT"
     return seconds_said(environ, name, WINDOW_SECS)
 
@@ -157,64 +155,67 @@ def window(environ: Mapping[str, str]) -> float:
 def ask(
     clock: Clock,
     endpoint: str,
-    asker: Caller,
+    identity: Caller,
     op: str,
     payload: Mapping[str, Any],
     seconds: float,
     *,
     who: str = "the daemon",
 ) -> Answer | NoAnswer:
-    """Ask the daemon at `endpoint` once, over a connection of its own, and return its answer; `who` names it."""
+    """Send one request to the daemon at `endpoint` over a new connection, and return its response.
+
+    `daemon_name` is used in error messages.
+    """
     request = encode(1, "req", op, payload)
     if len(request) - 1 > FRAME_LIMIT:
         return NoAnswer(f"frame envelope is {len(request) - 1} bytes; cap is {FRAME_LIMIT}", unsent=True)
-    silent = f"{who} did not answer at {endpoint}"
+    no_response = f"{who} did not answer at {endpoint}"
     deadline = clock.monotonic() + seconds
-    opened = _open(clock, endpoint, deadline)
-    if isinstance(opened, str):
-        return NoAnswer(f"{silent}: {opened}" if opened else silent, unsent=True)
-    why, found = "", None
+    transport = _open(clock, endpoint, deadline)
+    if isinstance(transport, str):
+        return NoAnswer(f"{no_response}: {transport}" if transport else no_response, unsent=True)
+    reason, response = "", None
     try:
-        opened.send(_hello(asker, endpoint) + request, max(0.0, deadline - clock.monotonic()))
+        transport.send(_hello(identity, endpoint) + request, max(0.0, deadline - clock.monotonic()))
     except OSError as error:
-        why = _said(error)  # a daemon that refuses may close before it has read all: its word may be there
+        reason = _said(error)  # a daemon may refuse and close early, so still try to read
     try:
-        found = _answer_in(_frames(clock, opened, deadline), op)
-    except OSError as error:  # the window passed, or the way broke
-        why = why or _said(error)
+        response = _answer_in(_frames(clock, transport, deadline), op)
+    except OSError as error:  # timeout or broken connection
+        reason = reason or _said(error)
     finally:
-        why = opened.close() or why
-    if found is None:
-        return NoAnswer(f"{silent}: {why}" if why else silent)
-    return found
+        reason = transport.close() or reason
+    if response is None:
+        return NoAnswer(f"{no_response}: {reason}" if reason else no_response)
+    return response
 
 
-def _hello(asker: Caller, endpoint: str) -> bytes:
-    # Another box's daemon has another comm home, by another path or by the same.
-    comm_home = asker.comm_home if endpoint.startswith("unix:") else ""
-    return hello(asker._replace(comm_home=comm_home))
+def _hello(identity: Caller, endpoint: str) -> bytes:
+    # Comm home paths cannot be compared across machines, so the path is sent only to a local daemon.
+    comm_home = identity.comm_home if endpoint.startswith("unix:") else ""
+    return hello(identity._replace(comm_home=comm_home))
 
 
-def hello(asker: Caller, client_id: str = "sot-comm") -> bytes:
+def hello(identity: Caller, client_id: str = "sot-comm") -> bytes:
     """Return the first frame of a connection; `client_id` names the client in logs."""
-    said = {
+    payload = {
         "client_id": client_id,
         "last_seen_revision": 0,
         "protocol": PROTOCOL,
         "app_version": "comm",
-        "host": asker.host,
+        "host": identity.host,
         "os_user": f"uid:{os.geteuid()}",
-        "role": asker.role,
-        "name": asker.name,
-        **({"comm_home": asker.comm_home} if asker.comm_home else {}),
+        "role": identity.role,
+        "name": identity.name,
+        **({"comm_home": identity.comm_home} if identity.comm_home else {}),
     }
-    return encode(1, "req", "hello", said)
+    return encode(1, "req", "hello", payload)
 
 
 def _answer_in(frames: Iterator[Frame], op: str) -> Answer | NoAnswer | None:
-    """Return the answer to `op`, the refusal that stands in its place, or None when the daemon ended without either.
+    """Return the response to `op`, a refusal of the hello, or None if the stream ends without either.
 
-    An older daemon refuses a hello for the protocol and answers all the same, so that refusal waits for the answer.
+    An older daemon refuses the hello with a protocol mismatch but still answers, so reading continues in that case.
     """
     refused: NoAnswer | None = None
     try:
@@ -234,30 +235,29 @@ def _answer_in(frames: Iterator[Frame], op: str) -> Answer | NoAnswer | None:
     return refused
 
 
-def _frames(clock: Clock, opened: _Transport, deadline: float) -> Iterator[Frame]:
-    """Yield the frames that come until the deadline; raises OSError, TimeoutError when it has passed.
+def _frames(clock: Clock, transport: _Transport, deadline: float) -> Iterator[Frame]:
+    """Yield incoming frames. Raises TimeoutError at the deadline, or another OSError.
 
-    A line that is no frame is passed over, as a login's greeting before the first one; after one that has no end within
-    the limit nothing can be read any more.
+    Lines that are not frames, such as a login banner, are skipped. A line over the size limit ends the stream.
     """
-    held, skip = b"", 0
+    buffer, skip = b"", 0
     while True:
-        left = deadline - clock.monotonic()
-        if left <= 0:
+        remaining = deadline - clock.monotonic()
+        if remaining <= 0:
             raise TimeoutError
-        part = opened.receive(left)
-        if not part:
+        chunk = transport.receive(remaining)
+        if not chunk:
             return
-        held += part
+        buffer += chunk
         while True:
-            gone = min(skip, len(held))
-            held, skip = held[gone:], skip - gone
-            line, newline, rest = held.partition(b"\n")
+            skipped = min(skip, len(buffer))
+            buffer, skip = buffer[skipped:], skip - skipped
+            line, newline, rest = buffer.partition(b"\n")
             if len(line) > FRAME_LIMIT:
                 return
             if not newline:
                 break
-            held = rest
+            buffer = rest
             frame = decode(line)
             if frame is not None:
                 skip = frame.blob_bytes
@@ -265,19 +265,19 @@ def _frames(clock: Clock, opened: _Transport, deadline: float) -> Iterator[Frame
 
 
 def why_not_ok(answer: Answer | NoAnswer) -> str:
-    """Return why a request is not known to be done; empty only for the daemon's own ok."""
+    """Return an error message for a response, or "" if the daemon explicitly confirmed success."""
     if isinstance(answer, NoAnswer):
         return answer.why
     return answer.error or ("" if answer.payload.get("ok") is True else neither(answer.payload))
 
 
 def neither(payload: object) -> str:
-    """Return the sentence about an answer that says neither yes nor no."""
+    """Return the error message for a response that is neither a success nor a refusal."""
     return f"the daemon answered neither ok nor a refusal: {shown(payload)}"
 
 
 def shown(payload: object) -> str:
-    """Return a payload as a sentence quotes it: compact, one line, and not without end."""
+    """Format a payload as one truncated line of JSON, for use in an error message."""
     text = jsonline.compact(payload)
     return text if len(text) <= _QUOTED_LIMIT else text[:_QUOTED_LIMIT] + "…"
 
@@ -286,22 +286,22 @@ def _said(error: OSError) -> str:
     return "" if isinstance(error, TimeoutError) else error.strerror or str(error)
 
 
-# -- the ways -----------------------------------------------------------------------------------------------------
+# Transports
 
 
 def _open(clock: Clock, endpoint: str, deadline: float) -> _Transport | str:
-    """Open the way to an endpoint, or say why it cannot be."""
-    where = endpoints.parsed(endpoint)
-    if where is None:
+    """Connect to an endpoint. Return an error message on failure."""
+    address = endpoints.parsed(endpoint)
+    if address is None:
         return "this version cannot dial it"
-    if isinstance(where, Remote):
+    if isinstance(address, Remote):
         if os.environ.get(NO_PROGRAMS):
             return "a command that was let out of Codex' sandbox starts no ssh; use sot-tui relay, with approval"
         try:
-            return _Bridge(clock, where)
+            return _Bridge(clock, address)
         except OSError as error:
             return f"ssh could not be started: {_said(error)}"
-    connection = connected(clock, where.path, deadline)
+    connection = connected(clock, address.path, deadline)
     if isinstance(connection, str):
         return connection
     with suppress(OSError):
@@ -312,12 +312,12 @@ def _open(clock: Clock, endpoint: str, deadline: float) -> _Transport | str:
 
 
 def stopped_engine(pid: int) -> str | None:
-    """Return what to tell the user if the engine's process is stopped, and so cannot answer."""
+    """Return advice for the user if the engine's process is suspended and cannot respond, otherwise None."""
     return f"its process {pid} is stopped; resume it with: kill -CONT {pid}" if processes.is_stopped(pid) else None
 
 
 class _Socket:
-    """A socket on this box."""
+    """A connection to a local daemon's Unix socket."""
 
     def __init__(self, connection: socket) -> None:
         self._connection = connection
@@ -336,44 +336,47 @@ class _Socket:
 
 
 def connected(clock: Clock, path: str, deadline: float) -> socket | str:
-    """Return a connection to this account's listener at `path`, or why there is none; nothing was sent."""
-    # The module `socket` makes enums of hundreds of constants first, which takes half as long as a bare interpreter.
-    import _socket  # noqa: PLC0415  (most verbs ask nobody)
+    """Connect to a Unix socket and check that the listener runs as the same user.
+
+    Return an error message on failure, in which case nothing was sent.
+    """
+    # Importing `socket` builds enums of hundreds of constants, which adds half to the interpreter's startup time.
+    import _socket  # noqa: PLC0415  (most verbs never connect)
 
     connection = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
     try:
         while True:
-            left = deadline - clock.monotonic()
-            connection.settimeout(max(left, 0.001))
+            remaining = deadline - clock.monotonic()
+            connection.settimeout(max(remaining, 0.001))
             try:
                 connection.connect(path)
                 break
-            except BlockingIOError:  # its queue is full, and the kernel does not wait for us
-                if left <= 0:
+            except BlockingIOError:  # the accept queue is full, and connect() does not block
+                if remaining <= 0:
                     raise
                 clock.sleep(_BUSY_PAUSE_S)
         peers.require_own(connection)
     except (OSError, ValueError) as error:
         connection.close()
-        if isinstance(error, FileNotFoundError | ConnectionRefusedError):  # it was stopped, or killed
+        if isinstance(error, FileNotFoundError | ConnectionRefusedError):  # stopped or killed
             return f"{path}: {NOT_LISTENING}"
-        said = _said(error) if isinstance(error, OSError) else str(error)
-        return f"{path}: {said}" if said else ""
+        reason = _said(error) if isinstance(error, OSError) else str(error)
+        return f"{path}: {reason}" if reason else ""
     return connection
 
 
 class _Bridge:
-    """The far end's own bridge, over ssh; its standard input stays open until the answer is there."""
+    """A connection to `sotd stdio-bridge` on another machine over ssh. Its stdin stays open until the response."""
 
-    def __init__(self, clock: Clock, where: Remote) -> None:
-        import subprocess  # noqa: PLC0415  (only another box is reached by a program)
+    def __init__(self, clock: Clock, address: Remote) -> None:
+        import subprocess  # noqa: PLC0415  (only needed for ssh)
         import tempfile  # noqa: PLC0415  (as above)
 
-        # A file: a connection that ssh keeps for later would hold a pipe open.
+        # Use a file, because a persistent ssh master connection would keep a pipe open.
         self._stderr = tempfile.TemporaryFile()  # noqa: SIM115  (closed with the bridge)
         try:
             self._bridge: Popen[bytes] = subprocess.Popen(
-                bridge_command(where, shared=_shared_connection()),
+                bridge_command(address, shared=_shared_connection()),
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=self._stderr,
@@ -385,13 +388,13 @@ class _Bridge:
         self._clock = clock
 
     def send(self, data: bytes, seconds: float) -> None:
-        end = self._clock.monotonic() + seconds
-        left, target = memoryview(data), self._pipe(0)
+        deadline = self._clock.monotonic() + seconds
+        unsent, target = memoryview(data), self._pipe(0)
         os.set_blocking(target, False)
-        while left:
-            self._wait(target, end - self._clock.monotonic(), writing=True)
+        while unsent:
+            self._wait(target, deadline - self._clock.monotonic(), writing=True)
             with suppress(BlockingIOError):
-                left = left[os.write(target, left) :]
+                unsent = unsent[os.write(target, unsent) :]
 
     def receive(self, seconds: float) -> bytes:
         self._wait(self._pipe(1), seconds, writing=False)
@@ -406,8 +409,8 @@ class _Bridge:
         self._bridge.wait()
         with self._stderr as file:
             file.seek(0)
-            said = file.read(_STDERR_LIMIT).decode("utf-8", "replace")
-        return " ".join(said.split())
+            stderr = file.read(_STDERR_LIMIT).decode("utf-8", "replace")
+        return " ".join(stderr.split())
 
     def _pipe(self, which: int) -> int:
         pipe = self._bridge.stdin if which == 0 else self._bridge.stdout
@@ -415,7 +418,7 @@ class _Bridge:
 
     @staticmethod
     def _wait(descriptor: int, seconds: float, *, writing: bool) -> None:
-        import select  # noqa: PLC0415  (only a bridge waits on descriptors)
+        import select  # noqa: PLC0415  (only needed for ssh)
 
         watched = ([], [descriptor]) if writing else ([descriptor], [])
         readable, writable, _ = select.select(*watched, [], max(0.0, seconds))
@@ -423,24 +426,24 @@ class _Bridge:
             raise TimeoutError
 
 
-def bridge_command(where: Remote, *, shared: tuple[str, ...]) -> list[str]:
-    """Return the command that runs another box's bridge; `shared` says how its connection is to others.
+def bridge_command(address: Remote, *, shared: tuple[str, ...]) -> list[str]:
+    """Return the ssh command that runs the bridge on another machine.
 
-    The target stands behind `--`, so that no name of a box is ever read as an option. The login shell over there
-    may be fish or tcsh, so it only gets to start `sh`.
+    `shared` holds ssh's connection sharing options. The target follows `--` so that a host name is never parsed as an
+    option. The remote login shell may be fish or tcsh, so it is only used to start `sh`.
     """
-    bridge = "sotd stdio-bridge" + (f" --host {where.host}" if where.host else "")
-    return [*_SSH, *shared, "--", where.target, f"sh -c '{_PRELUDE}; exec \"$@\"' sh {bridge}"]
+    bridge = "sotd stdio-bridge" + (f" --host {address.host}" if address.host else "")
+    return [*_SSH, *shared, "--", address.target, f"sh -c '{_PRELUDE}; exec \"$@\"' sh {bridge}"]
 
 
 def _shared_connection() -> tuple[str, ...]:
-    """Return the options by which later questions go over the same connection, where there is a folder for it."""
-    import subprocess  # noqa: PLC0415  (as in the bridge)
+    """Return the ssh options that reuse one connection for later requests, or none if that is unavailable."""
+    import subprocess  # noqa: PLC0415  (only needed for ssh)
 
     folder = os.environ.get("XDG_RUNTIME_DIR", "")
     if not folder:
         return ()
     options = ("ControlMaster=auto", f"ControlPath={folder}/sot-comm-ssh-%C", "ControlPersist=600")
-    words = tuple(word for option in options for word in ("-o", option))
-    tried = subprocess.run(["ssh", "-G", *words, "localhost"], capture_output=True, check=False)
-    return words if tried.returncode == 0 else ()
+    arguments = tuple(word for option in options for word in ("-o", option))
+    probe = subprocess.run(["ssh", "-G", *arguments, "localhost"], capture_output=True, check=False)
+    return arguments if probe.returncode == 0 else ()

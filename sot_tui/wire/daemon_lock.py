@@ -1,8 +1,8 @@
-"""The lock that says that an engine runs for this person on this box: one per state root (docs/wire.md).
+"""The lock that allows only one engine per state directory (docs/wire.md).
 
-A kernel lock decides, never a process id: it goes with the process that holds it, however that ends. The file also says
-who took it and in which version, which can be read even if that engine is broken. On a mount that other machines share
-a kernel lock says nothing certain, so there no engine runs at all, and a person is told what to change.
+It is a kernel lock rather than a pid file, so it is released however the process ends. The file also records the holder
+and its version, which stay readable even if that engine is broken. Kernel locks are unreliable on network mounts, so
+the engine refuses to start there and tells the user what to change.
 """
 
 from __future__ import annotations
@@ -21,25 +21,25 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 _EXCLUSIVE_AT_ONCE, _SHARED_AT_ONCE = 2 | 4, 1 | 4
-"""flock(2)'s operations, the same on Linux and macOS; the module fcntl is loaded by the seam."""
+"""flock(2) operations, identical on Linux and macOS. Defined here so that only `Disk` imports fcntl."""
 _SAID_BYTES = 4096
 
 
 class Held(NamedTuple):
-    """The lock is this process's until `release`, or until it ends."""
+    """The daemon lock, held by this process until `release` or exit."""
 
     descriptor: int
 
 
 class HeldBy(NamedTuple):
-    """Another process runs the engine."""
+    """The process that holds the daemon lock, as recorded in the lock file."""
 
     pid: str
-    """Its process id, as it wrote it; empty when it is not known."""
+    """Empty if unknown."""
     home: str = ""
-    """The comm home it works on; empty when it is not known. Foreign text."""
+    """The holder's comm home, or empty if unknown. Untrusted text."""
     what: str = ""
-    """What it is, `dashboard` or `daemon`; empty when it is not known. Foreign text."""
+    """`dashboard` or `daemon`, or empty if unknown. Untrusted text."""
     version: str = ""
     """Empty for the releases up to 6117d3b6."""
     built: str = ""
@@ -47,14 +47,14 @@ class HeldBy(NamedTuple):
 
 
 class NotHere(NamedTuple):
-    """No engine can run on this state root."""
+    """The lock cannot be used in this state directory, so no engine can run."""
 
     why: str
-    """Why, and what a person can do."""
+    """The cause, and how the user can fix it."""
 
 
-def take(home: Home, environ: Mapping[str, str], what: str = "dashboard") -> Held | HeldBy | NotHere:
-    """Take the lock if it is free, as `what`; there is one try, which waits for nobody."""
+def take(home: Home, environ: Mapping[str, str], process_kind: str = "dashboard") -> Held | HeldBy | NotHere:
+    """Try once to acquire the daemon lock, without blocking. `process_kind` is recorded in the lock file."""
     path = paths.daemon_lock(environ)
     kind = _network_kind(home, paths.state_root(environ))
     if kind:
@@ -62,7 +62,7 @@ def take(home: Home, environ: Mapping[str, str], what: str = "dashboard") -> Hel
             f"{paths.state_root(environ)} is on {kind}, where no lock shows whether another dashboard runs; "
             "set XDG_STATE_HOME to a folder on this machine's own disk"
         )
-    record = f"{home.procs.pid()}\n{home.path}\n{what}\n{about.version()}\n{about.build_time()}\n"
+    record = f"{home.procs.pid()}\n{home.path}\n{process_kind}\n{about.version()}\n{about.build_time()}\n"
     try:
         paths.make_state_root(home.disk, environ)
         descriptor = home.disk.open(path, os.O_RDWR | os.O_CREAT)
@@ -71,36 +71,35 @@ def take(home: Home, environ: Mapping[str, str], what: str = "dashboard") -> Hel
     try:
         home.disk.lock(descriptor, _EXCLUSIVE_AT_ONCE)
     except BlockingIOError:
-        said = _said(home, descriptor)
+        other_holder = _said(home, descriptor)
         _close(home, descriptor)
-        return said
+        return other_holder
     except OSError as error:
         _close(home, descriptor)
         return NotHere(f"{path} could not be locked: {error.strerror}")
-    with suppress(OSError):  # the lock counts, whatever the file says
+    with suppress(OSError):  # the lock is valid even if the record cannot be written
         home.disk.truncate(descriptor, 0)
         home.disk.write(descriptor, os.fsencode(record))
     return Held(descriptor)
 
 
 def release(home: Home, held: Held) -> None:
-    """Let the lock go."""
     _close(home, held.descriptor)
 
 
 def still_counts(home: Home, environ: Mapping[str, str], held: Held) -> bool:
-    """Tell whether the lock keeps others out: not when its file is gone, or another one stands at its path."""
+    """Return whether the lock still excludes others, which it does not once its file is deleted or replaced."""
     try:
-        ours, there = home.disk.open_stat(held.descriptor), home.disk.stat(paths.daemon_lock(environ))
+        ours, on_disk = home.disk.open_stat(held.descriptor), home.disk.stat(paths.daemon_lock(environ))
     except FileNotFoundError:
         return False
     except OSError:
-        return True  # what cannot be looked at is not known to be gone
-    return (ours.st_dev, ours.st_ino) == (there.st_dev, there.st_ino)
+        return True  # a failed stat does not prove that the file is gone
+    return (ours.st_dev, ours.st_ino) == (on_disk.st_dev, on_disk.st_ino)
 
 
 def is_held(home: Home, environ: Mapping[str, str]) -> bool:
-    """Tell whether anybody has the lock now; raises the OSError of one that cannot be asked."""
+    """Return whether any process holds the lock. Raises OSError if that cannot be checked."""
     try:
         descriptor = home.disk.open(paths.daemon_lock(environ), os.O_RDONLY)
     except FileNotFoundError:
@@ -115,7 +114,7 @@ def is_held(home: Home, environ: Mapping[str, str]) -> bool:
 
 
 def last_holder(home: Home, environ: Mapping[str, str]) -> HeldBy:
-    """Return who took the lock last, by its own word; whether it still has it is not asked."""
+    """Return the holder recorded in the lock file, without checking that it still holds the lock."""
     try:
         descriptor = home.disk.open(paths.daemon_lock(environ), os.O_RDONLY)
     except OSError:
@@ -127,26 +126,26 @@ def last_holder(home: Home, environ: Mapping[str, str]) -> HeldBy:
 
 
 def holder(home: Home, environ: Mapping[str, str]) -> HeldBy:
-    """Return who is proved to have the lock now: the number of one that has ended may be anybody's."""
-    said = last_holder(home, environ)
+    """Return the verified current holder of the lock. The recorded pid alone may have been reused."""
+    recorded = last_holder(home, environ)
     with suppress(OSError):
-        if sys.platform == "darwin":  # it does not say whose a lock is
-            return said if is_held(home, environ) else HeldBy("")
-        if said.pid and holds(home, int(said.pid), paths.daemon_lock(environ)):
-            return said
+        if sys.platform == "darwin":  # macOS does not report which process owns a lock
+            return recorded if is_held(home, environ) else HeldBy("")
+        if recorded.pid and holds(home, int(recorded.pid), paths.daemon_lock(environ)):
+            return recorded
     return HeldBy("")
 
 
 def holds(home: Home, pid: int, path: str) -> bool:
-    """Tell whether a process has this very file open, and the exclusive lock on it; raises OSError."""
+    """Return whether process `pid` holds an exclusive lock on the file at `path`. Raises OSError."""
     lock = home.disk.stat(path)
     for number in home.disk.listdir(f"/proc/{pid}/fd"):
         try:
-            is_it = os.path.samestat(lock, home.disk.target_stat(f"/proc/{pid}/fd/{number}"))
-            told = home.disk.read(f"/proc/{pid}/fdinfo/{number}") if is_it else b""
+            is_lock_file = os.path.samestat(lock, home.disk.target_stat(f"/proc/{pid}/fd/{number}"))
+            fdinfo = home.disk.read(f"/proc/{pid}/fdinfo/{number}") if is_lock_file else b""
         except OSError:
-            continue  # closed meanwhile
-        if any(one.kind == "FLOCK" and one.writes for one in lock_table.parse(told.replace(b"lock:", b""))):
+            continue
+        if any(entry.kind == "FLOCK" and entry.writes for entry in lock_table.parse(fdinfo.replace(b"lock:", b""))):
             return True
     return False
 
@@ -157,28 +156,28 @@ def _said(home: Home, descriptor: int) -> HeldBy:
     except OSError:
         return HeldBy("", "")
     pid = lines[0] if lines[0].isdecimal() else ""
-    said = lines[1:5] if pid else []
-    return HeldBy(pid, *said)  # a daemon that is not ours writes what it likes
+    details = lines[1:5] if pid else []
+    return HeldBy(pid, *details)  # another daemon implementation may write anything here
 
 
 def _close(home: Home, descriptor: int) -> None:
-    with suppress(OSError):  # a descriptor is gone after its close, whatever the close said
+    with suppress(OSError):  # close() releases the descriptor even if it fails
         home.disk.close(descriptor)
 
 
 def _network_kind(home: Home, root: str) -> str:
-    """Return what the state root lies on when other machines share it, else nothing."""
+    """Return the file system type if `root` is on a network mount, otherwise ""."""
     if sys.platform == "darwin":
         try:
             return "" if home.disk.is_on_local_mount(_existing(home, root)) else "a network mount"
         except OSError:
-            return ""  # what cannot be opened is told by the open
+            return ""  # opening the lock file will report the error
     mount = mount_under(home, root)
     return mount.kind if mount is not None and mount.kind in NETWORK_KINDS else ""
 
 
 def _existing(home: Home, path: str) -> str:
-    """Return the nearest folder upwards that is there."""
+    """Return `path` or its nearest ancestor that exists."""
     while path != "/":
         try:
             home.disk.target_stat(path)

@@ -1,9 +1,9 @@
-"""Where a daemon is reached: this box's own, and the hub's.
+"""Finds the endpoints of the local daemon and the hub.
 
-An endpoint (docs/wire.md) stays a string, as in variables and messages, and is parsed only to be dialled. Names come
-from variables, from the folder a daemon listens in, and from the topology; no program is started to ask. A value that
-names something this version cannot dial is said once and never dialled; where a person gave it, nothing else is dialled
-in its place. The search for the hub never falls back to this box's own daemon.
+An endpoint (docs/wire.md) is kept as a string and parsed only to connect. Endpoints come from environment variables,
+the daemon's socket directory and the topology; no subprocess is run. An unsupported endpoint produces one warning and
+is never used. If the user gave it explicitly, no other is used instead. A failed hub lookup never falls back to the
+local daemon.
 """
 
 from __future__ import annotations
@@ -24,36 +24,36 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 DEFAULT_LABEL = "sot"
-"""The label of a daemon that was given none (docs/wire.md)."""
+"""The label of a daemon that was started without one (docs/wire.md)."""
 PATH_LIMIT = 103 if sys.platform == "darwin" else 107
-"""Bytes of a socket's path, its closing NUL not counted (sockaddr_un)."""
+"""The maximum length of a socket path in bytes, without the trailing NUL (sockaddr_un)."""
 
 
 class Local(NamedTuple):
-    """A socket on this box."""
+    """The address of a Unix socket on this machine."""
 
     path: str
 
 
 class Remote(NamedTuple):
-    """A daemon on another box, by way of ssh."""
+    """The address of a daemon that is reached over ssh."""
 
     target: str
     host: str
-    """The box whose link at the target is meant; empty: the target's own daemon."""
+    """The machine to reach through its link to `target`. Empty for the target's own daemon."""
 
 
 class Found(NamedTuple):
-    """What a search for a daemon came to."""
+    """The result of looking up a daemon's endpoint."""
 
     endpoint: str
-    """Empty when there is none."""
+    """Empty if none was found."""
     notes: tuple[str, ...] = ()
-    """Lines for stderr."""
+    """Warnings to print to stderr."""
 
 
 def parsed(endpoint: str) -> Local | Remote | None:
-    """Return what an endpoint names, or None when this version cannot dial it."""
+    """Parse a `unix:` or `ssh:` endpoint. Return None if it is invalid or unsupported."""
     scheme, _, rest = endpoint.partition(":")
     if scheme == "unix" and rest.startswith("/") and "\0" not in rest:
         return Local(rest)
@@ -66,63 +66,63 @@ def parsed(endpoint: str) -> Local | Remote | None:
 
 
 def of_this_box(home: Home, environ: Mapping[str, str], explicit: str = "") -> Found:
-    """Return the endpoint of this box's own daemon; an explicit one that cannot be dialled is never replaced."""
-    said = explicit or environ.get("SOT_SPAWN_ENDPOINT", "")
-    if said:
-        return Found(said) if parsed(said) else Found("", (_discarding(said),))
+    """Find the local daemon's endpoint. There is no fallback if an explicit endpoint is unsupported."""
+    configured = explicit or environ.get("SOT_SPAWN_ENDPOINT", "")
+    if configured:
+        return Found(configured) if parsed(configured) else Found("", (_discarding(configured),))
     path = own_socket(home, environ)
-    # What a row is told is taken at its word; by the label alone, there is a daemon only where one listens.
+    # A row's $SOT_SOCKET is trusted as is. A path derived from the label counts only if a daemon listens there.
     return Found(f"unix:{path}" if path and environ.get("SOT_SOCKET") else of_running_engine(home, environ))
 
 
 def of_running_engine(home: Home, environ: Mapping[str, str]) -> str:
-    """Return the endpoint of this machine's engine; empty if none runs, even if a killed one left its socket."""
+    """Return the local engine's endpoint, or "" if none is running. A stale socket file does not count."""
     path = own_socket(home, environ)
     return f"unix:{path}" if _is_socket(home, path) and not _is_stale(path) else ""
 
 
 def of_the_hub(home: Home, environ: Mapping[str, str], host: str) -> Found:
-    """Return the endpoint by which the box `host` reaches its hub."""
+    """Find the endpoint through which the machine `host` reaches its hub."""
     notes: list[str] = []
     for name in ("SOT_RELAY_ENDPOINT", "SOT_SPAWN_ENDPOINT"):
-        said = environ.get(name, "")
-        if said and parsed(said):
-            return Found(said, tuple(notes))
-        if said:
-            notes.append(_discarding(said))
-    way = way_to_hub(home, environ, host)
-    if isinstance(way, Unlisted):
-        return Found("", (*notes, f"comm-lib: the topology gives no way to the hub: {way.why}"))
-    # The hub reaches itself, and so does a box of which no file speaks.
-    return Found(way or of_this_box(home, {**environ, "SOT_SPAWN_ENDPOINT": ""}).endpoint, tuple(notes))
+        configured = environ.get(name, "")
+        if configured and parsed(configured):
+            return Found(configured, tuple(notes))
+        if configured:
+            notes.append(_discarding(configured))
+    route = way_to_hub(home, environ, host)
+    if isinstance(route, Unlisted):
+        return Found("", (*notes, f"comm-lib: the topology gives no way to the hub: {route.why}"))
+    # The hub, and a machine without a topology file, use their own daemon.
+    return Found(route or of_this_box(home, {**environ, "SOT_SPAWN_ENDPOINT": ""}).endpoint, tuple(notes))
 
 
 def way_to_hub(home: Home, environ: Mapping[str, str], host: str) -> str | Unlisted:
-    """Return the endpoint that the topology gives the box `host` for its hub, "" where that is its own daemon."""
-    boxes = topology.read(environ, home.disk)
-    if isinstance(boxes, topology.Topology):
-        return topology.way_to_hub(boxes, host, topology.runtime_base())
-    return boxes if boxes is not None else ""
+    """Return the hub endpoint that the topology file gives for `host`, or "" if `host` is its own hub."""
+    hosts = topology.read(environ, home.disk)
+    if isinstance(hosts, topology.Topology):
+        return topology.way_to_hub(hosts, host, topology.runtime_base())
+    return hosts if hosts is not None else ""
 
 
 def way_to_box(home: Home, environ: Mapping[str, str], host: str, name: str) -> str | Unlisted:
-    """Return the endpoint by which the box `host` reaches the daemon of the box `name`, as its list of boxes has it."""
-    boxes = topology.read(environ, home.disk)
-    if isinstance(boxes, topology.Topology):
-        return topology.way_to(boxes, host, name.lower(), topology.runtime_base())
-    return boxes or Unlisted("there is no list of boxes that says how to reach it")
+    """Return the endpoint through which `host` reaches the daemon on machine `name`, from the topology file."""
+    hosts = topology.read(environ, home.disk)
+    if isinstance(hosts, topology.Topology):
+        return topology.way_to(hosts, host, name.lower(), topology.runtime_base())
+    return hosts or Unlisted("there is no list of boxes that says how to reach it")
 
 
 def of_this_box_else_the_hub(home: Home, environ: Mapping[str, str], host: str) -> Found:
-    """Return who owns the comm folder as far as this box can tell: its own daemon, else the hub."""
+    """Find the daemon that owns the comm folder: the local one if there is one, otherwise the hub."""
     own = of_this_box(home, environ)
     return own if own.endpoint or own.notes else of_the_hub(home, environ, host)
 
 
 def session_socket(home: Home, environ: Mapping[str, str], label: str) -> str:
-    """Return the path at which a daemon of this label listens; one that no socket can have is given a short name."""
+    """Return the socket path for a daemon label. A path that is too long is replaced by a hashed one."""
     name = names.slug(label)
-    short = f"/tmp/sot-{os.geteuid()}/sessions"  # noqa: S108  (where the daemons look, too)
+    short = f"/tmp/sot-{os.geteuid()}/sessions"  # noqa: S108  (other daemons use this path too)
     path = f"{short}/{name}.sock"
     for base in _bases(environ):
         if is_private(home, base):
@@ -130,31 +130,31 @@ def session_socket(home: Home, environ: Mapping[str, str], label: str) -> str:
             break
     if len(os.fsencode(path)) <= PATH_LIMIT:
         return path
-    import hashlib  # noqa: PLC0415  (hardly a folder is so deep)
+    import hashlib  # noqa: PLC0415  (rarely needed)
 
     return f"{short}/{hashlib.sha256(os.fsencode(path)).hexdigest()[:16]}.sock"
 
 
 def own_socket(home: Home, environ: Mapping[str, str]) -> str:
-    """Return where this box's daemon listens, or would: what a row is told, else by its label; "" for no such path."""
-    told = environ.get("SOT_SOCKET", "")
-    if told:
-        return told if parsed(f"unix:{told}") else ""
+    """Return the local daemon's socket path, from `$SOT_SOCKET` or the label. Return "" if it is invalid."""
+    configured = environ.get("SOT_SOCKET", "")
+    if configured:
+        return configured if parsed(f"unix:{configured}") else ""
     return session_socket(home, environ, environ.get("SOT_BACKEND_LABEL") or DEFAULT_LABEL)
 
 
 def _bases(environ: Mapping[str, str]) -> tuple[str, ...]:
-    said = environ.get("XDG_RUNTIME_DIR", "")
-    return (*([said.rstrip("/")] if said.startswith("/") else []), topology.runtime_base())
+    configured = environ.get("XDG_RUNTIME_DIR", "")
+    return (*([configured.rstrip("/")] if configured.startswith("/") else []), topology.runtime_base())
 
 
 def is_private(home: Home, folder: str) -> bool:
-    """Tell whether a folder is a real one, of this account, and closed to every other."""
+    """Return whether `folder` is a directory, not a symlink, that only the current user can access."""
     try:
-        found = home.disk.stat(folder)
+        status = home.disk.stat(folder)
     except OSError:
         return False
-    return stat.S_ISDIR(found.st_mode) and found.st_uid == os.geteuid() and not stat.S_IMODE(found.st_mode) & 0o077
+    return stat.S_ISDIR(status.st_mode) and status.st_uid == os.geteuid() and not stat.S_IMODE(status.st_mode) & 0o077
 
 
 def _is_socket(home: Home, path: str) -> bool:
@@ -165,7 +165,7 @@ def _is_socket(home: Home, path: str) -> bool:
 
 
 def _is_stale(path: str) -> bool:
-    """Tell whether no process has a socket open. A datagram probe shows that without making a connection."""
+    """Return whether no process has the socket open. A datagram probe checks this without connecting."""
     import _socket  # noqa: PLC0415  (only needed where a socket exists)
 
     probe = _socket.socket(_socket.AF_UNIX, _socket.SOCK_DGRAM)

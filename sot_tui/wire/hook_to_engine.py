@@ -1,8 +1,8 @@
-"""The way from a waiting hook to the one engine that may answer it (docs/doors.md).
+"""Connects a waiting hook to the engine that may answer its request (docs/doors.md).
 
-Whoever listens there decides about permissions. So no variable of ours says where that is, and nothing is sent before
-the kernel has shown that the listener is of this account and holds the engine's lock. Where the kernel does not list
-its locks (macOS), the door stays closed.
+The listener on this socket can grant permissions. So no sot-tui variable can redirect the socket, and nothing is sent
+until the kernel confirms that the listener runs as the same user and holds the daemon lock. On macOS the kernel does
+not list lock owners, so hooks never connect.
 """
 
 from __future__ import annotations
@@ -19,27 +19,30 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 LINE_BYTES = 1 << 21
-"""Bytes of the one line that each side sends: the request, and what the hook is to print."""
+"""The size limit for the single line that each side sends: the request, and the hook's output."""
 TAKEN = b"taken\n"
-"""What the hook says when its dialog was still open, and it has printed the answer."""
+"""The hook's confirmation that its dialog was still open and that it printed the answer."""
 PROMPT_CHANNEL = b'{"channel":"prompts"}\n'
-"""The first line of a connection that waits for the user's prompts, and asks nothing."""
+"""The first line sent by a connection that waits for the user's prompts instead of making a request."""
 CONNECT_SECS = 2.0
 
 
 def state_of(pid: int, environ: Mapping[str, str]) -> Mapping[str, str]:
-    """Return an environment that leads to a process's engine: that of its capsule, else the account's default one."""
-    for other in processes.above(pid):
-        words = processes.words_of(other)
-        if words and os.path.basename(words[0]) == "sot-capsule":
-            row = next((word for word in words[1:] if "/sot/workspaces/" in word), "")
+    """Return an environment that points to the state directory of a process's engine.
+
+    That is the directory of the capsule in which the process runs, if any. Otherwise `environ` is returned.
+    """
+    for ancestor in processes.above(pid):
+        argv = processes.words_of(ancestor)
+        if argv and os.path.basename(argv[0]) == "sot-capsule":
+            row = next((argument for argument in argv[1:] if "/sot/workspaces/" in argument), "")
             return {"XDG_STATE_HOME": row.rpartition("/sot/workspaces/")[0] + "/"}
     return environ
 
 
 def connect(home: Home, environ: Mapping[str, str]) -> socket | None:
-    """Return a connection to the engine of a state root; None when it is not proved to be there."""
-    from sot_tui.wire import client, daemon_lock  # noqa: PLC0415  (most hooks only ask where the state is)
+    """Connect to the engine's hook socket. Return None unless the listener is verified to be the engine."""
+    from sot_tui.wire import client, daemon_lock  # noqa: PLC0415  (most hooks only need the state directory)
 
     path = paths.door_socket(paths.own_state(environ))
     connection = client.connected(home.clock, path, home.clock.monotonic() + CONNECT_SECS)

@@ -1,8 +1,8 @@
-"""Links, by which boxes with comm folders of their own are reached: what their answers come to, how a link stands.
+"""Rules for links, which connect the hub to machines that have their own comm folders.
 
-When a recipient is missing from its registry, the hub asks all linked boxes in parallel (RT2-03). Their answers rank as
-follows, earliest first within a rank: success, any refusal but `not_here`, a timeout, and last an unknown handle. Pure:
-nothing here asks a box or waits. `filed` is never made of anything but a box's own ok.
+When a recipient is not in its registry, the hub offers the message to all linked machines in parallel (RT2-03). Their
+answers rank as follows, earliest first within a rank: success, any refusal but `not_here`, a timeout, and last an
+unknown handle. A message counts as `filed` only if a machine confirmed it. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -19,42 +19,42 @@ if TYPE_CHECKING:
     from sot_tui.wire.topology import Topology, Unlisted
 
 PASSED_ON_SECS = 1.0
-"""Seconds past the lock wait that a guest's forward and an offer are given (RES-08)."""
+"""Extra time, on top of the lock wait, allowed for a forwarded or offered message (RES-08)."""
 FIRST_PAUSE_SECS, LONGEST_PAUSE_SECS = 1.0, 30.0
-"""Before a lost link is tried again: the first pause, and what it doubles up to (docs/wire.md)."""
+"""The initial and maximum backoff before reconnecting a lost link (docs/wire.md)."""
 LASTED_SECS = 60.0
-"""Seconds after which a connection counts as one that works: the next pause is the first again (docs/wire.md)."""
+"""A connection that lasted this long resets the backoff (docs/wire.md)."""
 NOT_HERE = "not_here"
-"""The code of a box that does not list a handle (docs/wire.md)."""
+"""The error code from a machine that does not know a handle (docs/wire.md)."""
 WHY_LIMIT = 300
-"""Characters of foreign text that a standing quotes."""
+"""The maximum number of characters of untrusted text in a link status."""
 WORDS_LIMIT = 8192
-"""Characters of another box's words that are passed on; the longest of ours holds two paths, of 4,096 at most."""
+"""The maximum length of a forwarded error message. Our longest holds two paths of up to 4,096 characters."""
 
 
-# -- what the boxes answer --------------------------------------------------------------------------------------------
+# Responses from linked machines
 
 
 class Ok(NamedTuple):
-    """A box has filed the message: its line is flushed."""
+    """A linked machine filed the message and flushed it to disk."""
 
 
 class Refusal(NamedTuple):
-    """A box, or all of them together, added nothing."""
+    """A linked machine, or all of them, did not file the message."""
 
     code: str
     sentence: str
-    """That box's own words."""
+    """That machine's error message."""
 
 
 class Silent(NamedTuple):
-    """A link gave no answer in time, so nothing is known of what its box did."""
+    """A linked machine did not respond in time, so it may or may not have filed the message."""
 
     host: str
 
 
 def read(payload: object) -> Ok | Refusal | None:
-    """Return what an answer to an offer says; None for one that says neither, which is no answer."""
+    """Parse a machine's response to an offered message. Return None if it is neither a success nor a refusal."""
     if not isinstance(payload, dict):
         return None
     answer = wire.Answer(payload)
@@ -63,116 +63,119 @@ def read(payload: object) -> Ok | Refusal | None:
     return Ok() if payload.get("ok") is True else None
 
 
-def combined(to: str, answers: Iterable[Ok | Refusal | Silent], seconds: float, missing: Sequence[str]) -> Ok | Refusal:
-    """Return the one result of an offer, ranked by RT2-03; `answers` are in order of arrival.
+def combined(to: str, answers: Iterable[Ok | Refusal | Silent], timeout: float, missing: Sequence[str]) -> Ok | Refusal:
+    """Combine the responses of all linked machines into one result, ranked as in RT2-03.
 
-    `missing` are the boxes that should hold a link and hold none.
+    `answers` are in order of arrival. `missing` names the machines that should be linked but are not.
     """
     refusal: Refusal | None = None
-    silent: Silent | None = None
-    for one in answers:
-        if isinstance(one, Ok):
-            return one
-        if isinstance(one, Silent):
-            silent = silent or one
-        elif one.code != NOT_HERE:
-            refusal = refusal or one
+    timed_out: Silent | None = None
+    for answer in answers:
+        if isinstance(answer, Ok):
+            return answer
+        if isinstance(answer, Silent):
+            timed_out = timed_out or answer
+        elif answer.code != NOT_HERE:
+            refusal = refusal or answer
     if refusal is not None:
         return refusal
-    if silent is not None:
-        host = visible(silent.host, WHY_LIMIT)
-        sentence = f"the daemon on {host} did not answer within {seconds:g}s; @{to} may still be filed"
-        return Refusal("file_failed", sentence)
+    if timed_out is not None:
+        host = visible(timed_out.host, WHY_LIMIT)
+        message = f"the daemon on {host} did not answer within {timeout:g}s; @{to} may still be filed"
+        return Refusal("file_failed", message)
     if missing:
         return Refusal(NOT_HERE, f"no linked box knows that handle: {to}; not linked: {', '.join(missing)}")
     return Refusal(NOT_HERE, f"no box knows that handle: {to}")
 
 
-# -- who holds a link -------------------------------------------------------------------------------------------------
+# Which machines are linked
 
 
-def to_hub(found: Topology | Unlisted | None, host: str) -> Remote | None:
-    """Return how the box `host` holds a link to its hub, None when it holds none (docs/wire.md)."""
-    if not isinstance(found, topology.Topology):
+def to_hub(hosts: Topology | Unlisted | None, host: str) -> Remote | None:
+    """Return the ssh endpoint of the link from `host` to its hub, or None if it needs no link (docs/wire.md)."""
+    if not isinstance(hosts, topology.Topology):
         return None
-    way = topology.way_to_hub(found, host, topology.runtime_base())
-    where = endpoints.parsed(way) if isinstance(way, str) and way else None
-    return where if isinstance(where, Remote) else None
+    route = topology.way_to_hub(hosts, host, topology.runtime_base())
+    address = endpoints.parsed(route) if isinstance(route, str) and route else None
+    return address if isinstance(address, Remote) else None
 
 
-def not_linked(found: Topology | Unlisted | None, host: str, linked: Iterable[str]) -> tuple[str, ...]:
-    """Return the boxes that should hold a link to this one, `host`, and hold none.
+def not_linked(hosts: Topology | Unlisted | None, host: str, linked: Iterable[str]) -> tuple[str, ...]:
+    """Return the machines that should be linked to `host` but are not.
 
-    They hold one to the topology's hub: a daemon that is a hub only because its folder is on its own disk misses none.
+    Only the hub named in the topology expects links. A daemon that acts as a hub just because its comm folder is local
+    expects none.
     """
-    if not isinstance(found, topology.Topology) or found.hub != host:
+    if not isinstance(hosts, topology.Topology) or hosts.hub != host:
         return ()
-    there = {name.lower() for name in linked}
-    return tuple(name for name, box in found.boxes.items() if box.frontend and name not in {host, *there})
+    linked_names = {name.lower() for name in linked}
+    return tuple(
+        name for name, machine in hosts.boxes.items() if machine.frontend and name not in {host, *linked_names}
+    )
 
 
-def next_pause(before: float, lasted_s: float) -> float:
-    """Return the seconds before a link is tried again.
+def next_pause(previous_delay: float, lasted_s: float) -> float:
+    """Return the backoff in seconds before reconnecting a link.
 
-    `before` is the pause before this try, 0 for none; `lasted_s` is how long its connection stood, 0 when it never did.
+    `previous_delay` is 0 on the first attempt. `lasted_s` is how long the last connection was up, or 0 if it failed.
     """
-    if not before or lasted_s >= LASTED_SECS:
+    if not previous_delay or lasted_s >= LASTED_SECS:
         return FIRST_PAUSE_SECS
-    return min(LONGEST_PAUSE_SECS, before * 2)
+    return min(LONGEST_PAUSE_SECS, previous_delay * 2)
 
 
 class Concern(NamedTuple):
-    """What a box has to do with links, by the list of boxes."""
+    """The links that a machine should have, according to the topology."""
 
     hub: str = ""
-    """The box that its own link leads to; empty when it holds none."""
+    """The machine that it links to; empty for none."""
     others: tuple[str, ...] = ()
-    """The boxes that should hold a link to it."""
+    """The machines that should link to it."""
 
 
-def concern(found: Topology | Unlisted | None, host: str) -> Concern | None:
-    """Return what the box `host` has to do with links, None for nothing."""
-    where = to_hub(found, host)
-    others = not_linked(found, host, ())
-    return Concern(where.target if where is not None else "", others) if where is not None or others else None
+def concern(hosts: Topology | Unlisted | None, host: str) -> Concern | None:
+    """Return the links that `host` should have, or None if it needs none."""
+    address = to_hub(hosts, host)
+    others = not_linked(hosts, host, ())
+    return Concern(address.target if address is not None else "", others) if address is not None or others else None
 
 
-# -- how they stand ---------------------------------------------------------------------------------------------------
+# Link status
 
 
 class LinkStanding(NamedTuple):
-    """How the links of a daemon stand, as it says itself: its own one to the hub, and those of others to it."""
+    """A daemon's report on its own link to the hub and on other machines' links to it."""
 
     hub: str = ""
-    """The box that its own link leads to; empty when it holds none."""
+    """The machine that it links to; empty for none."""
     up: bool = False
-    """Whether its own link stands."""
+    """Whether the link to the hub is connected."""
     since_s: int = 0
-    """Seconds for which that is so."""
+    """How long the link has been up or down."""
     why: str = ""
-    """Why its link does not stand. Foreign text, cleaned and cut."""
+    """Why the link is down. Untrusted text, sanitised and truncated."""
     next_try_s: int = 0
-    """Seconds until it is tried again; 0 while it is being tried, or stands."""
+    """Seconds until the next attempt; 0 while connecting or connected."""
     linked: tuple[str, ...] = ()
-    """The boxes that hold a link to it. Foreign text, cleaned and cut."""
+    """The machines linked to this daemon. Untrusted text, sanitised and truncated."""
     missing: tuple[str, ...] = ()
-    """The boxes that should and do not."""
+    """The machines that should be linked but are not."""
 
 
-def standing_in(said: object) -> LinkStanding | None:
-    """Return the standing in a daemon's answer, None when it does not say one."""
-    if not isinstance(said, dict):
+def standing_in(payload: object) -> LinkStanding | None:
+    """Parse the link status in a daemon's response. Return None if it is missing or malformed."""
+    if not isinstance(payload, dict):
         return None
-    found: Mapping[str, Any] = {key: said.get(key, otherwise) for key, otherwise in LinkStanding()._asdict().items()}
-    texts, numbers = (found["hub"], found["why"]), (found["since_s"], found["next_try_s"])
-    if not all(isinstance(one, str) for one in texts) or not isinstance(found["up"], bool):
+    fields: Mapping[str, Any] = {key: payload.get(key, default) for key, default in LinkStanding()._asdict().items()}
+    texts, numbers = (fields["hub"], fields["why"]), (fields["since_s"], fields["next_try_s"])
+    if not all(isinstance(item, str) for item in texts) or not isinstance(fields["up"], bool):
         return None
-    if not all(isinstance(one, int) and not isinstance(one, bool) for one in numbers):
+    if not all(isinstance(item, int) and not isinstance(item, bool) for item in numbers):
         return None
     lists = {}
     for key in ("linked", "missing"):
-        value = found[key]
-        if not isinstance(value, list | tuple) or not all(isinstance(one, str) for one in value):
+        value = fields[key]
+        if not isinstance(value, list | tuple) or not all(isinstance(item, str) for item in value):
             return None
         lists[key] = tuple(value)
-    return LinkStanding(**{**found, **lists})
+    return LinkStanding(**{**fields, **lists})

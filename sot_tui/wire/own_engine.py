@@ -1,4 +1,4 @@
-"""This box's own engine, as a person's verbs ask it. Each function raises Refused with the reason."""
+"""The client that command-line verbs use to talk to the local engine. Every failure raises Refused."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ NO_ENGINE = "no daemon runs; open sot-tui, or start one with: sotd run"
 
 
 class OwnEngine:
-    """The way to it; without an `endpoint` none runs."""
+    """A blocking client for the engine on this machine. `endpoint` is empty if no engine is running."""
 
-    def __init__(self, home: Home, environ: Mapping[str, str], seconds: float = 35.0) -> None:
-        self._home, self._environ, self._seconds = home, environ, seconds
+    def __init__(self, home: Home, environ: Mapping[str, str], timeout: float = 35.0) -> None:
+        self._home, self._environ, self._seconds = home, environ, timeout
         self.endpoint = endpoints.of_running_engine(home, environ)
         self._asker = client.caller(environ, names.declared_host(environ, home.procs), "", home.path)
 
     def ask(self, op: str, **payload: object) -> Mapping[str, Any]:
-        """Return the answer to an op."""
+        """Send a request and return the response's payload."""
         if not self.endpoint:
             raise Refused(NO_ENGINE)
         answer = client.ask(self._home.clock, self.endpoint, self._asker, op, payload, self._seconds)
@@ -38,17 +38,17 @@ class OwnEngine:
         return answer.payload
 
     def do(self, name: str, /, **fields: object) -> Mapping[str, Any]:
-        """Return the outcome of a command that went well."""
+        """Run an engine command and return its outcome. Raises Refused if the command fails."""
         outcome: Mapping[str, Any] = self.ask("tui.do", command=name, fields=fields)["outcome"]
         if not outcome["good"]:
             raise Refused(outcome["sentence"])
         return outcome
 
     def needs(self) -> dict[str, Any]:
-        """Return all that waits for the person, and whether they are away."""
-        found: list[dict[str, Any]] = []
+        """Fetch all pages of the needs that wait for the user, and whether away mode is on."""
+        all_needs: list[dict[str, Any]] = []
         while True:
-            said = self.ask("tui.needs", have=[need["id"] for need in found])
-            found += said["needs"]
-            if not said["more"]:
-                return {"away": said["away"], "needs": found}
+            page = self.ask("tui.needs", have=[need["id"] for need in all_needs])
+            all_needs += page["needs"]
+            if not page["more"]:
+                return {"away": page["away"], "needs": all_needs}

@@ -1,9 +1,9 @@
-"""The boxes, as `hosts.toml` lists them: which is the hub, and how this box reaches it.
+"""Reads `hosts.toml`, which lists the machines and names the hub, and derives routes between them.
 
-One broken rule voids the whole file (docs/wire.md). Unlike a missing file, an unusable one leaves the box with no hub
-and no route to one (RT1-13). A key that is not known in a box's own section is one warning. What a TOML file may hold
-beyond strings, switches and whole numbers is refused, as every reader of the protocol refuses it. Nothing here writes,
-and no box is asked.
+Any error invalidates the whole file (docs/wire.md). Unlike a missing file, an invalid one leaves the machine with no
+hub and no route to one (RT1-13). An unknown key in a machine's section is only a warning. Values other than strings,
+booleans and integers are rejected, as in every implementation of the protocol. This module writes nothing and contacts
+no machine.
 """
 
 from __future__ import annotations
@@ -22,23 +22,23 @@ if TYPE_CHECKING:
     from typing import Any
 
 PLAIN_NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,252}", re.ASCII)
-"""What the name of a box, and the target of an endpoint, is made of (docs/wire.md); no host's is longer."""
+"""The syntax of machine names and ssh targets (docs/wire.md). No host name is longer."""
 
 _SECTIONS = frozenset({"host", "monitor"})
 _SWITCHES = ("daemon", "frontend")
 
 
 class Box(NamedTuple):
-    """One box of the list."""
+    """The settings of one `[host.NAME]` section in `hosts.toml`."""
 
     daemon: bool = False
     """Whether a daemon runs there."""
     frontend: bool = False
-    """Whether a person sits there; it has a comm folder of its own and reaches the hub over ssh."""
+    """Whether a user works there. Such a machine has its own comm folder and reaches the hub over ssh."""
 
 
 class Topology(NamedTuple):
-    """The boxes there are."""
+    """The machines listed in `hosts.toml`, and which of them is the hub."""
 
     hub: str
     boxes: Mapping[str, Box]
@@ -46,116 +46,118 @@ class Topology(NamedTuple):
 
 
 class Unlisted(NamedTuple):
-    """There is no topology to go by: the file cannot be used, or does not list this box."""
+    """No route is available, for example because `hosts.toml` is invalid or does not list the machine."""
 
     why: str
 
 
 def read(environ: Mapping[str, str], disk: Disk | None = None) -> Topology | Unlisted | None:
-    """Return the topology, None when there is no such file."""
+    """Read and validate `hosts.toml`. Return None if the file does not exist."""
     path = paths.topology_file(environ)
-    said, wrong = read_toml(path, disk or Disk())
-    if said is None:
-        return Unlisted(f"{path}: {wrong}") if wrong else None
-    found = _checked(respelled(said, ("hub", *_SECTIONS)), lambda *keys: line_of(path, disk, *keys))
-    return Unlisted(f"{path}: {found}") if isinstance(found, str) else found
+    document, error = read_toml(path, disk or Disk())
+    if document is None:
+        return Unlisted(f"{path}: {error}") if error else None
+    result = _checked(respelled(document, ("hub", *_SECTIONS)), lambda *keys: line_of(path, disk, *keys))
+    return Unlisted(f"{path}: {result}") if isinstance(result, str) else result
 
 
 def names_hub(environ: Mapping[str, str], host: str, disk: Disk | None = None) -> bool:
-    """Tell whether there is no topology file, or it names `host` its hub; an unreadable one names nobody."""
-    found = read(environ, disk)
-    return found is None or (isinstance(found, Topology) and found.hub == host)
+    """Return whether `host` is the hub. That is true without a topology file, and false with an invalid one."""
+    hosts = read(environ, disk)
+    return hosts is None or (isinstance(hosts, Topology) and hosts.hub == host)
 
 
-def way_to_hub(found: Topology, host: str, base: str) -> str | Unlisted:
-    """Return the relay endpoint of the box `host`, "" when it is the hub itself; `base` is its runtime folder."""
-    if host not in found.boxes:
-        hint = f"; write it in lower case, `{host.lower()}`" if host.lower() in found.boxes else ""
+def way_to_hub(hosts: Topology, host: str, runtime_dir: str) -> str | Unlisted:
+    """Return the endpoint through which `host` reaches the hub, or "" if it is the hub itself."""
+    if host not in hosts.boxes:
+        hint = f"; write it in lower case, `{host.lower()}`" if host.lower() in hosts.boxes else ""
         return Unlisted(f"`{host}` is not a listed host{hint}")
-    if host == found.hub:
+    if host == hosts.hub:
         return ""
-    return f"ssh:{found.hub}" if found.boxes[host].frontend else f"unix:{base}/sot-relay.sock"
+    return f"ssh:{hosts.hub}" if hosts.boxes[host].frontend else f"unix:{runtime_dir}/sot-relay.sock"
 
 
-def plan(found: Topology, host: str, base: str, own: str) -> tuple[str, ...]:
-    """Return the lines by which a box is told of the others (docs/wire.md); `own` is its own daemon's endpoint.
+def plan(hosts: Topology, host: str, runtime_dir: str, local_endpoint: str) -> tuple[str, ...]:
+    """Return the lines that list a machine's routes to the hub and the other machines (docs/wire.md).
 
-    A box that sits behind its own link reaches another one through the hub; the hub by the socket of that box's link.
-    Raises Refused for a box that is not listed.
+    A linked machine reaches others through the hub, and the hub reaches it through that link's socket. Raises Refused
+    if `host` is not listed.
     """
-    way = way_to_hub(found, host, base)
-    if isinstance(way, Unlisted):
-        raise Refused(way.why)
-    lines = (f"self {host}", f"hub {found.hub}", f"relay-endpoint {way or own}")
-    ways = ((name, way_to(found, host, name, base)) for name in found.boxes if name != host)
-    return (*lines, *(f"dial {name} {way}" for name, way in ways if isinstance(way, str)))
+    route = way_to_hub(hosts, host, runtime_dir)
+    if isinstance(route, Unlisted):
+        raise Refused(route.why)
+    lines = (f"self {host}", f"hub {hosts.hub}", f"relay-endpoint {route or local_endpoint}")
+    routes = ((name, way_to(hosts, host, name, runtime_dir)) for name in hosts.boxes if name != host)
+    return (*lines, *(f"dial {name} {route}" for name, route in routes if isinstance(route, str)))
 
 
-def way_to(found: Topology, host: str, name: str, base: str) -> str | Unlisted:
-    """Return the endpoint by which the box `host` reaches the daemon of another one, `name` (docs/wire.md)."""
-    way = way_to_hub(found, host, base)
-    box = found.boxes.get(name)
-    if isinstance(way, Unlisted) or box is None:
-        return way if isinstance(way, Unlisted) else Unlisted(f"`{name}` is not a listed host")
-    if not box.daemon:
+def way_to(hosts: Topology, host: str, name: str, runtime_dir: str) -> str | Unlisted:
+    """Return the endpoint through which `host` reaches the daemon on machine `name` (docs/wire.md)."""
+    route = way_to_hub(hosts, host, runtime_dir)
+    machine = hosts.boxes.get(name)
+    if isinstance(route, Unlisted) or machine is None:
+        return route if isinstance(route, Unlisted) else Unlisted(f"`{name}` is not a listed host")
+    if not machine.daemon:
         return Unlisted(f"no daemon runs on `{name}`")
-    if name == found.hub:
-        return way
-    if not way:
-        return f"unix:{link_socket(base, name)}" if box.frontend else f"ssh:{name}"
-    if found.boxes[host].frontend:
-        return f"ssh:{found.hub}/{name}"
+    if name == hosts.hub:
+        return route
+    if not route:
+        return f"unix:{link_socket(runtime_dir, name)}" if machine.frontend else f"ssh:{name}"
+    if hosts.boxes[host].frontend:
+        return f"ssh:{hosts.hub}/{name}"
     return Unlisted(f"`{host}` has a way to its hub alone")
 
 
-def link_socket(base: str, host: str) -> str:
-    """Return where, on the hub, the link of the box `host` is reached (docs/wire.md)."""
-    return f"{base}/sot-host-{host}.sock"
+def link_socket(runtime_dir: str, host: str) -> str:
+    """Return the path of the socket on the hub that leads to the linked machine `host` (docs/wire.md)."""
+    return f"{runtime_dir}/sot-host-{host}.sock"
 
 
 def runtime_base() -> str:
-    """Return the folder in which a box's link to its hub lies, whatever `$XDG_RUNTIME_DIR` says."""
+    """Return the directory for link sockets. It deliberately ignores `$XDG_RUNTIME_DIR`."""
     return f"/run/user/{os.geteuid()}"
 
 
-def _checked(said: dict[str, Any], line: Callable[..., str]) -> Topology | str:
-    """Return the topology a file describes, or the first rule it breaks; `line` says where a key is."""
-    for key, value in said.items():
+def _checked(document: dict[str, Any], locate: Callable[..., str]) -> Topology | str:
+    """Build a topology from parsed TOML, or return the first error. `locate` formats a key's line number."""
+    for key, value in document.items():
         if key not in {"hub", *_SECTIONS} or (key in _SECTIONS) is not isinstance(value, dict):
-            return f'{quoted(key)} is not known there{line(key)}; use hub = "NAME" and [host.NAME]'
-    hub = said.get("hub")
+            return f'{quoted(key)} is not known there{locate(key)}; use hub = "NAME" and [host.NAME]'
+    hub = document.get("hub")
     if not isinstance(hub, str) or not hub:
         return 'it names no hub; start it with hub = "NAME", or delete it if you use only one machine'
     hub = hub.strip().lower()
-    boxes: dict[str, Box] = {}
+    machines: dict[str, Box] = {}
     warnings: list[str] = []
-    for written, table in said.get("host", {}).items():
-        name = written.lower()
+    for raw_name, table in document.get("host", {}).items():
+        name = raw_name.lower()
         if not PLAIN_NAME.fullmatch(name) or not isinstance(table, dict):
-            return f"{quoted(written)} is not a plain host name{line('host', written)}; use letters, digits and dashes"
+            return (
+                f"{quoted(raw_name)} is not a plain host name{locate('host', raw_name)}; use letters, digits and dashes"
+            )
         section = respelled(table, _SWITCHES)
-        if why := f"is listed twice{line('host', name)}" if name in boxes else _unfit(name, section, line):
-            return f"[host.{name}]: {why}"
-        boxes[name] = Box(*(bool(typed_values.truth(section.get(switch))) for switch in _SWITCHES))
+        if error := f"is listed twice{locate('host', name)}" if name in machines else _unfit(name, section, locate):
+            return f"[host.{name}]: {error}"
+        machines[name] = Box(*(bool(typed_values.truth(section.get(switch))) for switch in _SWITCHES))
         warnings += unknown_keys(f"[host.{name}]", section, _SWITCHES)
-    if any(not isinstance(value, str | int) for value in said.get("monitor", {}).values()):
-        return f"[monitor] has a value that is not allowed{line('monitor')}; use text in quotes"
-    if hub not in boxes:
-        return f"the hub {quoted(hub)} is not listed{line('hub')}; it needs a [host.NAME] section of the same name"
-    if not boxes[hub].daemon:
-        return f"the hub {quoted(hub)} has no daemon = true{line('host', hub)}"
-    return Topology(hub, boxes, tuple(warnings))
+    if any(not isinstance(value, str | int) for value in document.get("monitor", {}).values()):
+        return f"[monitor] has a value that is not allowed{locate('monitor')}; use text in quotes"
+    if hub not in machines:
+        return f"the hub {quoted(hub)} is not listed{locate('hub')}; it needs a [host.NAME] section of the same name"
+    if not machines[hub].daemon:
+        return f"the hub {quoted(hub)} has no daemon = true{locate('host', hub)}"
+    return Topology(hub, machines, tuple(warnings))
 
 
-def _unfit(name: str, section: dict[str, Any], line: Callable[..., str]) -> str:
-    """Return what is wrong in the section of one box."""
+def _unfit(name: str, section: dict[str, Any], locate: Callable[..., str]) -> str:
+    """Return the first error in a machine's section, or "" if it is valid."""
     for key, value in section.items():
         if isinstance(value, dict) and key not in _SWITCHES:
             return (
-                f"a dot in a name starts a sub-table{line('host', name, key)}; use the machine's short name, "
+                f"a dot in a name starts a sub-table{locate('host', name, key)}; use the machine's short name, "
                 f"[host.{name}], and put its full address in ~/.ssh/config"
             )
         if typed_values.truth(value) is None if key in _SWITCHES else not isinstance(value, str | int):
-            form = "true or false" if key in _SWITCHES else "text in quotes"
-            return f"{quoted(key)} has a value that is not allowed{line('host', name, key)}; use {form}"
+            expected = "true or false" if key in _SWITCHES else "text in quotes"
+            return f"{quoted(key)} has a value that is not allowed{locate('host', name, key)}; use {expected}"
     return ""

@@ -1,4 +1,4 @@
-"""Which of two running versions of this program is older, and what to tell the user (decision 0067)."""
+"""Compares this program's version with the running engine's, and gives upgrade advice (decision 0067)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ NOT_UNDERSTOOD = frozenset({"unknown_command", "bad_command"})
 
 
 def is_older(engine: daemon_lock.HeldBy) -> bool:
-    """Tell whether an engine is known to be older than this program. Early releases recorded no version."""
+    """Return whether the engine is known to be older than this program. Early releases recorded no version."""
     if engine.what not in {"daemon", "dashboard"} or engine.version == about.version():
         return False
     if not engine.version:
@@ -31,7 +31,7 @@ def is_older(engine: daemon_lock.HeldBy) -> bool:
 
 
 def is_upgrade_due(home: Home, environ: Mapping[str, str]) -> bool:
-    """Tell whether an older engine runs, or another command is just replacing one."""
+    """Return whether an older engine is running, or another command is in the middle of replacing one."""
     return is_older(daemon_lock.holder(home, environ)) or os.path.exists(paths.upgrade_marker(environ))
 
 
@@ -42,7 +42,7 @@ def _rank(version: str, built: str) -> tuple[int, ...]:
 
 
 def advice(home: Home, environ: Mapping[str, str]) -> str:
-    """Return how to replace the engine or this process, whichever has missed the upgrade."""
+    """Return instructions for restarting whichever is out of date: the engine or this process."""
     engine = daemon_lock.last_holder(home, environ)
     if _rank(engine.version, engine.built) > _rank(about.version(), about.build_time()):
         return REOPEN
@@ -52,7 +52,7 @@ def advice(home: Home, environ: Mapping[str, str]) -> str:
 
 
 def running(home: Home, environ: Mapping[str, str], host: str, endpoint: str) -> str:
-    """Return the version of our own engine at a local endpoint; empty if none answers there."""
+    """Ask the daemon at a local endpoint for its version. Return "" unless a sot-tui engine responds."""
     if not endpoint.startswith("unix:"):
         return ""
     answer = client.ask(home.clock, endpoint, client.caller(environ, host, "", home.path), "version.query", {}, 5.0)
