@@ -1,1 +1,1 @@
-"""The engine's side of the agents' doors: requests and their answers, and notices of mail."""
+"""The engine's side of the answer channels: agents' requests, the user's answers, and new-mail notices."""

@@ -1,4 +1,4 @@
-"""Whether the person has said that they are away: a file that is there or not, so that the next engine knows."""
+"""Away mode. Stored as the marker file `tui/away`, so it survives a restart."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ BACK = "you are back: every agent shows its dialogs in its terminal"
 
 
 async def load(core: Core) -> None:
-    """Put what was said last into the fleet."""
+    """Load the stored away mode into the fleet."""
     core.update(away=await core.run("desk", lambda: os.path.exists(_path(core))))
 
 
 async def say(core: Core, *, away: bool) -> Outcome:
-    """Keep what the person says."""
+    """Turn away mode on or off, on disk and in the fleet."""
 
     def write() -> None:
         paths.make_own_state(core.home.disk, core.environ)

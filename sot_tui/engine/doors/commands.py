@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 @handles(needs.AnswerNeed, log=What.ANSWER)
 async def _answer_need(context: Context, command: needs.AnswerNeed) -> Outcome:
-    """Look for the id among the requests at the doors, then the questions by mail, then the dialogs on screens."""
+    """Answer a need by id. Look among pending requests first, then mailed questions, then on-screen dialogs."""
     core = context.core
     return (
         await context.running.requests.answer(command)
@@ -109,7 +109,7 @@ async def _snooze(context: Context, command: needs.SetAside) -> Outcome:
 
 
 def _may_be_snoozed(fleet: Fleet, handle: str) -> bool:
-    """Tell whether a snooze mark may still apply. That is unknown while the agent's mail has not been counted."""
+    """Return whether a snooze mark may still apply. That is unknown until the agent's mail has been counted."""
     agent = rules.line_of(fleet, handle)
     if agent is None:
         return False

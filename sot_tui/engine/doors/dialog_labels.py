@@ -1,4 +1,4 @@
-"""Reads the numbered answers of Claude Code's own dialog, in one of our terminals or in tmux. It types nothing."""
+"""Reads the numbered options of a Claude Code dialog from our terminal or from tmux, without typing."""
 
 from __future__ import annotations
 
@@ -22,17 +22,20 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import Screen
 
 READS, PAUSE_SECS = 12, 0.08
-"""The hook may be a few frames ahead of the dialog."""
+"""The hook may fire a few frames before the dialog is drawn."""
 
 
 class DialogLabels:
-    """Finds a request's dialog on its session's screen."""
+    """Reads the option labels of a permission dialog from a session's screen."""
 
     def __init__(self, environ: Mapping[str, str], rows: Callable[[], Rows | None], in_thread: InThread) -> None:
         self._environ, self._rows, self._in_thread = environ, rows, in_thread
 
     async def read(self, session: Session, subject: str) -> tuple[str, ...]:
-        """Return the labels of the dialog about a command or file name; none if it is not seen, or has no numbers."""
+        """Return the option labels of the dialog about `subject`, a command or file name.
+
+        The result is empty if the dialog does not appear or its options are not numbered.
+        """
         for _ in range(READS):
             if (screen := await self._screen(session)) is None:
                 break
@@ -49,9 +52,9 @@ class DialogLabels:
         if session.tmux_socket and session.pane:
             return await self._in_thread(lambda: self._pane(session))
         rows = self._rows()
-        if lane := rows.lane(session.row) if rows and session.row else None:
+        if capsule := rows.lane(session.row) if rows and session.row else None:
             with suppress(LaneGone):
-                return (await lane.snapshot()).screen
+                return (await capsule.snapshot()).screen
         return None
 
     def _pane(self, session: Session) -> Screen | None:

@@ -1,7 +1,7 @@
-"""The socket at which hooks wait for answers (docs/doors.md), and Claude Code's plugin waits for prompts.
+"""The socket on which hooks wait for answers and Claude Code's plugin waits for prompts (docs/doors.md).
 
-A request is taken only from a process below the agent of the session that it names, and is answered on its own
-connection alone. Nothing that is sent here answers or prompts anything.
+A request is accepted only from a descendant of the agent whose session it names, and is answered only on its own
+connection. Clients of this socket cannot answer requests or send prompts.
 """
 
 from __future__ import annotations
@@ -26,19 +26,18 @@ if TYPE_CHECKING:
     from sot_tui.engine.prompts.plugin_route import PluginChannels
 
 SAY_SECS = 10.0
-"""Seconds that a hook has to send its request."""
 PATH_SECS = 10.0
 
 
 class HookDoor:
-    """Accepts the connections of hooks and of the plugin."""
+    """Accepts connections from agent hooks and from the Claude Code plugin."""
 
     def __init__(self, core: Core, requests: HookRequests, plugins: PluginChannels) -> None:
         self._core, self._requests, self._plugins = core, requests, plugins
         self._tasks: set[asyncio.Task[None]] = set()
 
-    async def run(self, well: Callable[[], None]) -> None:
-        """Listen for ever."""
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        """Serve until cancelled. Raises Unreadable if the socket file is removed or replaced."""
         home = self._core.home
         listener = await listeners.opened(home, self._core.run("desk", self._listen))
         try:
@@ -48,7 +47,7 @@ class HookDoor:
             try:
                 await server.start_serving()
                 while await self._core.run("desk", lambda: listeners.is_there(home, listener)):
-                    well()
+                    mark_healthy()
                     await asyncio.sleep(PATH_SECS)
             finally:
                 server.close()
@@ -61,9 +60,9 @@ class HookDoor:
     def _listen(self) -> listeners.Listener:
         home, path = self._core.home, paths.door_socket(paths.own_state(self._core.environ))
         paths.make_folder(home.disk, os.path.dirname(path))
-        above = os.path.dirname(paths.short_lanes())
-        if path.startswith(f"{above}/") and not endpoints.is_private(home, above):
-            raise Refused(f"{above} is not private, so no socket is opened there")
+        shared_dir = os.path.dirname(paths.short_lanes())
+        if path.startswith(f"{shared_dir}/") and not endpoints.is_private(home, shared_dir):
+            raise Refused(f"{shared_dir} is not private, so no socket is opened there")
         return listeners.listen(home, path)
 
     def _connected(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -1,7 +1,7 @@
-"""The life of a request that a hook has sent: offered while the hook waits, and listed until its dialog is settled.
+"""Tracks a hook's request: answerable while the hook waits, and listed until its dialog closes.
 
-Claude Code shows an MCP form, or the dialog of a background sub-agent, only after the hook has ended. Such a hook is
-released at once, and its request stays listed without answers.
+Claude Code shows an MCP form, or a background sub-agent's dialog, only after the hook has exited. Such a hook is
+released at once, and its request stays listed without answer options.
 """
 
 from __future__ import annotations
@@ -47,14 +47,14 @@ APPEAR_SECS = 10.0
 """How long a dialog may take to appear after its hook was released. Another hook may have answered instead."""
 DIALOG_POLL_SECS, FILE_POLL_SECS = 0.25, 2.0
 MOST_PER_AGENT = 32
-"""Further requests of one process are left to its terminal."""
+"""Further requests from the same agent process must be answered in its terminal."""
 THREADS = 4
 
 FILE_CHANGED = "the file has changed since that diff was shown, so nothing was approved; the request is now {id}"
 
 
 class HookRequests:
-    """Takes the requests of all hooks."""
+    """Turns incoming hook messages into pending requests that the user can answer."""
 
     def __init__(self, core: Core, requests: Requests, sessions: SessionWatch, rows: Callable[[], Rows | None]) -> None:
         self._core, self._requests, self._sessions = core, requests, sessions
@@ -63,11 +63,11 @@ class HookRequests:
         self._open = Counter[int]()
 
     def close(self) -> None:
-        """End the threads."""
+        """Shut down the worker threads."""
         self._pool.close()
 
     async def serve(self, message: Input, pid: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Keep the request of the hook `pid` listed until it is settled."""
+        """Keep the request from the hook process `pid` listed until it is resolved."""
         agent, event = catalog.table_of(message.text("agent")).key, message.below("event")
         form = hook_forms.form_of(agent, event.fields)
         is_claude, is_hidden = agent == claude.TABLE.key, message.is_true("hidden")
@@ -103,12 +103,19 @@ class HookRequests:
         return claude_choices.Dialog(labels, folder, bool(managed_in))
 
     async def _session_above(self, pid: int, agent: str, session_id: str) -> Session | None:
-        """Return the session whose agent is an ancestor of a process. It may be newer than the last scan."""
-        above = await self._pool.run(lambda: set(processes.above(pid)))
+        """Return the session if its agent is an ancestor of process `pid`. Rescans once, as it may be new."""
+        ancestors = await self._pool.run(lambda: set(processes.above(pid)))
 
         def find() -> Session | None:
             known = self._core.fleet.sessions.values()
-            return next((one for one in known if (one.agent, one.id) == (agent, session_id) and one.pid in above), None)
+            return next(
+                (
+                    session
+                    for session in known
+                    if (session.agent, session.id) == (agent, session_id) and session.pid in ancestors
+                ),
+                None,
+            )
 
         if find() is None:
             await self._sessions.look_again()
@@ -116,7 +123,7 @@ class HookRequests:
 
 
 class _HookRequest:
-    """One request. Its id covers everything that is shown, so an answer never applies to another version of it."""
+    """One hook's request. Its id is a hash of everything shown, so an answer cannot apply to a changed request."""
 
     _waiting: Waiting
 
@@ -137,12 +144,14 @@ class _HookRequest:
     async def prepare(self, hook_pid: int, dialog: claude_choices.Dialog) -> None:
         self._hook_pid, self._dialog = hook_pid, dialog
         self._file = await self._in_thread(self._read_file) if self._path else None
-        name, form = await self._in_thread(partial(self._build, self._file))
+        request_id, form = await self._in_thread(partial(self._build, self._file))
         session = self._session
-        self._waiting = Waiting(name, session.id, self.asker, needs.HOOK, self._since, form, _refuse, pid=session.pid)
+        self._waiting = Waiting(
+            request_id, session.id, self.asker, needs.HOOK, self._since, form, _refuse, pid=session.pid
+        )
 
     async def offer(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
-        """Take an answer for as long as the hook waits. Return whether the request is known to be settled."""
+        """Accept an answer for as long as the hook waits. Return whether the request is known to be resolved."""
         core, waiting = self._core, self._waiting
 
         def should_release() -> bool:
@@ -179,17 +188,17 @@ class _HookRequest:
         if not (report and report.asks):
             return
         form = offered.form.without_answers()
-        name = needs.id_of(offered.id, needs.TERMINAL)
+        request_id = needs.id_of(offered.id, needs.TERMINAL)
         waiting = Waiting(
-            name, offered.session, self.asker, needs.TERMINAL, self._since, form, _refuse, pid=offered.pid
+            request_id, offered.session, self.asker, needs.TERMINAL, self._since, form, _refuse, pid=offered.pid
         )
         self._requests.add(waiting)
         try:
-            before = report
-            # A new time with the same kind of dialog means that the session has worked in between.
-            while report and report.asks and (report.since == before.since or report.kind != before.kind):
+            previous = report
+            # A new timestamp with the same kind of dialog means that the session has worked in between.
+            while report and report.asks and (report.since == previous.since or report.kind != previous.kind):
                 await asyncio.sleep(DIALOG_POLL_SECS)
-                before, report = report, await self._in_thread(self._report)
+                previous, report = report, await self._in_thread(self._report)
         finally:
             self._requests.remove(waiting)
 
@@ -221,10 +230,10 @@ class _HookRequest:
         """Show a new diff under a new id if the edited file has changed."""
         if not self._path or (file := await self._in_thread(self._read_file)) == self._file:
             return
-        name, form = await self._in_thread(partial(self._build, file))
+        request_id, form = await self._in_thread(partial(self._build, file))
         if is_answering or not self._waiting.answered:
             self._file = file
-            self._requests.replace(self._waiting, name, form, FILE_CHANGED.format(id=name))
+            self._requests.replace(self._waiting, request_id, form, FILE_CHANGED.format(id=request_id))
 
     # The methods below block, and run in a thread.
 

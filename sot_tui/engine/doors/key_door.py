@@ -1,4 +1,4 @@
-"""The last resort: a dialog without a door, read from its row's screen and answered by keys."""
+"""The fallback answer channel: reads a dialog from a row's screen and answers it with keystrokes."""
 
 from __future__ import annotations
 
@@ -18,35 +18,51 @@ if TYPE_CHECKING:
 
 
 async def read(dialogs: Dialogs, rows: Rows, fleet: Fleet, now: float) -> dict[str, Request]:
-    """Return the dialogs that can be read whole, by their lines. An id is of that very text at that moment."""
+    """Return a request for each on-screen dialog that can be read in full, keyed by handle.
 
-    async def of(one: Agent) -> Request | None:
-        row, found = rules.row_of(fleet, one), rules.verdict(fleet, one, now)
-        if row is None or found.state is not State.BLOCKED or rules.answerable(fleet, one, now):
+    The id depends on the dialog's exact text and on when it opened.
+    """
+
+    async def read_dialog(agent: Agent) -> Request | None:
+        row, verdict = rules.row_of(fleet, agent), rules.verdict(fleet, agent, now)
+        if row is None or verdict.state is not State.BLOCKED or rules.answerable(fleet, agent, now):
             return None
-        seen = await dialogs.offer(rows, row.id, whole=True)
-        if isinstance(seen, str):
+        dialog = await dialogs.offer(rows, row.id, whole=True)
+        if isinstance(dialog, str):
             return None
-        name, kind = needs.id_of(row.id, found.since, seen.lines), row.screen.kind or row.report.kind or "dialog"
-        labels = seen.labels[: len(seen.keys)]
-        since = found.since or 0.0
-        return Request(name, row.id, needs.KEYS, since, kind, found.summary, seen.lines, labels, effects=seen.effects)
+        request_id, kind = (
+            needs.id_of(row.id, verdict.since, dialog.lines),
+            row.screen.kind or row.report.kind or "dialog",
+        )
+        labels = dialog.labels[: len(dialog.keys)]
+        since = verdict.since or 0.0
+        return Request(
+            request_id, row.id, needs.KEYS, since, kind, verdict.summary, dialog.lines, labels, effects=dialog.effects
+        )
 
-    lines = rules.lines(fleet)
-    return {one.handle: asked for one, asked in zip(lines, await asyncio.gather(*map(of, lines)), strict=True) if asked}
+    agents = rules.lines(fleet)
+    return {
+        agent.handle: request
+        for agent, request in zip(agents, await asyncio.gather(*map(read_dialog, agents)), strict=True)
+        if request
+    }
 
 
-async def answer(dialogs: Dialogs, rows: Rows, fleet: Fleet, now: float, given: AnswerNeed) -> Outcome:
-    """Answer the dialog of an id, or say why that id takes no answer; raises Refused for one that does not fit."""
-    for asked in (await read(dialogs, rows, fleet, now)).values():
-        if asked.id == given.id:
+async def answer(dialogs: Dialogs, rows: Rows, fleet: Fleet, now: float, command: AnswerNeed) -> Outcome:
+    """Answer the on-screen dialog with the command's id, or explain why it cannot be answered.
+
+    Raises Refused if the answer is invalid for the dialog.
+    """
+    for request in (await read(dialogs, rows, fleet, now)).values():
+        if request.id == command.id:
             return await dialogs.answer(
-                rows, AnswerDialog(asked.session, str(chosen(asked, given)[0] + 1), asked.lines)
+                rows, AnswerDialog(request.session, str(chosen(request, command)[0] + 1), request.lines)
             )
     for need in needs.listed(fleet, {}, now):
-        if need["id"] == given.id:
-            where = f"; answer it where it runs: {need['where']}" if need["where"] else "; see it in the dashboard"
-            return Outcome(good=False, sentence=f"{given.id} takes no answer from here{where}")
+        if need["id"] == command.id:
+            hint = f"; answer it where it runs: {need['where']}" if need["where"] else "; see it in the dashboard"
+            return Outcome(good=False, sentence=f"{command.id} takes no answer from here{hint}")
     return Outcome(
-        good=False, sentence=f"nothing waits under the id {given.id[:40]}; it was answered, or is none of sot-tui needs"
+        good=False,
+        sentence=f"nothing waits under the id {command.id[:40]}; it was answered, or is none of sot-tui needs",
     )

@@ -1,4 +1,4 @@
-"""The person's answers to questions that came as mail: by id, or by a reply that quotes the question."""
+"""Answers questions that agents sent to the user as mail, either by id or by a reply that quotes them."""
 
 from __future__ import annotations
 
@@ -23,38 +23,38 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 
-async def answer(core: Core, mailroom: Mailroom, given: AnswerNeed) -> Outcome | None:
-    """Give an answer; None if no question is known to have its id."""
-    home, person = core.home, core.fleet.operator
+async def answer(core: Core, mailroom: Mailroom, command: AnswerNeed) -> Outcome | None:
+    """Send the answer to a mailed question. Return None if no question has the command's id."""
+    home, operator = core.home, core.fleet.operator
 
     def send() -> Outcome | None:
-        asked = None
+        question = None
         try:
-            if not (asked := questions.put_to(home, person).get(given.id)):
+            if not (question := questions.put_to(home, operator).get(command.id)):
                 return None
-            if given.text or len(given.numbers) != 1:  # a single number that is no choice is the answer itself
-                chosen(open_questions.as_request(asked), given)
-            words = questions.Reply(questions.ANSWER, given.text)
-            reply = asked.meaning(str(given.numbers[0])) if given.numbers else words
-            if tuple(given.numbers) == (NO_NUMBER,):
+            if command.text or len(command.numbers) != 1:  # a single number that is not an option is a free-text answer
+                chosen(open_questions.as_request(question), command)
+            text_reply = questions.Reply(questions.ANSWER, command.text)
+            reply = question.meaning(str(command.numbers[0])) if command.numbers else text_reply
+            if tuple(command.numbers) == (NO_NUMBER,):
                 reply = questions.Reply(questions.ANSWER, DECLINED)
-            return Outcome(True, replying.send(home, core.environ, os.path.basename(home.path), asked, reply))
-        except SotError as fault:
-            return Outcome(good=False, sentence=fault.sentence) if asked else None
+            return Outcome(True, replying.send(home, core.environ, os.path.basename(home.path), question, reply))
+        except SotError as error:
+            return Outcome(good=False, sentence=error.sentence) if question else None
 
-    outcome = await core.run("send", send) if person else None
-    if outcome:  # the need is gone by the time its answer is confirmed
+    outcome = await core.run("send", send) if operator else None
+    if outcome:  # recount first, so the need is gone when the answer is confirmed
         handles = core.fleet.agents
-        core.tell(MailCounted(await core.run("count", lambda: mailroom.counted(handles, (), person))))
+        core.tell(MailCounted(await core.run("count", lambda: mailroom.counted(handles, (), operator))))
     return outcome
 
 
-def answer_in(fleet: Fleet, sent: Send) -> AnswerNeed | None:
-    """Return the answer that a message is, if it quotes an open question of its recipient."""
-    quote = re.search(rf"(?m)^(?:@\S+ wrote.*:\n)?> \[question ({questions.ID}).*(?:\n>.*)*", sent.text)
-    words = sent.text.replace(quote[0], "", 1).strip() if quote else ""
-    for asked in fleet.mail_of(fleet.operator).questions:
-        if quote and words and (asked.id, asked.session) == (quote[1], sent.to):
-            numbers = (int(words),) if re.fullmatch("[1-9]", words) else ()
-            return AnswerNeed(asked.id, numbers, "" if numbers else words)
+def answer_in(fleet: Fleet, message: Send) -> AnswerNeed | None:
+    """Convert an outgoing message into an answer if it quotes an open question from its recipient."""
+    quote = re.search(rf"(?m)^(?:@\S+ wrote.*:\n)?> \[question ({questions.ID}).*(?:\n>.*)*", message.text)
+    reply_text = message.text.replace(quote[0], "", 1).strip() if quote else ""
+    for question in fleet.mail_of(fleet.operator).questions:
+        if quote and reply_text and (question.id, question.session) == (quote[1], message.to):
+            numbers = (int(reply_text),) if re.fullmatch("[1-9]", reply_text) else ()
+            return AnswerNeed(question.id, numbers, "" if numbers else reply_text)
     return None

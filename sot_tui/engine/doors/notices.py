@@ -1,7 +1,8 @@
-"""Tells idle sessions of their mail through their doors, as `fleet.notice_policy` rules it.
+"""Notifies idle sessions of new mail, following `fleet.notice_policy`.
 
-A bell is only rung: its hook claims the batch, and until it has, the bell is rung again after growing pauses. For Codex
-the engine claims the batch itself, and gives it back where the notice was not taken.
+For a session with a mail signal file, the engine only signals. The session's hook claims the batch of mail, and until
+it does the signal is repeated with backoff. For Codex the engine claims the batch itself, and releases the claim if the
+notice was not accepted.
 """
 
 from __future__ import annotations
@@ -34,62 +35,62 @@ if TYPE_CHECKING:
     from sot_tui.engine.session_watch import SessionWatch
 
 PAUSE_SECS, TICK_SECS = 0.1, 1.0
-"""Seconds between two looks at least, and at most while some mail is unread."""
+"""The minimum interval between checks, and the maximum while some mail is unread."""
 AGAIN_SECS, LONGEST_SECS = 3.0, 300.0
 QUEUE_SECS = 20.0
 
 
 @dataclass(slots=True)
 class _Batch:
-    """What is known of the unread mail of one session."""
+    """One session's unread mail, and the attempts to notify it."""
 
     session: str
     total: int = -1
     count: inbox.Count | None = None
     rests_since: float | None = None
-    """Since when the session has been at rest with news."""
+    """When the session was first seen idle with unannounced mail."""
     tries: int = 0
     not_before: float = 0.0
 
 
 class Notices:
-    """The duty."""
+    """The background service that notifies idle sessions of unread mail."""
 
     def __init__(self, core: Core, sessions: SessionWatch, blocking: InThread) -> None:
         self._core, self._home, self._sessions, self._blocking = core, core.home, sessions, blocking
         self._batches: dict[str, _Batch] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
-    async def run(self, well: Callable[[], None]) -> None:
-        """Look for ever; a session that is slow to take its notice delays no other."""
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        """Run until cancelled. Each session has its own task, so a slow one does not delay the others."""
         core, changed = self._core, asyncio.Event()
-        unheard = core.listen(changed.set)
+        unsubscribe = core.listen(changed.set)
         try:
             await self._sessions.look_again()
             sweep_at = 0.0
             while True:
                 if self._home.clock.now() >= sweep_at:
-                    sweep_at, known = self._home.clock.now() + DAY_S, {one.id for one in core.fleet.sessions.values()}
-                    for place in (bell_files.folder(core.environ), usage_folder(core.environ)):
-                        await self._blocking(partial(bell_files.sweep, self._home, core.environ, known, place))
+                    sweep_at, known = self._home.clock.now() + DAY_S, {item.id for item in core.fleet.sessions.values()}
+                    for folder in (bell_files.folder(core.environ), usage_folder(core.environ)):
+                        await self._blocking(partial(bell_files.sweep, self._home, core.environ, known, folder))
                 changed.clear()
                 for handle in [handle for handle, task in self._tasks.items() if task.done()]:
                     self._tasks.pop(handle).result()
                 due = {
-                    name: one
-                    for name, one in notice_policy.reachable(core.fleet).items()
+                    name: item
+                    for name, item in notice_policy.reachable(core.fleet).items()
                     if core.fleet.mail_of(name).unread
                 }
                 self._batches = {
-                    name: one for name, one in self._batches.items() if name in due and due[name].id == one.session
+                    name: item for name, item in self._batches.items() if name in due and due[name].id == item.session
                 }
                 for handle in due.keys() - self._tasks.keys():
                     self._tasks[handle] = asyncio.create_task(self._tell(handle, due[handle]), name="sot-notice")
-                well()
+                mark_healthy()
                 await asyncio.sleep(PAUSE_SECS)
                 await until(changed, TICK_SECS if due else None)
         finally:
-            unheard()
+            unsubscribe()
             await give_up(*self._tasks.values())
 
     async def _tell(self, handle: str, session: Session) -> None:
@@ -103,25 +104,25 @@ class Notices:
         is_typed = notice_policy.is_typed(fleet, fleet.agents[handle])
         if now < batch.not_before or (is_typed and now - batch.rests_since < notice_policy.HELD_BACK_SECS):
             return
-        if session.door != BY_BELL:  # no hook has the last word here, and the look may be seconds old
+        if session.door != BY_BELL:  # no hook checks again, and the last scan may be seconds old
             await self._sessions.look_again()
             if session not in self._core.fleet.sessions.values():
                 return
         batch.not_before, batch.tries = now + min(LONGEST_SECS, AGAIN_SECS * 2 ** min(batch.tries, 9)), batch.tries + 1
         try:
-            words, good = await self._through_door(session, count), True
+            description, succeeded = await self._through_door(session, count), True
         except OSError as error:
-            words, good = f"not told of its mail by its {session.door}: {error.strerror or error}", False
-        if words and batch.tries == 1:
-            self._core.tell(Happened(What.WAKE, f"@{handle}: {words}, {count.unread} unread", good))
+            description, succeeded = f"not told of its mail by its {session.door}: {error.strerror or error}", False
+        if description and batch.tries == 1:
+            self._core.tell(Happened(What.WAKE, f"@{handle}: {description}, {count.unread} unread", succeeded))
 
     def _news(self, handle: str, session: Session, batch: _Batch, total: int) -> inbox.Count | None:
-        """Return the count of a session's mail, if it is at rest and was not told of all of it."""
-        bell = bell_files.of(self._home, self._core.environ, session.id)
-        if not notice_policy.is_at_rest(session, in_turn=bell.has(bell_files.TURN)):
+        """Return a session's unread count if it is idle and has mail that it was not notified of, otherwise None."""
+        signal_files = bell_files.of(self._home, self._core.environ, session.id)
+        if not notice_policy.is_at_rest(session, in_turn=signal_files.has(bell_files.TURN)):
             return None
         if batch.total == total and batch.count and not announced_mail.is_news(self._home, session.id, batch.count):
-            return None  # mail that stays unread is not counted every second
+            return None  # avoid recounting the same unread mail every second
         count = inbox.unread(self._home, handle)
         if not isinstance(count, inbox.Count):
             return None
@@ -131,7 +132,7 @@ class Notices:
         return count if announced_mail.is_news(self._home, session.id, count) else None
 
     async def _through_door(self, session: Session, count: inbox.Count) -> str:
-        """Return what was done; raises OSError."""
+        """Notify a session through its mail channel and return a description for the log. Raises OSError."""
         if session.door == BY_BELL:
             await self._blocking(bell_files.of(self._home, self._core.environ, session.id).ring)
             return "rang its bell"
@@ -154,14 +155,17 @@ class Notices:
 
     def _by_server(self, session: Session) -> bool:
         servers = self._sessions.servers()
-        return any(one.has(session.id) and one.queue(session.id, announced_mail.NOTICE) for one in servers)
+        return any(server.has(session.id) and server.queue(session.id, announced_mail.NOTICE) for server in servers)
 
 
 def by_command(session: Session, message: str) -> bool:
-    """Run `codex queue` by the session's own program, on its own folder."""
+    """Queue a message with `codex queue`, using the session's own executable and config folder.
+
+    Return whether it succeeded.
+    """
     program = os.readlink(f"/proc/{session.pid}/exe")
     if os.path.basename(program) != codex.TABLE.program:
         return False
     environ = processes.variables_of(session.pid, ("HOME", codex.TABLE.folder_variable))
-    words = [program, "queue", "--thread", session.id, "--message", message]
-    return runner.run(words, QUEUE_SECS, env=environ, cwd="/").code == 0
+    argv = [program, "queue", "--thread", session.id, "--message", message]
+    return runner.run(argv, QUEUE_SECS, env=environ, cwd="/").code == 0

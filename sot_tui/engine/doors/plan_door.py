@@ -1,7 +1,7 @@
-"""Lists Codex's "Implement this plan?" among the requests, with the plan.
+"""Lists Codex's "Implement this plan?" prompt as a request, together with the plan.
 
-In a terminal of ours its answers are those of the menu on the screen, and they are typed. Any other terminal has to be
-visited.
+In one of our terminals, the options are read from the on-screen menu and the answer is typed. In any other terminal the
+user has to answer there.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 
 class PlanDoor:
-    """Keeps one request for each plan that waits."""
+    """Keeps one pending request for each Codex plan that awaits approval."""
 
     def __init__(self, requests: Requests, dialogs: Dialogs, rows: Callable[[], Rows | None]) -> None:
         self._requests, self._dialogs, self._rows = requests, dialogs, rows
@@ -48,8 +48,8 @@ class PlanDoor:
                 continue
             menu = await self._read_menu(plan.row) if plan.row else None
             if menu or not plan.row:
-                name, send = needs.id_of(plan.session, plan.since), partial(self._send, plan.row, menu)
-                request = Waiting(name, plan.session, "", needs.KEYS, plan.since, _form(plan, menu), send)
+                request_id, send = needs.id_of(plan.session, plan.since), partial(self._send, plan.row, menu)
+                request = Waiting(request_id, plan.session, "", needs.KEYS, plan.since, _form(plan, menu), send)
                 self._waiting[plan] = request
                 self._requests.add(request)
 
@@ -59,7 +59,7 @@ class PlanDoor:
         return menu if isinstance(menu, Offer) and menu.kind == Kind.PLAN.value and not menu.cut else None
 
     async def _send(self, row: str, shown: Offer | None, reply: Reply) -> str:
-        """Type the answer. The menu is read again, because its mark may have moved since it was shown."""
+        """Type the answer. The menu is read again, because its selection may have moved since it was shown."""
         rows, menu = self._rows(), await self._read_menu(row)
         if rows is None or menu is None or shown is None or _names(menu) != _names(shown):
             return TOO_LATE

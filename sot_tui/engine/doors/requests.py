@@ -1,4 +1,4 @@
-"""The requests that wait at a door, whichever it is: each takes one answer, which goes back the way it came."""
+"""The pending requests of all answer channels. Each accepts one answer, sent back over its own channel."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ MOST_RETIRED = 1000
 NOT_KNOWN = "its agent did not confirm the answer; look at its terminal"
 MOST_WORDS = 20_000
 REFUSAL = [NO_NUMBER - 1]
-"""What `chosen` returns for the answer 0."""
+"""The result of `parse_choices` for the answer 0."""
 
 
 @dataclass(slots=True)
 class Waiting:
-    """One request, at the question that it has come to."""
+    """An agent's request that awaits an answer. In a multi-question request, `form` is the current question."""
 
     id: str
     session: str
@@ -41,20 +41,20 @@ class Waiting:
     since: float
     form: Form
     send: Callable[[Reply], Awaitable[str]]
-    """Returns why the agent has not taken the reply, if so; raises Refused where the request still waits."""
+    """Sends a reply and returns an error message, or "" on success. Raises Refused if the request is still open."""
     answered: bool = False
     pid: int = 0
-    """The agent's process, where one conversation can be open in several."""
+    """The agent's process id, for a conversation that is open in several processes."""
     former_ids: tuple[str, ...] = ()
 
     @property
     def shown_form(self) -> Form:
-        """Return the form, without its answers if it cannot be shown in full."""
+        """The form to display. It has no answer options if it cannot be shown in full."""
         return self.form if self.form.is_whole else self.form.without_answers()
 
     @property
     def request(self) -> Request:
-        """Return it as the fleet holds it."""
+        """This request as the immutable value that is published in the fleet."""
         form = self.shown_form
         return Request(
             self.id, self.session, self.door, self.since, form.kind,
@@ -68,106 +68,112 @@ class Waiting:
 
 
 def _reveal_invisible(text: str) -> str:
-    """Spell out zero-width characters: in a command they make another word of one that looks the same."""
+    """Replace zero-width characters with visible codes, since they can disguise one command as another."""
     return (
-        text if text.isascii() else "".join(f"<U+{ord(sign):04X}>" if category(sign) == "Cf" else sign for sign in text)
+        text if text.isascii() else "".join(f"<U+{ord(char):04X}>" if category(char) == "Cf" else char for char in text)
     )
 
 
 class Requests:
-    """All that wait in one engine."""
+    """The engine's pending requests. Publishes them in the fleet and routes answers to them."""
 
     def __init__(self, core: Core) -> None:
         self._core = core
         self._waiting: list[Waiting] = []
         self._retired: dict[str, str] = {}
-        """Why each of the latest ids takes no answer any more."""
+        """For each recently removed id, the reason why it can no longer be answered."""
 
-    def add(self, one: Waiting) -> None:
-        """Offer a request."""
-        self._waiting.append(one)
+    def add(self, pending: Waiting) -> None:
+        self._waiting.append(pending)
         self._show()
 
-    def remove(self, one: Waiting) -> None:
-        """Offer it no longer."""
-        self._waiting.remove(one)
-        for old_id in (*one.former_ids, one.id):
-            self._retire(old_id, ALREADY_ANSWERED if one.answered else TOO_LATE)
+    def remove(self, pending: Waiting) -> None:
+        """Remove a request, and remember its ids so that a late answer gets an explanation."""
+        self._waiting.remove(pending)
+        for old_id in (*pending.former_ids, pending.id):
+            self._retire(old_id, ALREADY_ANSWERED if pending.answered else TOO_LATE)
         self._show()
 
-    def replace(self, one: Waiting, new_id: str, form: Form, why: str) -> None:
-        """Offer another version of a request; an answer to the old id is refused with `why`."""
-        self._retire(one.id, why)
-        one.former_ids = (*one.former_ids, one.id)[-MOST_RETIRED:]
-        one.id, one.form = new_id, form
+    def replace(self, pending: Waiting, new_id: str, form: Form, reason: str) -> None:
+        """Give a request a new id and form. An answer to the old id is refused with `reason`."""
+        self._retire(pending.id, reason)
+        pending.former_ids = (*pending.former_ids, pending.id)[-MOST_RETIRED:]
+        pending.id, pending.form = new_id, form
         self._show()
 
-    async def answer(self, given: AnswerNeed) -> Outcome | None:
-        """Give an answer; None when nothing waits here under its id. Raises Refused for one that does not fit."""
-        one = next((one for one in self._offered() if one.id == given.id), None)
-        if one is None:
-            is_being_answered = any(other.id == given.id for other in self._waiting)
-            why = ALREADY_ANSWERED if is_being_answered else self._retired.get(given.id)
-            return Outcome.failure(f"{given.id}: {why}") if why else None
-        asked, fleet = one.request, self._core.fleet
-        if any(it.id == one.id for it in fleet.mail_of(fleet.operator).questions):  # a sender picks its question's id
-            one.id = os.urandom(4).hex()
+    async def answer(self, command: AnswerNeed) -> Outcome | None:
+        """Answer a request. Return None if the id is unknown; raise Refused if the answer is invalid for it."""
+        pending = next((pending for pending in self._offered() if pending.id == command.id), None)
+        if pending is None:
+            is_being_answered = any(other.id == command.id for other in self._waiting)
+            reason = ALREADY_ANSWERED if is_being_answered else self._retired.get(command.id)
+            return Outcome.failure(f"{command.id}: {reason}") if reason else None
+        request, fleet = pending.request, self._core.fleet
+        if any(
+            item.id == pending.id for item in fleet.mail_of(fleet.operator).questions
+        ):  # senders choose question ids
+            pending.id = os.urandom(4).hex()
             self._show()
-            raise Refused(f"a question had the same id as a dialog, which is now {one.id}; nothing was sent")
-        who = next((rules.named(it) for it in rules.lines(fleet) if asked in rules.requests_of(fleet, it)), "a session")
-        numbers = chosen(asked, given)
-        labels = [NO] if numbers == REFUSAL else [asked.options[number] for number in numbers]
-        what = ", ".join(f"“{label[:NAME_LIMIT]}”" for label in labels)
-        what = what or ("a no with your words" if asked.kind == PERMISSION else "your words")
-        after = one.form.refusal if numbers == REFUSAL else one.form.after(numbers, as_text(given.text))
-        if after is None:
-            raise Refused(f"{one.id} takes no answer from here; answer it in its terminal")
-        if isinstance(after, Form):
-            self.replace(one, needs.id_of(one.id), after, ALREADY_ANSWERED)
-            return Outcome(good=True, sentence=f"noted {what}; {who} has another question ({one.id})")
-        one.answered = True
+            raise Refused(f"a question had the same id as a dialog, which is now {pending.id}; nothing was sent")
+        name = next(
+            (rules.named(item) for item in rules.lines(fleet) if request in rules.requests_of(fleet, item)), "a session"
+        )
+        numbers = chosen(request, command)
+        labels = [NO] if numbers == REFUSAL else [request.options[number] for number in numbers]
+        choice = ", ".join(f"“{label[:NAME_LIMIT]}”" for label in labels)
+        choice = choice or ("a no with your words" if request.kind == PERMISSION else "your words")
+        next_step = pending.form.refusal if numbers == REFUSAL else pending.form.after(numbers, as_text(command.text))
+        if next_step is None:
+            raise Refused(f"{pending.id} takes no answer from here; answer it in its terminal")
+        if isinstance(next_step, Form):
+            self.replace(pending, needs.id_of(pending.id), next_step, ALREADY_ANSWERED)
+            return Outcome(good=True, sentence=f"noted {choice}; {name} has another question ({pending.id})")
+        pending.answered = True
         try:
-            why = await one.send(after)
+            reason = await pending.send(next_step)
         except Refused:
-            one.answered = False
+            pending.answered = False
             raise
         finally:
             self._show()
-        about = asked.title.removeprefix("approve ")[:NAME_LIMIT]
-        return Outcome(not why, f"{who}: {why}" if why else f"sent {what} to {who} ({about})")
+        subject = request.title.removeprefix("approve ")[:NAME_LIMIT]
+        return Outcome(not reason, f"{name}: {reason}" if reason else f"sent {choice} to {name} ({subject})")
 
     def _offered(self) -> list[Waiting]:
-        found = (one for one in self._waiting if not one.answered)
-        return sorted(found, key=lambda one: one.since)
+        unanswered = (pending for pending in self._waiting if not pending.answered)
+        return sorted(unanswered, key=lambda pending: pending.since)
 
-    def _retire(self, old_id: str, why: str) -> None:
-        self._retired[old_id] = why
+    def _retire(self, old_id: str, reason: str) -> None:
+        self._retired[old_id] = reason
         if len(self._retired) > MOST_RETIRED:
             del self._retired[next(iter(self._retired))]
 
     def _show(self) -> None:
-        self._core.update(requests={one.id: one.request for one in self._offered()})
+        self._core.update(requests={pending.id: pending.request for pending in self._offered()})
 
 
-def chosen(asked: Request, given: AnswerNeed) -> list[int]:
-    """Return the chosen options, counted from 0: none for words, `REFUSAL` for 0. Raises Refused for a misfit."""
-    numbers = sorted(set(given.numbers))
-    if bool(numbers) == bool(given.text.strip()):
+def chosen(request: Request, command: AnswerNeed) -> list[int]:
+    """Validate an answer and return the chosen options as zero-based indexes.
+
+    The result is empty for a text answer, and `REFUSAL` for the answer 0. Raises Refused if the answer is invalid.
+    """
+    numbers = sorted(set(command.numbers))
+    if bool(numbers) == bool(command.text.strip()):
         raise Refused("an answer is either a number or some words")
     if NO_NUMBER in numbers:
         if len(numbers) > 1:
             raise Refused(f"{NO_NUMBER} refuses the request, so it cannot be combined with other answers")
         return REFUSAL
-    if not asked.options and not asked.words:
-        raise Refused(f"{asked.id} takes no answer from here; answer it in its terminal")
-    if not numbers and not asked.words:
-        raise Refused(f"{asked.id} is answered by keys, so it takes a number and no words")
-    if len(given.text) > MOST_WORDS:
+    if not request.options and not request.words:
+        raise Refused(f"{request.id} takes no answer from here; answer it in its terminal")
+    if not numbers and not request.words:
+        raise Refused(f"{request.id} is answered by keys, so it takes a number and no words")
+    if len(command.text) > MOST_WORDS:
         raise Refused(f"an answer has up to {MOST_WORDS:,} characters")
-    if len(numbers) > 1 and not asked.several:
-        raise Refused(f"{asked.id} takes only one answer")
-    words = ", and takes words" if asked.words else ""
+    if len(numbers) > 1 and not request.several:
+        raise Refused(f"{request.id} takes only one answer")
+    hint = ", and takes words" if request.words else ""
     for number in numbers:
-        if not 1 <= number <= len(asked.options):
-            raise Refused(f"{asked.id} has no answer {number}; it has {len(asked.options)}{words}")
+        if not 1 <= number <= len(request.options):
+            raise Refused(f"{request.id} has no answer {number}; it has {len(request.options)}{hint}")
     return [number - 1 for number in numbers]

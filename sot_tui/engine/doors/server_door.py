@@ -1,4 +1,4 @@
-"""Keeps the open requests of Codex's servers among the engine's requests."""
+"""Mirrors the open requests of Codex's servers into the engine's pending requests."""
 
 from __future__ import annotations
 
@@ -19,29 +19,44 @@ if TYPE_CHECKING:
 
 
 class ServerDoor:
-    """The connections belong to the thread that scans sessions; `speak` runs a function there."""
+    """Lists and answers the requests of Codex's servers.
 
-    def __init__(self, requests: Requests, speak: InThread, leftovers: SubagentDialogs) -> None:
-        self._requests, self._speak, self._leftovers = requests, speak, leftovers
+    The connections belong to the thread that scans sessions, and `in_scan_thread` runs a function there.
+    """
+
+    def __init__(self, requests: Requests, in_scan_thread: InThread, subagent_dialogs: SubagentDialogs) -> None:
+        self._requests, self._speak, self._leftovers = requests, in_scan_thread, subagent_dialogs
         self._waiting: dict[int, Waiting] = {}
-        """By the identity of the `Asked`, which is not hashable. Each entry's `send` keeps that object alive."""
+        """Keyed by `id()` of the unhashable `Asked`. Each entry's `send` keeps that object alive."""
 
-    def seen(self, found: Sequence[tuple[Server, Asked]]) -> None:
-        """Add and remove requests, so that they match those that a scan has found."""
-        for settled in self._waiting.keys() - {id(asked) for _, asked in found}:
+    def seen(self, open_requests: Sequence[tuple[Server, Asked]]) -> None:
+        """Add and remove pending requests to match the result of a scan."""
+        for settled in self._waiting.keys() - {id(server_request) for _, server_request in open_requests}:
             self._requests.remove(self._waiting.pop(settled))
-        for server, asked in found:
-            if id(asked) not in self._waiting:
-                name = needs.id_of(asked.thread, asked.turn, asked.item, asked.number)
-                send = partial(self._send, server, asked)
-                request = Waiting(name, asked.session, asked.asker, needs.SERVER, asked.since, asked.form, send)
-                self._waiting[id(asked)] = request
+        for server, server_request in open_requests:
+            if id(server_request) not in self._waiting:
+                request_id = needs.id_of(
+                    server_request.thread, server_request.turn, server_request.item, server_request.number
+                )
+                send = partial(self._send, server, server_request)
+                request = Waiting(
+                    request_id,
+                    server_request.session,
+                    server_request.asker,
+                    needs.SERVER,
+                    server_request.since,
+                    server_request.form,
+                    send,
+                )
+                self._waiting[id(server_request)] = request
                 self._requests.add(request)
 
-    async def _send(self, server: Server, asked: Asked, reply: Reply) -> str:
-        leftover = await self._leftovers.find(asked.session, asked.asker) if asked.asker else None
+    async def _send(self, server: Server, server_request: Asked, reply: Reply) -> str:
+        leftover = (
+            await self._leftovers.find(server_request.session, server_request.asker) if server_request.asker else None
+        )
         try:
-            if not await self._speak(partial(server.answer, asked, reply)):
+            if not await self._speak(partial(server.answer, server_request, reply)):
                 return TOO_LATE
         except OSError:
             return NOT_KNOWN

@@ -20,7 +20,10 @@ if TYPE_CHECKING:
 
 
 class SubagentDialogs:
-    """Finds the dialog before the answer is sent, so that the sub-agent's next request cannot be taken for it."""
+    """Closes a Codex sub-agent's leftover dialog.
+
+    Call `find` before sending the answer, so that the sub-agent's next request is not mistaken for this one.
+    """
 
     def __init__(self, core: Core, dialogs: Dialogs, rows: Callable[[], Rows | None]) -> None:
         self._core, self._dialogs, self._rows = core, dialogs, rows
@@ -38,6 +41,6 @@ class SubagentDialogs:
         return AnswerDialog(row, offer.keys[-1], offer.lines) if is_its_dialog else None
 
     async def close(self, keypress: AnswerDialog) -> None:
-        """Press the key if that dialog is still there."""
+        """Press the key if the same dialog is still open."""
         if rows := self._rows():
             await self._dialogs.answer(rows, keypress)
