@@ -1,1 +1,1 @@
-"""The notify control protocol, whole: from an agent's hook to one push in words worth reading."""
+"""Phone notifications: the notify control protocol, from an agent's hook to the push that is sent."""

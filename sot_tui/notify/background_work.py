@@ -1,7 +1,8 @@
-"""Whether a turn's end is not the end of the work: Claude Code lists what goes on, and ends another turn after it.
+"""Detects a Claude Code turn that ended while background tasks still run, so that another turn will follow.
 
-The list says of no command since when it runs, so the first sight of each is kept in a file for the session. Where that
-cannot be written, commands hold nothing back: a server that never ends must not silence every later turn.
+The hook's task list has no start times, so the time each task was first seen is stored in a file per session. If that
+file cannot be written, background commands do not delay a push: a server that never exits must not silence every later
+turn.
 """
 
 from __future__ import annotations
@@ -21,12 +22,14 @@ _LIMIT = 1 << 16
 
 
 def goes_on(home: Home, path: str, payload: Payload) -> bool:
-    """Tell whether what a Stop lists still counts as work; `path` is the session's file."""
+    """Return whether the background tasks in a Stop payload still count as work. `path` is the session's file."""
     now = home.clock.now()
     file = JsonFile(home.disk, path, _LIMIT)
-    first = file.fields_or_empty()
+    first_seen = file.fields_or_empty()
     parts = [
-        Part(name, WORKING, "", at if isinstance(at := first.get(name), float) else now, command=kind != "subagent")
+        Part(
+            name, WORKING, "", at if isinstance(at := first_seen.get(name), float) else now, command=kind != "subagent"
+        )
         for name, kind in payload.background
     ]
     try:

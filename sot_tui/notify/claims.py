@@ -1,8 +1,8 @@
-"""Which completions were taken on already, so that each is told once.
+"""Deduplicates completion events, so that each finished turn is pushed once.
 
-Four values identify a claim: harness, session, kind and completion (NCL-02). It lasts 24 hours (NCL-05), and a repeat
-neither extends it nor makes it newer (NCL-06). We keep up to 10,000 (NCL-07). A job whose send fails for good gives up
-its own claim and no other (NCL-09). Claims live in memory only, so a restart forgets them (NCL-11).
+A claim is identified by harness, session, kind and completion (NCL-02). It lasts 24 hours (NCL-05), and a duplicate
+does not renew it (NCL-06). Up to 10,000 are kept (NCL-07). A job whose send finally fails releases only its own claim
+(NCL-09). Claims are kept in memory, so a restart forgets them (NCL-11).
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ if TYPE_CHECKING:
     from sot_tui.notify.event import Event
 
 LIFE_SECS = 24 * 3600.0
-"""From the first claim on (NCL-05)."""
+"""Counted from the first claim (NCL-05)."""
 CAPACITY = 10_000
-"""Claims that are kept (NCL-07)."""
+"""The maximum number of claims (NCL-07)."""
 
 
 class Key(NamedTuple):
-    """One completion."""
+    """The fields that identify a finished turn for deduplication."""
 
     harness: str
     session_id: str
@@ -36,19 +36,18 @@ class _Claim(NamedTuple):
 
 
 def key_of(event: Event) -> Key:
-    """Return the key of an event."""
     return Key(event.harness, event.session_id, event.kind, event.completion_id)
 
 
 class Claims:
-    """The claims of one serving daemon; every method is safe to call from any thread."""
+    """A thread-safe record of the finished turns that the notify server has already accepted."""
 
     def __init__(self, clock: Clock, capacity: int = CAPACITY) -> None:
         self._clock = clock
         self._capacity = capacity
         self._lock = Lock()
         self._tokens = 0
-        # A dict keeps the order of insertion, which is that of the first claims: map and order are one.
+        # Insertion order is also age order, so the oldest claim is always first.
         self._held: dict[Key, _Claim] = {}
 
     def __len__(self) -> int:
@@ -56,7 +55,7 @@ class Claims:
             return len(self._held)
 
     def claim(self, key: Key) -> int | None:
-        """Return a token when the completion was claimed by this call, or None when it is claimed already."""
+        """Claim a completion and return a token for `release`. Return None if it is already claimed."""
         with self._lock:
             now = self._clock.monotonic()
             for old in _expired(self._held, now):
@@ -70,18 +69,18 @@ class Claims:
             return self._tokens
 
     def release(self, key: Key, token: int) -> None:
-        """Give a claim back, so that a later event may try again; a claim of another token stays."""
+        """Release a claim so that a later event can retry. Does nothing if the token does not match."""
         with self._lock:
             claim = self._held.get(key)
             if claim is not None and claim.token == token:
                 del self._held[key]
 
 
-def _expired(held: dict[Key, _Claim], now: float) -> list[Key]:
-    """Return the keys that have expired, from the old end; the first that has not ends the look."""
-    found = []
-    for key, claim in held.items():
+def _expired(claims: dict[Key, _Claim], now: float) -> list[Key]:
+    """Return the keys of the expired claims, oldest first."""
+    expired = []
+    for key, claim in claims.items():
         if now - claim.since < LIFE_SECS:
             break
-        found.append(key)
-    return found
+        expired.append(key)
+    return expired

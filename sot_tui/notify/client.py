@@ -1,8 +1,8 @@
-"""A request to the daemon, once: dialled, written and answered within one budget.
+"""The hook's client for the notify daemon: one attempt to hand over an event, with a short timeout.
 
 Connecting, sending and reading the reply must fit in 250 ms together, or less if the caller's deadline is sooner
-(NAK-07). The daemon has taken over only if it answers `accepted` or `duplicate` (NAK-08). In every other case the
-caller is told so and delivers by itself, exactly once (NAK-09). There is no second try here.
+(NAK-07). The daemon has taken over only if it answers `accepted` or `duplicate` (NAK-08). Otherwise the caller delivers
+the event itself, exactly once (NAK-09). There are no retries.
 """
 
 from __future__ import annotations
@@ -18,15 +18,15 @@ if TYPE_CHECKING:
     from sot_tui.notify.socket_lines import Frame
 
 BUDGET_SECS = 0.25
-"""Connecting, sending and reading the reply, together (NAK-07)."""
+"""The total time for connecting, sending and reading the reply (NAK-07)."""
 
 
 def hand_over(
     frame: Frame, path: str, clock: Clock, budget: float = BUDGET_SECS, deadline: float | None = None
 ) -> bool:
-    """Tell whether the daemon at `path` took responsibility for the event.
+    """Send an event to the notify daemon at `path`, and return whether it took responsibility for delivery.
 
-    `deadline` is the caller's own, on the monotonic clock; the earlier of both ends the try.
+    `deadline` is on the monotonic clock, and applies if it is sooner than the end of `budget`.
     """
     end = clock.monotonic() + budget
     if deadline is not None:
@@ -45,20 +45,20 @@ def hand_over(
 
 
 def _answer(peer: socket.socket, end: float, clock: Clock) -> bytes:
-    """Return the bytes up to the first newline; what is no line within the limits is returned as it is."""
+    """Read the acknowledgement line. An unterminated or oversized reply is returned as received."""
     data = b""
     while b"\n" not in data and len(data) <= frames.ACK_BYTES:
         _limit(peer, end, clock)
-        part = peer.recv(frames.ACK_BYTES + 1)
-        if not part:
+        chunk = peer.recv(frames.ACK_BYTES + 1)
+        if not chunk:
             return data
-        data += part
+        data += chunk
     return data[: data.find(b"\n") + 1] or data
 
 
 def _limit(peer: socket.socket, end: float, clock: Clock) -> None:
-    """Let the next step take what is left of the budget, not a budget of its own."""
-    left = end - clock.monotonic()
-    if left <= 0:
+    """Set the socket's timeout to the time left until `end`. Raises TimeoutError if there is none."""
+    remaining = end - clock.monotonic()
+    if remaining <= 0:
         raise TimeoutError
-    peer.settimeout(left)
+    peer.settimeout(remaining)

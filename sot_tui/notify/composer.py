@@ -1,9 +1,9 @@
-"""A program that puts a finished turn into one sentence, run once, bounded, and believed only as far as it can be.
+"""Runs an external helper program that summarises a finished turn in one sentence for its push.
 
 Only the daemon composes, with one try for each accepted completion that has a reliable identity. The result never
-affects whether or how urgently we push (NFA-07); on failure we use the assistant's own text (NFA-08). Time and output
-are bounded, the whole process group is ended, and what the push needs in secret is not in the program's environment. A
-failure is one of a few fixed words; the program's own words are never logged.
+affects whether or how urgently we push (NFA-07); on failure we use the assistant's own text (NFA-08). The helper's time
+and output are limited, its whole process group is killed, and the push secrets are removed from its environment.
+Failures are reported as fixed messages; the helper's own error text is never logged.
 """
 
 from __future__ import annotations
@@ -28,11 +28,11 @@ if TYPE_CHECKING:
     from sot_tui.notify.labels import Labels
 
 COMPOSE_SECS = 15.0
-"""One composition as a whole."""
+"""The timeout for one run of the helper."""
 OUTPUT_BYTES = 4096
-"""What the program may say; the next byte ends it."""
+"""The helper is killed if it prints more than this."""
 CURRENT_BYTES = 120
-"""A session's name as the program is told it."""
+"""The maximum size of the current session label that is sent to the helper."""
 
 THINKING = ("minimal", "low", "medium", "high", "xhigh", "max")
 NO_REQUEST = "invalid compose request"
@@ -54,7 +54,7 @@ _SECRET_PREFIXES = ("STEWARD_NTFY_", "LISTEN_")
 
 
 class Model(NamedTuple):
-    """Which program composes, and with what."""
+    """The helper program and the language model that it should use."""
 
     program: str
     provider: str
@@ -63,16 +63,16 @@ class Model(NamedTuple):
 
 
 class Composed(NamedTuple):
-    """A body, or why there is none."""
+    """The push body that the helper generated, or an error."""
 
     body: str = ""
     label: str = ""
-    """A new name for the session; empty when none came."""
+    """A new label for the session; empty if the helper returned none."""
     error: str = ""
 
 
 def configured(environ: Mapping[str, str]) -> Model | None:
-    """Return what the variables name, or None when one of them is set to what cannot be; unset ones have a default."""
+    """Read the helper's settings from the environment, with defaults. Return None if any is invalid."""
     program = environ.get("STEWARD_HELPER_BIN", "steward-pi-helper")
     provider = environ.get("STEWARD_MODEL_PROVIDER", "openai-codex")
     name = environ.get("STEWARD_MODEL_ID", "gpt-5.6-luna")
@@ -84,7 +84,10 @@ def configured(environ: Mapping[str, str]) -> Model | None:
 
 
 def request(model: Model, event: Event, label: str = "", *, refresh: bool = False) -> bytes | None:
-    """Return the one line that the program reads, or None for texts that are none; `label` is the session's so far."""
+    """Encode the JSON line for the helper's stdin. Return None if the text is invalid or too long.
+
+    `label` is the session's current label.
+    """
     try:
         event.user.encode("utf-8")
         event.assistant.encode("utf-8")
@@ -93,48 +96,48 @@ def request(model: Model, event: Event, label: str = "", *, refresh: bool = Fals
     except UnicodeEncodeError:
         return None
     user, assistant = text.shared(event.user, event.assistant)
-    said = {
+    fields = {
         "version": 1,
         "operation": "compose",
         "model": {"provider": model.provider, "id": model.id, "thinking": model.thinking},
         "input": {"user": user, "assistant": assistant},
         "label": {"current": label, "refresh": refresh},
     }
-    line = json.dumps(said, ensure_ascii=False, separators=(",", ":")).encode("utf-8") + b"\n"
+    line = json.dumps(fields, ensure_ascii=False, separators=(",", ":")).encode("utf-8") + b"\n"
     return line if len(line) <= 65536 else None
 
 
 def answer(data: bytes, status: int, label: str = "", *, refresh: bool = False) -> Composed:
-    """Return what the program's whole output says, given its exit status; anything unexpected is a failure.
+    """Parse the helper's output and exit status. Anything unexpected becomes an error result.
 
-    A name must not come unasked; asked for, it may stay away when there is one already, which then goes on.
+    A label is allowed only if `refresh` asked for one. It may then be omitted if the session already has a label.
     """
-    said = frames.object_of(data, len(data))
-    if said is None or type(said.get("version")) is not int or said["version"] != 1:
+    fields = frames.object_of(data, len(data))
+    if fields is None or type(fields.get("version")) is not int or fields["version"] != 1:
         return Composed(error=NO_PROTOCOL)
-    if said.get("ok") is False and said.keys() == {"version", "ok", "error"} and status != 0:
-        error = said["error"]
+    if fields.get("ok") is False and fields.keys() == {"version", "ok", "error"} and status != 0:
+        error = fields["error"]
         return Composed(error=_SAID.get(error, NO_PROTOCOL) if isinstance(error, str) else NO_PROTOCOL)
     allowed = [_KEYS | {"label"}] if refresh else []
     if not refresh or label:
         allowed.append(_KEYS)
-    if said.get("ok") is not True or said.keys() not in allowed or status != 0:
+    if fields.get("ok") is not True or fields.keys() not in allowed or status != 0:
         return Composed(error=NO_PROTOCOL)
-    body, given = said["body"], said.get("label", "")
-    if not isinstance(body, str) or not isinstance(given, str):
+    body, new_label = fields["body"], fields.get("label", "")
+    if not isinstance(body, str) or not isinstance(new_label, str):
         return Composed(error=NO_PROTOCOL)
-    if not generated_text.is_body(body) or ("label" in said and not generated_text.is_label(given)):
+    if not generated_text.is_body(body) or ("label" in fields and not generated_text.is_label(new_label)):
         return Composed(error=NO_RESULT)
-    return Composed(body, given)
+    return Composed(body, new_label)
 
 
 def words_by(composer: Composer | None, labels: Labels) -> Callable[[Event], Words]:
-    """Return what finds the words for an event; None stands for a composer set to what cannot be.
+    """Return a function that looks up an event's session label and generates its push body.
 
-    Only a completion that is composed for is counted by the labels; whatever else happens merely looks them up.
+    `composer` is None if its settings are invalid. Only composed completions update the label store.
     """
 
-    def words(event: Event) -> Words:
+    def generate_text(event: Event) -> Words:
         if event.kind != events.COMPLETION or composer is None:
             error = BAD_CONFIGURATION if event.kind == events.COMPLETION else ""
             try:
@@ -146,38 +149,38 @@ def words_by(composer: Composer | None, labels: Labels) -> Callable[[Event], Wor
             plan = labels.plan(event)
         except Unavailable:
             plan, failed = Plan(), True
-        got = composer.compose(event, plan.label, refresh=plan.refresh)
+        result = composer.compose(event, plan.label, refresh=plan.refresh)
         label = plan.label
-        if plan.refresh and not got.error:
+        if plan.refresh and not result.error:
             try:
-                label = labels.finish(plan, got.label)
+                label = labels.finish(plan, result.label)
             except Unavailable:
-                failed = True  # the push keeps the name that it had
-        return Words(label, got.body, got.error, failed)
+                failed = True  # the push keeps the previous label
+        return Words(label, result.body, result.error, failed)
 
-    return words
+    return generate_text
 
 
 class Composer:
-    """Runs the program for one completion at a time in each thread; `cancel` ends all of them, for good."""
+    """Runs the helper program that summarises a finished turn. May be called from several threads."""
 
-    def __init__(self, model: Model, environ: Mapping[str, str], clock: Clock, limit: float = COMPOSE_SECS) -> None:
+    def __init__(self, model: Model, environ: Mapping[str, str], clock: Clock, timeout: float = COMPOSE_SECS) -> None:
         self._model = model
         self._environ = {name: value for name, value in environ.items() if not name.startswith(_SECRET_PREFIXES)}
         self._clock = clock
-        self._limit = limit
-        # Its other end closed, the pipe wakes every composition at once, and those that begin later.
+        self._limit = timeout
+        # Closing the write end of this pipe wakes every current and future run.
         self._canceled, self._cancel = os.pipe()
         self._is_canceled = False
 
     def cancel(self) -> None:
-        """End what runs, and start nothing any more."""
+        """Stop all running helpers and refuse to start new ones."""
         if not self._is_canceled:
             self._is_canceled = True
             os.close(self._cancel)
 
     def compose(self, event: Event, label: str = "", *, refresh: bool = False) -> Composed:
-        """Return a body for a completion, and a name for its session when one is asked for, or why there is none."""
+        """Generate a push body for a finished turn, and a new session label if `refresh` is set."""
         line = request(self._model, event, label, refresh=refresh)
         if line is None:
             return Composed(error=NO_REQUEST)
@@ -191,7 +194,7 @@ class Composer:
                 stdout=subprocess.PIPE,
                 stderr=subprocess.DEVNULL,
                 env=self._environ,
-                start_new_session=True,  # a group of its own, which can be ended as a whole
+                start_new_session=True,  # so that the whole process group can be killed
             )
         except FileNotFoundError:
             return Composed(error=NO_HELPER)
@@ -199,26 +202,26 @@ class Composer:
             return Composed(error=FAILED)
         with process:
             try:
-                said = self._talk(process, line, deadline)
-                return said if isinstance(said, Composed) else answer(*said, label, refresh=refresh)
+                result = self._talk(process, line, deadline)
+                return result if isinstance(result, Composed) else answer(*result, label, refresh=refresh)
             except OSError:
                 return Composed(error=FAILED)
             finally:
-                with suppress(OSError):  # nobody of the group is left
+                with suppress(OSError):  # the group has already exited
                     os.killpg(process.pid, signal.SIGKILL)
 
     def _talk(self, process: subprocess.Popen[bytes], line: bytes, deadline: float) -> Composed | tuple[bytes, int]:
-        """Return all that the program said and its exit status, or why it was ended."""
-        assert process.stdin is not None  # noqa: S101  (both are pipes, as asked for above)
+        """Send the request line and return the helper's output and exit status, or an error result."""
+        assert process.stdin is not None  # noqa: S101  (both were opened as pipes)
         assert process.stdout is not None  # noqa: S101
-        into, out = process.stdin.fileno(), process.stdout.fileno()
-        for end in (into, out):
-            os.set_blocking(end, False)
+        stdin_fd, stdout_fd = process.stdin.fileno(), process.stdout.fileno()
+        for descriptor in (stdin_fd, stdout_fd):
+            os.set_blocking(descriptor, False)
         poll = select.poll()
         poll.register(self._canceled, select.POLLIN)
-        poll.register(into, select.POLLOUT)
-        poll.register(out, select.POLLIN)
-        left, said = line, b""
+        poll.register(stdin_fd, select.POLLOUT)
+        poll.register(stdout_fd, select.POLLIN)
+        unsent, output = line, b""
         while True:
             remaining = deadline - self._clock.monotonic()
             ready = dict(poll.poll(max(0, int(remaining * 1000) + 1))) if remaining > 0 else {}
@@ -226,27 +229,27 @@ class Composer:
                 return Composed(error=CANCELED)
             if remaining <= 0:
                 return Composed(error=TIMED_OUT)
-            if into in ready:
-                left = _written(into, left)
-                if not left:
-                    poll.unregister(into)
+            if stdin_fd in ready:
+                unsent = _written(stdin_fd, unsent)
+                if not unsent:
+                    poll.unregister(stdin_fd)
                     process.stdin.close()
-            if out in ready:
-                part = os.read(out, OUTPUT_BYTES + 1)
-                said += part
-                if len(said) > OUTPUT_BYTES:
+            if stdout_fd in ready:
+                chunk = os.read(stdout_fd, OUTPUT_BYTES + 1)
+                output += chunk
+                if len(output) > OUTPUT_BYTES:
                     return Composed(error=NO_PROTOCOL)
-                if not part:
+                if not chunk:
                     break
         try:
             status = process.wait(max(0.0, deadline - self._clock.monotonic()))
         except subprocess.TimeoutExpired:
             return Composed(error=TIMED_OUT)
-        return said, status
+        return output, status
 
 
 def _written(descriptor: int, data: bytes) -> bytes:
-    """Return what is left to write; a program that does not read is no fault yet, it may have answered already."""
+    """Write as much as possible and return the rest. A closed pipe is no error: the helper may have answered."""
     try:
         return data[os.write(descriptor, data) :]
     except BrokenPipeError:

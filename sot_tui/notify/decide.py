@@ -1,8 +1,8 @@
-"""Whether an event is worth a push, and how urgent it is.
+"""Decides whether an event is pushed, and how urgently.
 
-A table, first match wins, decided by the event's kind alone: what a session wrote never makes it more or less urgent,
-and what is `ignored` never notifies. An agent within an agent, and a turn that a goal will follow up, stay silent: a
-person away from the screen gets one push for a finished turn, never one per sub-agent.
+The first matching rule wins, and only the event's kind matters: a session's text never changes the urgency, and
+`ignored` events are never pushed. Sub-agents, and turns that an active goal will continue, are silent, so the user gets
+one push per finished turn.
 """
 
 from __future__ import annotations
@@ -16,17 +16,17 @@ if TYPE_CHECKING:
 SEND = "send"
 SILENT = "silent"
 BLOCKED = "blocked"
-"""A person is asked for something."""
+"""Urgency: the agent is waiting for the user."""
 DONE = "done"
-"""A turn is over."""
+"""Urgency: a turn has finished."""
 INFO = "info"
-"""Neither; nothing that a hook says is."""
+"""Urgency: information only. Never used for hook events."""
 WARNING = "warning"
-"""A tap on a button did not work."""
+"""Urgency: a tap on a push button did not work."""
 
 
 class Decision(NamedTuple):
-    """What becomes of an event, and why."""
+    """Whether to push an event, with the urgency and the reason for the log."""
 
     outcome: str
     urgency: str
@@ -35,7 +35,7 @@ class Decision(NamedTuple):
 
 
 class Notice(NamedTuple):
-    """One push, ready to be sent."""
+    """A push notification that is ready to send."""
 
     title: str
     body: str
@@ -43,7 +43,7 @@ class Notice(NamedTuple):
 
 
 def decide(event: Event) -> Decision:
-    """Return what becomes of an event."""
+    """Decide whether to push an event, and how urgently."""
     if event.agent_id or event.agent_type:
         return _silent("agent context")
     if event.source_event == events.SESSION_END:
@@ -60,9 +60,9 @@ def decide(event: Event) -> Decision:
 
 
 def is_claimable(event: Event) -> bool:
-    """Tell whether the event is a completion that will be sent and that its pair of identifiers names for good."""
-    is_named = bool(event.session_id and event.completion_id)
-    return is_named and event.kind == events.COMPLETION and decide(event).outcome == SEND
+    """Return whether the event is a completion that will be pushed and has the ids needed to deduplicate it."""
+    has_ids = bool(event.session_id and event.completion_id)
+    return has_ids and event.kind == events.COMPLETION and decide(event).outcome == SEND
 
 
 def _asked(notification_type: str) -> str:

@@ -1,9 +1,8 @@
-"""The decision log as it grows: what was decided since the last look, in words for a person.
+"""Follows the decision log like `tail -F`, and describes new entries for the user.
 
-What stood there before the first look is no news. The file that was read is held open, so that it is known again
-whatever name it has by then: one that was put aside is read to its end first, then the one that was put aside after it,
-and one that was cut is read from its start. What is left out all the same is said: of a file that grew faster than it
-is read only the newest part is shown. Half a line waits for its other half.
+Entries from before the first poll are skipped. The file is kept open, so a rotated log is read to its end before any
+later one. A truncated log is read from the start. If the log grows too fast, only the newest part is shown. Skipped
+entries are reported. A partial line is held until it is complete.
 """
 
 from __future__ import annotations
@@ -24,26 +23,26 @@ if TYPE_CHECKING:
     from sot_tui.notify.decision_outcome import Decided
 
 LOOK_BYTES = 1 << 16
-"""Bytes that one look reads of a file at most: some two hundred decisions."""
+"""The most that one poll reads from a file: about 200 decisions."""
 LOST = "the log of decisions was put aside more than once since the last look: some may not be shown"
 _WORD_CHARS = 120
-"""Characters of each word of a decision; a title has fewer."""
+"""The maximum length of each displayed field. Titles are shorter than this."""
 
 
 class News(NamedTuple):
-    """What one decision came to."""
+    """A decision log entry, described for the user."""
 
     words: str
     good: bool
     """False when a push was not delivered."""
     pushed: bool
-    """Whether there was something to push; the other decisions are that there was not, and rehearsals."""
+    """Whether the event was meant to be pushed. False for silent events and dry runs."""
     at: float | None = None
-    """When it was decided, in seconds since the epoch; None where the log does not say."""
+    """Seconds since the epoch; None if the entry has no valid time."""
 
 
 class _Read(NamedTuple):
-    """A file that is read, and how far it was."""
+    """An open log file, with its device and inode and the read offset."""
 
     descriptor: int
     file: tuple[int, int]
@@ -51,69 +50,68 @@ class _Read(NamedTuple):
 
 
 class Following:
-    """What is new in a decision log, from one look to the next; whoever follows closes it."""
+    """Reads the entries added to the decision log since the last poll. The caller must close it."""
 
-    def __init__(self, home: Home, base: str) -> None:
+    def __init__(self, home: Home, state_dir: str) -> None:
         self._home = home
-        self._path = f"{base}/{decision_log.NAME}"
+        self._path = f"{state_dir}/{decision_log.NAME}"
         self._read: _Read | None = None
         self._aside: object = None
-        """What the log that was put aside is known again by; when it is another one, its turn has come."""
+        """The identity of the rotated log at the last poll. A change means that the log was rotated again."""
         self._begun = False
         self._found: list[News] = []
-        """What was read and not yet told: a look that fails half way loses none of it."""
+        """Entries read but not yet returned, so that a poll that fails halfway loses none."""
 
     def close(self) -> None:
-        """Let the file go."""
         self._now_read(None)
 
     def news(self) -> list[News]:
-        """Return what was decided since the last look; raises Unreadable when that cannot be told."""
+        """Return the entries added since the last call. Raises Unreadable if the log cannot be read."""
         try:
             self._look()
         except OSError as error:
             raise Unreadable(f"{self._path} could not be read: {error.strerror or error}") from error
         self._begun = True
-        found, self._found = self._found, []
-        return found
+        entries, self._found = self._found, []
+        return entries
 
     def _look(self) -> None:
-        was = self._read
+        previous = self._read
         self._take_in()
-        there = self._opened(self._path)
-        aside = self._mark_aside()
-        if not self._begun and was is None:
-            self._now_read(there and there._replace(at=self._home.disk.size(there.descriptor)))
-        elif was is None or there is None or there.file != was.file:
-            # A log that was put aside since, after the one that was read, comes between.
-            others = {one.file for one in (was, there) if one is not None}
-            if aside is not None and aside != self._aside and aside[:2] not in others:
+        current = self._opened(self._path)
+        rotated = self._mark_aside()
+        if not self._begun and previous is None:
+            self._now_read(current and current._replace(at=self._home.disk.size(current.descriptor)))
+        elif previous is None or current is None or current.file != previous.file:
+            # After two rotations, the current `.1` file lies between the one we were reading and the new log.
+            known_files = {log.file for log in (previous, current) if log is not None}
+            if rotated is not None and rotated != self._aside and rotated[:2] not in known_files:
                 self._now_read(self._opened(f"{self._path}.1"))
                 self._found.append(News(LOST, good=False, pushed=False))
                 self._take_in()
-            if there is not None:
-                self._now_read(there)
+            if current is not None:
+                self._now_read(current)
                 self._take_in()
         else:
-            self._home.disk.close(there.descriptor)
-        self._aside = aside
+            self._home.disk.close(current.descriptor)
+        self._aside = rotated
 
-    def _now_read(self, one: _Read | None) -> None:
-        was, self._read = self._read, one
-        if was is not None:
+    def _now_read(self, log: _Read | None) -> None:
+        previous, self._read = self._read, log
+        if previous is not None:
             with suppress(OSError):
-                self._home.disk.close(was.descriptor)
+                self._home.disk.close(previous.descriptor)
 
     def _mark_aside(self) -> tuple[int, int, int] | None:
         try:
-            found = self._home.disk.target_stat(f"{self._path}.1")
+            status = self._home.disk.target_stat(f"{self._path}.1")
         except FileNotFoundError:
             return None
-        return found.st_dev, found.st_ino, found.st_ctime_ns
+        return status.st_dev, status.st_ino, status.st_ctime_ns
 
     def _opened(self, path: str) -> _Read | None:
         try:
-            descriptor = self._home.disk.open(path, os.O_RDONLY | os.O_NONBLOCK)  # a pipe would be waited for
+            descriptor = self._home.disk.open(path, os.O_RDONLY | os.O_NONBLOCK)  # opening a FIFO would block
         except FileNotFoundError:
             return None
         try:
@@ -123,58 +121,58 @@ class Following:
             raise
 
     def _take_in(self) -> None:
-        """Take in what is new in the file that is read."""
+        """Read the new lines of the current file into the pending entries."""
         if self._read is None:
             return
-        descriptor, _, at = self._read
+        descriptor, _, offset = self._read
         size = self._home.disk.size(descriptor)
-        at = at if at <= size else 0  # it was cut
-        skipped = max(0, size - at - LOOK_BYTES)
-        data = self._home.disk.read_at(descriptor, LOOK_BYTES, at + skipped)
-        whole = data.rfind(b"\n") + 1
-        self._read = self._read._replace(at=at + skipped + whole)
+        offset = offset if offset <= size else 0  # the file was truncated
+        skipped = max(0, size - offset - LOOK_BYTES)
+        data = self._home.disk.read_at(descriptor, LOOK_BYTES, offset + skipped)
+        complete_bytes = data.rfind(b"\n") + 1
+        self._read = self._read._replace(at=offset + skipped + complete_bytes)
         if skipped:
-            words = f"{skipped} bytes of decisions came at once and are not shown: {visible(self._path)}"
-            self._found.append(News(words, good=False, pushed=False))
-        self._found += [one for line in data[:whole].split(b"\n") if (one := of_line(line))]
+            message = f"{skipped} bytes of decisions came at once and are not shown: {visible(self._path)}"
+            self._found.append(News(message, good=False, pushed=False))
+        self._found += [entry for line in data[:complete_bytes].split(b"\n") if (entry := of_line(line))]
 
 
-def _file(found: os.stat_result) -> tuple[int, int]:
-    if not stat.S_ISREG(found.st_mode):
+def _file(status: os.stat_result) -> tuple[int, int]:
+    if not stat.S_ISREG(status.st_mode):
         raise OSError(errno.EINVAL, "it is no file")
-    return found.st_dev, found.st_ino
+    return status.st_dev, status.st_ino
 
 
 def of_line(line: bytes) -> News | None:
-    """Return what one line of the log says; None for what is no decision."""
-    said = decision_outcome.of_line(line)
-    if said is None:
+    """Describe one log line for the user. Return None if it is not a valid decision."""
+    decision = decision_outcome.of_line(line)
+    if decision is None:
         return None
-    words, good = _words(said)
-    pushed = said.came not in {Came.UNPUSHED, Came.REHEARSED}
-    return News(words, good, pushed, decision_outcome.moment(said.at))
+    message, good = _words(decision)
+    pushed = decision.came not in {Came.UNPUSHED, Came.REHEARSED}
+    return News(message, good, pushed, decision_outcome.moment(decision.at))
 
 
-def _words(said: Decided) -> tuple[str, bool]:
+def _words(decision: Decided) -> tuple[str, bool]:
     harness, event, reason, title = (
-        visible(word, _WORD_CHARS) for word in (said.harness, said.event, said.reason, said.title)
+        visible(field, _WORD_CHARS) for field in (decision.harness, decision.event, decision.reason, decision.title)
     )
-    what = f"“{title}”" if title else f"{harness} {event}"
-    match said.came:
+    subject = f"“{title}”" if title else f"{harness} {event}"
+    match decision.came:
         case Came.UNPUSHED:
             return f"{harness} {event}: no push ({reason})", True
         case Came.REHEARSED:
-            return f"a rehearsal of {what}: nothing was sent ({reason})", True
+            return f"a rehearsal of {subject}: nothing was sent ({reason})", True
         case Came.FAILED:
-            again = (
+            retry_note = (
                 "; it is tried again"
-                if said.harness == engine_pushes.HARNESS and said.event in engine_pushes.TRIED_AGAIN
+                if decision.harness == engine_pushes.HARNESS and decision.event in engine_pushes.TRIED_AGAIN
                 else ""
             )
-            return f"{what} was not delivered ({reason}){again}", False
+            return f"{subject} was not delivered ({reason}){retry_note}", False
         case Came.HELD_BACK:
-            return f"{what} is held back until the quiet hours are over ({reason})", True
+            return f"{subject} is held back until the quiet hours are over ({reason})", True
         case Came.OVER_LIMIT:
-            return f"{what} will come in a digest, to stay within the server's limit ({reason})", True
+            return f"{subject} will come in a digest, to stay within the server's limit ({reason})", True
         case Came.SENT:
-            return f"{what} was sent ({reason})", True
+            return f"{subject} was sent ({reason})", True

@@ -1,8 +1,8 @@
-"""What was decided for each event, one JSON line each, so that a person can ask why a push came or did not.
+"""The decision log: one JSON line per event, so that the user can see why a push was or was not sent.
 
-A record holds checked metadata, ids, and outcomes from a fixed vocabulary. Secrets, prompts, hook payloads and the text
-of errors stay out (NFA-09). What was sent is there; what the user wrote never is. The log is not waited for: when it
-cannot be written, delivery goes on.
+An entry holds validated metadata, ids, and outcomes from a fixed vocabulary. Secrets, prompts, hook payloads and error
+texts are left out (NFA-09). The text of the push is logged; the user's own text never is. Delivery continues if the log
+cannot be written.
 """
 
 from __future__ import annotations
@@ -20,41 +20,41 @@ if TYPE_CHECKING:
     from sot_tui.notify.event import Event
 
 NAME = "notify-decisions.jsonl"
-"""The log's name in the state folder."""
+"""The log's file name in the state folder."""
 ROTATE_BYTES = 5 * 1024 * 1024
-"""A log larger than this becomes the older one, of which there is one."""
+"""A larger log is rotated. One old log is kept."""
 
 NOT_SENT = " (send failed)"
-"""Ends the reason of a push that the topic did not take."""
+"""The suffix of the reason when the server did not accept the push."""
 BEFORE_CAUSE = "; cause: "
-"""Stands before the cause of such a failure, where that is known."""
+"""Precedes the cause of a failed send, if it is known."""
 HELD_BACK = " (held back: quiet hours)"
-"""Ends the reason of a push that waits for the end of the quiet hours, in a digest."""
+"""The suffix of the reason when the push was queued for the digest after quiet hours."""
 OVER_LIMIT = " (held back: the server's limit)"
-"""The same for one that gives way to needs."""
+"""The suffix of the reason when the push was queued to leave the rate limit to needs."""
 NOT_AUTHORISED = "not authorised"
 _REFUSALS = {401: NOT_AUTHORISED, 403: NOT_AUTHORISED, 407: "not authorised by the proxy"}
 REHEARSAL = "dry run"
-"""Why nobody composed a text that nobody was to get; a completion's category alone, for no other is composed."""
+"""The composition error of a dry run. Only completions have it, since no other event is composed."""
 DRY_RUN = "dry_run"
-"""The key, named as the frame's is, that each decision of a rehearsal has: it was printed and sent to nobody."""
+"""The key that marks every entry of a dry run. It has the same name in the request frame."""
 
 _EXCLUSIVE_AT_ONCE = 2 | 4
-"""flock(2)'s operation, the same on Linux and macOS; the module fcntl is loaded by the seam."""
+"""flock(2) flags, identical on Linux and macOS. Defined here so that only `Disk` imports fcntl."""
 
 
 class Sent(NamedTuple):
-    """The outcome of one push."""
+    """The result of trying to send a push notification."""
 
     delivered: bool
     status: int = 0
-    """What the server answered last; 0 when nothing was heard."""
+    """The last HTTP status, or 0 if there was no response."""
     held: bool = False
-    """Whether nothing was tried, because the server had asked for patience."""
+    """Whether sending was skipped because of a rate limit pause."""
     postponed: str = ""
-    """`HELD_BACK` or `OVER_LIMIT` if the push was kept for a digest."""
+    """`HELD_BACK` or `OVER_LIMIT` if the push was queued for a digest."""
     tls_fault: str = ""
-    """What was wrong with the server's certificate or the handshake, in fixed words."""
+    """A fixed message that describes a certificate or handshake error."""
 
     @property
     def cause(self) -> str:
@@ -69,14 +69,14 @@ class Sent(NamedTuple):
 
     @property
     def log_suffix(self) -> str:
-        """The end of the reason in the log."""
+        """The text to append to the reason in the decision log."""
         if self.delivered or self.postponed:
             return self.postponed
         return f"{BEFORE_CAUSE}{self.cause}{NOT_SENT}" if self.cause else NOT_SENT
 
 
 class Entry(NamedTuple):
-    """One decision."""
+    """A push decision to be written to the decision log."""
 
     outcome: str
     reason: str
@@ -88,12 +88,12 @@ class Entry(NamedTuple):
     dry_run: bool = False
 
 
-def append(home: Home, base: str, event: Event, entry: Entry) -> bool:
-    """Append one decision and tell whether that was possible."""
+def append(home: Home, state_dir: str, event: Event, entry: Entry) -> bool:
+    """Append an entry to the decision log. Return whether that succeeded."""
     line = _line(home, event, entry)
-    path = f"{base}/{NAME}"
+    path = f"{state_dir}/{NAME}"
     try:
-        paths.make_folder(home.disk, base)
+        paths.make_folder(home.disk, state_dir)
         _rotate(home, path)
         descriptor = home.disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
         try:
@@ -105,13 +105,13 @@ def append(home: Home, base: str, event: Event, entry: Entry) -> bool:
     return True
 
 
-def append_own(home: Home, base: str, about: str, notice: Notice, sent: Sent, key: str = "") -> bool:
-    """Append what came of a push that no hook asked for, and tell whether that was possible."""
-    from sot_tui.notify import decide, engine_pushes  # noqa: PLC0415  (a hook has none of its own)
+def append_own(home: Home, state_dir: str, about: str, notice: Notice, sent: Sent, key: str = "") -> bool:
+    """Log the result of a push that did not come from a hook. Return whether that succeeded."""
+    from sot_tui.notify import decide, engine_pushes  # noqa: PLC0415  (hooks never need this)
 
     reason = engine_pushes.REASONS[about] + sent.log_suffix
     entry = Entry(decide.SEND, reason, notice.urgency or decide.INFO, notice.title, notice.body)
-    return append(home, base, engine_pushes.as_event(about, key), entry)
+    return append(home, state_dir, engine_pushes.as_event(about, key), entry)
 
 
 def _line(home: Home, event: Event, entry: Entry) -> bytes:
@@ -123,7 +123,7 @@ def _line(home: Home, event: Event, entry: Entry) -> bytes:
         "outcome": entry.outcome,
         "reason": entry.reason,
     }
-    more = {
+    optional = {
         "completion_id": event.completion_id,
         "urgency": entry.urgency,
         "title": entry.title,
@@ -131,14 +131,14 @@ def _line(home: Home, event: Event, entry: Entry) -> bytes:
         "composition_outcome": entry.composition_outcome,
         "composition_error": entry.composition_error,
     }
-    said: dict[str, object] = {**fields, **{name: value for name, value in more.items() if value}}
+    record: dict[str, object] = {**fields, **{name: value for name, value in optional.items() if value}}
     if entry.dry_run:
-        said[DRY_RUN] = True
-    return json.dumps(said, ensure_ascii=False, separators=(",", ":")).encode("utf-8") + b"\n"
+        record[DRY_RUN] = True
+    return json.dumps(record, ensure_ascii=False, separators=(",", ":")).encode("utf-8") + b"\n"
 
 
 def _rotate(home: Home, path: str) -> None:
-    """Make a log that is too large the older one; of many writers one does it, and the others go on writing."""
+    """Rotate the log if it is too large. One concurrent writer does so while the others keep writing."""
     try:
         if home.disk.stat(path).st_size <= ROTATE_BYTES:
             return
@@ -148,16 +148,16 @@ def _rotate(home: Home, path: str) -> None:
     try:
         with suppress(BlockingIOError):
             home.disk.lock(descriptor, _EXCLUSIVE_AT_ONCE)
-            # Another may have done it since: then this is no longer the file at the path.
-            ours, there = home.disk.open_stat(descriptor), home.disk.stat(path)
-            if (ours.st_dev, ours.st_ino) == (there.st_dev, there.st_ino):
+            # Another writer may have rotated it already, in which case the path names a new file.
+            ours, on_disk = home.disk.open_stat(descriptor), home.disk.stat(path)
+            if (ours.st_dev, ours.st_ino) == (on_disk.st_dev, on_disk.st_ino):
                 home.disk.rename(path, f"{path}.1")
     finally:
         home.disk.close(descriptor)
 
 
 def _moment(seconds: float) -> str:
-    import time  # noqa: PLC0415  (only a decision that is written needs it)
+    import time  # noqa: PLC0415  (only needed when writing)
 
     micros = round(seconds * 1_000_000)
     return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(micros // 1_000_000)) + f".{micros % 1_000_000:06d}Z"

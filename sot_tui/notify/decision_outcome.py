@@ -1,7 +1,7 @@
-"""What one line of the decision log says came of an event: the one rule for everybody who reads that log.
+"""Parses lines of the decision log. Every reader of the log uses this module.
 
-The log names outcomes from a fixed vocabulary (NFA-09). A rehearsal went to nobody and is never told as a push. The log
-is any process's to write, so what is no decision says nothing, and every word of one is foreign.
+The log names outcomes from a fixed vocabulary (NFA-09). A dry run is never reported as a push. Any process can write to
+the log, so invalid lines are ignored and all fields are untrusted.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from sot_tui.notify import decide, decision_log
 from sot_tui.notify.push_wording import NO_COMPOSER, NO_HELPER
 
 _WORDED = re.compile(r" \((?:enriched|enrichment \w+: ([^()]+))\)")
-"""What the log says of a push's text: a program put the turn into a sentence, or the captured text went, and why."""
+"""Matches the note in a reason that says whether the body was composed, and if not, why."""
 _NO_PROGRAM = frozenset({NO_COMPOSER, NO_HELPER, decision_log.REHEARSAL})
-"""Why the captured text went where nothing is wrong: there is no such program, or it was not asked."""
+"""Reasons for an uncomposed body that are not errors: there is no helper, or it was a dry run."""
 
 
 class Came(Enum):
-    """What came of an event; the value says it to a person."""
+    """What happened to an event's push. The values are shown to the user."""
 
     UNPUSHED = "no push"
     REHEARSED = "rehearsed"
@@ -32,49 +32,49 @@ class Came(Enum):
 
 
 class Decided(NamedTuple):
-    """One decision."""
+    """A parsed entry of the decision log."""
 
     came: Came
     at: str
-    """When, as the log says it; empty when it does not."""
+    """The timestamp as written in the log; empty if missing."""
     harness: str
     event: str
     title: str
     """Empty when nothing was to be pushed."""
     reason: str
-    """Why, without what came of it, in words for a person."""
+    """The reason to show to the user, without the outcome suffix."""
 
 
 def of_line(line: bytes) -> Decided | None:
-    """Return what a line says; None for what is no decision, as the end of a line is whose start was not read."""
+    """Parse a log line. Return None if it is not a decision, such as the tail of a partly read line."""
     try:
-        said = jsonline.decode_object(line)
+        fields = jsonline.decode_object(line)
     except jsonline.NotStrict:
         return None
-    words = [said.get(name) for name in ("harness", "event", "outcome", "reason")]
-    if not all(isinstance(word, str) for word in words):
+    values = [fields.get(name) for name in ("harness", "event", "outcome", "reason")]
+    if not all(isinstance(item, str) for item in values):
         return None
-    harness, event, outcome, reason = map(str, words)
-    at, title = (value if isinstance(value := said.get(name), str) else "" for name in ("time", "title"))
-    came, reason = _came(outcome, reason)
-    # Who wrote a completion's line may be the notifier whose place this one takes: it knows the category alone.
-    if said.get(decision_log.DRY_RUN) is True or said.get("composition_error") == decision_log.REHEARSAL:
-        came = Came.REHEARSED
-    return Decided(came, at, harness, event, title if outcome == decide.SEND else "", _WORDED.sub(_worded, reason))
+    harness, event, outcome, reason = map(str, values)
+    at, title = (value if isinstance(value := fields.get(name), str) else "" for name in ("time", "title"))
+    result, reason = _came(outcome, reason)
+    # The notifier that this one replaces marks a dry run only by the composition error.
+    if fields.get(decision_log.DRY_RUN) is True or fields.get("composition_error") == decision_log.REHEARSAL:
+        result = Came.REHEARSED
+    return Decided(result, at, harness, event, title if outcome == decide.SEND else "", _WORDED.sub(_worded, reason))
 
 
-def _worded(said: re.Match[str]) -> str:
-    why = said[1]
-    return f"; in the agent's own words, not in one sentence: {why}" if why and why not in _NO_PROGRAM else ""
+def _worded(match: re.Match[str]) -> str:
+    reason = match[1]
+    return f"; in the agent's own words, not in one sentence: {reason}" if reason and reason not in _NO_PROGRAM else ""
 
 
-def moment(at: str) -> float | None:
-    """Return a moment of the log in seconds since the epoch; None for what is none."""
-    from datetime import UTC, datetime  # noqa: PLC0415  (only who follows the log asks)
+def moment(timestamp: str) -> float | None:
+    """Convert a log timestamp to seconds since the epoch. Return None if it is invalid."""
+    from datetime import UTC, datetime  # noqa: PLC0415  (only needed to follow the log)
 
     try:
-        found = datetime.fromisoformat(at)
-        return (found if found.tzinfo else found.replace(tzinfo=UTC)).timestamp()
+        parsed = datetime.fromisoformat(timestamp)
+        return (parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)).timestamp()
     except (ValueError, OverflowError):
         return None
 
@@ -82,11 +82,11 @@ def moment(at: str) -> float | None:
 def _came(outcome: str, reason: str) -> tuple[Came, str]:
     if outcome != decide.SEND:
         return Came.UNPUSHED, reason
-    for ending, came in (
+    for suffix, result in (
         (decision_log.NOT_SENT, Came.FAILED),
         (decision_log.HELD_BACK, Came.HELD_BACK),
         (decision_log.OVER_LIMIT, Came.OVER_LIMIT),
     ):
-        if reason.endswith(ending):
-            return came, reason.removesuffix(ending)
+        if reason.endswith(suffix):
+            return result, reason.removesuffix(suffix)
     return Came.SENT, reason

@@ -1,9 +1,8 @@
-"""The engine's own pushes: mail to the person, a registry lock that nobody clears, and `unhooked_needs`.
+"""Pushes that the engine originates: mail to the user, a stuck registry lock, and `unhooked_needs`.
 
-None of them is ever a frame: those come from hooks alone. What is decided here is
-which line of the inbox is new, and in which words it is told; each has a key, and the book of what was told is kept, so
-that a restart or a hand-over tells nothing twice. Mail that was there before the first start is nobody's news. All of
-it is pure.
+These never pass through the notify socket, which is only for hooks. This module decides which inbox lines are new and
+words their pushes. Each push has a key that is recorded in a stored ledger, so nothing is pushed twice after a restart
+or hand-over. Mail from before the first start is not pushed. All functions are pure.
 """
 
 from __future__ import annotations
@@ -24,24 +23,24 @@ if TYPE_CHECKING:
     from sot_tui.notify.event import Event
 
 WEDGED_SECS = 90.0
-"""Seconds after which a held lock is worth a push: every engine writes each minute, and that clears a dead holder's."""
+"""A lock held this long is pushed. Every engine writes once a minute, which clears a dead holder's lock."""
 MARKS = 32
-"""Lines of an inbox whose marks are remembered, the newest: they show where an inbox that was cut back went on."""
+"""How many of an inbox's newest lines are remembered, to find our position again after truncation."""
 NEEDS = 1000
-"""Needs that are remembered as told."""
+"""How many pushed needs are remembered."""
 
 APART = 3
-"""Messages of one look that are a push each; more of them are one push together."""
+"""Up to this many new messages get a push each. More are combined into one."""
 WAITING = 100
-"""Pushes that wait to be sent at most; the oldest go first."""
+"""The maximum length of the send queue. The oldest pushes are dropped."""
 FIRST_PAUSE, LONGEST_PAUSE = 30.0, 900.0
-"""Seconds before a push that failed is tried again; they double each time."""
+"""The initial and maximum backoff, in seconds, before a failed push is retried."""
 LIFE_SECS = 86400.0
-"""A push that could not be sent for a day is no news any more."""
+"""A push that could not be sent for this long is dropped."""
 
 MAIL, LOCK, DIGEST, TEST, NEED, FINISHED = "Mail", "WedgedLock", "Digest", "Test", "Need", "Finished"
 ASKED, TAPPED, LIMITED = "Request", "Tap", "LimitDigest"
-"""What a push is about, as the decision log names it."""
+"""The event names of these pushes in the decision log."""
 REASONS = {
     MAIL: "mail to the operator",
     LOCK: "wedged registry lock",
@@ -54,15 +53,15 @@ REASONS = {
     TEST: "asked for as a test",
 }
 TRIED_AGAIN = frozenset({MAIL, LOCK, DIGEST, NEED, FINISHED, ASKED, TAPPED, LIMITED})
-"""What is sent again when the topic did not take it; a person who asks for a test is told, and asks again."""
+"""The kinds of push that are retried. A failed test push is reported to the user instead."""
 HARNESS = "sot-tui"
-"""Whose events these are, as the decision log names it."""
+"""The harness name of these events in the decision log."""
 
 _HELD = frozenset({LockPhase.HELD, LockPhase.OLDER_VERSION, LockPhase.UNPARSABLE, LockPhase.UNREADABLE})
 
 
 class Mark(NamedTuple):
-    """One line of an inbox, so that it is known again: its number alone may be another line's by now."""
+    """Identifies an inbox line by number and checksum, since line numbers can be reused."""
 
     line: int
     mark: str
@@ -70,16 +69,16 @@ class Mark(NamedTuple):
 
 
 class Found(NamedTuple):
-    """One line of the person's inbox, as a look found it."""
+    """A line read from the user's inbox."""
 
     at: Mark
     line: bytes
     read: bool
-    """Whether the person's cursor has passed it."""
+    """Whether the user's cursor has passed it."""
 
 
 class Push(NamedTuple):
-    """A finished notification that waits to be sent."""
+    """A push notification in the engine's send queue."""
 
     key: str
     about: str
@@ -89,141 +88,146 @@ class Push(NamedTuple):
     """Seconds since the epoch."""
     tries: int = 0
     begun: bool = False
-    """Whether it is being sent: one that an engine's end cut short may have come, so it is not sent again."""
+    """Whether sending has started. If the engine then exits, the push may have arrived and is not sent again."""
     after: float = 0.0
-    """Seconds since the epoch before which it is not tried again."""
+    """The earliest time for a retry, in seconds since the epoch."""
 
     @property
     def notice(self) -> Notice:
-        """The words, as a sender takes them."""
+        """This push in the form that the sender accepts."""
         return Notice(self.title, self.body, {NEED: BLOCKED, FINISHED: DONE}.get(self.about, INFO))
 
 
 class Book(NamedTuple):
-    """What was told, and what is to be."""
+    """The engine's stored record of what it has pushed, and its send queue."""
 
     mail: Mapping[str, tuple[Mark, ...]] = {}
-    """By handle, the newest lines that were looked at; a handle that is not there was never looked at."""
+    """The newest lines seen in each handle's inbox. A missing handle has never been scanned."""
     lock: str = ""
-    """The wedged lock that was told of, while it stands."""
+    """The key of the stuck lock that was pushed, until the lock is released."""
     waiting: tuple[Push, ...] = ()
     needs: tuple[str, ...] = ()
-    """The keys of the newest needs that were told."""
+    """The keys of the most recently pushed needs."""
 
 
-def unseen(seen: Sequence[Mark], found: Sequence[Found]) -> list[Found] | None:
-    """Return the lines after the newest one that was seen before; None when none of those stands there any more."""
-    there = {one.at for one in found}
-    last = max((mark.line for mark in seen if mark in there), default=0)
+def unseen(seen: Sequence[Mark], lines: Sequence[Found]) -> list[Found] | None:
+    """Return the lines after the newest one seen before, or None if none of the seen lines is still present."""
+    present = {line.at for line in lines}
+    last = max((mark.line for mark in seen if mark in present), default=0)
     if seen and not last:
         return None
-    return [one for one in found if one.at.line > last]
+    return [line for line in lines if line.at.line > last]
 
 
-def with_mail(book: Book, handle: str, new: Sequence[Found], marks: Sequence[Mark], host: str, now: float) -> Book:
-    """Return the book once the lines of a look were taken in; the first look at an inbox makes no push."""
-    mail = {**book.mail, handle: tuple(marks[-MARKS:])}
-    if handle not in book.mail:
-        return book._replace(mail=mail)
-    to_tell = [one for one in new if not one.read and frames.counts(one.line, handle)]
-    known = {push.key for push in book.waiting}
-    pushes = [push for push in _mail_pushes(handle, to_tell, host, now) if push.key not in known]
-    return book._replace(mail=mail, waiting=(*book.waiting, *pushes)[-WAITING:])
+def with_mail(ledger: Book, handle: str, new: Sequence[Found], marks: Sequence[Mark], host: str, now: float) -> Book:
+    """Return the ledger with pushes queued for new unread mail. The first scan of an inbox queues nothing."""
+    mail = {**ledger.mail, handle: tuple(marks[-MARKS:])}
+    if handle not in ledger.mail:
+        return ledger._replace(mail=mail)
+    unread = [line for line in new if not line.read and frames.counts(line.line, handle)]
+    known = {push.key for push in ledger.waiting}
+    pushes = [push for push in _mail_pushes(handle, unread, host, now) if push.key not in known]
+    return ledger._replace(mail=mail, waiting=(*ledger.waiting, *pushes)[-WAITING:])
 
 
-def with_lock(book: Book, lock: LockState, host: str, now: float, wedged_s: float = WEDGED_SECS) -> Book:
-    """Return the book after a look at the registry lock: one push for each lock that stands too long."""
+def with_lock(ledger: Book, lock: LockState, host: str, now: float, wedged_s: float = WEDGED_SECS) -> Book:
+    """Return the ledger with a push queued if the registry lock is stuck. Each stuck lock is pushed once."""
     if lock.phase is LockPhase.FREE:
-        return book._replace(lock="")
+        return ledger._replace(lock="")
     key = f"{lock.phase.name}:{lock.record}"
     held = lock.held_s(now)
-    if lock.phase not in _HELD or not lock.wedged or held < wedged_s or key == book.lock:
-        return book
-    who = f"by {lock.holder} " if lock.holder else ""
-    body = f"{lock.grip.capitalize()} {who}for {age_text(held)}: {lock.verdict or 'its holder is not known'}"
+    if lock.phase not in _HELD or not lock.wedged or held < wedged_s or key == ledger.lock:
+        return ledger
+    holder_text = f"by {lock.holder} " if lock.holder else ""
+    body = f"{lock.grip.capitalize()} {holder_text}for {age_text(held)}: {lock.verdict or 'its holder is not known'}"
     push = Push(
         f"{LOCK}:{key}", LOCK, f"registry lock wedged · {host}", text.head(text.plain(body), text.COMPOSED_BYTES), now
     )
-    return book._replace(lock=key, waiting=(*book.waiting, push)[-WAITING:])
+    return ledger._replace(lock=key, waiting=(*ledger.waiting, push)[-WAITING:])
 
 
-def with_needs(book: Book, pushes: Iterable[Push], over: set[str]) -> Book:
-    """Return the book with those of these pushes that it does not know; the needs that are `over` are forgotten."""
-    new = [push for push in pushes if push.key not in book.needs]
-    needs = (*(key for key in book.needs if key not in over), *(push.key for push in new))[-NEEDS:]
-    return book._replace(needs=needs, waiting=(*book.waiting, *new)[-WAITING:])
+def with_needs(ledger: Book, pushes: Iterable[Push], closed: set[str]) -> Book:
+    """Return the ledger with the unseen `pushes` queued and the `closed` needs forgotten."""
+    new = [push for push in pushes if push.key not in ledger.needs]
+    needs = (*(key for key in ledger.needs if key not in closed), *(push.key for push in new))[-NEEDS:]
+    return ledger._replace(needs=needs, waiting=(*ledger.waiting, *new)[-WAITING:])
 
 
-def with_dialogs(book: Book, dialogs: Iterable[tuple[str, str, bool]], *, has_buttons: bool) -> Book:
-    """Return the book with both keys of each dialog that was pushed under either of them, or with buttons."""
-    known = book.needs
+def with_dialogs(ledger: Book, dialogs: Iterable[tuple[str, str, bool]], *, has_buttons: bool) -> Book:
+    """Return the ledger with both keys of a dialog recorded if it was pushed under either, or with buttons."""
+    known = ledger.needs
     for *keys, is_due in dialogs:
         if (has_buttons and is_due) or any(key in known for key in keys):
             known = (*known, *(key for key in keys if key not in known))
-    return book._replace(needs=known[-NEEDS:])
+    return ledger._replace(needs=known[-NEEDS:])
 
 
-def due(book: Book, now: float) -> Push | None:
-    """Return the push that is to be sent next."""
-    return next((push for push in book.waiting if not push.begun and push.after <= now), None)
+def due(ledger: Book, now: float) -> Push | None:
+    """Return the next queued push that is ready to send, if any."""
+    return next((push for push in ledger.waiting if not push.begun and push.after <= now), None)
 
 
-def begun(book: Book, push: Push) -> Book:
-    """Return the book while a push is sent."""
-    return _changed(book, push.key, push._replace(begun=True))
+def begun(ledger: Book, push: Push) -> Book:
+    """Return the ledger with `push` marked as being sent."""
+    return _changed(ledger, push.key, push._replace(begun=True))
 
 
-def settled(book: Book, push: Push) -> Book:
-    """Return the book once a push was delivered, held back, or given up."""
-    return _changed(book, push.key, None)
+def settled(ledger: Book, push: Push) -> Book:
+    """Return the ledger without `push`, once it was delivered, held back or abandoned."""
+    return _changed(ledger, push.key, None)
 
 
-def failed(book: Book, push: Push, now: float) -> Book:
-    """Return the book after a failed try; what is too old is given up."""
+def failed(ledger: Book, push: Push, now: float) -> Book:
+    """Return the ledger with a failed push scheduled for retry, or dropped if it is too old."""
     if now - push.made >= LIFE_SECS:
-        return settled(book, push)
+        return settled(ledger, push)
     after = now + pause(push.tries)
-    return _changed(book, push.key, push._replace(begun=False, tries=push.tries + 1, after=after))
+    return _changed(ledger, push.key, push._replace(begun=False, tries=push.tries + 1, after=after))
 
 
 def pause(tries: int) -> float:
-    """Return the seconds to wait after a try that failed, and so many before it."""
+    """Return the retry backoff in seconds, given the number of earlier failures."""
     return min(LONGEST_PAUSE, FIRST_PAUSE * float(1 << min(tries, 10)))
 
 
-def cut_short(book: Book) -> tuple[Book, int]:
-    """Return the book without the pushes that were being sent when an engine ended, and how many these are."""
-    left = tuple(push for push in book.waiting if not push.begun)
-    return book._replace(waiting=left), len(book.waiting) - len(left)
+def cut_short(ledger: Book) -> tuple[Book, int]:
+    """Drop the pushes that were being sent when an engine exited. Return the new ledger and their count."""
+    remaining = tuple(push for push in ledger.waiting if not push.begun)
+    return ledger._replace(waiting=remaining), len(ledger.waiting) - len(remaining)
 
 
 def as_event(about: str, key: str) -> Event:
-    """Return what the decision log holds of one of our own; it is an entry's source and never a frame."""
+    """Build a placeholder event, used only to write an engine push to the decision log."""
     return events.Event(1, HARNESS, "", events.IGNORED, about, "", key, "", "", "", "", "", "", goal_active=False)
 
 
-# -- on disk ----------------------------------------------------------------------------------------------------------
+# Storage
 
 
-def encode(book: Book) -> dict[str, Any]:
-    """Return a book as it is kept."""
-    mail = {handle: [list(mark) for mark in marks] for handle, marks in book.mail.items()}
-    return {"mail": mail, "lock": book.lock, "waiting": [push._asdict() for push in book.waiting], "needs": book.needs}
+def encode(ledger: Book) -> dict[str, Any]:
+    """Convert the ledger to JSON data."""
+    mail = {handle: [list(mark) for mark in marks] for handle, marks in ledger.mail.items()}
+    return {
+        "mail": mail,
+        "lock": ledger.lock,
+        "waiting": [push._asdict() for push in ledger.waiting],
+        "needs": ledger.needs,
+    }
 
 
-def decode(said: Any) -> Book:
-    """Return a book as it was kept; raise NotStrict for what is none: whether something was told is then not known."""
+def decode(data: Any) -> Book:
+    """Rebuild the ledger from JSON data. Raises NotStrict if the data is invalid."""
     try:
-        mail = {str(handle): tuple(Mark(*mark) for mark in marks) for handle, marks in said["mail"].items()}
-        book = Book(
-            mail, said["lock"], tuple(Push(**push) for push in said["waiting"]), tuple(map(str, said.get("needs", ())))
+        mail = {str(handle): tuple(Mark(*mark) for mark in marks) for handle, marks in data["mail"].items()}
+        ledger = Book(
+            mail, data["lock"], tuple(Push(**push) for push in data["waiting"]), tuple(map(str, data.get("needs", ())))
         )
     except (KeyError, TypeError, AttributeError) as error:
         raise jsonline.NotStrict("it is no book of pushes") from error
     marks = (mark for marks in mail.values() for mark in marks)
-    if not (_are(marks, (int, str)) and _are(book.waiting, _PUSH) and isinstance(book.lock, str)):
+    if not (_are(marks, (int, str)) and _are(ledger.waiting, _PUSH) and isinstance(ledger.lock, str)):
         raise jsonline.NotStrict("it is no book of pushes")
-    return book
+    return ledger
 
 
 _PUSH: tuple[type | tuple[type, ...], ...] = (str, str, str, str, (int, float), int, bool, (int, float))
@@ -233,29 +237,31 @@ def _are(rows: Iterable[Sequence[Any]], kinds: Sequence[type | tuple[type, ...]]
     return all(isinstance(value, kind) for row in rows for value, kind in zip(row, kinds, strict=True))
 
 
-# -- words ------------------------------------------------------------------------------------------------------------
+# Wording
 
 
-def _mail_pushes(handle: str, found: Sequence[Found], host: str, now: float) -> list[Push]:
-    if len(found) <= APART:
-        return [_mail_push(handle, one, host, now) for one in found]
-    senders = list(dict.fromkeys(f"@{_sender(one)}" for one in found))
+def _mail_pushes(handle: str, lines: Sequence[Found], host: str, now: float) -> list[Push]:
+    if len(lines) <= APART:
+        return [_mail_push(handle, line, host, now) for line in lines]
+    senders = list(dict.fromkeys(f"@{_sender(line)}" for line in lines))
     body = text.head(text.plain(f"From {', '.join(senders)}"), text.COMPOSED_BYTES)
-    last = found[-1].at
-    return [Push(f"{MAIL}:{handle}:{last.line}:{last.mark}", MAIL, f"{len(found)} messages · {host}", body, now)]
+    last = lines[-1].at
+    return [Push(f"{MAIL}:{handle}:{last.line}:{last.mark}", MAIL, f"{len(lines)} messages · {host}", body, now)]
 
 
-def _mail_push(handle: str, one: Found, host: str, now: float) -> Push:
-    shown = frames.parse_line(one.line)
-    body = text.head(text.plain(shown.msg if shown else ""), text.COMPOSED_BYTES) or "a message without a text"
-    return Push(f"{MAIL}:{handle}:{one.at.line}:{one.at.mark}", MAIL, f"mail from @{_sender(one)} · {host}", body, now)
+def _mail_push(handle: str, line: Found, host: str, now: float) -> Push:
+    message = frames.parse_line(line.line)
+    body = text.head(text.plain(message.msg if message else ""), text.COMPOSED_BYTES) or "a message without a text"
+    return Push(
+        f"{MAIL}:{handle}:{line.at.line}:{line.at.mark}", MAIL, f"mail from @{_sender(line)} · {host}", body, now
+    )
 
 
-def _sender(one: Found) -> str:
-    shown = frames.parse_line(one.line)
-    return text.head(text.plain(shown.sender if shown else ""), 64) or "?"
+def _sender(line: Found) -> str:
+    message = frames.parse_line(line.line)
+    return text.head(text.plain(message.sender if message else ""), 64) or "?"
 
 
-def _changed(book: Book, key: str, to: Push | None) -> Book:
-    kept = (to if push.key == key else push for push in book.waiting)
-    return book._replace(waiting=tuple(push for push in kept if push is not None))
+def _changed(ledger: Book, key: str, replacement: Push | None) -> Book:
+    pushes = (replacement if push.key == key else push for push in ledger.waiting)
+    return ledger._replace(waiting=tuple(push for push in pushes if push is not None))

@@ -1,8 +1,8 @@
-"""One prepared event: what a hook's words become once, and what daemon and fallback work from alike.
+"""The notification event that a hook payload is converted to, and its validation rules.
 
-An adapter builds each event once (NFR-14), with no control characters in its metadata (NFR-21). The rules of the shape
-stand here alone; the frame's decoder, its encoder and the adapters call them. An event that passed `check` is never
-changed, and says of itself no more than its fourteen fields: no environment, no path of a transcript, no hook.
+An adapter builds each event once (NFR-14), with no control characters in its metadata (NFR-21). The frame decoder, the
+encoder and the adapters all validate it here. A validated event is never changed and has only its fourteen fields: no
+environment, transcript path or raw hook payload.
 """
 
 from __future__ import annotations
@@ -30,25 +30,25 @@ PERMISSION: Final = "permission_prompt"
 ELICITATIONS = frozenset({"elicitation_dialog", "elicitation_url_dialog"})
 NEEDS_INPUT: Final = "agent_needs_input"
 ASKING = ELICITATIONS | {PERMISSION, NEEDS_INPUT}
-"""The notification types with which an agent asks for a person."""
+"""The notification types that mean an agent is waiting for the user."""
 
 ID_BYTES = 256
-"""Session, completion and agent identifiers, and the workspace (NFR-19, NFR-20)."""
+"""The size limit for session, completion and agent ids, and for the workspace (NFR-19, NFR-20)."""
 CWD_BYTES = 4096
-"""The working folder (NFR-20)."""
+"""The size limit for the working directory (NFR-20)."""
 WORD_BYTES = 128
-"""Source event and notification type (NFR-20)."""
+"""The size limit for the source event and the notification type (NFR-20)."""
 
 
 class InvalidEvent(Refused):
-    """The fields make no event; the sentence is fixed and holds nothing of them."""
+    """An event failed validation. The message is fixed and never includes the event's data."""
 
     def __init__(self) -> None:
         super().__init__("notify: invalid prepared event")
 
 
 class Event(NamedTuple):
-    """What happened in an agent's session, in the order of the wire."""
+    """Something that happened in an agent's session and may be pushed. The fields are in wire order."""
 
     version: int
     harness: str
@@ -67,7 +67,7 @@ class Event(NamedTuple):
 
 
 def kind_of(harness: str, source_event: str, notification_type: str) -> str:
-    """Return the kind that a harness's own event is of."""
+    """Map a harness's own event name to one of our event kinds."""
     if harness == PI:
         return COMPLETION if source_event == TURN_COMPLETE else IGNORED
     if source_event == STOP:
@@ -78,17 +78,17 @@ def kind_of(harness: str, source_event: str, notification_type: str) -> str:
 
 
 def is_identifier(value: str) -> bool:
-    """Tell whether `value` can name a session or a completion: 1 to 256 bytes, no control character."""
+    """Return whether `value` is a valid session or completion id: 1 to 256 bytes, no control characters."""
     return bool(value) and is_metadata(value, ID_BYTES)
 
 
 def is_metadata(value: object, limit: int) -> bool:
-    """Tell whether `value` is text of at most `limit` bytes, without a control character or half a surrogate pair."""
+    """Return whether `value` is a string of at most `limit` bytes without control characters or lone surrogates."""
     return isinstance(value, str) and _is_text(value) and text.size(value) <= limit and not text.has_control(value)
 
 
 def check(event: Event) -> Event:
-    """Return the event, whose every field has its type, its limit and its place in the shape; else InvalidEvent."""
+    """Return the event if its field types, sizes and combination are valid. Raises InvalidEvent otherwise."""
     if not (_has_fields(event) and _has_shape(event)):
         raise InvalidEvent
     return event
@@ -121,7 +121,7 @@ def _has_fields(event: Event) -> bool:
 def _has_shape(event: Event) -> bool:
     if event.harness not in {CLAUDE, PI} or not event.source_event:
         return False
-    # The event itself says what kind it is; a label that says otherwise is no event.
+    # `kind` must agree with the kind derived from the source event.
     if event.kind != kind_of(event.harness, event.source_event, event.notification_type):
         return False
     if event.kind == COMPLETION:
@@ -132,8 +132,8 @@ def _has_shape(event: Event) -> bool:
     return event.kind != CLEANUP or not (event.notification_type or event.message)
 
 
-def _is_exactly(value: object, wanted: object) -> bool:
-    return type(value) is type(wanted) and value == wanted  # True is 1, and so is 1.0
+def _is_exactly(value: object, expected: object) -> bool:
+    return type(value) is type(expected) and value == expected  # plain == would accept True or 1.0 for 1
 
 
 def _is_text(value: object) -> bool:

@@ -1,8 +1,8 @@
-"""What a program may have made up for a push: one readable line, be it a body or the name of a session.
+"""Validates the push bodies and session labels that the composer's helper generates.
 
-Composed text never affects whether or how urgently we push (NFA-07), and is accepted only if it is safe to show: no
-control character, nothing that turns the text around, no markup that a phone would show raw. A body and a label differ
-in their length alone. Values are kept as they came or refused, never repaired.
+Generated text never affects whether or how urgently we push (NFA-07). It is accepted only if it is one line that is
+safe to show: no control characters, bidirectional overrides, or Markdown that a phone would show raw. Bodies and labels
+differ only in their length limits. Text is accepted unchanged or rejected, never repaired.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ import re
 from sot_tui.notify import text
 
 BODY_CHARS = 180
-"""Code points of a composed body."""
+"""The maximum length of a body, in code points."""
 LABEL_BYTES = 60
-"""A session's name, in UTF-8."""
+"""The maximum size of a session label, in UTF-8."""
 LABEL_WORDS = (3, 4)
-"""Words of a session's name: fewer say too little, more are a sentence."""
+"""The allowed word counts of a session label. Fewer say too little, and more make a sentence."""
 
 _BLANK = text.WHITE + "\ufeff"
 _WORD = re.compile(rf"[^{_BLANK}]+")
@@ -42,12 +42,12 @@ _MARKUP = tuple(
 
 
 def is_body(body: str) -> bool:
-    """Tell whether `body` can be the text of a push."""
+    """Return whether generated text is short and plain enough to be a push body."""
     return len(body) <= BODY_CHARS and _is_plain(body)
 
 
 def is_label(label: str) -> bool:
-    """Tell whether `label` can be the name of a session."""
+    """Return whether generated text is short and plain enough to be a session label."""
     return text.size(label) <= LABEL_BYTES and len(_WORD.findall(label)) in LABEL_WORDS and _is_plain(label)
 
 

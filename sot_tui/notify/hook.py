@@ -1,8 +1,8 @@
-"""What stands on a hook's stdin, in either of its two dialects, as one prepared event.
+"""Converts the JSON on a hook's stdin, in Claude Code's format or the canonical one, to an event.
 
-A payload becomes an event only once (NFR-14). The first JSON value counts and whatever follows does not; unknown keys
-are passed over. A refusal says which rule was broken in fixed words and never holds anything of the payload. How
-the event is prepared is decided by the harness that speaks, not by the dialect.
+A payload becomes an event only once (NFR-14). Only the first JSON value is read, and unknown keys are ignored. Errors
+name the broken rule in a fixed message and never include the payload. How the event is prepared depends on the harness,
+not on the format.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 HARNESSES = (events.CLAUDE, events.PI)
 SCHEMA_VERSION = 1
-"""Of the canonical dialect."""
+"""The version of the canonical format."""
 
 _STRINGS = (
     "session_id",
@@ -42,11 +42,11 @@ _CANONICAL_EVENTS = {
 
 
 class Unusable(Refused):
-    """The payload is none; the sentence names the rule alone."""
+    """A hook's payload is invalid. The message names only the broken rule."""
 
 
 class Payload(NamedTuple):
-    """What a hook said, checked but for lengths and controls."""
+    """A hook's parsed input. Lengths and control characters have not been checked yet."""
 
     harness: str
     session_id: str
@@ -60,56 +60,58 @@ class Payload(NamedTuple):
     agent_id: str
     agent_type: str
     background: tuple[tuple[str, str], ...] = ()
-    """Id and type of each task that goes on in the background."""
+    """The id and type of each running background task."""
 
 
 def known_harness(name: str) -> str:
-    """Return the harness that was asked for on the command line, if it is one; empty stands for none."""
+    """Return the harness name from the command line, which may be empty. Raises InvalidHookPayload if unknown."""
     if name and name not in HARNESSES:
         raise Unusable("unknown harness")
     return name
 
 
 def parse(data: bytes, harness: str = "") -> Payload:
-    """Return what the bytes of stdin say; raise Unusable for what is no payload of `harness`."""
-    said = _first_object(data)
-    is_canonical = "schema_version" in said or "harness" in said
-    invalid = "invalid canonical payload" if is_canonical else "invalid Claude payload"
-    speaks = _canonical_harness(said, harness) if is_canonical else events.CLAUDE
+    """Parse a hook's stdin. Raises InvalidHookPayload if it is not a valid payload for `harness`."""
+    fields = _first_object(data)
+    is_canonical = "schema_version" in fields or "harness" in fields
+    error_message = "invalid canonical payload" if is_canonical else "invalid Claude payload"
+    source_harness = _canonical_harness(fields, harness) if is_canonical else events.CLAUDE
     if not is_canonical and harness == events.PI:
         raise Unusable("Pi payload must be canonical")
-    payload = Payload._make((speaks, *(_string(said, name, invalid) for name in _STRINGS), _background(said)))
-    if is_canonical and payload.hook_event_name not in _CANONICAL_EVENTS[speaks]:
+    payload = Payload._make(
+        (source_harness, *(_string(fields, name, error_message) for name in _STRINGS), _background(fields))
+    )
+    if is_canonical and payload.hook_event_name not in _CANONICAL_EVENTS[source_harness]:
         raise Unusable("invalid canonical event")
     if not is_canonical and not (payload.hook_event_name or payload.session_id):
         raise Unusable("unsupported notification type")
     session = payload.session_id
     if not session or session == "." or "/" in session or ".." in session:
         raise Unusable("invalid session_id")
-    is_named = events.is_identifier(payload.completion_id)
-    if not is_named and (payload.completion_id or speaks == events.PI):
+    has_completion_id = events.is_identifier(payload.completion_id)
+    if not has_completion_id and (payload.completion_id or source_harness == events.PI):
         raise Unusable("invalid completion_id")
     return payload
 
 
 def prepare(home: Home, payload: Payload) -> Event:
-    """Return the event of a payload, its transcript scanned once; raise events.InvalidEvent when it makes none.
+    """Build the event for a payload, scanning its transcript once. Raises events.InvalidEvent.
 
-    Pi names its completions itself and sends the texts along; a path of a transcript, should one be there, is never
-    opened. Claude Code's are named by the transcript alone (NFR-15): what its hook says of identity may be of another
-    answer. Where the transcript is not reliable the hook's own texts stand in, and the completion has no name.
+    Pi sends its own completion id and texts, so its transcript is never opened. For Claude Code the id comes only from
+    the transcript (NFR-15), because an id in the hook may belong to another response. If the transcript is unreliable,
+    the hook's texts are used and the completion has no id.
     """
     kind = events.kind_of(payload.harness, payload.hook_event_name, payload.notification_type)
-    completion_id, said, goal_active = "", ("", ""), False
+    completion_id, texts, goal_active = "", ("", ""), False
     if kind == events.COMPLETION:
-        completion_id, said = payload.completion_id, (payload.message, payload.last_assistant_message)
+        completion_id, texts = payload.completion_id, (payload.message, payload.last_assistant_message)
         if payload.harness == events.CLAUDE:
-            from sot_tui.notify import transcript  # noqa: PLC0415  (only a Stop reads one)
+            from sot_tui.notify import transcript  # noqa: PLC0415  (only needed for a Stop)
 
-            found = transcript.scan(home, payload.transcript_path)
-            completion_id, goal_active = found.completion_id, found.goal_active
-            said = (found.user, found.assistant) if found.is_reliable else said
-    user, assistant = text.shared(*said)
+            scanned = transcript.scan(home, payload.transcript_path)
+            completion_id, goal_active = scanned.completion_id, scanned.goal_active
+            texts = (scanned.user, scanned.assistant) if scanned.is_reliable else texts
+    user, assistant = text.shared(*texts)
     is_bare = kind in {events.COMPLETION, events.CLEANUP}
     event = events.Event(
         version=events.VERSION,
@@ -130,10 +132,10 @@ def prepare(home: Home, payload: Payload) -> Event:
     return events.check(event)
 
 
-def _background(said: dict[str, Any]) -> tuple[tuple[str, str], ...]:
-    tasks = said.get("background_tasks")
-    found = [task for task in tasks if isinstance(task, dict)] if isinstance(tasks, list) else []
-    running = (task for task in found if task.get("status", "running") in ("running", "pending"))
+def _background(fields: dict[str, Any]) -> tuple[tuple[str, str], ...]:
+    tasks = fields.get("background_tasks")
+    valid_tasks = [task for task in tasks if isinstance(task, dict)] if isinstance(tasks, list) else []
+    running = (task for task in valid_tasks if task.get("status", "running") in ("running", "pending"))
     return tuple((text.clean(str(task.get("id"))), str(task.get("type"))) for task in running)
 
 
@@ -149,7 +151,7 @@ def _first_object(data: bytes) -> dict[str, Any]:
 
 
 def _leading_text(data: bytes) -> str:
-    """Return the text up to the first byte that is no UTF-8: what comes after the first value does not matter."""
+    """Decode up to the first invalid UTF-8 byte, since anything after the first JSON value is ignored."""
     try:
         return data.decode("utf-8")
     except UnicodeDecodeError as error:
@@ -157,34 +159,34 @@ def _leading_text(data: bytes) -> str:
 
 
 def _lenient(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    """Return the fields, an alias in another case as the field itself; the last one wins.
+    """Build a JSON object, matching known field names case-insensitively. The last duplicate wins.
 
-    What says which dialect and whose it is counts only where it is spelled exactly.
+    `schema_version` and `harness` must be spelled exactly.
     """
-    found: dict[str, Any] = {}
+    fields: dict[str, Any] = {}
     for key, value in pairs:
-        plain = key.lower()
-        found[plain if plain in _STRINGS else key] = value
-    return found
+        lowercase = key.lower()
+        fields[lowercase if lowercase in _STRINGS else key] = value
+    return fields
 
 
-def _refuse(word: str) -> NoReturn:
-    raise ValueError(word)
+def _refuse(constant: str) -> NoReturn:
+    raise ValueError(constant)
 
 
-def _canonical_harness(said: dict[str, Any], wanted: str) -> str:
-    version, speaks = said.get("schema_version"), said.get("harness")
-    if type(version) is not int or version != SCHEMA_VERSION or speaks not in HARNESSES:
+def _canonical_harness(fields: dict[str, Any], expected: str) -> str:
+    version, harness = fields.get("schema_version"), fields.get("harness")
+    if type(version) is not int or version != SCHEMA_VERSION or harness not in HARNESSES:
         raise Unusable("unsupported canonical schema")
-    if wanted and wanted != speaks:
+    if expected and expected != harness:
         raise Unusable("harness mismatch")
-    return str(speaks)
+    return str(harness)
 
 
-def _string(said: dict[str, Any], name: str, invalid: str) -> str:
-    value = said.get(name)
+def _string(fields: dict[str, Any], name: str, error_message: str) -> str:
+    value = fields.get(name)
     if value is None:
         return ""
     if not isinstance(value, str):
-        raise Unusable(invalid)
+        raise Unusable(error_message)
     return text.clean(value)

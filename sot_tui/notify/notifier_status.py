@@ -1,8 +1,8 @@
-"""How the notifier stands on this box, for whoever asks: is anybody configured, who serves, is it quiet, did it work.
+"""Reports the state of phone notifications: configuration, server, quiet hours and last result.
 
-It looks only: no socket is dialled and no lock is taken. Who serves says so in the lock's record, and is believed while
-that process lives; the last result is that of the decision log. Neither address nor token, nor what was written in a
-push, is any of it.
+It only reads files, and neither connects to the socket nor takes a lock. The server is the process named in the lock
+file, if that is alive. The last result comes from the decision log. The status never includes the topic's address, the
+token or the text of a push.
 """
 
 from __future__ import annotations
@@ -29,31 +29,31 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 LOG_BYTES = 1 << 16
-"""Bytes of the decision log that are looked at, from its end: some two hundred decisions."""
+"""How much of the end of the decision log is read: about 200 decisions."""
 _PUSHES = frozenset({Came.SENT, Came.FAILED, Came.HELD_BACK})
-"""What came of an event that was a push; a rehearsal is none, and neither is a decision to push nothing."""
+"""The outcomes that count as a push, unlike dry runs and silent events."""
 
 
 class Last(NamedTuple):
-    """What came of the last push that was decided."""
+    """The result of the most recent push, from the decision log."""
 
     at: str
-    """When, as the log says it. Foreign text, as the reason is."""
+    """The timestamp as written in the log. Untrusted text, like `reason`."""
     result: str
     """`sent`, `not delivered` or `held back`."""
     reason: str
 
     @property
     def cause(self) -> str:
-        """Why it was not delivered, if the log names that."""
+        """The cause of a failed delivery, or "" if the log gives none."""
         return self.reason.partition(decision_log.BEFORE_CAUSE)[2]
 
 
 class Standing(NamedTuple):
-    """How the notifier stands."""
+    """The state of phone notifications on this machine."""
 
     sender: bool
-    """Whether somebody is configured to send to."""
+    """Whether a push topic is configured."""
     disabled: bool
     """Whether pushes are switched off by $STEWARD_NTFY_DISABLED."""
     socket: str
@@ -62,19 +62,20 @@ class Standing(NamedTuple):
     """Empty when there are none."""
     quiet_now: bool
     held: int | None
-    """Pushes that wait for the end of the quiet hours; None when that cannot be read."""
+    """The number of pushes held until the end of quiet hours; None if the queue cannot be read."""
     last: Last | None
     serving: tuple[serving.Serves, ...]
-    """Who pushes, or would, and whether to the same as this environment says."""
+    """The running processes that send pushes, each compared with this environment's topic."""
     doubts: tuple[str, ...] = ()
-    """What of this environment cannot be used, a sentence each."""
+    """Warnings about unusable settings and the rate limit."""
 
 
 def standing(home: Home, environ: Mapping[str, str], config: Config) -> Standing:
-    """Look how the notifier stands."""
-    base, path, hours = settings.state_base(environ), settings.socket_path(environ), quiet.hours_of(config)
+    state_dir, path, hours = settings.state_base(environ), settings.socket_path(environ), quiet.hours_of(config)
     target = settings.target(home, environ)
-    limited = rate_limit.PauseFile(home, base, target).read().sentence(home.clock.now()) if target else ""
+    rate_limit_warning = (
+        rate_limit.PauseFile(home, state_dir, target).read().sentence(home.clock.now()) if target else ""
+    )
     return Standing(
         target is not None,
         settings.is_disabled(environ),
@@ -82,10 +83,10 @@ def standing(home: Home, environ: Mapping[str, str], config: Config) -> Standing
         server.holder(home, path),
         quiet.said(hours) if hours else "",
         hours is not None and quiet.is_quiet(hours, quiet.minute_of(home.clock.now())),
-        held.Gate(home, base, hours).count(),
-        _last(home, f"{base}/{decision_log.NAME}"),
+        held.Gate(home, state_dir, hours).count(),
+        _last(home, f"{state_dir}/{decision_log.NAME}"),
         serving.all_here(home, environ),
-        (*settings.doubts(home, environ), *filter(None, [limited])),
+        (*settings.doubts(home, environ), *filter(None, [rate_limit_warning])),
     )
 
 
@@ -101,7 +102,7 @@ def _last(home: Home, path: str) -> Last | None:
     finally:
         home.disk.close(descriptor)
     for line in reversed(data.split(b"\n")):
-        found = decision_outcome.of_line(line)
-        if found is not None and found.came in _PUSHES and found.at:
-            return Last(found.at, found.came.value, found.reason)
+        decision = decision_outcome.of_line(line)
+        if decision is not None and decision.came in _PUSHES and decision.at:
+            return Last(decision.at, decision.came.value, decision.reason)
     return None

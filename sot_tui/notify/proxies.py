@@ -1,7 +1,7 @@
-"""Which HTTP proxy a push goes through, according to the usual variables.
+"""Chooses the HTTP proxy for a push from the standard environment variables.
 
-Lower-case names win, as in curl. This machine itself is never reached through a proxy. A proxy's address may contain a
-password, so it is never shown.
+Lower-case names win, as in curl. Localhost is never proxied. A proxy's URL may contain a password, so it is never
+shown.
 """
 
 from __future__ import annotations
@@ -17,15 +17,15 @@ if TYPE_CHECKING:
 
 def proxy_for(url: SplitResult, environ: Mapping[str, str]) -> SplitResult | None:
     """Return the proxy for an address, or None to connect directly; raises ValueError for a malformed one."""
-    own, general, exempt = (
+    for_scheme, general, exempt = (
         (environ.get(name) or environ.get(name.upper(), "")).strip()
         for name in (f"{url.scheme}_proxy", "all_proxy", "no_proxy")
     )
-    named = own or general
+    configured = for_scheme or general
     patterns = ("localhost", "127.0.0.0/8", "::1", *exempt.lower().replace(",", " ").split())
-    if not named or any(_matches(url, pattern) for pattern in patterns):
+    if not configured or any(_matches(url, pattern) for pattern in patterns):
         return None
-    proxy = urlsplit(named if "://" in named else f"http://{named}")
+    proxy = urlsplit(configured if "://" in configured else f"http://{configured}")
     return proxy if proxy.scheme == "http" and proxy.hostname else None
 
 

@@ -1,4 +1,4 @@
-"""The title and body of the push for a hook's event, with what a composer made; `engine_pushes` words the others."""
+"""Builds the title and body of the push for a hook's event. `engine_pushes` words the other pushes."""
 
 import os
 
@@ -10,30 +10,30 @@ NO_COMPOSER = "composer unavailable"
 NO_HELPER = "helper unavailable"
 BAD_CONFIGURATION = "invalid configuration"
 NOTHING_SAID = "turn complete"
-"""The body of a completion whose assistant said nothing that can be shown."""
+"""The body used when the assistant's last message has no displayable text."""
 
 
 class Words(NamedTuple):
-    """What was found or made for one event beyond what it says itself."""
+    """The session label and generated body for a push, with any error from producing them."""
 
     label: str = ""
-    """The session's name; empty for none."""
+    """The session's label; empty for none."""
     body: str = ""
-    """A composed body; empty when nobody composed one."""
+    """Empty if no body was generated."""
     error: str = ""
-    """Why not, as one of the fixed categories."""
+    """Why no body was generated, as a fixed message."""
     labels_failed: bool = False
-    """Whether the store of labels could not be read or written."""
+    """Whether the label store could not be read or written."""
 
 
 def notice(event: events.Event, urgency: str, workspace: str, host: str, label: str = "", composed: str = "") -> Notice:
-    """Return the push for an event that is sent; `label` names the session, `composed` is a body made for it."""
-    where = host if event.notification_type == events.NEEDS_INPUT else workspace or host
-    return Notice(f"{label or project(event.cwd)} · {where}", _body(event, composed), urgency)
+    """Build the push for an event. `label` names the session, and `composed` is a generated body."""
+    location = host if event.notification_type == events.NEEDS_INPUT else workspace or host
+    return Notice(f"{label or project(event.cwd)} · {location}", _body(event, composed), urgency)
 
 
 def project(cwd: str) -> str:
-    """Return the name of the folder a session works in."""
+    """Return the name of a session's working directory."""
     bare = cwd.rstrip("/")
     if not bare:
         return "/" if cwd else "."
@@ -42,8 +42,8 @@ def project(cwd: str) -> str:
 
 def _body(event: events.Event, composed: str) -> str:
     if event.kind == events.INPUT:
-        asks = "needs permission" if event.notification_type == events.PERMISSION else "needs input"
-        return event.message or asks
+        default = "needs permission" if event.notification_type == events.PERMISSION else "needs input"
+        return event.message or default
     if composed:
         return text.head(composed, text.COMPOSED_BYTES)
     return text.tail(text.plain(event.assistant), text.MESSAGE_BYTES) or NOTHING_SAID

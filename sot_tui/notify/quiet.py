@@ -1,8 +1,8 @@
-"""Quiet hours: in which of them a push is held back, and the one push that tells of all of them afterwards.
+"""Quiet hours: which pushes are held back, and the digest that summarises them afterwards.
 
-Any gap in delivery must end and be visible (NFA-01): a push that is held back is not lost, and a person who sleeps is
-told once, when the hours are over. What asks for something may pass, if the settings say so. All of this is pure: the
-moment is an argument, and what was held back is the caller's.
+Any gap in delivery must end and be visible (NFA-01), so held pushes are sent as one digest when the hours end. The
+settings can let pushes about blocked agents through. The functions are pure: the caller supplies the time and stores
+the held pushes.
 """
 
 from __future__ import annotations
@@ -17,31 +17,31 @@ if TYPE_CHECKING:
     from sot_tui.base.config import Config
 
 DIGEST_LINES = 12
-"""Pushes that a digest tells of one by one, the newest of them; the others are counted."""
+"""A digest lists this many of the newest pushes, and only counts the rest."""
 LINE_BYTES = 120
-"""Bytes that each of them has there: twelve are far below the 4096 that a topic takes."""
+"""The size limit of each digest line, which keeps a digest well under ntfy's 4096 bytes."""
 
 _LOUDEST = (BLOCKED, DONE, INFO)
 
 
 class Hours(NamedTuple):
-    """The person's quiet hours, in minutes of the day."""
+    """The user's quiet hours, in minutes since midnight."""
 
     start: int
     end: int
-    """The first minute that is not quiet any more; before `start`, it is one of the next day."""
+    """Exclusive. If it is less than `start`, the period ends on the next day."""
     blocked_passes: bool
-    """Whether what asks for something is sent all the same."""
+    """Whether pushes about a blocked agent are still sent."""
 
 
 def hours_of(settings: Config) -> Hours | None:
-    """Return the quiet hours that the settings name; None when they name none."""
+    """Return the quiet hours from the settings, or None if there are none."""
     span = settings.hours("quiet_hours")
     return Hours(*span, settings.switch("quiet_blocked")) if span else None
 
 
 def is_quiet(hours: Hours | None, minute: int) -> bool:
-    """Tell whether a minute of the day is quiet; the first minute of the hours is, the one that ends them is not."""
+    """Return whether a minute of the day is within quiet hours. The start is inclusive and the end exclusive."""
     if hours is None:
         return False
     if hours.start < hours.end:
@@ -50,30 +50,30 @@ def is_quiet(hours: Hours | None, minute: int) -> bool:
 
 
 def holds(hours: Hours | None, urgency: str, minute: int) -> bool:
-    """Tell whether a push is held back."""
+    """Return whether quiet hours hold back a push of this urgency at this minute of the day."""
     passes = hours is not None and hours.blocked_passes and urgency == BLOCKED
     return is_quiet(hours, minute) and not passes
 
 
 def minute_of(seconds: float) -> int:
-    """Return the minute of the day that this machine's clock shows at a moment."""
-    import time  # noqa: PLC0415  (only who has quiet hours asks)
+    """Convert a Unix time to minutes since local midnight."""
+    import time  # noqa: PLC0415  (only needed with quiet hours)
 
     shown = time.localtime(seconds)
     return shown.tm_hour * 60 + shown.tm_min
 
 
 def said(hours: Hours) -> str:
-    """Return the hours as a person wrote them."""
+    """Format quiet hours as `HH:MM-HH:MM`."""
     return "-".join(f"{minute // 60:02}:{minute % 60:02}" for minute in (hours.start, hours.end))
 
 
-def digest(held: Sequence[Notice], host: str, why: str = "") -> Notice:
-    """Return the one push that tells of what was held back; it is as urgent as the most urgent of them."""
-    lines = [text.head(f"{one.title}: {one.body}", LINE_BYTES) for one in held[-DIGEST_LINES:]]
-    more = len(held) - len(lines)
-    if more:
-        lines.insert(0, f"and {more} before these")
-    urgency = next((word for word in _LOUDEST if any(one.urgency == word for one in held)), INFO)
+def digest(held: Sequence[Notice], host: str, reason: str = "") -> Notice:
+    """Summarise the held pushes in one notification, with the highest urgency among them."""
+    lines = [text.head(f"{push.title}: {push.body}", LINE_BYTES) for push in held[-DIGEST_LINES:]]
+    omitted = len(held) - len(lines)
+    if omitted:
+        lines.insert(0, f"and {omitted} before these")
+    urgency = next((level for level in _LOUDEST if any(push.urgency == level for push in held)), INFO)
     count = "1 push" if len(held) == 1 else f"{len(held)} pushes"
-    return Notice(f"{count} held back {why or 'in quiet hours'} · {host}", "\n".join(lines), urgency)
+    return Notice(f"{count} held back {reason or 'in quiet hours'} · {host}", "\n".join(lines), urgency)

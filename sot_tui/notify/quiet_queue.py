@@ -1,8 +1,8 @@
-"""What quiet hours hold back, in one file that every sender of this state folder shares, so that a restart loses none.
+"""The queue of pushes held back by quiet hours. It is a shared file, so it survives restarts.
 
-A hook that delivers by itself, `notifyd` and the engine all keep here and none of them tells alone: whoever finds the
-hours over sends the one digest, under a lock, and removes what it told only when the topic has taken it. A push that
-cannot be kept is sent at once: louder than asked is better than lost.
+Hooks, `notifyd` and the engine all append to it. The first process to find that quiet hours are over sends the digest
+under a lock, and clears the queue only once the server has accepted it. A push that cannot be queued is sent at once
+rather than lost.
 """
 
 from __future__ import annotations
@@ -23,54 +23,52 @@ if TYPE_CHECKING:
     from sot_tui.notify.quiet import Hours
 
 NAME = "held-pushes.jsonl"
-"""The file's name in the state folder; one JSON object a line."""
+"""The queue's file name in the state folder. It has one JSON object per line."""
 FILE_BYTES = 1 << 22
-"""Bytes that are kept; further pushes are sent. A night of a big fleet has a hundredth of it."""
+"""Once the queue is this large, further pushes are sent. A large fleet uses about 1% of it in a night."""
 WAIT_SECS = 2.0
-"""Who keeps a push waits this long for who tells of the others."""
+"""How long to wait for the queue's lock while another process sends the digest."""
 RELEASE_SECS = 15.0
-"""Between two looks at whether the hours are over, by whoever serves."""
+"""How often the notify server checks whether quiet hours are over."""
 
 _WAIT_POLL_SECS = 0.05
 _EXCLUSIVE_AT_ONCE = 2 | 4
-"""flock(2)'s operation; the module fcntl is loaded by the seam."""
+"""flock(2) flags. Defined here so that only `Disk` imports fcntl."""
 
 
 class Released(NamedTuple):
-    """What became of a digest."""
+    """The result of sending a digest of held pushes."""
 
     told: int
-    """How many pushes it told of."""
+    """How many pushes the digest covers."""
     notice: Notice
     delivered: bool
 
 
 class Gate:
-    """The quiet hours of one process; safe to call from any thread."""
+    """Holds pushes back during quiet hours and later sends them as a digest. Thread-safe."""
 
-    def __init__(self, home: Home, base: str, hours: Hours | None, name: str = NAME) -> None:
-        self._home, self._base, self._hours = home, base, hours
-        self.path = f"{base}/{name}"
+    def __init__(self, home: Home, state_dir: str, hours: Hours | None, name: str = NAME) -> None:
+        self._home, self._base, self._hours = home, state_dir, hours
+        self.path = f"{state_dir}/{name}"
 
     def hours(self) -> Hours | None:
-        """Return the quiet hours as they are now."""
         return self._hours
 
     def is_quiet(self) -> bool:
-        """Tell whether the hours are quiet now."""
         return quiet.is_quiet(self.hours(), quiet.minute_of(self._home.clock.now()))
 
     def send(self, post: Callable[[Notice], Sent], notice: Notice) -> Sent:
-        """Send a push through `post`, or keep it for the digest during quiet hours."""
-        is_kept = self.holds(notice.urgency) and self.hold(notice)
-        return Sent(delivered=False, postponed=decision_log.HELD_BACK) if is_kept else post(notice)
+        """Send a push through `post`, or queue it for the digest during quiet hours."""
+        is_held = self.holds(notice.urgency) and self.hold(notice)
+        return Sent(delivered=False, postponed=decision_log.HELD_BACK) if is_held else post(notice)
 
     def holds(self, urgency: str) -> bool:
-        """Tell whether pushes of this urgency are kept back now."""
+        """Return whether pushes of this urgency are being held back now."""
         return quiet.holds(self.hours(), urgency, quiet.minute_of(self._home.clock.now()))
 
     def hold(self, notice: Notice) -> bool:
-        """Keep a push for the digest, and tell whether that worked."""
+        """Queue a push for the digest. Return whether that succeeded."""
         line = json.dumps(notice._asdict(), ensure_ascii=False, separators=(",", ":")).encode("utf-8", "replace")
         try:
             paths.make_folder(self._home.disk, self._base)
@@ -85,47 +83,47 @@ class Gate:
             return False
 
     def count(self) -> int | None:
-        """Return how many pushes are held back; None when that cannot be read."""
+        """Return the number of held pushes, or None if the queue cannot be read."""
         try:
             return len(self._read())
         except OSError:
             return None
 
     def release(self, host: str, send: Callable[[Notice], Sent], about: str = "") -> Released | None:
-        """Send one digest of what was held back, if the quiet hours are over; None when there is nothing to tell.
+        """Send the held pushes as one digest if quiet hours are over. Return None if nothing is due.
 
-        Raises the OSError of a file that cannot be read: what is in it is not known to be nothing.
+        Raises OSError if the queue cannot be read, rather than treating it as empty.
         """
         if not self._home.disk.exists(self.path) or self.is_quiet():
             return None
         lock = self._locked(0.0)
         if lock is None:
-            return None  # another one tells of them now
+            return None  # another process is sending the digest
         try:
             notices = self._read()
             if not notices:
                 return None
-            told = quiet.digest(notices, host, about and "by the server's limit")
-            if (sent := send(told)).delivered:
+            digest = quiet.digest(notices, host, about and "by the server's limit")
+            if (sent := send(digest)).delivered:
                 self._home.disk.unlink(self.path)
-            from sot_tui.notify import engine_pushes  # noqa: PLC0415  (most hooks that deliver by themselves tell of nothing)
+            from sot_tui.notify import engine_pushes  # noqa: PLC0415  (most hooks never send a digest)
 
-            decision_log.append_own(self._home, self._base, about or engine_pushes.DIGEST, told, sent)
-            return Released(len(notices), told, sent.delivered)
+            decision_log.append_own(self._home, self._base, about or engine_pushes.DIGEST, digest, sent)
+            return Released(len(notices), digest, sent.delivered)
         finally:
             self._home.disk.close(lock)
 
     def _locked(self, wait_secs: float) -> int | None:
-        """Return the descriptor of the lock, or None when somebody else has it for longer than that."""
+        """Lock the queue and return the lock's descriptor, or None after `wait_secs`."""
         disk, clock = self._home.disk, self._home.clock
         descriptor = disk.open(f"{self.path}.lock", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW)
-        end = clock.monotonic() + wait_secs
+        deadline = clock.monotonic() + wait_secs
         try:
             while True:
                 try:
                     disk.lock(descriptor, _EXCLUSIVE_AT_ONCE)
                 except BlockingIOError:
-                    if clock.monotonic() >= end:
+                    if clock.monotonic() >= deadline:
                         disk.close(descriptor)
                         return None
                     clock.sleep(_WAIT_POLL_SECS)
@@ -142,8 +140,8 @@ class Gate:
             size = disk.size(descriptor)
             if size + len(line) >= FILE_BYTES:
                 return False
-            torn = size and disk.read_at(descriptor, 1, size - 1) != b"\n"
-            disk.write(descriptor, (b"\n" if torn else b"") + line + b"\n")
+            lacks_newline = size and disk.read_at(descriptor, 1, size - 1) != b"\n"
+            disk.write(descriptor, (b"\n" if lacks_newline else b"") + line + b"\n")
             disk.flush(descriptor)
         finally:
             disk.close(descriptor)
@@ -154,34 +152,34 @@ class Gate:
             data = self._home.disk.read_up_to(self.path, FILE_BYTES)
         except FileNotFoundError:
             return []
-        return [one for line in data.split(b"\n") if (one := _notice(line)) is not None]
+        return [notice for line in data.split(b"\n") if (notice := _notice(line)) is not None]
 
 
 class _Settings(Gate):
-    """The quiet hours that the person's settings name: a change of them counts at once, in whatever process."""
+    """A queue that rereads the quiet hours from the settings each time, so that changes apply at once."""
 
-    def __init__(self, home: Home, environ: Mapping[str, str], base: str) -> None:
-        super().__init__(home, base, None)
+    def __init__(self, home: Home, environ: Mapping[str, str], state_dir: str) -> None:
+        super().__init__(home, state_dir, None)
         self._environ = environ
 
     def hours(self) -> Hours | None:
-        found = config.read(self._environ, self._home.disk)
-        # A file that cannot be read, or is half written, names no other hours: those that were known go on.
-        if not found.unread:
-            self._hours = quiet.hours_of(found)
+        settings = config.read(self._environ, self._home.disk)
+        # Keep the last known hours if the settings file is unreadable or half written.
+        if not settings.unread:
+            self._hours = quiet.hours_of(settings)
         return self._hours
 
 
-def gate_of(home: Home, environ: Mapping[str, str], base: str) -> Gate:
-    """Return the quiet hours of the person's settings, which are read anew whenever somebody asks for them."""
-    return _Settings(home, environ, base)
+def gate_of(home: Home, environ: Mapping[str, str], state_dir: str) -> Gate:
+    """Return the queue of held pushes, following the quiet hours in the user's current settings."""
+    return _Settings(home, environ, state_dir)
 
 
 def _notice(line: bytes) -> Notice | None:
-    """Return a push as it was kept; a line that a dead writer left unfinished is none."""
+    """Parse a line of the queue. Return None if it is invalid, such as one left unfinished by a crash."""
     try:
-        said = jsonline.decode_object(line)
+        fields = jsonline.decode_object(line)
     except jsonline.NotStrict:
         return None
-    values = [said.get(name) for name in Notice._fields]
+    values = [fields.get(name) for name in Notice._fields]
     return Notice(*map(str, values)) if all(isinstance(value, str) for value in values) else None

@@ -1,7 +1,8 @@
-"""The pause after a push server has answered 429.
+"""Backs off after the push server responds with HTTP 429.
 
-ntfy sends no Retry-After and bans clients that keep trying, so each refusal in a row makes the pause longer. Every hook
-is a new process, so the pause is shared through a file. If that cannot be written, it holds for this process only.
+ntfy sends no Retry-After and bans clients that keep trying, so each consecutive refusal makes the pause longer. Every
+hook is a new process, so the pause is shared through a file. If that cannot be written, the pause applies to this
+process only.
 """
 
 from __future__ import annotations
@@ -23,13 +24,13 @@ LIMITED = "the push server's limit is reached (HTTP 429; ntfy.sh has a daily lim
 
 
 class Pause(NamedTuple):
-    """When pushes may go out again, and after how many refusals in a row."""
+    """When pushes may resume after HTTP 429, and the number of consecutive refusals."""
 
     until: float = 0.0
     refusals: int = 0
 
     def left(self, now: float) -> float:
-        """Return the seconds left; none if the clock was set back so far that no pause could be this long."""
+        """Return the seconds left in the pause. Return 0 if the clock was set back by more than the longest pause."""
         return self.until - now if 0 < self.until - now <= PAUSES[-1] else 0.0
 
     def after_refusal(self, now: float, retry_after: str) -> Pause:
@@ -39,24 +40,26 @@ class Pause(NamedTuple):
         return Pause(now + min(seconds, PAUSES[-1]), refusals)
 
     def sentence(self, now: float) -> str:
-        """Return what to tell the person; empty if the server took the last push."""
+        """Return a rate limit warning for the user, or "" if the server accepted the last push."""
         if not self.refusals:
             return ""
-        left = self.left(now)
-        return f"{LIMITED}; " + (f"pushes are paused for {age_text(left)}" if left else "the next push tries again")
+        remaining = self.left(now)
+        return f"{LIMITED}; " + (
+            f"pushes are paused for {age_text(remaining)}" if remaining else "the next push tries again"
+        )
 
 
 class PauseFile:
-    """The pause for one topic and token, in the notifier's state folder."""
+    """Stores the rate limit pause for one topic and token in the notifier's state folder."""
 
-    def __init__(self, home: Home, base: str, target: Target) -> None:
+    def __init__(self, home: Home, state_dir: str, target: Target) -> None:
         from zlib import crc32  # noqa: PLC0415  (only needed once a topic is configured)
 
         self._home = home
-        self._path = f"{base}/pause-{crc32(ascii(tuple(target)).encode()) & 0xFFFF:04x}.json"
+        self._path = f"{state_dir}/pause-{crc32(ascii(tuple(target)).encode()) & 0xFFFF:04x}.json"
 
     def read(self) -> Pause:
-        """Return the stored pause, if there is a usable one."""
+        """Return the stored pause, or an empty one if the file is missing or invalid."""
         with suppress(OSError, jsonline.NotStrict):
             match jsonline.decode_object(self._home.disk.read_up_to(self._path, 256)):
                 case {"version": 1, "until": float(until) | int(until), "refusals": int(refusals)}:
@@ -64,7 +67,7 @@ class PauseFile:
         return Pause()
 
     def write(self, pause: Pause) -> bool:
-        """Store a pause, and tell whether that worked."""
+        """Store a pause. Return whether that succeeded."""
         disk, procs = self._home.disk, self._home.procs
         data = jsonline.encode({"version": 1, "until": pause.until, "refusals": pause.refusals}).encode()
         with suppress(OSError):
@@ -75,7 +78,7 @@ class PauseFile:
 
 
 def _seconds(retry_after: str, now: float) -> float:
-    """Read a Retry-After header, which holds seconds or a date."""
+    """Convert a Retry-After header, which holds seconds or a date, to seconds from now."""
     if retry_after.isascii() and retry_after.isdigit():
         return float(retry_after[:9])
     from email.utils import parsedate_to_datetime  # noqa: PLC0415  (only after a refusal)

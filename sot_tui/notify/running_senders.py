@@ -1,8 +1,8 @@
-"""What those who push on this box began with, told by themselves, so that a person sees when it is no longer so.
+"""Records which topic each running sender uses, so that the user can see when it is out of date.
 
-An engine that was left behind, or a `notifyd`, keeps the topic of the environment it was started in, whatever the
-person's says by now. Each writes down, for its account alone, a mark of the topic it sends to and the settings file it
-reads. The mark is a digest that only whoever knows the topic can compare: neither address nor token stands anywhere.
+A long-running engine or `notifyd` keeps the topic from the environment it was started in. Each writes a private file
+with a fingerprint of its topic and the path of its settings file. The fingerprint is a hash, so the address and token
+are never stored.
 """
 
 from __future__ import annotations
@@ -27,94 +27,100 @@ _RECORD_BYTES = 1 << 16
 
 
 class Sends(Enum):
-    """To whom a process sends, compared with what this environment names; the value is what `info` says."""
+    """How a process's push topic compares with this environment's. `info` prints the value."""
 
     AS_HERE = "as here"
     NOWHERE = "nowhere"
     ELSEWHERE = "elsewhere"
     SOMEWHERE = "somewhere"
-    """It has a topic, and this environment names none."""
+    """The process has a topic, but this environment has none."""
 
 
 class Serves(NamedTuple):
-    """One process that pushes, or would."""
+    """A running engine or `notifyd` that is responsible for sending pushes."""
 
     pid: int
     what: str
-    """`notifyd`, or what the engine runs in: `dashboard`, `daemon`. Foreign text."""
+    """`notifyd`, `dashboard` or `daemon`. Untrusted text."""
     sends: Sends
     settings: str
-    """The settings file that it reads; empty when it is the one that is read here. Foreign text."""
+    """The path of its settings file; empty if it is the same as ours. Untrusted text."""
     managed: bool
     """Whether a service manager started it."""
 
 
-def engines_target(home: Home, environ: Mapping[str, str], what: str) -> Target | None:
-    """Return who gets an engine's pushes, and write it down if it is another one than before."""
-    found = settings.target(home, environ)
-    with suppress(OSError):  # it is for whoever asks; what pushes goes on
+def engines_target(home: Home, environ: Mapping[str, str], process_kind: str) -> Target | None:
+    """Return the engine's push topic, and record its fingerprint if it has changed."""
+    target = settings.target(home, environ)
+    with suppress(OSError):  # the record is only informational
         paths.make_own_state(home.disk, environ)
-        _write(home, f"{paths.own_state(environ)}/{_ENGINE_FILE}", environ, what, found)
-    return found
+        _write(home, f"{paths.own_state(environ)}/{_ENGINE_FILE}", environ, process_kind, target)
+    return target
 
 
-def note_notifyd(home: Home, environ: Mapping[str, str], base: str, target: Target | None) -> None:
-    """Write down who gets a `notifyd`'s pushes."""
-    with suppress(OSError):  # as above
-        paths.make_folder(home.disk, base)
-        _write(home, f"{base}/{_NOTIFYD_FILE}", environ, NOTIFYD, target)
+def note_notifyd(home: Home, environ: Mapping[str, str], state_dir: str, target: Target | None) -> None:
+    """Record the fingerprint of the topic that this `notifyd` sends to."""
+    with suppress(OSError):  # the record is only informational
+        paths.make_folder(home.disk, state_dir)
+        _write(home, f"{state_dir}/{_NOTIFYD_FILE}", environ, NOTIFYD, target)
 
 
 def all_here(home: Home, environ: Mapping[str, str]) -> tuple[Serves, ...]:
-    """Return those that live, compared with what this environment names."""
+    """Return the running sender processes, each compared with this environment's topic and settings."""
     files = (f"{paths.own_state(environ)}/{_ENGINE_FILE}", f"{settings.state_base(environ)}/{_NOTIFYD_FILE}")
-    here = settings.target(home, environ)
-    found = (_read(home, path, environ, here) for path in files)
-    return tuple(one for one in found if one is not None)
+    our_target = settings.target(home, environ)
+    senders = (_read(home, path, environ, our_target) for path in files)
+    return tuple(sender for sender in senders if sender is not None)
 
 
-def _write(home: Home, path: str, environ: Mapping[str, str], what: str, target: Target | None) -> None:
+def _write(home: Home, path: str, environ: Mapping[str, str], process_kind: str, target: Target | None) -> None:
     pid = home.procs.pid()
     start = home.procs.start_of(pid) or ""
-    said = {
+    record = {
         "pid": pid,
         "start": start,
-        "what": what,
+        "what": process_kind,
         "mark": _mark(target, pid, start),
         "settings": paths.settings_file(environ),
-        # systemd.exec(5) names the process it started, so that nothing below it takes itself for that.
+        # systemd.exec(5) gives the pid that it started, so a child that inherits the variable does not match.
         "managed": environ.get("SYSTEMD_EXEC_PID") == str(pid),
     }
     file = JsonFile(home.disk, path, _RECORD_BYTES)
-    if file.fields_or_empty() != said:
-        file.write(said)
+    if file.fields_or_empty() != record:
+        file.write(record)
 
 
-def _read(home: Home, path: str, environ: Mapping[str, str], here: Target | None) -> Serves | None:
-    """Return what a process wrote down, while it lives; what another hand wrote says nothing."""
-    said = JsonFile(home.disk, path, _RECORD_BYTES).fields_or_empty()
-    pid, texts = said.get("pid"), [said.get(name) for name in ("start", "what", "mark", "settings")]
+def _read(home: Home, path: str, environ: Mapping[str, str], our_target: Target | None) -> Serves | None:
+    """Read a sender's record. Return None if it is invalid or its process has exited."""
+    record = JsonFile(home.disk, path, _RECORD_BYTES).fields_or_empty()
+    pid, texts = record.get("pid"), [record.get(name) for name in ("start", "what", "mark", "settings")]
     if type(pid) is not int or pid <= 0 or not all(isinstance(text, str) for text in texts):
         return None
-    start, what, mark, reads = map(str, texts)
+    start, process_kind, fingerprint, settings_file = map(str, texts)
     if home.procs.start_of(pid) != start:
         return None
-    reads = "" if reads == paths.settings_file(environ) else reads
-    return Serves(pid, what, _sends(mark, _mark(here, pid, start)), reads, managed=said.get("managed") is True)
+    settings_file = "" if settings_file == paths.settings_file(environ) else settings_file
+    return Serves(
+        pid,
+        process_kind,
+        _sends(fingerprint, _mark(our_target, pid, start)),
+        settings_file,
+        managed=record.get("managed") is True,
+    )
 
 
-def _sends(theirs: str, here: str) -> Sends:
-    if theirs == here:
+def _sends(theirs: str, ours: str) -> Sends:
+    if theirs == ours:
         return Sends.AS_HERE
     if not theirs:
         return Sends.NOWHERE
-    return Sends.ELSEWHERE if here else Sends.SOMEWHERE
+    return Sends.ELSEWHERE if ours else Sends.SOMEWHERE
 
 
 def _mark(target: Target | None, pid: int, start: str) -> str:
-    """Return what tells one topic and token from another, in one process's record; empty for none."""
+    """Return a hash of the topic and token, salted with the process's identity; empty if there is no topic."""
     if target is None:
         return ""
-    from hashlib import sha256  # noqa: PLC0415  (only where somebody is configured)
+    from hashlib import sha256  # noqa: PLC0415  (only needed with a topic)
 
     return sha256("\0".join((str(pid), start, *target)).encode("utf-8", "surrogateescape")).hexdigest()

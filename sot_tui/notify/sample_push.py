@@ -1,4 +1,4 @@
-"""The test push, of `notify test` and of the dashboard. Quiet hours do not hold it."""
+"""Sends the test push for `notify test` and the dashboard. It ignores quiet hours."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ if TYPE_CHECKING:
 
 
 def push(home: Home, environ: Mapping[str, str], target: settings.Target) -> tuple[decision_log.Sent, bool, str]:
-    """Send it; return what came of it, whether that was logged, and a sentence if the server limits us."""
-    host, base = settings.host(home), settings.state_base(environ)
+    """Send a test push. Return the result, whether it was logged, and any rate limit warning."""
+    host, state_dir = settings.host(home), settings.state_base(environ)
     notice = Notice(f"sot-tui · {host}", "A push for a test.", INFO)
-    sender = Sender.sharing(home, base, target, host)
+    sender = Sender.sharing(home, state_dir, target, host)
     sent = sender.send(notice)
-    logged = decision_log.append_own(home, base, engine_pushes.TEST, notice, sent)
+    logged = decision_log.append_own(home, state_dir, engine_pushes.TEST, notice, sent)
     return sent, logged, sender.pause().sentence(home.clock.now())

@@ -1,8 +1,8 @@
-"""One push to a topic by HTTP, bounded in everything: attempts, time, and what is said of a failure.
+"""Sends pushes to an ntfy topic over HTTP, with limits on attempts and time.
 
-Retries are limited (NFA-08). A transport error or a server's own fault is tried once more; any other refusal fails at
-once. No redirect is followed, so a token goes to no one else. A failure is named in fixed words: neither the address
-nor an error's text, which may hold it, ever leaves this module.
+Retries are limited (NFA-08): a transport error or 5xx response is retried once, and any other refusal fails at once.
+Redirects are not followed, so the token goes to no other server. Failures are reported as fixed messages, because an
+error's own text may contain the secret address.
 """
 
 from __future__ import annotations
@@ -29,11 +29,11 @@ if TYPE_CHECKING:
     from sot_tui.notify.settings import Target
 
 ATTEMPT_SECS = 5.0
-"""One attempt as a whole, from the look-up of the name to the status line."""
+"""The timeout for one attempt, from DNS lookup to status line."""
 RETRY_SECS = 1.0
-"""Before the one further attempt."""
+"""The delay before the single retry."""
 TOTAL_SECS = 11.0
-"""All of a delivery."""
+"""The timeout for a whole delivery."""
 BODY_BYTES = 4095
 """ntfy turns a longer message into an attachment, or refuses it."""
 
@@ -55,7 +55,7 @@ _TLS_FAULTS = {
     62: "the server's certificate is for another name",
     64: "the server's certificate is for another name",
 }
-"""By OpenSSL's verification code."""
+"""Keyed by OpenSSL's verification code."""
 
 
 class _Request(NamedTuple):
@@ -66,7 +66,7 @@ class _Request(NamedTuple):
 
 
 class Sender:
-    """Sends to one topic; safe to call from any thread."""
+    """Sends push notifications to one ntfy topic. Thread-safe."""
 
     def __init__(self, target: Target, host: str, clock: Clock | None = None, shared: PauseFile | None = None) -> None:
         self.target = target
@@ -77,18 +77,18 @@ class Sender:
         self._pause = Pause()
 
     @classmethod
-    def sharing(cls, home: Home, base: str, target: Target, host: str) -> Sender:
-        """Return a sender that pauses together with all others that use the state folder `base`."""
-        return cls(target, host, home.clock, PauseFile(home, base, target))
+    def sharing(cls, home: Home, state_dir: str, target: Target, host: str) -> Sender:
+        """Create a sender that shares its rate limit pause with other processes through `state_dir`."""
+        return cls(target, host, home.clock, PauseFile(home, state_dir, target))
 
-    def turn_to(self, home: Home, base: str, target: Target) -> None:
-        """Send to another topic from now on; the pause of the last one does not hold for it."""
+    def turn_to(self, home: Home, state_dir: str, target: Target) -> None:
+        """Switch to another topic. The previous topic's rate limit pause no longer applies."""
         with self._lock:
             if target != self.target:
-                self.target, self._shared, self._pause = target, PauseFile(home, base, target), Pause()
+                self.target, self._shared, self._pause = target, PauseFile(home, state_dir, target), Pause()
 
     def send(self, notice: Notice, actions: str = "", sequence: str = "") -> Sent:
-        """Send one push and return what came of it; it never raises and takes at most 11 seconds."""
+        """Send a push and return the result. Never raises, and takes at most 11 seconds."""
         headers = _headers(notice, self._host)
         headers += [(name, value) for name, value in (("Actions", actions), ("X-Sequence-ID", sequence)) if value]
         body = notice.body.encode(errors="replace")[:BODY_BYTES].decode(errors="ignore").encode()
@@ -102,22 +102,22 @@ class Sender:
         return sent
 
     def remove(self, sequence: str) -> bool:
-        """Ask the server, once, to take a push off the phones. Return False if that is worth trying again."""
+        """Ask the server to delete a push from the user's phones. Return False if the caller should retry later."""
         if self.pause().left(self._clock.now()):
             return False
         request = _Request("DELETE", [], below_topic=f"/{sequence}")
         return self._attempt(request, self._clock.monotonic() + ATTEMPT_SECS).status not in _TRANSIENT
 
     def pause(self) -> Pause:
-        """Return the newest pause that this process or another has recorded."""
+        """Return the latest rate limit pause recorded by this process or another."""
         return self._shared.read() if self._shared and not self._pause.refusals else self._pause
 
     def _wait_for_patience(self, deadline: float) -> bool:
-        left = self.pause().left(self._clock.now())
-        if self._clock.monotonic() + left > deadline:
+        remaining = self.pause().left(self._clock.now())
+        if self._clock.monotonic() + remaining > deadline:
             return False
-        if left:
-            self._clock.sleep(left)
+        if remaining:
+            self._clock.sleep(remaining)
         return True
 
     def _record(self, status: int, retry_after: str) -> None:
@@ -130,7 +130,7 @@ class Sender:
             else:
                 return
             if self._shared and self._shared.write(self._pause):
-                self._pause = Pause()  # from here on the file decides
+                self._pause = Pause()  # the shared file is now authoritative
 
     def _attempt(self, request: _Request, deadline: float) -> Sent:
         attempt = _Attempt(self.target, request)
@@ -142,7 +142,7 @@ class Sender:
 
 
 class _Attempt(Thread):
-    """One request in a thread of its own: nothing else bounds the look-up of a name, or a server that drips."""
+    """Runs one HTTP request in its own thread, the only way to time out a DNS lookup or a trickling server."""
 
     def __init__(self, target: Target, request: _Request) -> None:
         super().__init__(name="ntfy", daemon=True)
@@ -153,7 +153,7 @@ class _Attempt(Thread):
         self.retry_after = self.tls_fault = ""
 
     def give_up(self) -> None:
-        """Send nothing any more, and hear nothing."""
+        """Abort the request, and ignore any response."""
         self._given_up = True
         connection = self._connection
         if connection is not None and connection.sock is not None:
@@ -161,7 +161,7 @@ class _Attempt(Thread):
                 connection.sock.shutdown(2)
 
     def run(self) -> None:
-        """Make the request; whatever goes wrong leaves the status at 0."""
+        """Make the request. `status` stays 0 on any error."""
         try:
             self._exchange()
         except (OSError, ValueError, http.client.HTTPException) as error:
@@ -172,45 +172,48 @@ class _Attempt(Thread):
 
     def _exchange(self) -> None:
         method, headers, body, below_topic = self._request
-        connection, path, logins = route(self._target, below_topic)
+        connection, path, credentials = route(self._target, below_topic)
         self._connection = connection
         connection.connect()
         connection.putrequest(method, path)
         connection.putheader("Content-Length", str(len(body)))
-        for name, value in (*headers, *logins.items()):
-            # As bytes: a string would be written in Latin-1.
+        for name, value in (*headers, *credentials.items()):
+            # Pass bytes, because http.client would encode a string as Latin-1.
             connection.putheader(name, value.encode("utf-8"))
         if self._given_up:
             return
         connection.endheaders(body)
-        answer = connection.getresponse()
+        response = connection.getresponse()
         if not self._given_up:
-            self.retry_after = answer.getheader("Retry-After") or ""
-            self.status = answer.status
+            self.retry_after = response.getheader("Retry-After") or ""
+            self.status = response.status
 
 
 def route(target: Target, below_topic: str = "") -> tuple[http.client.HTTPConnection, str, dict[str, str]]:
-    """Return a connection that is not open yet, the path to ask for, and the login headers; raises ValueError."""
+    """Return an unopened connection to the topic or its proxy, the request path and the auth headers.
+
+    Raises ValueError if the URL is invalid.
+    """
     parts, headers = urlsplit(target.url), login(target)
-    kinds = {"http": http.client.HTTPConnection, "https": http.client.HTTPSConnection}
-    if parts.scheme not in kinds or not parts.hostname:
+    connection_types = {"http": http.client.HTTPConnection, "https": http.client.HTTPSConnection}
+    if parts.scheme not in connection_types or not parts.hostname:
         raise ValueError("no http or https address")
     proxy = proxy_for(parts, os.environ)
     host, port = (proxy.hostname or "", proxy.port or 80) if proxy else (parts.hostname, parts.port)
-    connection = kinds[parts.scheme](host, port, timeout=ATTEMPT_SECS)
+    connection = connection_types[parts.scheme](host, port, timeout=ATTEMPT_SECS)
     path = parts.path.rstrip("/") + below_topic if below_topic else parts.path or "/"
     path += f"?{parts.query}" if parts.query else ""
-    at_proxy = {"Proxy-Authorization": _basic(proxy)} if proxy and proxy.username is not None else {}
+    proxy_headers = {"Proxy-Authorization": _basic(proxy)} if proxy and proxy.username is not None else {}
     if proxy and parts.scheme == "https":
-        connection.set_tunnel(parts.hostname, parts.port or 443, at_proxy)
+        connection.set_tunnel(parts.hostname, parts.port or 443, proxy_headers)
     elif proxy:
         path = f"http://{parts.netloc.rpartition('@')[2]}{path}"
-        headers |= at_proxy
+        headers |= proxy_headers
     return connection, path, headers
 
 
 def login(target: Target) -> dict[str, str]:
-    """Return the header that logs in to a topic, if there is a login."""
+    """Return the Authorization header for a topic, or an empty dict if it has no credentials."""
     parts = urlsplit(target.url)
     if target.token:
         return {"Authorization": f"Bearer {target.token}"}
@@ -218,7 +221,7 @@ def login(target: Target) -> dict[str, str]:
 
 
 def tls_fault(error: Exception) -> str:
-    """Name an error of TLS in fixed words, since its own text may hold the address; empty for any other error."""
+    """Return a fixed message for a TLS error, whose own text may contain the address, or "" for other errors."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return _TLS_FAULTS.get(error.verify_code, UNTRUSTED)
     return "the TLS handshake failed" if type(error) is ssl.SSLError else ""

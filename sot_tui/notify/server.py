@@ -1,9 +1,8 @@
-"""The daemon: takes events on a private socket, answers at once, and brings each to its end.
+"""The notify daemon: accepts events on a private socket, acknowledges them at once, then delivers them.
 
-The order is fixed: check the whole request, claim the completion atomically if it is eligible, reply (NAK-01), and only
-then compose and push (NAK-04). Everything is bounded: how long a line may take to come, how many connections there are,
-how long the end waits for what was accepted. One daemon has a socket: a second one finds the lock held, or the socket
-answered, and refuses; nobody's socket is ever taken away.
+The order is fixed: validate the request, claim the completion atomically if it is eligible, reply (NAK-01), and only
+then compose and push (NAK-04). Read time, connection count and shutdown time are all limited. A second daemon refuses
+to start if the lock is held or the socket is in use, so a live socket is never replaced.
 """
 
 from __future__ import annotations
@@ -33,57 +32,57 @@ if TYPE_CHECKING:
     from sot_tui.notify.socket_lines import Frame
 
 READ_SECS = 5.0
-"""A whole line may take this long from the moment it is accepted (NFR-04)."""
+"""The time allowed for a whole request line, from when the connection is accepted (NFR-04)."""
 DRAIN_SECS = 20.0
-"""The end waits this long for what was accepted (NFA-06)."""
+"""How long shutdown waits for accepted events to be delivered (NFA-06)."""
 CONNECTIONS = 256
-"""Connections that are served at a time; further ones wait in the kernel, whose queue is as long again."""
+"""The maximum number of concurrent connections. As many again can wait in the listen backlog."""
 
 _ACTIVATED = 3
-"""The first descriptor that is passed on by socket activation (sd_listen_fds(3))."""
+"""The first descriptor passed by socket activation (sd_listen_fds(3))."""
 _EXCLUSIVE_AT_ONCE = 2 | 4
-"""flock(2)'s operation; the module fcntl is loaded by the seam."""
+"""flock(2) flags. Defined here so that only `Disk` imports fcntl."""
 _CHUNK = 65536
 _RECORD_BYTES = 256
 _QUIET_SECS = 0.005
-"""Nothing has come for this long before the first push of many is begun."""
+"""Delivery starts once no request has arrived for this long."""
 _HELD_BACK_SECS = 0.05
-"""A push is not held back longer than this for others' answers."""
+"""The longest that a delivery is delayed in order to acknowledge other clients."""
 
 _T = TypeVar("_T")
 
 
 class Listening(NamedTuple):
-    """A listening socket, and what goes with it at the end."""
+    """The notify daemon's listening socket, with the path and lock to clean up on exit."""
 
     listener: socket.socket
     path: str
-    """The path to remove; empty for a socket that somebody else made."""
+    """The path to remove on exit; empty for an inherited socket."""
     inode: int
     lock: int
     """The descriptor of the single-instance lock, -1 when there is none."""
 
 
 class CannotListen(Refused):
-    """There is no socket to be had; the sentence says why."""
+    """The notify socket could not be opened."""
 
 
 class Taken(CannotListen):
-    """Another daemon has the socket, and keeps it."""
+    """Another notify daemon already owns the socket."""
 
 
 class Holder(NamedTuple):
-    """Who has the single-instance lock, by its own word."""
+    """The process that serves the notify socket, as recorded in its lock file."""
 
     pid: int
     what: str
-    """`notifyd`, or what hosts the server: `dashboard`, `daemon`. Foreign text."""
+    """`notifyd`, `dashboard` or `daemon`. Untrusted text."""
 
 
-def listen(home: Home, environ: Mapping[str, str], path: str, what: str = "notifyd") -> Listening:
-    """Return the inherited socket if there is one, else a socket of our own at `path`; raise CannotListen.
+def listen(home: Home, environ: Mapping[str, str], path: str, process_kind: str = "notifyd") -> Listening:
+    """Use the socket inherited from systemd if there is one, otherwise bind `path`. Raises CannotListen.
 
-    `what` this process is, for whoever asks who serves.
+    `process_kind` is recorded in the lock file for status reports.
     """
     if _is_activated(home, environ):
         try:
@@ -98,7 +97,7 @@ def listen(home: Home, environ: Mapping[str, str], path: str, what: str = "notif
     try:
         paths.make_folder(home.disk, folder)
         _check_private(home, folder)
-        lock = _take_lock(home, f"{path}.lock", what)
+        lock = _take_lock(home, f"{path}.lock", process_kind)
     except OSError as error:
         raise CannotListen(f"{folder}: {error.strerror}") from error
     try:
@@ -112,7 +111,7 @@ def listen(home: Home, environ: Mapping[str, str], path: str, what: str = "notif
 
 
 def close(home: Home, listening: Listening) -> None:
-    """Take the socket away, if it is still the one that was bound, and let the lock go."""
+    """Close the socket, remove its file unless that was replaced, and release the lock."""
     listening.listener.close()
     with suppress(OSError):
         if listening.path and home.disk.stat(listening.path).st_ino == listening.inode:
@@ -124,7 +123,7 @@ def close(home: Home, listening: Listening) -> None:
 
 
 def stands(home: Home, listening: Listening) -> bool:
-    """Tell whether the socket is still the one that was bound; what cannot be looked at is not known to be gone."""
+    """Return whether the socket file is still the one we bound. Assume so if it cannot be checked."""
     try:
         return not listening.path or home.disk.stat(listening.path).st_ino == listening.inode
     except FileNotFoundError:
@@ -134,18 +133,18 @@ def stands(home: Home, listening: Listening) -> bool:
 
 
 def holder(home: Home, path: str) -> Holder | None:
-    """Return who serves the socket at `path` by its record; None when nobody does whose record says so and is alive.
+    """Return the live process named in the socket's lock file, or None.
 
-    It looks only: a daemon of another kind, which writes no record, is not found.
+    This only reads the file, so it does not find another daemon implementation that writes no record.
     """
     try:
-        words = home.disk.read_up_to(f"{path}.lock", _RECORD_BYTES).decode("utf-8", "replace").split()
+        fields = home.disk.read_up_to(f"{path}.lock", _RECORD_BYTES).decode("utf-8", "replace").split()
     except (OSError, ValueError):
         return None
-    if len(words) != len(Holder._fields) + 1 or not words[0].isdecimal():
+    if len(fields) != len(Holder._fields) + 1 or not fields[0].isdecimal():
         return None
-    pid = int(words[0])
-    return Holder(pid, words[2]) if home.procs.start_of(pid) == words[1] else None
+    pid = int(fields[0])
+    return Holder(pid, fields[2]) if home.procs.start_of(pid) == fields[1] else None
 
 
 def _is_activated(home: Home, environ: Mapping[str, str]) -> bool:
@@ -156,12 +155,12 @@ def _is_activated(home: Home, environ: Mapping[str, str]) -> bool:
 
 
 def _check_private(home: Home, folder: str) -> None:
-    found = home.disk.stat(folder)
-    if not stat.S_ISDIR(found.st_mode) or stat.S_IMODE(found.st_mode) != 0o700 or found.st_uid != os.getuid():
+    status = home.disk.stat(folder)
+    if not stat.S_ISDIR(status.st_mode) or stat.S_IMODE(status.st_mode) != 0o700 or status.st_uid != os.getuid():
         raise CannotListen(f"{folder} is no private folder (it must be yours, and 0700)")
 
 
-def _take_lock(home: Home, path: str, what: str) -> int:
+def _take_lock(home: Home, path: str, process_kind: str) -> int:
     descriptor = home.disk.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW)
     try:
         home.disk.lock(descriptor, _EXCLUSIVE_AT_ONCE)
@@ -172,16 +171,16 @@ def _take_lock(home: Home, path: str, what: str) -> int:
         home.disk.close(descriptor)
         raise
     pid = home.procs.pid()
-    with suppress(OSError):  # the lock counts, whatever the file says
+    with suppress(OSError):  # the lock is valid even if the record cannot be written
         home.disk.truncate(descriptor, 0)
-        home.disk.write(descriptor, f"{pid} {home.procs.start_of(pid)} {what}\n".encode())
+        home.disk.write(descriptor, f"{pid} {home.procs.start_of(pid)} {process_kind}\n".encode())
     return descriptor
 
 
 def _bind(home: Home, path: str, lock: int) -> Listening:
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as probe:
         probe.settimeout(1)
-        # A daemon of another kind takes no lock; if it answers, its socket is its own.
+        # Another daemon implementation may take no lock, so check that nothing listens on the socket.
         with suppress(FileNotFoundError, ConnectionRefusedError):
             probe.connect(path)
             raise Taken("another notifyd listens there")
@@ -200,7 +199,7 @@ def _bind(home: Home, path: str, lock: int) -> Listening:
 
 
 class _Reading:
-    """A connection whose line is not whole yet."""
+    """A client connection whose request line is still being received."""
 
     __slots__ = ("_held", "deadline", "peer")
 
@@ -209,22 +208,22 @@ class _Reading:
         self._held = bytearray()
 
     def line(self) -> bytes | None:
-        """Return the bytes up to the first newline, None while there is none yet, empty when there will be none."""
-        looked = len(self._held)
+        """Read available data. Return the line once complete, None if more is needed, or b"" if it will never come."""
+        searched = len(self._held)
         try:
-            part = self.peer.recv(min(_CHUNK, frames.LINE_BYTES - looked))
+            chunk = self.peer.recv(min(_CHUNK, frames.LINE_BYTES - searched))
         except BlockingIOError:
             return None
         except OSError:
-            return b""  # gone
-        self._held += part
-        if end := self._held.find(b"\n", looked) + 1:
+            return b""  # disconnected
+        self._held += chunk
+        if end := self._held.find(b"\n", searched) + 1:
             return bytes(self._held[:end])
-        return None if part and len(self._held) < frames.LINE_BYTES else b""
+        return None if chunk and len(self._held) < frames.LINE_BYTES else b""
 
 
 class _Admitted(NamedTuple):
-    """An event that was accepted and has to be brought to its end, with its connection and its claim."""
+    """An accepted event that awaits delivery, with its connection and its claim."""
 
     since: float
     peer: socket.socket
@@ -234,10 +233,10 @@ class _Admitted(NamedTuple):
 
 
 class Server:
-    """Serves one listening socket until it is told to stop; its claims begin empty each time.
+    """Serves the notify socket until stopped. Each instance starts with no claims.
 
-    One thread reads every line and answers it, so that two hundred clients at once wait for one another's few
-    microseconds and not for each other's pushes. Each event that was accepted has a thread of its own to its end.
+    One thread reads and acknowledges every request, so even 200 simultaneous clients never wait for each other's
+    pushes. Each accepted event is delivered in its own thread.
     """
 
     def __init__(
@@ -257,7 +256,7 @@ class Server:
         self._claims = all_claims.Claims(self._clock)
         self._poll = select.poll()
         self._reading: dict[int, _Reading] = {}
-        """By descriptor; in the order in which they were accepted, which is that of their deadlines."""
+        """Keyed by descriptor, in order of acceptance and therefore of deadline."""
         self._taken: deque[_Admitted] = deque()
         self._lock = Lock()
         self._handlers: set[Thread] = set()
@@ -269,27 +268,27 @@ class Server:
         self._poll.register(self._woken, select.POLLIN)
 
     def stop(self) -> None:
-        """Accept nothing any more; safe to call from a signal's handler and from any thread."""
+        """Stop accepting connections. Safe to call from a signal handler or any thread."""
         self._stopping = True
         self._rouse()
 
     def stop_at(self, *signals: int) -> None:
-        """Stop at these signals. Any thread may get one, and its handler runs only once the main thread is awake."""
+        """Stop on these signals. Uses a wakeup fd, since Python runs handlers only when the main thread is awake."""
         signal.set_wakeup_fd(self._wake.fileno(), warn_on_full_buffer=False)
         self._hears_signals = True
         for number in signals:
             signal.signal(number, lambda *_: self.stop())
 
     def serve(self, listener: socket.socket) -> str:
-        """Serve until `stop`, then drain; return an empty string, or why no more could be accepted."""
-        fault = ""
+        """Serve until `stop`, then finish accepted events. Return an error message if accepting failed, else ""."""
+        error_message = ""
         try:
             while not self._stopping:
                 self._listen_if_room(listener)
                 if listener.fileno() in self._turn():
                     self._accept(listener)
         except OSError as error:
-            fault = f"accept failed: {error.strerror}"
+            error_message = f"accept failed: {error.strerror}"
         if self._is_listening:
             self._poll.unregister(listener)
         self._drain()
@@ -297,12 +296,12 @@ class Server:
             signal.set_wakeup_fd(-1)
         self._woken.close()
         self._wake.close()
-        return fault
+        return error_message
 
     def _turn(self, end: float | None = None) -> set[int]:
-        """Wait for something to happen, until `end` at most; answer what has come, and return what there was to read.
+        """Poll once, until `end` at the latest, and acknowledge complete requests. Return the ready descriptors.
 
-        What was accepted is started once nothing more is to be answered: an answer has 250 ms, a push has seconds.
+        Deliveries start only when no request is waiting: an acknowledgement has 250 ms, but a push has seconds.
         """
         ready = {number for number, _ in self._poll.poll(self._patience_ms(end))}
         if self._woken.fileno() in ready:
@@ -357,11 +356,11 @@ class Server:
             self._guard(self._hear, reading)
 
     def _rouse(self) -> None:
-        with suppress(OSError):  # full: it wakes anyway; closed: all is over
+        with suppress(OSError):  # full: a wakeup is already pending; closed: the server has stopped
             self._wake.send(b"x")
 
     def _drain(self) -> None:
-        """Wait for what was accepted, composition cancelled, as long as the bound says and no longer."""
+        """Cancel the composer, then wait for accepted events to be delivered, up to the drain timeout."""
         self._stopping = True
         if self._cancel is not None:
             self._cancel()
@@ -369,17 +368,17 @@ class Server:
         while self._reading and self._clock.monotonic() < end:
             self._turn(end)
         for reading in self._reading.values():
-            reading.peer.close()  # it hears nothing, and delivers by itself
+            reading.peer.close()  # without an acknowledgement, the client delivers the event itself
         while self._taken:
             self._start(self._taken.popleft())
         with self._lock:
-            left = list(self._handlers)
-        for handler in left:
+            handlers = list(self._handlers)
+        for handler in handlers:
             handler.join(max(0.0, end - self._clock.monotonic()))
 
     def _hear(self, reading: _Reading) -> None:
         if reading.deadline <= self._clock.monotonic():
-            return  # whatever has come since
+            return  # too late, even if data has arrived
         line = reading.line()
         if line is None:
             return
@@ -425,56 +424,59 @@ class Server:
         return key, self._claims.claim(key)
 
     def _answer(self, peer: socket.socket, status: str) -> None:
-        """Write an answer, which never waits: the buffer of a connection that heard nothing yet has room for it."""
+        """Send an acknowledgement. This never blocks, because the connection's send buffer is still empty."""
         try:
             peer.sendall(frames.encode_ack(status))
         except OSError:
             self._log('msg="notify ack failed" reason=write')
 
-    def _start(self, taken: _Admitted) -> None:
-        handler = Thread(target=self._handle, args=(taken,), daemon=True, name="notify")
+    def _start(self, accepted: _Admitted) -> None:
+        handler = Thread(target=self._handle, args=(accepted,), daemon=True, name="notify")
         with self._lock:
             self._handlers.add(handler)
         try:
             handler.start()
-        except RuntimeError:  # no more threads: it was accepted, so it is done here, and others wait
+        except RuntimeError:  # out of threads: deliver the accepted event here, while others wait
             with self._lock:
                 self._handlers.discard(handler)
-            self._guard(self._bring_to_its_end, taken)
+            self._guard(self._bring_to_its_end, accepted)
 
-    def _handle(self, taken: _Admitted) -> None:
+    def _handle(self, accepted: _Admitted) -> None:
         try:
-            self._guard(self._bring_to_its_end, taken)
+            self._guard(self._bring_to_its_end, accepted)
         finally:
             with self._lock:
                 self._handlers.discard(current_thread())
             self._rouse()
 
-    def _bring_to_its_end(self, taken: _Admitted) -> None:
+    def _bring_to_its_end(self, accepted: _Admitted) -> None:
         settled = False
-        # The connection ends with the event: that tells whoever waits for it.
-        with taken.peer:
+        # Closing the connection tells a waiting client that delivery has finished.
+        with accepted.peer:
             try:
-                settled = delivery.deliver(self._channel, taken.frame)
+                settled = delivery.deliver(self._channel, accepted.frame)
             finally:
                 if not settled:
-                    self._log(_told("notify send failed", taken.frame))
-                    if taken.key is not None and taken.token is not None:
-                        self._claims.release(taken.key, taken.token)
+                    self._log(_told("notify send failed", accepted.frame))
+                    if accepted.key is not None and accepted.token is not None:
+                        self._claims.release(accepted.key, accepted.token)
 
-    def _guard(self, work: Callable[[_T], None], its: _T) -> None:
-        """Keep a fault to the one connection whose it is; an error's text may hold what was sent."""
+    def _guard(self, work: Callable[[_T], None], argument: _T) -> None:
+        """Call `work`, so that an exception affects only its own connection.
+
+        Only the exception's type is logged, because its text may contain the request.
+        """
         try:
-            work(its)
-        except Exception as error:  # noqa: BLE001  (the top of a thread, and of each connection)
+            work(argument)
+        except Exception as error:  # noqa: BLE001  (the top level of a thread or connection)
             self._log(f'msg="notify handler failed" kind={type(error).__name__}')
 
 
-def _told(what: str, frame: Frame) -> str:
+def _told(message: str, frame: Frame) -> str:
     event = frame.event
     is_degraded = event.kind == events.COMPLETION and not (event.session_id and event.completion_id)
-    if is_degraded and what == "notify frame accepted":
-        what += " degraded"
+    if is_degraded and message == "notify frame accepted":
+        message += " degraded"
     names = ("harness", "session_id", "kind", "completion_id", "source_event")
-    # Quoted as JSON: what a session named itself is never taken for a word of the log.
-    return " ".join([f'msg="{what}"', *(f"{name}={json.dumps(getattr(event, name))}" for name in names)])
+    # Values are quoted as JSON, so that a session id cannot forge log fields.
+    return " ".join([f'msg="{message}"', *(f"{name}={json.dumps(getattr(event, name))}" for name in names)])

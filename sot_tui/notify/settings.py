@@ -1,8 +1,8 @@
-"""Where the notifier's socket and files are, and whether there is anybody to send to.
+"""The notifier's configuration: the push topic, and the paths of its socket and files.
 
-Names and paths are those that are deployed already, so a hook, a unit and a secret file stay as they are. The topic's
-address and token come from a file or from the environment, never from the command line, and nothing here prints them.
-An empty variable stands for none; a file that cannot be read does too.
+Variable names and paths match existing deployments, so hooks, service units and secret files keep working. The topic's
+URL and token come from a file or the environment, never the command line, and are never printed. An empty variable or
+an unreadable file counts as unset.
 """
 
 from __future__ import annotations
@@ -18,22 +18,22 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 SECRET_BYTES = 64 * 1024
-"""A file that holds an address or a token is never longer."""
+"""The maximum size of a file that holds a URL or token."""
 TMUX_SECS = 2.0
-"""What a terminal multiplexer may take to name its window."""
+"""The timeout for asking tmux for the window's name."""
 
 
 class Target(NamedTuple):
-    """Who gets the pushes."""
+    """The ntfy topic that pushes are sent to."""
 
     url: str
-    """The topic's whole address; a secret, as whoever knows it can read and write there."""
+    """The topic's full URL. It is a secret, since anyone who knows it can read and post there."""
     token: str
     """Empty when there is none."""
 
 
 def target(home: Home, environ: Mapping[str, str]) -> Target | None:
-    """Return who gets the pushes, or None when nobody is configured or pushes are switched off."""
+    """Return the configured push topic, or None if there is none or pushes are disabled."""
     url = _secret(home, environ, "STEWARD_NTFY_URL") or kept_topic(home, environ)
     if not url or is_disabled(environ):
         return None
@@ -41,31 +41,34 @@ def target(home: Home, environ: Mapping[str, str]) -> Target | None:
 
 
 def kept_topic(home: Home, environ: Mapping[str, str]) -> str:
-    """Return the address that the dashboard has saved, where it counts."""
+    """Return the topic URL saved by the dashboard, or "" if the environment overrides it."""
     return "" if overruled_by(environ) else _in_file(home, paths.topic_file(environ))
 
 
 def overruled_by(environ: Mapping[str, str]) -> str:
-    """Return the variable that keeps a saved address from counting. For a row its daemon decides, which may be off."""
+    """Return the name of the variable that overrides the saved topic, or "" if none is set.
+
+    Inside a row the saved topic is ignored, because the row's daemon decides and may have pushes off.
+    """
     names = ("STEWARD_NTFY_URL", "STEWARD_NTFY_URL_FILE", "SOT_WORKSPACE_ID")
     return next((name for name in names if environ.get(name)), "")
 
 
 def keep_topic(home: Home, environ: Mapping[str, str], url: str) -> None:
-    """Save an address for this account alone; raises OSError."""
+    """Save the topic URL in a file that only this user can read. Raises OSError."""
     path = paths.topic_file(environ)
     paths.make_folder(home.disk, os.path.dirname(path))
     home.disk.replace(f"{path}.tmp.{home.procs.pid()}", path, f"{url}\n".encode(), 0o600)
 
 
 def is_disabled(environ: Mapping[str, str]) -> bool:
-    """Tell whether pushes are turned off. A value that is neither true nor false turns them off too."""
+    """Return whether pushes are turned off. A value that is neither true nor false also turns them off."""
     return typed_values.is_on(environ.get("STEWARD_NTFY_DISABLED", ""))
 
 
 def doubts(home: Home, environ: Mapping[str, str]) -> tuple[str, ...]:
-    """Return what stands in the variables and cannot be used, a sentence each; no secret is in any of them."""
-    found = [
+    """Return a warning for each unusable push setting. The warnings contain no secrets."""
+    warnings = [
         f"{name}_FILE names a file that cannot be read or is empty, so it counts as none"
         for name in ("STEWARD_NTFY_URL", "STEWARD_NTFY_TOKEN")
         if not environ.get(name) and environ.get(f"{name}_FILE") and not _secret(home, environ, name)
@@ -73,16 +76,16 @@ def doubts(home: Home, environ: Mapping[str, str]) -> tuple[str, ...]:
     url = _secret(home, environ, "STEWARD_NTFY_URL") or kept_topic(home, environ)
     scheme, _, rest = url.partition("://")
     if url and (scheme.lower() not in {"http", "https"} or not rest.strip("/")):
-        found.append("STEWARD_NTFY_URL is no http or https address, so nothing can be sent")
+        warnings.append("STEWARD_NTFY_URL is no http or https address, so nothing can be sent")
     elif len(url.split()) > 1:
-        found.append("STEWARD_NTFY_URL contains a space or a second line; give only the address")
+        warnings.append("STEWARD_NTFY_URL contains a space or a second line; give only the address")
     if is_disabled(environ) and typed_values.truth(environ["STEWARD_NTFY_DISABLED"]) is None:
-        found.append("STEWARD_NTFY_DISABLED should be true or false; pushes stay off until it is")
-    return tuple(found)
+        warnings.append("STEWARD_NTFY_DISABLED should be true or false; pushes stay off until it is")
+    return tuple(warnings)
 
 
 def socket_path(environ: Mapping[str, str]) -> str:
-    """Return the path of the daemon's socket, by the one rule that client and daemon share."""
+    """Return the path of the notify socket, for both client and daemon."""
     runtime = environ.get("XDG_RUNTIME_DIR", "")
     return f"{runtime or f'/tmp/steward-{os.getuid()}'}{'/steward' if runtime else ''}/notifyd.sock"  # noqa: S108
 
@@ -100,7 +103,7 @@ def host(home: Home) -> str:
 
 
 def workspace(environ: Mapping[str, str]) -> str:
-    """Return the session and window of the terminal multiplexer this process is in; empty when that is not known."""
+    """Return this process's tmux `session:window`, or "" if it is unknown."""
     pane = environ.get("TMUX_PANE", "")
     command = ["tmux", "display-message", "-pt", pane, "#{session_name}:#{window_index}"]
     return runner.output_of(command, TMUX_SECS, env=environ) if pane else ""

@@ -1,8 +1,8 @@
-"""The line a client sends and the line that answers it.
+"""Encodes and decodes the requests and acknowledgements on the notify socket.
 
 Each request is a single JSON object in UTF-8, ended by a newline (NFR-01). Its keys must be known, in the right case,
-unique and consistent (NFR-09). Whatever is wrong, the refusal is one fixed sentence, with nothing of the bytes.
-`encode` writes only what `decode` takes back as the same value.
+unique and consistent (NFR-09). Every error has the same fixed message, which never includes the input. `encode` only
+writes frames that `decode` reads back unchanged.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ if TYPE_CHECKING:
     from typing import Any
 
 LINE_BYTES = 65536
-"""A request with its newline (NFR-02)."""
+"""The maximum size of a request, including its newline (NFR-02)."""
 ACK_BYTES = 256
-"""An acknowledgement with its newline (NAK-02)."""
+"""The maximum size of an acknowledgement, including its newline (NAK-02)."""
 ACCEPTED = "accepted"
 DUPLICATE = "duplicate"
 REJECTED = "rejected"
@@ -33,43 +33,42 @@ _DRY_RUN = "dry_run"
 
 
 class InvalidFrame(Refused):
-    """The bytes are no request."""
+    """A request on the notify socket is malformed."""
 
     def __init__(self) -> None:
         super().__init__("notify: invalid frame")
 
 
 class InvalidAck(Refused):
-    """The bytes are no acknowledgement."""
+    """An acknowledgement from the notify daemon is malformed."""
 
     def __init__(self) -> None:
         super().__init__("notify: invalid ack")
 
 
 class Frame(NamedTuple):
-    """One request."""
+    """A request to the notify daemon to deliver one event."""
 
     event: Event
-    """What happened."""
     workspace: str
-    """The terminal's session and window in which it happened, `earth:3`; empty when there is none."""
+    """The tmux session and window of the event, such as `earth:3`; empty if there is none."""
     dry_run: bool = False
-    """Whether it is a rehearsal, which sends and claims nothing."""
+    """If set, nothing is sent or claimed."""
 
 
 def decode(line: bytes) -> Frame:
-    """Return the request that a whole line is, its newline included; raise InvalidFrame for anything else."""
+    """Parse a request line, including its newline. Raises InvalidFrame."""
     fields = object_of(line, LINE_BYTES)
     if fields is None or not (_KEYS <= fields.keys() <= _KEYS | {_DRY_RUN}):
         raise InvalidFrame
-    said = fields["event"]
-    if not isinstance(said, dict) or said.keys() != _EVENT_KEYS:
+    event_fields = fields["event"]
+    if not isinstance(event_fields, dict) or event_fields.keys() != _EVENT_KEYS:
         raise InvalidFrame
-    return _checked(Frame(Event(**said), fields["workspace"], fields.get(_DRY_RUN, False)))
+    return _checked(Frame(Event(**event_fields), fields["workspace"], fields.get(_DRY_RUN, False)))
 
 
 def encode(frame: Frame) -> bytes:
-    """Return the line of a request; raise InvalidFrame for one that no daemon would take."""
+    """Encode a request as a JSON line. Raises InvalidFrame if the daemon would reject it."""
     _checked(frame)
     fields: dict[str, object] = {"event": frame.event._asdict(), "workspace": frame.workspace}
     if frame.dry_run:
@@ -81,12 +80,11 @@ def encode(frame: Frame) -> bytes:
 
 
 def encode_ack(status: str) -> bytes:
-    """Return the line that answers a request."""
     return _compact({"version": events.VERSION, "status": status})
 
 
 def decode_ack(line: bytes) -> str:
-    """Return the status that a whole line says, its newline included; raise InvalidAck for anything else."""
+    """Return the status in an acknowledgement line, including its newline. Raises InvalidAck."""
     fields = object_of(line, ACK_BYTES)
     if fields is None or fields.keys() != {"version", "status"}:
         raise InvalidAck
@@ -97,7 +95,7 @@ def decode_ack(line: bytes) -> str:
 
 
 def object_of(line: bytes, limit: int) -> dict[str, Any] | None:
-    """Return the object that one whole line of at most `limit` bytes is; None for anything else."""
+    """Parse one newline-terminated line of at most `limit` bytes as a JSON object. Return None if invalid."""
     if len(line) > limit or line.find(b"\n") != len(line) - 1:
         return None
     try:
@@ -117,5 +115,5 @@ def _checked(frame: Frame) -> Frame:
 
 
 def _compact(fields: dict[str, object]) -> bytes:
-    # Control characters are escaped, nothing else: the longest legal request stays below the limit of a line.
+    # Escape only control characters, so that the longest valid request stays under the line limit.
     return json.dumps(fields, ensure_ascii=False, separators=(",", ":")).encode("utf-8") + b"\n"

@@ -1,9 +1,9 @@
-"""The words of a notification: how much is kept, which end, and what of their markup goes.
+"""Truncates notification text and strips its Markdown.
 
-The user's and the assistant's text get 8192 bytes between them: each is guaranteed 4096 and may use what the other
-leaves, and a text that is too long keeps its end (NFR-17). An input's message is reduced to plain text, 160 bytes or
-fewer (NFR-18). Limits count UTF-8 bytes, and no cut ever falls inside a character. Every rule here ends on every input,
-and what `plain` returns is its own plain text: it is repeated until nothing changes.
+The user's and the assistant's text share 8192 bytes: each is guaranteed 4096 and may use what the other leaves, and an
+oversized text keeps its end (NFR-17). An input event's message is reduced to plain text of at most 160 bytes (NFR-18).
+Limits count UTF-8 bytes, and cuts never split a character. Every function terminates on any input, and `strip_markdown`
+is idempotent.
 """
 
 from __future__ import annotations
@@ -18,20 +18,20 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
 BUDGET_BYTES = 8192
-"""User and assistant text together (NFR-17)."""
+"""The limit for user and assistant text together (NFR-17)."""
 RESERVED_BYTES = 4096
-"""What each of the two may use whatever the other does (NFR-17)."""
+"""The share that is guaranteed to each of them (NFR-17)."""
 MESSAGE_BYTES = 160
-"""An input message, and the body of a completion that nobody composed (NFR-18)."""
+"""The limit for an input message, and for a body that was not generated (NFR-18)."""
 COMPOSED_BYTES = 200
-"""A composed body."""
+"""The limit for a generated body."""
 ELLIPSIS = "…"
 
 WHITE = "\t\n\v\f\r \x85\xa0\u1680" + "".join(map(chr, range(0x2000, 0x200B))) + "\u2028\u2029\u202f\u205f\u3000"
-"""Unicode's White_Space; `str.strip` would take U+001C to U+001F for it too."""
+"""Unicode's White_Space. `str.strip` would also remove U+001C to U+001F."""
 
 _READ_BYTES = 8192
-"""Bytes of one text whose markup is looked at: far more than is ever shown, and little enough to be done at once."""
+"""Only this much of a text is processed: far more than is ever shown, but small enough to be fast."""
 _OPENS_AFTER = "([{>\"'"
 _CLOSES_AFTER = ".,;:!?)]}\"'"
 _MARKERS = ("**", "__", "~~", "*", "_")
@@ -43,94 +43,93 @@ _CONTROLS = dict.fromkeys((*range(0x20), *range(0x7F, 0xA0)), " ")
 
 
 def size(text: str) -> int:
-    """Return how many bytes `text` is in UTF-8."""
     return len(text) if text.isascii() else len(text.encode("utf-8", "surrogatepass"))
 
 
 def clean(text: str) -> str:
-    """Return `text` with each half of a surrogate pair, which is no character, as U+FFFD."""
+    """Replace lone surrogates with U+FFFD."""
     return text if text.isascii() else _HALF.sub("\ufffd", text)
 
 
 def has_control(text: str) -> bool:
-    """Tell whether there is a control character (Unicode category Cc) in `text`."""
+    """Return whether `text` contains a control character (Unicode category Cc)."""
     return any(char < " " or "\x7f" <= char < "\xa0" for char in text)
 
 
 def kept_tail(text: str, limit: int) -> str:
-    """Return the last `limit` bytes of `text`; a character that the cut falls into is dropped."""
+    """Return the last `limit` bytes of `text`, dropping a character that the cut would split."""
     data = text.encode("utf-8")
     return text if len(data) <= limit else data[len(data) - limit :].decode("utf-8", "ignore") if limit else ""
 
 
 def kept_head(text: str, limit: int) -> str:
-    """Return the first `limit` bytes of `text`; a character that the cut falls into is dropped."""
+    """Return the first `limit` bytes of `text`, dropping a character that the cut would split."""
     data = text.encode("utf-8")
     return text if len(data) <= limit else data[:limit].decode("utf-8", "ignore")
 
 
 def shared(user: str, assistant: str) -> tuple[str, str]:
-    """Return the tails of both that fit into the common budget; what one leaves unused the other may take."""
+    """Trim the start of both texts to fit their shared byte budget. Either may use what the other leaves."""
     for_user = BUDGET_BYTES - min(size(assistant), RESERVED_BYTES)
     for_assistant = BUDGET_BYTES - min(size(user), RESERVED_BYTES)
     return kept_tail(user, for_user), kept_tail(assistant, for_assistant)
 
 
 def head(text: str, limit: int) -> str:
-    """Return the beginning of `text` within `limit` bytes, cut at a word and ended by an ellipsis when it is longer."""
+    """Shorten `text` to `limit` bytes, cutting at a word boundary and ending with an ellipsis."""
     return _shortened(text, limit, _words_first)
 
 
 def tail(text: str, limit: int) -> str:
-    """Return the end of `text` within `limit` bytes, cut at a word and begun by an ellipsis when it is longer."""
+    """Shorten `text` to its last `limit` bytes, cutting at a word boundary and starting with an ellipsis."""
     return _shortened(text, limit, _words_last)
 
 
 def _shortened(text: str, limit: int, cut: Callable[[str, int], str]) -> str:
     if size(text) <= limit:
         return text
-    room = limit - size(ELLIPSIS)
-    return cut(text, room) if room >= 1 else ELLIPSIS
+    available = limit - size(ELLIPSIS)
+    return cut(text, available) if available >= 1 else ELLIPSIS
 
 
-def _words_first(text: str, room: int) -> str:
-    cut = kept_head(text, room)
+def _words_first(text: str, available: int) -> str:
+    cut = kept_head(text, available)
     space = cut.rfind(" ")
     return (cut[:space] if space > 0 else cut).rstrip(" ") + ELLIPSIS
 
 
-def _words_last(text: str, room: int) -> str:
-    cut = kept_tail(text, room)
+def _words_last(text: str, available: int) -> str:
+    cut = kept_tail(text, available)
     space = cut.find(" ")
     return ELLIPSIS + (cut[space + 1 :] if 0 <= space < len(cut) - 1 else cut).lstrip(" ")
 
 
 def message(text: str) -> str:
-    """Return an input's message as plain text, 160 bytes or fewer; a second call would not change it."""
+    """Reduce an input event's message to plain text of at most 160 bytes. Idempotent."""
     text = _readable(text)
     while True:
-        once = head(_plain_once(text), MESSAGE_BYTES)
-        if once == text:
-            return once
-        text = once
+        stripped = head(_plain_once(text), MESSAGE_BYTES)
+        if stripped == text:
+            return stripped
+        text = stripped
 
 
 def is_message(text: str) -> bool:
-    """Tell whether `text` is what `message` returns for some text."""
+    """Return whether `text` is already in the form that `normalize_message` produces."""
     return size(text) <= MESSAGE_BYTES and head(_plain_once(text), MESSAGE_BYTES) == text
 
 
 def plain(text: str) -> str:
-    """Return `text` as one line without markup; markup that only shows once other markup is gone goes too.
+    """Return `text` as one line without Markdown, repeating until nothing changes.
 
-    Each round that changes something leaves fewer characters, or fewer that are neither a letter nor a blank.
+    The loop ends because each pass removes characters, or turns control characters into spaces.
     """
     text = _readable(text)
     while True:
-        once = _plain_once(text)
-        if once == text:
-            return once
-        text = once
+        stripped = _plain_once(text)
+        if stripped == text:
+            return stripped
+        text = stripped
 
 
 def _readable(text: str) -> str:
@@ -151,7 +150,7 @@ def _plain_lines(text: str) -> Iterator[str]:
     for raw in text.split("\n"):
         line = raw.strip(WHITE)
         if not line or line.startswith(("```", "~~~")):
-            continue  # a fence goes, what it holds stays
+            continue  # drop code fences but keep their contents
         leading = _LEADING.match(line)
         line = _WHITE_RUN.sub(
             " ", _without_links(line[leading.end() if leading else 0 :].strip(WHITE)).replace("`", "")
@@ -165,7 +164,7 @@ def _plain_lines(text: str) -> Iterator[str]:
 
 
 def _is_json(text: str) -> bool:
-    """Tell whether the whole text is an object or an array: data, which is nothing to read."""
+    """Return whether the whole text is a JSON object or array, which is not worth showing."""
     text = text.strip(WHITE)
     if len(text) < 2 or text[0] not in "{[":
         return False
@@ -191,12 +190,12 @@ def _without_links(line: str) -> str:
 
 
 def _without_pairs(line: str, marker: str) -> str:
-    """Return the line, whose only white is single blanks, without the pairs of one marker that stand around words.
+    """Remove pairs of one emphasis marker from a line whose whitespace is already collapsed.
 
-    A marker that opens and is never closed leaves the line as it is: so a text of openers alone comes to an end.
+    Processing stops at the first marker that is never closed, so a line of only opening markers terminates.
     """
-    marks = "".join(char for char in set(line) if unicodedata.category(char).startswith("P"))
-    closer = re.compile(rf"(?<=[^{WHITE}]){re.escape(marker)}(?=\Z|[{WHITE}{re.escape(marks)}])")
+    punctuation = "".join(char for char in set(line) if unicodedata.category(char).startswith("P"))
+    closer = re.compile(rf"(?<=[^{WHITE}]){re.escape(marker)}(?=\Z|[{WHITE}{re.escape(punctuation)}])")
     at = line.find(marker)
     while at >= 0:
         after = at + len(marker)
@@ -221,8 +220,8 @@ def _opens(line: str, at: int, after: int) -> bool:
 
 
 def _is_technical(word: str, marker: str) -> bool:
-    """Tell whether a word with the marker in it is a name, a path or a pattern (`__init__.py`, `**/*.ts`)."""
+    """Return whether a word containing the marker is a name, path or glob, like `__init__.py` or `**/*.ts`."""
     word = word.rstrip(_CLOSES_AFTER)
     if len(word) > 2 * len(marker) and word.startswith(marker) and word.endswith(marker):
         return not _LETTER.search(word, len(marker), len(word) - len(marker))
-    return any(sign in word for sign in "/\\.")
+    return any(char in word for char in "/\\.")

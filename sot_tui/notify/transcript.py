@@ -1,9 +1,8 @@
-"""One pass over a Claude transcript: goal state, identity of the last answer, and the latest words of both sides.
+"""Scans a Claude Code transcript for the goal state, the last response's id and the latest messages.
 
-One pass at each Stop finds the newest texts of user and assistant, the state of the goal, and an id that reliably names
-the completion (NFR-15). The file is foreign and may be anything: it is read as a stream, a line at a time, in bounded
-memory and bounded time, and whatever is not understood makes the identity unreliable, never a guess. Nothing here is
-ever read a second time.
+One pass at each Stop finds the newest user and assistant text, the state of the goal, and an id that reliably names the
+completion (NFR-15). The file is untrusted, so it is streamed line by line with limits on memory and time. Anything
+unexpected marks the id as unreliable; it is never guessed.
 """
 
 from __future__ import annotations
@@ -22,41 +21,41 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 LINE_BYTES = 10 * 1024 * 1024
-"""A line of this length ends the scan; no record of a session comes near it."""
+"""A line this long aborts the scan. Real records are far smaller."""
 ASSISTANT_BYTES = 2000
-"""What is kept of the assistant's last text: its end."""
+"""How much of the end of the assistant's last message is kept."""
 USER_BYTES = 8192
-"""What is kept of the user's last text: more than this is never sent."""
+"""How much of the user's last message is kept. More is never sent."""
 SCAN_SECS = 20.0
-"""A scan that takes longer is given up: a hook has 90 seconds for everything."""
+"""The scan's timeout. A hook has 90 seconds in total."""
 
 _CHUNK = 1 << 16
 _REMINDER = re.compile(r"<system-reminder>.*?</system-reminder>", re.DOTALL)
 
 
 class Scanned(NamedTuple):
-    """What one pass found."""
+    """The goal state, completion id and latest messages found in a transcript."""
 
     goal_active: bool = False
-    """Whether a goal will follow the turn up; what was seen of it counts even when the scan broke off."""
+    """Whether an active goal will continue after this turn. Valid even if the scan was aborted."""
     completion_id: str = ""
-    """The name of the last answer; empty when it is not reliable."""
+    """The id of the last response; empty if it is not reliable."""
     user: str = ""
     assistant: str = ""
 
     @property
     def is_reliable(self) -> bool:
-        """Tell whether identity and texts can be taken from here."""
+        """Whether the completion id and the messages can be trusted."""
         return bool(self.completion_id)
 
 
 class _Void(Exception):
-    """The line is not the record it should be."""
+    """A transcript line does not have the expected structure."""
 
 
 def scan(home: Home, path: str) -> Scanned:
-    """Return what the transcript at `path` says; one that is absent or cannot be read says nothing reliable."""
-    seen = _Seen()
+    """Scan the transcript at `path`. A missing or unreadable file gives an unreliable result."""
+    state = _Seen()
     if not path or "\0" in path:
         return Scanned()
     deadline = home.clock.monotonic() + SCAN_SECS
@@ -65,52 +64,52 @@ def scan(home: Home, path: str) -> Scanned:
         try:
             for line in _lines(home, descriptor):
                 if line is None or home.clock.monotonic() > deadline:
-                    return Scanned(seen.goal_active)
-                seen.take(line)
+                    return Scanned(state.goal_active)
+                state.take(line)
         finally:
             home.disk.close(descriptor)
     except (OSError, ValueError):
-        return Scanned(seen.goal_active)
-    if not seen.reliable:
-        return Scanned(seen.goal_active)
-    return Scanned(seen.goal_active, seen.uuid or seen.message_id, seen.user, seen.assistant)
+        return Scanned(state.goal_active)
+    if not state.reliable:
+        return Scanned(state.goal_active)
+    return Scanned(state.goal_active, state.uuid or state.message_id, state.user, state.assistant)
 
 
 def _open(home: Home, path: str) -> int:
-    """Open the file; a link is followed only to a file of its own folder, and nothing is waited for."""
+    """Open a transcript without blocking. Raises OSError for a symlink that leads out of its folder."""
     try:
         target = os.readlink(path)
     except OSError:
-        target = ""  # no link, or nothing at all, which the open tells
+        target = ""  # not a symlink, or missing, which open() will report
     if target and (os.path.isabs(target) or os.path.normpath(target).startswith("..")):
         raise OSError("a link that leaves its folder")
     return home.disk.open(path, os.O_RDONLY)
 
 
 def _lines(home: Home, descriptor: int) -> Iterator[bytes | None]:
-    """Yield each line without its end; None, as the last one, for a line that is too long."""
+    """Yield each line without its line ending. On an oversized line, yield None and stop."""
     parts: list[bytes] = []
-    held = offset = 0
+    buffered = offset = 0
     while chunk := home.disk.read_at(descriptor, _CHUNK, offset):
         offset += len(chunk)
-        *whole, rest = chunk.split(b"\n")
-        for piece in whole:
-            if held + len(piece) >= LINE_BYTES:
+        *complete, rest = chunk.split(b"\n")
+        for piece in complete:
+            if buffered + len(piece) >= LINE_BYTES:
                 yield None
                 return
             yield b"".join((*parts, piece)).removesuffix(b"\r")
-            parts, held = [], 0
+            parts, buffered = [], 0
         parts.append(rest)
-        held += len(rest)
-        if held >= LINE_BYTES:
+        buffered += len(rest)
+        if buffered >= LINE_BYTES:
             yield None
             return
-    if held:
+    if buffered:
         yield b"".join(parts).removesuffix(b"\r")
 
 
 class _Seen:
-    """What the lines so far say; the latest word on each thing counts."""
+    """The state accumulated while scanning a transcript. Later records override earlier ones."""
 
     def __init__(self) -> None:
         self.goal_active = False
@@ -121,13 +120,12 @@ class _Seen:
         self.assistant = ""
 
     def take(self, line: bytes) -> None:
-        """Take one line in."""
         if not line.strip():
             return
-        said = line.decode("utf-8", "replace")
-        is_whole = "\ufffd" not in said or said.encode() == line
+        decoded = line.decode("utf-8", "replace")
+        is_whole = "\ufffd" not in decoded or decoded.encode() == line
         try:
-            record = json.loads(said)
+            record = json.loads(decoded)
             if record is not None:
                 self._record(record, is_whole=is_whole)
         except (ValueError, RecursionError, _Void):
@@ -162,12 +160,12 @@ class _Seen:
         self.goal_active = not met and (sentinel or not failed)
 
 
-def _of_type(record: dict[str, Any], name: str, kind: type, otherwise: Any) -> Any:
-    """Return a field, or what stands for one that is absent or null; one of another type voids the record."""
+def _of_type(record: dict[str, Any], name: str, expected_type: type, default: Any) -> Any:
+    """Return a field, or `default` if it is missing or null. Raises _MalformedRecord if it has another type."""
     value = record.get(name)
     if value is None:
-        return otherwise
-    if not isinstance(value, kind):
+        return default
+    if not isinstance(value, expected_type):
         raise _Void
     return value
 
@@ -181,17 +179,17 @@ def _blocks(content: object) -> list[dict[str, Any]]:
 
 
 def _texts(content: object) -> str:
-    words = (block.get("text") for block in _blocks(content) if block.get("type") == "text")
-    return text.clean("".join(word for word in words if isinstance(word, str)))
+    parts = (block.get("text") for block in _blocks(content) if block.get("type") == "text")
+    return text.clean("".join(part for part in parts if isinstance(part, str)))
 
 
 def _asked(content: object) -> str:
-    """Return a person's own words; what a tool answered and what the harness put in are none."""
+    """Return the text that the user typed, leaving out tool results and text injected by the harness."""
     if isinstance(content, str):
-        said = text.clean(content)
+        typed = text.clean(content)
     elif any(block.get("type") == "tool_result" for block in _blocks(content)):
         return ""
     else:
-        said = _texts(content)
-    said = _REMINDER.sub("", said).strip(text.WHITE)
-    return "" if said.startswith("<") else text.kept_tail(said, USER_BYTES)
+        typed = _texts(content)
+    typed = _REMINDER.sub("", typed).strip(text.WHITE)
+    return "" if typed.startswith("<") else text.kept_tail(typed, USER_BYTES)

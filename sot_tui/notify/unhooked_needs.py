@@ -1,7 +1,7 @@
-"""The needs of which no hook tells, so that the engine pushes them: one need, one push. Pure.
+"""Finds the needs that no hook reports, so that the engine can push each of them once. No I/O.
 
-They are a crash, a failed turn, a dialog or a finished turn of an agent whose hooks do not push or cannot reach us,
-and a finished turn whose push was held back for a background command that does not end.
+These are crashes, failed turns, the dialogs and finished turns of agents whose hooks do not push or cannot reach us,
+and finished turns whose push was held back for a background command that never ends.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Agent, Fleet
 
 DIALOG_SECS = 6.0
-"""Seconds for which a dialog stands before it is pushed, as in Claude Code: who sits there answers sooner."""
+"""How long a dialog stays open before it is pushed, as in Claude Code. A user at the desk answers sooner."""
 
 NEWS_SECS = 3600.0
-"""Seconds after which a need that no engine has seen is no news any more."""
+"""A need older than this is not pushed."""
 
 
 def pushes(
@@ -39,102 +39,102 @@ def pushes(
     read_marks: Callable[[], Marks] = Marks,
     started: float = 0.0,
 ) -> Iterator[engine_pushes.Push]:
-    """Yield a push for each such need there is; the same need has the same key.
+    """Yield a push for each need that no hook reports. The same need always gets the same key.
 
-    `hooks_push` tells whether an event's hook pushes. Without `dialogs`, those that can be
-    answered from here are left to the pushes with buttons. A dialog waits as long after the engine has `started`
-    as after it opened, since only its request, which comes later than its state, shows that it was pushed before.
+    `hooks_push` returns whether the hook for an event sends pushes. If `dialogs` is false, answerable dialogs are left
+    to the pushes with buttons. Dialogs are also delayed after the engine has `started`: only a dialog's request, which
+    arrives later than its state, shows that it was already pushed.
     """
     for key in dict.fromkeys((*map(rules.row_key, fleet.rows), *fleet.sessions)):
-        one = rules.line_of(fleet, key)
-        need = one and rules.need(fleet, one, now)
+        agent = rules.line_of(fleet, key)
+        need = agent and rules.need(fleet, agent, now)
         if (
-            one
+            agent
             and need
             and need.since
-            and (dialogs or need.why is not Why.BLOCKED or not _has_buttons(fleet, one))
+            and (dialogs or need.why is not Why.BLOCKED or not _has_buttons(fleet, agent))
             and (need.why is not Why.BLOCKED or now - started >= DIALOG_SECS)
             and now - need.since < NEWS_SECS
-            and _is_untold(fleet, one, need, now, hooks_push)
+            and _is_untold(fleet, agent, need, now, hooks_push)
         ):
-            words = rules.derive(fleet, one, now).summary or need.why.value
-            title = f"{text.head(text.plain(labels.label_of(fleet, one, read_marks()).heading), 64)} · {host}"
+            summary = rules.derive(fleet, agent, now).summary or need.why.value
+            title = f"{text.head(text.plain(labels.label_of(fleet, agent, read_marks()).heading), 64)} · {host}"
             about = engine_pushes.FINISHED if need.why is Why.DONE else engine_pushes.NEED
-            body = text.head(text.plain(words), text.COMPOSED_BYTES)
-            yield engine_pushes.Push(_push_key(fleet, key, one, need, now), about, title, body, now)
+            body = text.head(text.plain(summary), text.COMPOSED_BYTES)
+            yield engine_pushes.Push(_push_key(fleet, key, agent, need, now), about, title, body, now)
 
 
 def server_dialogs(fleet: Fleet, now: float) -> Iterator[tuple[str, str, bool]]:
-    """Yield, for each dialog at Codex's server, its push's key, a key that survives a restart, and whether it is due.
+    """For each dialog on Codex's server, yield its push key, a key that survives restarts, and whether it is due.
 
-    The server does not say since when a dialog is open, so each engine dates it anew.
+    The server does not report when a dialog opened, so each engine gives it a new time.
     """
     for key in dict.fromkeys((*map(rules.row_key, fleet.rows), *fleet.sessions)) if fleet.requests else ():
-        one = rules.line_of(fleet, key)
-        if one and (need := rules.need(fleet, one, now)) and need.since and need.why is Why.BLOCKED:
-            for request in rules.requests_of(fleet, one)[:1]:
+        agent = rules.line_of(fleet, key)
+        if agent and (need := rules.need(fleet, agent, now)) and need.since and need.why is Why.BLOCKED:
+            for request in rules.requests_of(fleet, agent)[:1]:
                 if request.door == SERVER:
                     lasting_key = f"{engine_pushes.NEED}:request:{request.id}"
                     is_due = fleet.away or now - request.since >= DIALOG_SECS
-                    yield _push_key(fleet, key, one, need, now), lasting_key, is_due
+                    yield _push_key(fleet, key, agent, need, now), lasting_key, is_due
 
 
-def _push_key(fleet: Fleet, line: str, one: Agent, need: Need, now: float) -> str:
-    # A screen or a title does not say since when: that dialog is one need until it is seen to be gone.
-    if need.why is Why.BLOCKED and rules.verdict(fleet, one, now).source in {SCREEN, TITLE}:
-        return _open_dialog(line)
-    return f"{engine_pushes.FINISHED if need.why is Why.DONE else engine_pushes.NEED}:{line}:{need.since:.3f}"
+def _push_key(fleet: Fleet, agent_key: str, agent: Agent, need: Need, now: float) -> str:
+    # A screen or title has no timestamp, so its dialog counts as the same need until it is seen to close.
+    if need.why is Why.BLOCKED and rules.verdict(fleet, agent, now).source in {SCREEN, TITLE}:
+        return _open_dialog(agent_key)
+    return f"{engine_pushes.FINISHED if need.why is Why.DONE else engine_pushes.NEED}:{agent_key}:{need.since:.3f}"
 
 
-def shows_dialog(fleet: Fleet, one: Agent) -> bool:
-    """Tell whether a line has a row in which a dialog waits."""
-    known = rules.evidence_of(fleet, one)
-    return known.in_row and not known.ended and (known.spoken.asks or known.screen.asks)
+def shows_dialog(fleet: Fleet, agent: Agent) -> bool:
+    """Return whether the agent runs in a row that has a dialog open."""
+    evidence = rules.evidence_of(fleet, agent)
+    return evidence.in_row and not evidence.ended and (evidence.spoken.asks or evidence.screen.asks)
 
 
 def waiting_sessions(fleet: Fleet) -> list[str]:
-    """Return the ids of the sessions whose dialogs are pushed with buttons, if those are on."""
-    lines = ((it.id, rules.line_of(fleet, key)) for key, it in fleet.sessions.items())
-    return [name for name, one in lines if one and _has_buttons(fleet, one)]
+    """Return the ids of the sessions whose dialogs are pushed with buttons, if buttons are enabled."""
+    agents = ((session.id, rules.line_of(fleet, key)) for key, session in fleet.sessions.items())
+    return [session_id for session_id, agent in agents if agent and _has_buttons(fleet, agent)]
 
 
-def _has_buttons(fleet: Fleet, one: Agent) -> bool:
-    return bool(rules.requests_of(fleet, one)) or shows_dialog(fleet, one)
+def _has_buttons(fleet: Fleet, agent: Agent) -> bool:
+    return bool(rules.requests_of(fleet, agent)) or shows_dialog(fleet, agent)
 
 
 def over(fleet: Fleet) -> set[str]:
-    """Return the keys of the dialogs that are known not to be open."""
-    looked_at = (
+    """Return the push keys of the dialogs that are known to be closed."""
+    inspected = (
         row
         for row in fleet.rows.values()
         if row.ended or row.screen.source or row.running == "" or row.report.source == REPORT
     )
-    return {_open_dialog(rules.row_key(row.id)) for row in looked_at if not (row.screen.asks or row.report.asks)}
+    return {_open_dialog(rules.row_key(row.id)) for row in inspected if not (row.screen.asks or row.report.asks)}
 
 
 def _open_dialog(key: str) -> str:
     return f"{engine_pushes.NEED}:{key}:open"
 
 
-def _is_untold(fleet: Fleet, one: Agent, need: Need, now: float, hooks_push: Callable[[str], bool]) -> bool:
-    known, row, since = rules.evidence_of(fleet, one), rules.row_of(fleet, one), need.since or now
-    session, has_stood = known.session, now - since >= DIALOG_SECS
-    table = catalog.reporting(known.report.app) or catalog.table_of(session.agent or (row.agent if row else ""))
-    # With neither a session file of this machine nor a fact from a hook, it runs in a container without our hooks.
-    has_hooks = bool(table.push_hooks) and (bool(session.id and not session.elsewhere) or one.state is not None)
-    if session.row and rules.is_session(one):
-        return False  # its row is not listed yet, or is another engine's
+def _is_untold(fleet: Fleet, agent: Agent, need: Need, now: float, hooks_push: Callable[[str], bool]) -> bool:
+    evidence, row, since = rules.evidence_of(fleet, agent), rules.row_of(fleet, agent), need.since or now
+    session, is_old_enough = evidence.session, now - since >= DIALOG_SECS
+    table = catalog.reporting(evidence.report.app) or catalog.table_of(session.agent or (row.agent if row else ""))
+    # An agent with no local session file and no hook report runs in a container without our hooks.
+    has_hooks = bool(table.push_hooks) and (bool(session.id and not session.elsewhere) or agent.state is not None)
+    if session.row and rules.is_session(agent):
+        return False  # its row is not listed yet, or belongs to another engine
     if need.why is Why.DONE:
-        if any(since - part.since < COMMAND_SECS for part in known.spoken.parts):
+        if any(since - part.since < COMMAND_SECS for part in evidence.spoken.parts):
             return True
-        is_agent = bool(session.id or known.report.app) and table.key != event.PI  # its extension may push
-        return is_agent and has_stood and not (has_hooks and hooks_push("Stop"))
-    if need.why is Why.BLOCKED and (known.spoken.asks or known.screen.asks):
-        is_before_hooks = known.screen.kind in {"trust", "api-key", "login"}
-        return has_stood and (is_before_hooks or not (has_hooks and hooks_push("Notification")))
-    if need.why is Why.ERROR:  # Codex reports a failure first, and writes its words down after
+        is_agent = bool(session.id or evidence.report.app) and table.key != event.PI  # Pi's extension may push
+        return is_agent and is_old_enough and not (has_hooks and hooks_push("Stop"))
+    if need.why is Why.BLOCKED and (evidence.spoken.asks or evidence.screen.asks):
+        is_before_hooks = evidence.screen.kind in {"trust", "api-key", "login"}
+        return is_old_enough and (is_before_hooks or not (has_hooks and hooks_push("Notification")))
+    if need.why is Why.ERROR:  # Codex reports a failure before it writes the error message
         return (
-            bool(known.spoken.says or (known.written.state == ERROR and known.written.says))
+            bool(evidence.spoken.says or (evidence.written.state == ERROR and evidence.written.says))
             or now - since >= DIALOG_SECS
         )
     return need.why in {Why.CRASHED, Why.INTERRUPTED, Why.UNDELIVERED}

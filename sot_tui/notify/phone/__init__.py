@@ -1,1 +1,1 @@
-"""Answers from away: pushes with buttons, and the topic that a tap posts to (decision 0051)."""
+"""Answering from the phone: pushes with buttons, and the topic that taps are posted to (decision 0051)."""

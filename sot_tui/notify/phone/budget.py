@@ -1,7 +1,7 @@
-"""Staying within ntfy's limits: 60 requests at once, then one every five seconds, and on ntfy.sh 250 messages a day.
+"""Keeps pushes within ntfy's limits: a burst of 60, then one per 5 seconds, and 250 a day on ntfy.sh.
 
-Needs may use nearly all of that. Everything else stops well before, and goes out later as one digest. The count is this
-process's own; what it misses, the pause after a 429 makes up for.
+Needs may use nearly all of that. Other pushes stop well before, and are sent later as one digest. Only this process's
+pushes are counted; the pause after HTTP 429 covers the rest.
 """
 
 from __future__ import annotations
@@ -20,25 +20,25 @@ if TYPE_CHECKING:
     from sot_tui.notify.sender import Sender
 
 BURST, REFILL_SECS = 50, 5.0
-"""Ten short of the server's: taps and the listener may come from the same address."""
+"""Ten below the server's burst limit, because taps and the listener may come from the same IP address."""
 FOR_NEEDS = 25
 DAILY = 150
-"""After this many pushes in a day, all but needs come in an hourly digest."""
+"""After this many pushes in a day, everything except needs goes into an hourly digest."""
 DIGEST_SECS, HOUR_SECS, DAY_SECS = 60, 3600, 86400
 
 
 class Budget:
-    """What is left, and what was held back; safe to call from any thread, and may block."""
+    """A token bucket for pushes, with a queue for those over the limit. Thread-safe, and may block."""
 
-    def __init__(self, home: Home, base: str, sender: Sender) -> None:
+    def __init__(self, home: Home, state_dir: str, sender: Sender) -> None:
         self._clock, self._sender, self._lock = home.clock, sender, Lock()
-        self._held = Gate(home, base, None, "held-for-limit.jsonl")
+        self._held = Gate(home, state_dir, None, "held-for-limit.jsonl")
         self._left, self._at = float(BURST), home.clock.now()
         self._today, self._digest_at = 0, 0.0
         self.needs_wait = False
 
     def spend(self, *, need: bool, digest: bool = False) -> bool:
-        """Count one push, if it may go out now."""
+        """Take a token for one push. Return False if the push may not be sent now."""
         with self._lock:
             now = self._clock.now()
             self._today *= now // DAY_SECS == self._at // DAY_SECS
@@ -50,15 +50,15 @@ class Budget:
             return True
 
     def post(self, notice: Notice) -> Sent:
-        """Send a push, or keep it for the digest if the server's limit leaves no room."""
+        """Send a push, or queue it for the digest if the rate limit is reached."""
         sent = self._sender.send(notice) if self.spend(need=notice.urgency == BLOCKED) else None
         if sent and (sent.delivered or not self._sender.pause().refusals):
             return sent
         return Sent(delivered=False, postponed=OVER_LIMIT if self._held.hold(notice) else "")
 
     def release(self, host: str) -> None:
-        """Send the digest, if there is one and room for it; raises OSError."""
-        now, apart = self._clock.now(), HOUR_SECS if self._today >= DAILY else DIGEST_SECS
-        if abs(now - self._digest_at) >= apart and self._held.count() and self.spend(need=False, digest=True):
+        """Send the queued pushes as a digest, if there are any and the rate limit allows it. Raises OSError."""
+        now, interval = self._clock.now(), HOUR_SECS if self._today >= DAILY else DIGEST_SECS
+        if abs(now - self._digest_at) >= interval and self._held.count() and self.spend(need=False, digest=True):
             self._digest_at = now
             self._held.release(host, self._sender.send, engine_pushes.LIMITED)

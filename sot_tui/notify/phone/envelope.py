@@ -1,7 +1,7 @@
-"""What a push carries besides its text, and how much text then reaches a phone.
+"""Encodes a push's title and buttons, and works out how much text still reaches the phone.
 
 ntfy hands a push to Firebase as JSON with every field twice, for Android and for iOS. If that exceeds 4,000 bytes it
-cuts the text, and the buttons stay.
+truncates the text but keeps the buttons.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ if TYPE_CHECKING:
     from sot_tui.notify.settings import Target
 
 TEXT_BYTES = 950
-"""The most text in a push. Escaped characters, a third button, a long address or a login leave less room."""
+"""The maximum size of a push's text. Escapes, a third button, a long URL or credentials leave less space."""
 FIREBASE_BYTES = 4000
 _OTHER_FIELDS_BYTES = 1000
-"""Field names, ids, tags and the topic's name, twice, and the alert's own fields."""
+"""An allowance for field names, ids, tags and the topic name, all twice, and the alert's own fields."""
 _ALERT_BYTES = 100
 _CODE, _ACTION_ID = "0" * 32, "0" * 10
 
@@ -32,11 +32,11 @@ class Envelope(NamedTuple):
     title: str
     answers: Target
     tag: str = ""
-    """Such as `#7`. It ties the buttons to the title, where a phone may show them on another push."""
+    """Such as `#7`. Shown in the title and on the buttons, because a phone may attach buttons to the wrong push."""
 
     @property
     def heading(self) -> str:
-        """The title as it is sent."""
+        """The title, prefixed with the tag."""
         return f"{self.tag} {self.title}".lstrip()
 
     def header(self, buttons: Iterable[tuple[str, str]]) -> str:
@@ -46,7 +46,7 @@ class Envelope(NamedTuple):
         return json.dumps(actions).replace("=?", "=\\u003f") if actions else ""
 
     def fits(self, body: str, labels: Iterable[str]) -> bool:
-        """Tell whether all of a text reaches the phone together with these buttons."""
+        """Return whether the body reaches the phone untruncated when sent with these buttons."""
         actions = _as_go_json([{"id": _ACTION_ID, **self._action(label, _CODE)} for label in labels])
         alert = body.encode()[:_ALERT_BYTES].decode(errors="ignore")
         size = len(_as_go_json([*2 * [self.heading, body, actions], self.heading, alert]).encode())
@@ -54,8 +54,8 @@ class Envelope(NamedTuple):
 
     def _action(self, label: str, code: str) -> dict[str, object]:
         login = {"headers": headers} if (headers := sender.login(self.answers)) else {}
-        post = {"action": "http", "method": "POST", "url": self.answers.url, "clear": True, **login}
-        return {**post, "label": f"{label} ({self.tag})" if self.tag else label, "body": code}
+        action = {"action": "http", "method": "POST", "url": self.answers.url, "clear": True, **login}
+        return {**action, "label": f"{label} ({self.tag})" if self.tag else label, "body": code}
 
 
 def _as_go_json(value: object) -> str:

@@ -1,4 +1,4 @@
-"""Decides whether every part of a command line is on the allow-list or on the user's own list. Nothing is run."""
+"""Checks every part of a command line against the built-in and the user's allow-lists. Nothing is run."""
 
 from __future__ import annotations
 
@@ -19,22 +19,22 @@ if TYPE_CHECKING:
     from sot_tui.notify.phone.shell_syntax import Word
 
 MOST_CHARS, MOST_MATCHES, MOST_FOLDERS = 2000, 500, 8
-"""Bounds on the work for one command. Beyond them it is unknown."""
+"""Limits on the work for one command. A command that exceeds them is not considered harmless."""
 
 _INSTALLED = re.compile(r"(/usr/bin|/bin|(\./)?(\.?venv/bin|node_modules/\.bin))/(?=[\w.-]+$)")
 
 
-def is_harmless(line: str, folder: str, project: Project, own_list: Sequence[str] = ()) -> bool:
-    """Tell whether a command line that starts in `folder` is known to be harmless."""
+def is_harmless(line: str, folder: str, project: Project, user_allow_list: Sequence[str] = ()) -> bool:
+    """Return whether a command line that is run in `folder` is known to be harmless."""
     try:
-        return len(line) <= MOST_CHARS and _CommandCheck(folder, project, own_list).accepts_line(line)
+        return len(line) <= MOST_CHARS and _CommandCheck(folder, project, user_allow_list).accepts_line(line)
     except UnknownSyntax:
         return False
 
 
 class _CommandCheck:
-    def __init__(self, folder: str, project: Project, own_list: Sequence[str]) -> None:
-        self._project, self._own_list = project, own_list
+    def __init__(self, folder: str, project: Project, user_allow_list: Sequence[str]) -> None:
+        self._project, self._own_list = project, user_allow_list
         # A `cd` may fail, be skipped or run in a subshell, so each path must be harmless from every folder so far.
         self._folders = {folder}
 
@@ -45,7 +45,7 @@ class _CommandCheck:
         )
 
     def _expand(self, words: list[Word], folder: str) -> list[str]:
-        """Expand wildcards as the shell will, since a matching file may be a link or be named like an option."""
+        """Expand wildcards as the shell will, since a matching file may be a symlink or be named like an option."""
         expanded: list[str] = []
         for word in words:
             matches: list[str] = []

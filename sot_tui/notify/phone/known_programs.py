@@ -16,7 +16,7 @@ _FLAG, _PATH, _TEXT, _NUMBER = "", "=", ":", "#"
 
 
 class Program(NamedTuple):
-    """The arguments that a program may have. Operands are paths, unless `first` or `operands` says otherwise."""
+    """The arguments allowed for one program. Operands are paths, unless `first` or `operands` is set."""
 
     options: str = ""
     """`[abc]` lists one-letter flags. `-x=` takes a path inside the project, `-x:` any text and `-x#` a number."""
@@ -31,7 +31,7 @@ class Program(NamedTuple):
     """The first operand must precede all options, because the program may not read their values as this table does."""
 
     def accepts(self, arguments: Sequence[str], is_allowed_path: Callable[[str], bool]) -> bool:
-        """Tell whether all arguments are listed."""
+        """Return whether every argument is allowed for this program."""
         known, operands, first = self._known_options(), [], self.first
         if self.first_leads and not (arguments and re.fullmatch(first, arguments[0])):
             return False
@@ -52,7 +52,9 @@ class Program(NamedTuple):
             return False
         if first and operands and not re.fullmatch(first, operands.pop(0)):
             return False
-        return all(re.fullmatch(self.operands, it) if self.operands else is_allowed_path(it) for it in operands)
+        return all(
+            re.fullmatch(self.operands, operand) if self.operands else is_allowed_path(operand) for operand in operands
+        )
 
     def _known_options(self) -> dict[str, str]:
         known = {"": _FLAG}
@@ -197,7 +199,7 @@ PROGRAMS = {
         for name in ("python", "python3", "node", "npm", "pnpm", "yarn", "git", "cargo", "rustc", "ruby", "java", "uv")
     },
 }
-"""By the words with which a command starts. The longest match decides."""
+"""Keyed by a command's leading words. The longest match wins."""
 
 _PYTHON_TOOLS = frozenset({"pytest", "unittest", "mypy", "pyright", "flake8", "ruff", "black"})
 _JS_TOOLS = frozenset({"jest", "vitest", "mocha", "playwright", "tsc", "eslint", "prettier"})

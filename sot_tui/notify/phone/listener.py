@@ -1,4 +1,7 @@
-"""The one outgoing connection on which taps arrive. Its thread sleeps in a read, and no error's text leaves it."""
+"""Subscribes to the ntfy topic on which button taps arrive.
+
+One thread blocks on one outgoing connection. Raw error texts are never passed on.
+"""
 
 from __future__ import annotations
 
@@ -29,29 +32,35 @@ _FAULTS = (OSError, ValueError, http.client.HTTPException)
 
 
 class Listener(Thread):
-    """Calls `heard` with a message's id and code, and `stands` when it loses the topic (why) or has it again ("")."""
+    """A thread that streams button taps from the answer topic, and reconnects with backoff.
 
-    def __init__(self, topic: Target, heard: Callable[[str, str], object], stands: Callable[[str], object]) -> None:
+    It calls `on_message` with each message's id and code. It calls `on_status` with an error message when the
+    connection is lost, and with "" when it is restored.
+    """
+
+    def __init__(
+        self, topic: Target, on_message: Callable[[str, str], object], on_status: Callable[[str], object]
+    ) -> None:
         super().__init__(name="sot-answers", daemon=True)
-        self._topic, self._heard, self._stands = topic, heard, stands
+        self._topic, self._heard, self._stands = topic, on_message, on_status
         self._since, self._fault, self._over = "all", "", Event()
         self._socket: socket.socket | None = None
 
     def stop(self) -> None:
-        """Hang up."""
+        """Close the connection and end the thread."""
         self._over.set()
         if self._socket:
             with suppress(OSError):
                 self._socket.shutdown(socket.SHUT_RDWR)
 
     def run(self) -> None:
-        """Listen until stopped; each new connection goes on behind the last message."""
+        """Listen until stopped. Each new connection resumes after the last message received."""
         tries, pause, limit = 0, 0.0, Pause()
-        with suppress(RuntimeError):  # the loop that it reports to has ended
+        with suppress(RuntimeError):  # the event loop that receives the callbacks has closed
             while not self._over.wait(pause):
-                began, outcome = monotonic(), self._listen()
+                started_at, outcome = monotonic(), self._listen()
                 if outcome.delivered:
-                    tries, limit = 0 if monotonic() - began > PAUSES[-1] else min(tries, 3), Pause()
+                    tries, limit = 0 if monotonic() - started_at > PAUSES[-1] else min(tries, 3), Pause()
                 else:
                     self._say(outcome.failure)
                 if outcome.status == http.client.TOO_MANY_REQUESTS:
@@ -59,7 +68,7 @@ class Listener(Thread):
                 pause, tries = max(PAUSES[tries], limit.left(monotonic())), min(tries + 1, len(PAUSES) - 1)
 
     def _listen(self) -> Sent:
-        """Read the topic until the connection ends; return how the subscription went."""
+        """Read the topic until the connection ends, and return whether the subscription was accepted."""
         status = 0
         try:
             with _subscribed(self._topic, f"since={self._since}") as (self._socket, stream):
@@ -72,10 +81,10 @@ class Listener(Thread):
             return Sent(status == http.client.OK, status, tls_fault=sender.tls_fault(error))
         return Sent(status == http.client.OK, status)
 
-    def _say(self, fault: str) -> None:
-        if fault != self._fault:
-            self._fault = fault
-            self._stands(fault)
+    def _say(self, error: str) -> None:
+        if error != self._fault:
+            self._fault = error
+            self._stands(error)
 
     def _take(self, line: bytes) -> None:
         with suppress(ValueError, RecursionError):
@@ -88,10 +97,10 @@ class Listener(Thread):
 
 
 def probe(topic: Target) -> Sent:
-    """Try once to read a topic."""
+    """Check with one request that a topic can be read."""
     try:
-        with _subscribed(topic, "poll=1") as (_, answer):
-            return Sent(answer.status == http.client.OK, answer.status)
+        with _subscribed(topic, "poll=1") as (_, response):
+            return Sent(response.status == http.client.OK, response.status)
     except _FAULTS as error:
         return Sent(delivered=False, tls_fault=sender.tls_fault(error))
 
@@ -103,6 +112,6 @@ def _subscribed(topic: Target, query: str) -> Iterator[tuple[socket.socket, http
     connection, path, headers = sender.route(topic._replace(url=url))
     with closing(connection):
         connection.request("GET", path, headers=headers)
-        line = connection.sock
-        with connection.getresponse() as answer:
-            yield line, answer
+        sock = connection.sock
+        with connection.getresponse() as response:
+            yield sock, response

@@ -1,7 +1,7 @@
-"""The book of buttons that were pushed, and what a tap on one comes to. It touches no disk and no network.
+"""Tracks the buttons that were pushed and decides what a tap on one does. No I/O.
 
-A button posts a random code, and the book keeps only its digest. The caller saves the book before a push goes out and
-before an answer is given. So all of the answer topic can be read again after a restart: nothing is done twice.
+A button posts a random code, of which only the hash is stored. The caller saves the ledger before sending a push and
+before giving an answer. The whole answer topic can therefore be replayed after a restart without repeating anything.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ if TYPE_CHECKING:
 
 LIFE_SECS = 900
 KEPT = 300
-"""Offers that are remembered besides those whose need is still open."""
+"""How many offers are kept, in addition to those whose need is still open."""
 TAGS = 999
 TAPS = 2
-"""Taps on one push that get a reaction, so that nobody can use up the day's pushes by repeating one."""
+"""Only this many taps per push get a response, so that repeated taps cannot use up the daily push limit."""
 
 USED = "Too late: a button for this was already used."
 GONE = "Too late: this was answered elsewhere, has changed, or is gone."
@@ -31,37 +31,37 @@ CUT_SHORT = "The daemon stopped while it passed on your answer. If the agent sti
 
 @dataclass(slots=True)
 class Offer:
-    """One push with its buttons."""
+    """The stored record of one push with buttons."""
 
     need: str
-    """The digest of all that the request says."""
+    """A hash of the request's full content."""
     title: str
     made: float
     answers: dict[str, int]
-    """The number of each answer, by the digest of its code."""
+    """Answer numbers, keyed by the hash of each button's code."""
     stands: bool = False
-    """It was delivered and not tapped, so its need gets no other push."""
+    """Whether it was delivered and not yet tapped, so that its need is not pushed again."""
     used: bool = False
     under_way: bool = False
     taps: list[str] = field(default_factory=list)
     sequence: str = ""
-    """ntfy's sequence id of the push, for as long as it may be on the phone."""
+    """ntfy's sequence id of the push, kept while the push may still be on the phone."""
     tag: int = 0
     """The number in its title and on its buttons; 0 for none."""
     awaits_confirmation: bool = False
-    """Its button asked for the confirming push, which has not been delivered yet."""
+    """Whether a tap requested a confirmation push that has not been delivered yet."""
     confirms: bool = False
-    """It is a confirming push."""
+    """Whether this is a confirmation push."""
 
 
 class Offers:
-    """The book. What `saved` holds is dropped if it is damaged: that only makes old buttons stop working."""
+    """The ledger of pushes with buttons. Damaged saved data is discarded, which only disables old buttons."""
 
     def __init__(self, saved: Any) -> None:
         try:
-            self.all = [Offer(**one) for one in saved["offers"]]
-            self.notes = [(str(title), str(words)) for title, words in saved["notes"]]
-            """What the person is yet to be told about their taps."""
+            self.all = [Offer(**fields) for fields in saved["offers"]]
+            self.notes = [(str(title), str(note)) for title, note in saved["notes"]]
+            """Feedback about taps that has yet to be pushed to the user."""
         except (KeyError, TypeError, ValueError):
             self.all, self.notes = [], []
         for offer in self.all:
@@ -69,15 +69,15 @@ class Offers:
                 self.settle(offer, CUT_SHORT)
 
     def saved(self) -> dict[str, object]:
-        """Return a copy to store."""
-        return {"offers": [asdict(one) for one in self.all], "notes": list(self.notes)}
+        """Return a copy of the ledger as JSON data."""
+        return {"offers": [asdict(offer) for offer in self.all], "notes": list(self.notes)}
 
     def pushed(self) -> set[str]:
-        """Return the needs that get no further push."""
-        return {one.need for one in self.all if one.stands or one.under_way}
+        """Return the needs that already have an active push and must not be pushed again."""
+        return {offer.need for offer in self.all if offer.stands or offer.under_way}
 
     def add(self, need: str, title: str, numbers: Iterable[int], now: float) -> tuple[Offer, list[str]]:
-        """Make an offer, and return it with the codes of its buttons."""
+        """Record a new push, and return it with a random code for each button."""
         codes = {new_code(): number for number in numbers}
         offer = Offer(need, title, now, {digest(code): number for code, number in codes.items()}, sequence=new_code())
         for earlier in self.all:
@@ -87,53 +87,60 @@ class Offers:
         return offer, list(codes)
 
     def mark_delivered(self, offer: Offer) -> None:
-        """Record that the server has taken a push."""
+        """Record that the server accepted a push."""
         offer.stands = not offer.used
         for earlier in self.all:
             earlier.awaits_confirmation &= earlier is offer or earlier.need != offer.need
 
     def to_confirm(self) -> set[str]:
-        """Return the needs whose next push is the confirming one."""
-        return {one.need for one in self.all if one.awaits_confirmation}
+        """Return the needs whose next push is a confirmation."""
+        return {offer.need for offer in self.all if offer.awaits_confirmation}
 
     def next_tag(self, need: str, waiting: Container[str]) -> int:
-        """Return the number for a push whose buttons could be taken for those of another push, else 0."""
-        others = [one for one in self.all if one.sequence and one.answers and one.need != need and one.need in waiting]
-        last = next((one.tag for one in reversed(self.all) if one.tag), 1)
+        """Return a number to tag a push whose buttons could be confused with another's, otherwise 0."""
+        others = [
+            offer
+            for offer in self.all
+            if offer.sequence and offer.answers and offer.need != need and offer.need in waiting
+        ]
+        last = next((offer.tag for offer in reversed(self.all) if offer.tag), 1)
         return last % TAGS + 1 if others or need in self.to_confirm() else 0
 
     def outdated(self, waiting: Container[str]) -> list[Offer]:
-        """Return the pushes to take off the phone: their button was used, or their request no longer waits."""
-        return [one for one in self.all if one.sequence and (one.used or one.need not in waiting)]
+        """Return the pushes to remove from the phone, because a button was used or the request is gone."""
+        return [offer for offer in self.all if offer.sequence and (offer.used or offer.need not in waiting)]
 
     def prune(self, waiting: Container[str]) -> None:
-        """Forget the oldest offers."""
-        self.all[:-KEPT] = [one for one in self.all[:-KEPT] if one.stands and one.need in waiting]
+        """Drop the oldest offers, except active ones whose request is still pending."""
+        self.all[:-KEPT] = [offer for offer in self.all[:-KEPT] if offer.stands and offer.need in waiting]
 
-    def tapped(self, message: str, code: str) -> Offer | None:
-        """Return the offer that a message of the answer topic is a new tap on."""
-        known = digest(code)
-        found = next((one for one in self.all if known in one.answers), None)
-        return found if found and message not in found.taps and len(found.taps) < TAPS else None
+    def tapped(self, message_id: str, code: str) -> Offer | None:
+        """Return the offer that a button code belongs to, or None if the tap is unknown, replayed or over the limit."""
+        code_hash = digest(code)
+        match = next((offer for offer in self.all if code_hash in offer.answers), None)
+        return match if match and message_id not in match.taps and len(match.taps) < TAPS else None
 
-    def take(self, offer: Offer, message: str, waiting: Container[str], now: float) -> str:
-        """Use up an offer. Return why it is too late; else the caller acts on the tap and settles the offer."""
+    def take(self, offer: Offer, message_id: str, waiting: Container[str], now: float) -> str:
+        """Mark an offer as used. Return an error message if the tap is too late, otherwise "".
+
+        On success the caller must act on the tap and then call `finish_tap`.
+        """
         is_fresh = abs(now - offer.made) <= LIFE_SECS
-        why = USED if offer.used else GONE if offer.need not in waiting else "" if is_fresh else EXPIRED
-        offer.taps.append(message)
-        for one in [offer] if why else [one for one in self.all if one.need == offer.need]:
-            one.used, one.stands = True, False
-            one.awaits_confirmation &= bool(why)
-        self.settle(offer, why)
-        offer.under_way = not why
-        return why
+        reason = USED if offer.used else GONE if offer.need not in waiting else "" if is_fresh else EXPIRED
+        offer.taps.append(message_id)
+        for related in [offer] if reason else [related for related in self.all if related.need == offer.need]:
+            related.used, related.stands = True, False
+            related.awaits_confirmation &= bool(reason)
+        self.settle(offer, reason)
+        offer.under_way = not reason
+        return reason
 
     def settle(self, offer: Offer, note: str) -> None:
-        """Close a tap, with what the person is to be told of it, if anything."""
+        """Finish handling a tap, and queue `note` as feedback for the user unless it is empty."""
         offer.under_way = False
         self.notes += [(offer.title, note)] if note else []
 
 
 def new_code() -> str:
-    """Return what one button posts."""
+    """Generate the random secret that a button posts."""
     return secrets.token_hex(16)

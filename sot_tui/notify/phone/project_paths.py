@@ -1,6 +1,6 @@
-"""Judges a path by where it leads: inside the project or not, and whether it holds credentials or controls tools.
+"""Classifies paths: inside the project or not, and whether they hold credentials or configure tools.
 
-Names are compared without case, as on macOS, both as written and with symbolic links resolved. Reads the disk.
+Names are compared case-insensitively, as on macOS, both as written and with symlinks resolved. Reads the disk.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ _FILE_BYTES = 1 << 20
 
 
 class Project:
-    """The folder in which an agent works, as it is on disk now."""
+    """Checks paths against an agent's project folder, as it is on disk now."""
 
     def __init__(self, root: str, environ: Mapping[str, str]) -> None:
         self._environ, self._home = environ, environ.get("HOME") or os.path.expanduser("~")
@@ -52,23 +52,23 @@ class Project:
 
     @property
     def includes_home(self) -> bool:
-        """Whether the folder is too wide to be a project."""
+        """Whether the folder contains the home directory, which makes it too broad to count as a project."""
         return self.contains(self._home)
 
     def contains(self, path: str) -> bool:
-        """Tell whether an absolute path leads into the project."""
+        """Return whether an absolute path is inside the project once symlinks are resolved."""
         return self._relative(os.path.realpath(path)) is not None
 
     def holds_credentials(self, path: str) -> bool:
-        """Tell whether the name of a path, or of its target, suggests credentials."""
+        """Return whether the name of a path, or of its symlink target, suggests credentials."""
         return any(_CREDENTIALS.search(name) for name in self._names(path))
 
     def is_readable(self, path: str) -> bool:
-        """Tell whether reading a path is harmless."""
+        """Return whether a path is inside the project and does not look like credentials."""
         return self.contains(path) and not self.holds_credentials(path)
 
     def is_protected(self, path: str) -> bool:
-        """Tell whether a path controls agents, hooks, Git, CI, installed tools or sot-tui itself."""
+        """Return whether a path controls agents, hooks, Git, CI, installed tools or sot-tui itself."""
         if any(_PROTECTED_NAME.fullmatch(part) for name in self._names(path) for part in name.split("/")):
             return True
         real = PurePath(_fold(os.path.realpath(path)))
@@ -80,27 +80,29 @@ class Project:
         return [_fold(name) for name in spellings if name]
 
     def _relative(self, path: str) -> str | None:
-        whole = PurePath(path)
-        for folder in reversed((whole, *whole.parents)) if self._real_root else ():
+        full_path = PurePath(path)
+        for folder in reversed((full_path, *full_path.parents)) if self._real_root else ():
             with suppress(OSError):
                 if str(folder) == self._real_root or os.path.samefile(folder, self._real_root):
-                    return "/".join(whole.relative_to(folder).parts)
+                    return "/".join(full_path.relative_to(folder).parts)
         return None
 
     @cached_property
     def _protected_targets(self) -> list[str]:
         """Files with ordinary names that are protected because a protected file links to them or runs them."""
-        found = [paths.settings_file(self._environ), *filter(None, map(self._environ.get, _FOLDER_VARIABLES))]
+        candidates = [paths.settings_file(self._environ), *filter(None, map(self._environ.get, _FOLDER_VARIABLES))]
         for folder in (self._real_root, self._home):
-            found += [it for it in _matches(folder, "*") if _PROTECTED_NAME.fullmatch(_fold(os.path.basename(it)))]
-            found += _matches(folder, *_LINK_PLACES, ".config/*", ".config/sot/*")
+            candidates += [
+                entry for entry in _matches(folder, "*") if _PROTECTED_NAME.fullmatch(_fold(os.path.basename(entry)))
+            ]
+            candidates += _matches(folder, *_LINK_PLACES, ".config/*", ".config/sot/*")
             for command in _find_in(_matches(folder, *_AGENT_SETTINGS), r'"command"\s*:\s*"((?:[^"\\]|\\.)*)"'):
                 words = re.findall(r"[\w./-]+\.\w+|[\w.-]*/[\w./-]+", command)
                 names = [*words, *(f"{self._real_root}/{word}" for word in words)]
-                found += [name for name in names if os.path.isabs(name) and not os.path.isdir(name)]
+                candidates += [name for name in names if os.path.isabs(name) and not os.path.isdir(name)]
         imports = _find_in(_matches(self._real_root, *_INSTRUCTIONS), r"(?<!\S)@([\w./-]*\w)")
-        found += [os.path.join(self._real_root, name) for name in imports]
-        targets = {os.path.realpath(path) for path in found}
+        candidates += [os.path.join(self._real_root, name) for name in imports]
+        targets = {os.path.realpath(path) for path in candidates}
         # A worktree may itself be below a protected folder, such as .claude/worktrees.
         return [_fold(target) for target in targets if self._relative(target)]
 
@@ -110,7 +112,9 @@ def _fold(name: str) -> str:
 
 
 def _matches(folder: str, *patterns: str) -> list[str]:
-    return [f"{folder}/{name}" for it in patterns for name in glob.iglob(it, root_dir=folder, include_hidden=True)]
+    return [
+        f"{folder}/{name}" for pattern in patterns for name in glob.iglob(pattern, root_dir=folder, include_hidden=True)
+    ]
 
 
 def _find_in(files: list[str], pattern: str) -> Iterator[str]:

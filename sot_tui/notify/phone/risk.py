@@ -1,4 +1,4 @@
-"""Decides what it takes to allow a request from the phone: one tap, a confirming push, or the desk (decision 0064)."""
+"""Decides whether allowing a request from the phone takes one tap, two, or is refused (decision 0064)."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 
 
 MOST_CHARS = 10_000
-"""A longer request is not examined: it fits into no push."""
+"""A longer request is not assessed, since it cannot fit in a push."""
 
 
 class Approval(Enum):
-    """How a request can be allowed."""
+    """What it takes to allow a request from the phone."""
 
     ONE_TAP = "one tap"
     CONFIRM = "confirming push"
@@ -31,7 +31,7 @@ class Approval(Enum):
 
 
 class Assessment(NamedTuple):
-    """The outcome for one request, with the reason that its push shows."""
+    """The approval that a request needs, with the reason to show in its push."""
 
     approval: Approval
     reason: str = ""
@@ -45,7 +45,7 @@ _EDIT_DIALOG = re.compile(
 )
 
 
-def assess(request: Request, project: Project, own_list: Sequence[str] = ()) -> Assessment:
+def assess(request: Request, project: Project, user_allow_list: Sequence[str] = ()) -> Assessment:
     """Assess a permission request. This reads the disk, so it may block."""
     if sum(map(len, (request.command, *request.lines))) > MOST_CHARS:
         return Assessment(Approval.DESK_ONLY)
@@ -53,7 +53,7 @@ def assess(request: Request, project: Project, own_list: Sequence[str] = ()) -> 
         if request.action in {"edit", "read"} and request.paths:
             return _assess_files(request, project)
         if request.action == "command" and request.command:
-            return _assess_command(request, project, own_list)
+            return _assess_command(request, project, user_allow_list)
         text = _dialog_text(request) if request.door == KEYS else "\n".join(request.lines)
         return _refuse(warning_signs.in_words(text), is_outside=warning_signs.leaves_project(text, project.root))
     except (OSError, ValueError, RecursionError):
@@ -66,7 +66,7 @@ def _assess_files(request: Request, project: Project) -> Assessment:
         return _UNKNOWN
     signs = [DELETE] * ("+++ /dev/null" in request.lines)
     signs += [CREDENTIALS] * any(map(project.holds_credentials, files))
-    # An agent may expand ~, and may drop `..` before or after it follows links.
+    # An agent may expand ~, and may resolve `..` before or after it follows symlinks.
     files += [os.path.normpath(path) for path in files]
     is_outside = any(path.startswith("~") for path in request.paths) or not all(map(project.contains, files))
     if signs or is_outside:
@@ -76,7 +76,7 @@ def _assess_files(request: Request, project: Project) -> Assessment:
     return _ESCALATES if request.escalates else _UNKNOWN if project.includes_home else _HARMLESS
 
 
-def _assess_command(request: Request, project: Project, own_list: Sequence[str]) -> Assessment:
+def _assess_command(request: Request, project: Project, user_allow_list: Sequence[str]) -> Assessment:
     command, folder = request.command, request.folder
     is_placed = os.path.isabs(folder) and project.is_readable(folder) and not project.includes_home
     may_be_harmless = is_placed and not request.escalates
@@ -86,19 +86,22 @@ def _assess_command(request: Request, project: Project, own_list: Sequence[str])
     is_outside = warning_signs.leaves_project(command, project.root, folder)
     if signs or is_outside:
         return _refuse(signs, is_outside=is_outside)
-    if may_be_harmless and harmless_commands.is_harmless(command, folder, project, own_list):
+    if may_be_harmless and harmless_commands.is_harmless(command, folder, project, user_allow_list):
         return _HARMLESS
     return _ESCALATES if request.escalates else _UNKNOWN
 
 
 def _refuse(signs: list[str], *, is_outside: bool) -> Assessment:
-    """Return no Yes if there is any warning sign, else the confirming push."""
+    """Forbid approval from the phone if there is any warning sign. Otherwise require a confirmation."""
     reasons = signs + [OUTSIDE] * is_outside
     return Assessment(Approval.DESK_ONLY, ", ".join(reasons)) if reasons else _UNKNOWN
 
 
 def _dialog_text(request: Request) -> str:
-    """Return a dialog without its answers and hints, which name other paths; then again as one line, as it may wrap."""
+    """Return a dialog's text without its options and hints, which mention unrelated paths.
+
+    The text is repeated as a single line, since the terminal may have wrapped it.
+    """
     dialog = "\n".join(filter(None, (line.strip(" │─╌") for line in request.lines)))
     above = re.sub(rf"(?s)(.*)\n\W*1\. {re.escape(request.options[0])}.*", r"\1", dialog) if request.options else dialog
     if _EDIT_DIALOG.search(dialog):

@@ -28,11 +28,11 @@ _WORD_PART = re.compile(
 
 
 class UnknownSyntax(ValueError):
-    """The command line uses more of the shell than this grammar understands."""
+    """The command line uses shell syntax that this parser does not support."""
 
 
 class Word(NamedTuple):
-    """One word, without its quotes."""
+    """A shell word with its quotes removed."""
 
     text: str
     pattern: str | None
@@ -66,7 +66,7 @@ def _read_word(line: str, start: int) -> tuple[Word, int]:
         pattern += part if kind == "wildcard" else glob.escape(part)
         has_wildcard |= kind == "wildcard"
         position = match.end()
-    # zsh expands =name to the path of a program, and a number before > is no word but a file descriptor.
+    # zsh expands =name to the path of a program, and a number before > is a file descriptor.
     if position == start or text.startswith("=") or (text.isdigit() and line.startswith(("<", ">"), position)):
         raise UnknownSyntax(line[start])
     return Word(text, pattern if has_wildcard else None), position

@@ -1,6 +1,6 @@
 """Finds signs that a request is destructive, for requests that the allow-list does not cover.
 
-A match takes the Yes away. No match proves nothing: the request still needs the confirming push.
+A match removes the Yes button. The absence of a match proves nothing, so the request still needs confirmation.
 """
 
 from __future__ import annotations
@@ -30,22 +30,25 @@ _NOT_A_PATH = (
     r"https?://[^\s;|&<>]+|/dev/(null|std\w+)\b|(?:^|(?<=command: ))/(usr/)?bin/\w+(?= )|</\w+>|(?<!\S)//(?= \w)"
 )
 _ROOT = "'"
-"""Stands for the project's path in a text whose quotes were removed."""
+"""A placeholder for the project's path. It is unambiguous because quotes have been removed from the text."""
 
 
 def in_words(text: str) -> list[str]:
-    """Return the kinds of destructive words in a text."""
+    """Return the categories of risky keywords in a text: delete, force or credentials."""
     text = _unquoted(text)
     return [kind for kind, signs in _WORDS.items() if re.search(signs, text, re.IGNORECASE | re.MULTILINE)]
 
 
 def leaves_project(text: str, project: str, folder: str = "") -> bool:
-    """Tell whether a text names a place outside the project. Relative paths start in `folder`; links are followed."""
+    """Return whether a text mentions a location outside the project.
+
+    Relative paths start in `folder`, and symlinks are followed.
+    """
     text = _unquoted(text)
     if not project.rstrip("/") or re.search(_ELSEWHERE, text, re.MULTILINE):
         return True
     root = os.path.realpath(project)
-    text = re.sub(rf"(?<![\w./]){re.escape(project)}(?![^\s/;])", _ROOT, text)  # it may contain blanks
+    text = re.sub(rf"(?<![\w./]){re.escape(project)}(?![^\s/;])", _ROOT, text)  # the path may contain spaces
     text = re.sub(_NOT_A_PATH, " ", text, flags=re.MULTILINE)
     words = {word.replace(_ROOT, root) for word in re.split(r"\s-\w+(?=[/~.])|[\s\0=:,;|&<>(){}\[\]`@]", text)}
     return any(
