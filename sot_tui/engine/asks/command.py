@@ -16,28 +16,28 @@ T = TypeVar("T")
 
 
 class Access(Enum):
-    """Who may run a command, and where."""
+    """Which callers may run a command, and whether it needs the engine that hosts."""
 
     READS = "reads"
-    """Also runs in a read-only dashboard."""
+    """Changes nothing, so it also runs in a read-only dashboard."""
     WRITES = "writes"
-    """Runs only in the engine that hosts."""
+    """Runs only in the engine that holds the daemon lock."""
     USER_ONLY = "user only"
-    """Writes, and speaks for the user: the caller must also pass the check in `session.person`."""
+    """Writes, and acts in the user's name: the caller must also pass the check in `session.person`."""
 
 
 READS, WRITES, USER_ONLY = Access.READS, Access.WRITES, Access.USER_ONLY
 
 
 class CommandSpec(NamedTuple):
-    """One row of the command table."""
+    """A command's wire name, access level, result type and refusal text."""
 
     name: str
     """The name on the wire. It never changes after a release."""
     access: Access
     result: Any
     if_refused: str
-    """What a refusal says after its reason, such as "nothing was sent"."""
+    """The text that follows the reason in a refusal, such as "nothing was sent"."""
 
 
 COMMANDS: dict[str, type[Command[Any]]] = {}
@@ -60,56 +60,54 @@ class Command(Generic[T]):
         cls.spec, COMMANDS[name] = CommandSpec(name, access, result, if_refused), cls
 
     def writes(self) -> bool:
-        """Tell whether a read-only engine must refuse it. An unknown access level counts as writing."""
+        """Return whether a read-only engine must refuse this command. An unknown access level counts as writing."""
         return self.spec.access is not READS
 
     def is_user_only(self) -> bool:
-        """Tell whether only the user may send it. An unknown access level counts as user-only."""
+        """Return whether only the user may send this command. An unknown access level counts as user-only."""
         return self.spec.access not in (READS, WRITES)
 
-    def failed(self, why: str) -> T:
-        """Return the result that reports a failure, without claiming that nothing was done."""
-        result: T = self.spec.result.failure(why)
+    def failed(self, reason: str) -> T:
+        """Return a failure result. Unlike `refused`, it does not claim that nothing was done."""
+        result: T = self.spec.result.failure(reason)
         return result
 
-    def refused(self, why: str) -> T:
-        """Return the result that reports that the command was not run at all."""
-        return self.failed(f"{why}; {self.spec.if_refused}" if self.spec.if_refused else why)
+    def refused(self, reason: str) -> T:
+        """Return a failure result that says the command was not run at all."""
+        return self.failed(f"{reason}; {self.spec.if_refused}" if self.spec.if_refused else reason)
 
 
 class Result:
-    """Base class of what commands return."""
+    """Base class of all command results."""
 
     @classmethod
-    def failure(cls, why: str) -> Self:
-        """Return the result that reports a failure. A type that has no field for one raises Refused."""
-        raise Refused(why)
+    def failure(cls, reason: str) -> Self:
+        """Build a failure result. Raises Refused if the result type has no field for an error."""
+        raise Refused(reason)
 
 
 @frozen
 class Outcome(Result):
-    """Success or failure, with a sentence for the user; an empty sentence is not shown."""
+    """Success or failure, with a message for the user. An empty message is not shown."""
 
     good: bool
     sentence: str = ""
 
     @classmethod
-    def failure(cls, why: str) -> Self:
-        """Return a failed outcome."""
-        return cls(good=False, sentence=why)
+    def failure(cls, reason: str) -> Self:
+        return cls(good=False, sentence=reason)
 
 
 class FaultResult(Result):
-    """A result that reports a failure in its field `fault`."""
+    """A result that carries its error message in the field `fault`."""
 
     @classmethod
-    def failure(cls, why: str) -> Self:
-        """Return an empty result with that fault."""
-        return cls(fault=why)  # type: ignore[call-arg]  # each subclass declares the field
+    def failure(cls, reason: str) -> Self:
+        return cls(fault=reason)  # type: ignore[call-arg]  # each subclass declares the field
 
 
 class Via(Enum):
-    """The way by which a command reached the engine."""
+    """The channel through which a command reached the engine."""
 
     HOST = "host"
     """A call inside the engine's process: the dashboard that hosts it, or one of its services."""
@@ -118,7 +116,7 @@ class Via(Enum):
     SOCKET = "socket"
     """Any other client of the control socket, such as `sot-tui answer`."""
     PHONE = "phone"
-    """A button on a push."""
+    """A button on a phone notification."""
 
 
 class Origin(NamedTuple):

@@ -10,38 +10,38 @@ from sot_tui.engine.asks.frozen_dataclass import frozen
 
 
 class What(Enum):
-    """The topic of an event log line; the value is the word in the line."""
+    """The topic of an event log line. The value is the word that appears in the log file."""
 
     ENGINE = "engine"
-    """The engine started, took over, became read-only, or began to serve the hooks' pushes."""
+    """The engine started, took over, became read-only, or began to accept push requests from hooks."""
     OPERATOR = "operator"
-    """The user's own handle: a join, or a failed stamp."""
+    """The user's own handle joined, or its `last_seen` could not be updated."""
     REGISTRY = "registry"
     """The registry became unreadable or readable again, or an entry was removed."""
     LOCK = "lock"
     """A lock was stuck, became free or was reclaimed."""
     MAIL = "mail"
-    """A message was sent from here, or could not be."""
+    """A message was sent from this machine, or sending failed."""
     DONE = "done"
-    """A finished turn was marked as seen, or could not be."""
+    """A finished turn was marked as seen, or that failed."""
     ASIDE = "aside"
     """A need was snoozed, or its snooze ended."""
     ROW = "row"
-    """A row was created, adopted, resumed, abandoned or ended, or its handle's stamp failed."""
+    """A row was created, adopted, resumed, abandoned or ended, or its `last_seen` could not be updated."""
     ANSWER = "answer"
-    """A request of an agent was answered."""
+    """An agent's request was answered."""
     WAKE = "wake"
-    """A row was woken or could not be for a minute, or its dialog was stamped."""
+    """A row was woken, could not be woken for a minute, or had its dialog recorded in the registry."""
     WIRE = "wire"
     """The control socket: a client's message could not be filed, or a client was refused or dropped."""
     PUSH = "push"
-    """A push was sent, held back or not delivered, for a hook or by the engine itself."""
+    """A push notification, from a hook or from the engine, was sent, delayed or not delivered."""
     UNPUSHED = "unpushed"
-    """A hook's event did not call for a push."""
+    """A hook's event needed no push notification."""
     NOTICE = "notice"
     """A notice for every window, which is not mail (`relay send --all`)."""
     DUTY = "duty"
-    """A service failed, was restarted or recovered, or the file watch began again."""
+    """A service failed, restarted or recovered, or the file watcher restarted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +49,7 @@ class Happening:
     """One line of the event log. Its text may quote untrusted text."""
 
     number: int
-    """Its position in this engine's log, from 1."""
+    """The line's position in this engine's log, starting at 1."""
     at: float
     what: What
     text: str
@@ -68,6 +68,6 @@ class Events(Result):
 
 @frozen
 class ReadEvents(Command[Events], name="read_events", access=READS):
-    """Return the lines after the given number that are still in memory; 0 returns all."""
+    """Return the event log lines after the given line number that are still in memory; 0 returns all."""
 
     after: int = 0

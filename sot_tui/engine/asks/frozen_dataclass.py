@@ -1,7 +1,7 @@
-"""A frozen dataclass that is quick to define.
+"""A frozen dataclass decorator that adds little import time.
 
-Python compiles six methods for each frozen dataclass at import, and the first frame waits for some sixty commands.
-Here nothing is compiled: all classes share the same methods.
+Python compiles six methods for each frozen dataclass at import, and about sixty commands are defined before the first
+frame is drawn. This decorator compiles nothing: all classes share the same methods.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ class _Shared:
     __dataclass_fields__: ClassVar[dict[str, Field[object]]]
     __match_args__: ClassVar[tuple[str, ...]] = ()
 
-    def __init__(self, /, *placed: object, **named: object) -> None:
-        given = dict(zip(self.__match_args__, placed, strict=False)) | named
-        values = {name: given.get(name, one.default) for name, one in self.__dataclass_fields__.items()}
+    def __init__(self, /, *args: object, **kwargs: object) -> None:
+        passed = dict(zip(self.__match_args__, args, strict=False)) | kwargs
+        values = {name: passed.get(name, spec.default) for name, spec in self.__dataclass_fields__.items()}
         missing = [name for name, value in values.items() if value is MISSING]
-        if missing or len(given.keys() & values.keys()) != len(placed) + len(named):
+        if missing or len(passed.keys() & values.keys()) != len(args) + len(kwargs):
             raise TypeError(f"{type(self).__name__} takes each of these once: {', '.join(values)}")
         vars(self).update(values)
 
@@ -38,8 +38,8 @@ class _Shared:
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))
-def frozen(kind: type[T]) -> type[T]:
-    """Make a dataclass whose fields are set once. For values made by the thousand, `dataclass` itself is faster."""
+def frozen(cls: type[T]) -> type[T]:
+    """Make a class a frozen dataclass. For values created by the thousand, the standard `dataclass` is faster."""
     for name in ("__init__", "__eq__", "__hash__", "__repr__", "__setattr__"):
-        setattr(kind, name, vars(_Shared)[name])
-    return dataclass(init=False, repr=False, eq=False)(kind)
+        setattr(cls, name, vars(_Shared)[name])
+    return dataclass(init=False, repr=False, eq=False)(cls)

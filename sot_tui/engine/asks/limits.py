@@ -1,4 +1,4 @@
-"""Commands for agents that a plan's limit, a reboot or a kill has stopped."""
+"""Commands for agents that were stopped by a usage limit, a reboot or a kill."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from sot_tui.engine.asks.rows import FromProcess
 class ContinueLimited(
     FromProcess, Command[Outcome], name="continue_limited", access=USER_ONLY, if_refused="nothing was changed"
 ):
-    """Prompt every interrupted or limited agent of this machine to continue, unless its limit still holds."""
+    """Prompt every interrupted or rate-limited agent on this machine to continue, unless its limit still applies."""
 
     early: bool = False
-    """Also prompt those whose limit still holds."""
+    """Also prompt agents whose limit still applies."""
     only: str = ""
-    """The key of the one line to continue; empty for all."""
+    """The key of the only list entry to continue; empty for all."""
 
 
 @frozen

@@ -1,4 +1,4 @@
-"""Commands that inspect the locks and clear a dead one."""
+"""Commands that inspect the locks, and clear a lock whose holder has died."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ if TYPE_CHECKING:
 class LookAtLock(Command[LockState], name="look_at_lock", access=READS):
     """Inspect the registry lock without taking it."""
 
-    def failed(self, why: str) -> LockState:
-        """Raise Refused: a lock's state has no field for a failure."""
-        raise Refused(why)
+    def failed(self, reason: str) -> LockState:
+        """Raise Refused, because `LockState` has no field for an error."""
+        raise Refused(reason)
 
 
 @frozen
@@ -40,15 +40,16 @@ class LookAtLocks(Command[Locks], name="look_at_locks", access=READS):
 
 @frozen
 class RestWrites(Command[Outcome], name="rest_writes", access=WRITES):
-    """Pause the engine's own registry writes while a recover dialog is open, or resume them.
+    """Pause the engine's own registry writes while a lock recovery dialog is open, or resume them.
 
-    Every writer reclaims a dead holder's lock, including the engine's stamp, which must not race the user.
+    Every writer reclaims a dead holder's lock. That includes the engine's `last_seen` update, which must not race the
+    user.
     """
 
     rest: bool
 
-    def refused(self, why: str) -> Outcome:  # noqa: ARG002
-        """Report no error: a screen sends this by itself, not because the user asked."""
+    def refused(self, reason: str) -> Outcome:  # noqa: ARG002
+        """Report success, because screens send this command automatically and the user should see no error."""
         return Outcome(good=True)
 
 
@@ -57,31 +58,30 @@ ANOTHER_WRITER = "another writer cleared it"
 
 
 class Recovery(Enum):
-    """The kinds of result of `Recover`."""
+    """The possible results of `RecoverLock`."""
 
     CLEARED = "cleared"
     ANOTHER = ANOTHER_WRITER
-    """The lock named someone else, or nobody, by the time the key was pressed or the settle was over."""
+    """The lock had another holder, or none, by the time the key was pressed or the settle delay was over."""
     REFUSED = "refused"
-    """The holder was not proved dead, or the lock could not be cleared. The sentence says what to do."""
+    """The holder was not proved dead, or the lock could not be cleared. The message says what to do."""
 
 
 @frozen
 class Recovered(Result):
-    """The outcome of `Recover`, in one line."""
+    """The result of `RecoverLock`, with a one-line message."""
 
     what: Recovery
     sentence: str
 
     @classmethod
-    def failure(cls, why: str) -> Self:
-        """Return a refused recovery."""
-        return cls(Recovery.REFUSED, why)
+    def failure(cls, reason: str) -> Self:
+        return cls(Recovery.REFUSED, reason)
 
 
 @frozen
 class Recover(Command[Recovered], name="recover", access=WRITES, if_refused="the lock was left as it is"):
-    """Prove again that the holder is dead, then reclaim the lock (FLD-12)."""
+    """Verify again that the registry lock's holder is dead, then reclaim the lock (FLD-12)."""
 
     record: str
-    """The record that the dialog shows; a lock that names another is left alone."""
+    """The holder record that the dialog shows. A lock with any other record is left alone."""

@@ -13,18 +13,18 @@ from sot_tui.engine.asks.frozen_dataclass import frozen
 
 @frozen
 class Send(Command[Outcome], name="send", access=WRITES, if_refused="nothing was sent"):
-    """Send a message as the operator. The outcome's sentence is the protocol's result line."""
+    """Send a message as the operator. The outcome's text is the protocol's result line."""
 
     to: str
     text: str
 
     def is_user_only(self) -> bool:
-        """Tell whether the text could count as the answer to a question."""
+        """Return whether the text could count as the answer to a question, which only the user may give."""
         return bool(re.search(r"\[(question|answer) [0-9a-f]{8}", self.text))
 
-    def failed(self, why: str) -> Outcome:
+    def failed(self, reason: str) -> Outcome:
         """Return the protocol's FAILED line."""
-        return Outcome.failure(f"FAILED -> @{self.to}: {why}")
+        return Outcome.failure(f"FAILED -> @{self.to}: {reason}")
 
 
 class Kind(Enum):
@@ -33,9 +33,9 @@ class Kind(Enum):
     DIRECTED = "to you"
     BROADCAST = "to all"
     OTHER = "not counted"
-    """To another handle, to nobody, or from the handle itself: shown, never counted."""
+    """Addressed to another handle or to nobody, or sent by the handle itself. Shown, but never counted."""
     UNPARSED = "no message"
-    """A line that is no strict JSON object."""
+    """A line that is not a strict JSON object."""
 
 
 class Known(Enum):
@@ -51,38 +51,38 @@ class Letter:
     """One complete line of an inbox. All of its text is untrusted."""
 
     line: int
-    """Its number in the inbox, from 1."""
+    """The line number in the inbox, starting at 1."""
     kind: Kind
     sender: str
     to: str
     repo: str
     text: str
-    """The first `HEAD_CHARS` characters; `ReadLetter` returns more."""
+    """The first `HEAD_CHARS` characters; `ReadMessage` returns more."""
     at: str
-    """The timestamp that its sender wrote."""
+    """The timestamp that the sender wrote."""
     read: bool
-    """Whether the reader's cursor had passed it when the page was read."""
+    """Whether the reader's cursor had passed this message when the page was read."""
     inbox: str = ""
-    """The handle whose inbox holds it."""
+    """The handle whose inbox contains the message."""
     mark: str = ""
-    """`<crc>-<len>` of its line. In a new or cut-back inbox, the same line number is another message."""
+    """`<crc>-<len>` of the line. Needed because a new or truncated inbox reuses line numbers."""
     chars: int = 0
     """The length of the whole text."""
     opened: bool = False
-    """Whether the user has opened it. This is our own mark, which no session sees."""
+    """Whether the user has opened the message. Only the dashboard tracks this; sessions do not see it."""
     rung: Known = Known.UNKNOWN
-    """Whether a wake was typed for it."""
+    """Whether the wake line was typed into the recipient's terminal for this message."""
 
     @property
     def whole(self) -> bool:
-        """Tell whether `text` is the whole message."""
+        """Return whether `text` is the whole message."""
         return self.chars <= len(self.text)
 
 
 HEAD_CHARS = 4000
-"""Characters of a message that come with a page; most messages are shorter."""
+"""How many characters of each message an inbox page includes; most messages are shorter."""
 BODY_CHARS = 100_000
-"""The most characters of a message that a screen shows; an editor gets all of it."""
+"""The most characters of a message that a screen shows. An editor gets the full text."""
 
 
 @frozen
@@ -94,7 +94,7 @@ class Page(Result):
     total: int = 0
     """The number of complete lines in the inbox."""
     batch: int = 0
-    """Identifies the batch that a poll read, for `Listed`; 0 after a peek or if nothing was new."""
+    """Identifies the batch that a poll read, for `AdvanceCursor`; 0 after a peek or if nothing was new."""
     notes: tuple[str, ...] = ()
     """Warnings for the reader, such as a cursor that was moved back or a lock error."""
     busy: bool = False
@@ -115,26 +115,25 @@ class OpenMail(Command[Page], name="open_mail", access=READS):
     before: int = 0
     """Peek at the lines before this one, instead of the newest."""
 
-    def failed(self, why: str) -> Page:
-        """Return an empty page of that inbox."""
-        return Page(self.handle, fault=why)
+    def failed(self, reason: str) -> Page:
+        return Page(self.handle, fault=reason)
 
 
 @frozen
 class Body(FaultResult):
-    """The text of one message."""
+    """The text of one message, or the error that prevented reading it."""
 
     text: str = ""
-    """At most `BODY_CHARS` of it."""
+    """At most `BODY_CHARS` characters."""
     chars: int = 0
     """The length of the whole text."""
     fault: str = ""
-    """Why it could not be read; empty on success."""
+    """The error message; empty on success."""
 
 
 @frozen
 class ReadLetter(Command[Body], name="read_letter", access=READS):
-    """Return the text of a message that a page has cut short."""
+    """Return the text of a message that was truncated in its inbox page."""
 
     letter: Letter
 
@@ -145,8 +144,8 @@ class MarkOpened(Command[Outcome], name="mark_opened", access=WRITES):
 
     letter: Letter
 
-    def refused(self, why: str) -> Outcome:  # noqa: ARG002
-        """Report no error: a screen sends this by itself, not because the user asked."""
+    def refused(self, reason: str) -> Outcome:  # noqa: ARG002
+        """Report success, because screens send this command automatically and the user should see no error."""
         return Outcome(good=True)
 
 
@@ -156,7 +155,7 @@ class Spot:
 
     left: tuple[str, ...]
     end: int | None = None
-    """The byte at which the next read of the first inbox ends; None is the end of the file."""
+    """The byte offset at which the next read of the first inbox ends; None is the end of the file."""
     seen: int = 0
     """How many inboxes have been searched."""
     hits: int = 0
@@ -174,19 +173,18 @@ class Found(Result):
     """Inboxes that could not be read, or that hold more than is shown."""
 
     @classmethod
-    def failure(cls, why: str) -> Self:
-        """Return no hits, with the reason as a note."""
-        return cls(notes=(why,))
+    def failure(cls, reason: str) -> Self:
+        return cls(notes=(reason,))
 
 
 @frozen
 class Search(Command[Found], name="search", access=READS):
-    """Run one step of a search through all inboxes; repeat with `Found.next` to continue. No cursor moves."""
+    """Run one step of a search through all inboxes; continue from `MailSearchResult.next`. No cursor moves."""
 
     words: tuple[str, ...] = ()
     """Each must occur in the message, its sender, recipient or project, in any case."""
     sender: str = ""
-    """Only messages of this sender."""
+    """Only messages from this sender."""
     owner: str = ""
     """Only messages in this handle's inbox, or sent by it."""
     spot: Spot | None = None
@@ -194,30 +192,28 @@ class Search(Command[Found], name="search", access=READS):
 
 @frozen
 class BroadcastDone(Result):
-    """The result of a broadcast."""
-
     good: bool
     sentence: str
-    """How many it reached, or why it was not tried."""
+    """How many handles the broadcast reached, or why it was not attempted."""
     failed: tuple[str, ...] = ()
-    """The FAILED line of each handle that has no copy."""
+    """The FAILED line for each handle that did not get a copy."""
     left: tuple[str, ...] = ()
-    """Those handles, in the same order, for another try."""
+    """The handles that did not get a copy, in the same order, for a retry."""
     reached: int = 0
-    """How many have a copy now."""
+    """How many handles have a copy now."""
 
 
 @frozen
 class Broadcast(Command[BroadcastDone], name="broadcast", access=WRITES, if_refused="nothing was sent"):
-    """Send a copy to every other handle, as the operator."""
+    """Send a copy of a message to every other handle, as the operator."""
 
     text: str
     only: tuple[str, ...] = ()
-    """The handles that an earlier try did not reach; empty means all."""
+    """The handles that an earlier attempt did not reach; empty means all."""
 
-    def failed(self, why: str) -> BroadcastDone:
-        """Return the protocol's FAILED line, and keep the recipients for another try."""
-        return BroadcastDone(good=False, sentence=f"FAILED -> --broadcast: {why}", left=self.only)
+    def failed(self, reason: str) -> BroadcastDone:
+        """Return the protocol's FAILED line, and keep the recipients for a retry."""
+        return BroadcastDone(good=False, sentence=f"FAILED -> --broadcast: {reason}", left=self.only)
 
 
 @frozen
@@ -229,15 +225,15 @@ class KeptDraft:
     to: str
     text: str
     about: str = ""
-    """The message that it replies to, in one line; empty if it is no reply."""
+    """A one-line summary of the message being replied to; empty if the draft is not a reply."""
     refused: str = ""
-    """The result of the last try; empty when none was made."""
+    """The result of the last attempt to send; empty if there was none."""
     to_all: bool = False
-    """It is a broadcast."""
+    """Whether the draft is a broadcast."""
     left: tuple[str, ...] = ()
-    """The handles that a broadcast has not reached; empty before the first try."""
+    """The handles that a broadcast has not reached; empty before the first attempt."""
     at: str = ""
-    """The timestamp of its last change."""
+    """The timestamp of the last change."""
 
 
 @frozen
@@ -246,12 +242,11 @@ class Drafts(Result):
 
     drafts: tuple[KeptDraft, ...] = ()
     faults: tuple[str, ...] = ()
-    """Errors in reading them."""
+    """Errors that occurred while reading the drafts."""
 
     @classmethod
-    def failure(cls, why: str) -> Self:
-        """Return no drafts, with the reason."""
-        return cls(faults=(why,))
+    def failure(cls, reason: str) -> Self:
+        return cls(faults=(reason,))
 
 
 @frozen
@@ -268,8 +263,6 @@ class KeepDraft(Command[Outcome], name="keep_draft", access=WRITES):
 
 @frozen
 class DropDraft(Command[Outcome], name="drop_draft", access=WRITES):
-    """Remove the draft of a slot."""
-
     slot: str
 
 
@@ -279,12 +272,12 @@ class Sheet(FaultResult):
 
     path: str = ""
     fault: str = ""
-    """Why it could not be written; empty on success."""
+    """The error message; empty on success."""
 
 
 @frozen
 class LayOut(Command[Sheet], name="lay_out", access=WRITES, if_refused="no file was made"):
-    """Write a text, or the whole of a message, to a private file."""
+    """Write a string, or a message's full text, to a private file for an editor."""
 
     text: str = ""
     letter: Letter | None = None
@@ -299,10 +292,13 @@ class TakeUp(Command[Body], name="take_up", access=WRITES, if_refused=""):
 
 @frozen
 class Listed(Command[Outcome], name="listed", access=WRITES):
-    """Move the cursor past a poll's batch, now that all of it is on screen. The batch's own bytes determine it."""
+    """Move the inbox cursor past a polled batch, once all of the batch is on screen.
+
+    The new cursor is computed from the batch's own bytes.
+    """
 
     batch: int
 
-    def refused(self, why: str) -> Outcome:  # noqa: ARG002
-        """Report no error: a screen sends this by itself, not because the user asked."""
+    def refused(self, reason: str) -> Outcome:  # noqa: ARG002
+        """Report success, because screens send this command automatically and the user should see no error."""
         return Outcome(good=True)

@@ -1,4 +1,4 @@
-"""Commands that answer, clear or snooze the user's needs."""
+"""Commands that answer, clear or snooze needs: the things that agents are waiting on the user for."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class SetAside(Command[Outcome], name="set_aside", access=WRITES):
 
 @frozen
 class Leave(Command[Outcome], name="leave", access=WRITES):
-    """Remove the registry entry of a stale handle; the sentence is the leave verb's own."""
+    """Remove the registry entry of a stale handle. The result message is the same as the `leave` verb's."""
 
     handle: str
 
@@ -34,22 +34,22 @@ class RowDialog(FaultResult):
     """The dialog that a row's agent shows."""
 
     lines: tuple[str, ...] = ()
-    """Its text on the screen, without the frame; empty if no dialog was recognised."""
+    """The dialog's text, without its border; empty if no dialog was recognised."""
     keys: tuple[str, ...] = ()
     """The number keys of its options."""
     fault: str = ""
     """Why no dialog was recognised; empty if one was."""
     labels: tuple[str, ...] = ()
-    """What each key answers, where the dialog has no numbers of its own."""
+    """The label of each key, for dialogs that do not number their options."""
     cut: bool = False
-    """The row's terminal is too small to show all of it."""
+    """Whether the row's terminal is too small to show the whole dialog."""
     effects: tuple[str, ...] = ()
     """The effect of each key (`agents/doors/effects.py`); empty from an older engine."""
 
 
 @frozen
 class ReadWholeDialog(Command[RowDialog], name="read_whole_dialog", access=READS):
-    """Return all of a dialog that is cut off, by making the row's terminal taller for a moment."""
+    """Return the full text of a truncated dialog, by briefly making the row's terminal taller."""
 
     row: str
 
@@ -74,7 +74,7 @@ class AnswerDialog(Command[Outcome], name="answer_dialog", access=USER_ONLY, if_
 
 @frozen
 class AnswerNeed(Command[Outcome], name="answer_need", access=USER_ONLY, if_refused="nothing was answered"):
-    """Answer the request with this id, by option numbers or in words."""
+    """Answer the agent's request with this id, by option numbers or with free text."""
 
     id: str
     numbers: tuple[int, ...] = ()
@@ -85,14 +85,14 @@ class AnswerNeed(Command[Outcome], name="answer_need", access=USER_ONLY, if_refu
 
 @frozen
 class OnScreens(Result):
-    """The dialogs that only keys can answer, each with the key of its line."""
+    """The dialogs that can only be answered by typing keys, each with the key of its list entry."""
 
     requests: tuple[tuple[str, Request], ...] = ()
 
 
 @frozen
 class ReadScreens(Command[OnScreens], name="read_screens", access=READS):
-    """Read the screens of the rows that are blocked and ask at no door."""
+    """Read the dialogs of blocked rows that have no request open through a hook or a server."""
 
 
 @frozen

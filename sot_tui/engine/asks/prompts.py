@@ -16,7 +16,7 @@ UNSENT_PROMPT = "unsent-prompt:"
 
 @frozen
 class PromptOutcome(Result):
-    """The result of `SendPrompt`. If it is good, the prompt is delivered or safely queued."""
+    """The result of `SendPrompt`. On success, the prompt was delivered or safely queued."""
 
     good: bool
     sentence: str = ""
@@ -24,9 +24,8 @@ class PromptOutcome(Result):
     delivered: bool = False
 
     @classmethod
-    def failure(cls, why: str) -> Self:
-        """Return a failed outcome."""
-        return cls(good=False, sentence=why)
+    def failure(cls, reason: str) -> Self:
+        return cls(good=False, sentence=reason)
 
 
 @frozen
@@ -34,16 +33,16 @@ class SendPrompt(Command[PromptOutcome], name="send_prompt", access=USER_ONLY):
     """Add a prompt to an agent's queue. An idle agent gets it at once."""
 
     to: str
-    """The key of the agent's line, or `row:<id>`."""
+    """The key of the agent's list entry, or `row:<id>`."""
     text: str
     id: str = ""
     """Chosen by the sender, so that repeating a command whose reply was lost does not send the prompt twice."""
     first_task: bool = False
-    """If the new agent turns out to have only an inbox, send it as mail; if that fails too, keep it as a draft."""
+    """If the new agent turns out to have only an inbox, send the prompt as mail; if that fails too, save it as a draft.
+    """
 
-    def refused(self, why: str) -> PromptOutcome:
-        """Say that the prompt was not queued."""
-        return self.failed(f"Not sent: {why}")
+    def refused(self, reason: str) -> PromptOutcome:
+        return self.failed(f"Not sent: {reason}")
 
 
 @frozen
@@ -60,7 +59,7 @@ class MovePrompt(Command[Outcome], name="move_prompt", access=USER_ONLY):
 
     id: str
     position: int
-    """Its new place, counted from 0."""
+    """The new index in the queue, starting at 0."""
 
 
 @frozen
@@ -72,7 +71,7 @@ class RemovePrompt(Command[Outcome], name="remove_prompt", access=USER_ONLY):
 
 @frozen
 class PauseQueue(Command[Outcome], name="pause_queue", access=USER_ONLY):
-    """Pause an agent's queue, or resume it whatever had paused it."""
+    """Pause an agent's prompt queue, or resume it regardless of why it was paused."""
 
     to: str
     paused: bool = True

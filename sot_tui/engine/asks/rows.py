@@ -13,26 +13,23 @@ from sot_tui.engine.asks.frozen_dataclass import frozen
 
 @frozen
 class RowDone(Result):
-    """The result of starting a row."""
-
     good: bool
     sentence: str
     row: str = ""
-    """The id of the row that was made."""
+    """The id of the new row."""
     code: str = ""
-    """The wire's code for the refusal (docs/wire.md)."""
+    """The protocol's error code for a refusal (docs/wire.md)."""
     worktree: str = ""
-    """The folder in the worktree that was made; it stays even if the row was refused."""
+    """The folder inside the new worktree. The worktree is kept even if the row was refused."""
 
     @classmethod
-    def failure(cls, why: str) -> Self:
-        """Return a failed outcome."""
-        return cls(good=False, sentence=why)
+    def failure(cls, reason: str) -> Self:
+        return cls(good=False, sentence=reason)
 
 
 @frozen
 class FromProcess:
-    """A command whose result depends on the environment of the dashboard that gives it."""
+    """Mixin for commands whose result depends on the environment of the dashboard that sends them."""
 
     asker: int = field(default=0, kw_only=True)
     """That dashboard's pid, filled in by the control socket; 0 if it hosts the engine itself."""
@@ -40,37 +37,37 @@ class FromProcess:
 
 @frozen
 class CreateRow(FromProcess, Command[RowDone], name="create_row", access=WRITES, if_refused="nothing was started"):
-    """Make a row for the project in a folder, and start its agent."""
+    """Create a row for the project in a folder, and start its agent."""
 
     label: str
-    """Empty: the repository's name."""
+    """Defaults to the repository's name if empty."""
     root: str
     agent: str = catalog.DEFAULT.key
-    """The key of an agent, or `none`: a shell, or `command`."""
+    """The key of an agent, or `none` to run a shell or `command`."""
     agent_name: str = ""
-    """Its handle. If empty, an agent gets the derived one, and anything else gets none."""
+    """The row's handle. If empty, an agent gets a derived handle, and other programs get none."""
     task: str = ""
     account: str = ""
     command: tuple[str, ...] = ()
     size: tuple[int, int] | None = None
-    """Columns and lines that its terminal starts with."""
+    """The terminal's initial columns and lines."""
     worktree: str = ""
-    """The short name of a worktree to make first, and to start in."""
+    """The short name of a worktree to create first and start in."""
     past: Past | None = None
     """A conversation to resume or to fork."""
     instead_of: str = ""
-    """With `past`: the row that the folder has already, which is ended and started in that conversation."""
+    """With `past`: the folder's existing row, which is ended and restarted in that conversation."""
     arguments: tuple[str, ...] = ()
     """Extra arguments for the agent. They are remembered for the project."""
 
     def is_user_only(self) -> bool:
-        """Tell whether it has a first task, which is a prompt."""
+        """Return whether the command includes a first task. That is a prompt, which only the user may send."""
         return bool(self.task.strip())
 
 
 @frozen
 class OpenShell(FromProcess, Command[RowDone], name="open_shell", access=WRITES, if_refused="nothing was started"):
-    """Start a shell in an agent's folder, or return the one that is there already."""
+    """Start a shell in an agent's folder, or return the shell that is already open there."""
 
     beside: str
     """The id of the agent's row; for a session without a row, its absolute folder."""
@@ -79,7 +76,7 @@ class OpenShell(FromProcess, Command[RowDone], name="open_shell", access=WRITES,
 
 @frozen
 class EndRow(Command[Outcome], name="end_row", access=WRITES, if_refused="nothing was changed"):
-    """End a row's run, and keep the row or remove it."""
+    """Stop a row's process, and keep the row or remove it."""
 
     row: str
     remove: bool
@@ -99,12 +96,11 @@ class Line(Result):
 
     text: str
     fault: str = ""
-    """Why it cannot be run; empty when it can."""
+    """Why the command cannot be run; empty if it can."""
 
     @classmethod
-    def failure(cls, why: str) -> Self:
-        """Return no command line, with the reason."""
-        return cls("", why)
+    def failure(cls, reason: str) -> Self:
+        return cls("", reason)
 
 
 @frozen
@@ -129,7 +125,7 @@ class Folders(FaultResult):
     agents: tuple[tuple[str, str], ...] = ()
     """Key and name of each agent that is installed here or defined by the user."""
     project: str = ""
-    """The root of the project, if what was typed is a folder."""
+    """The project root, if the typed prefix is a folder."""
     in_git: bool = False
     last_agent: str = ""
     """The agent that the user last started in that project."""
@@ -153,9 +149,9 @@ class FarScreen(FaultResult):
     """The screen of a row on another machine, as that machine's daemon reports it."""
 
     lines: tuple[str, ...] = ()
-    """Its lines, as untrusted text."""
+    """Untrusted text."""
     fault: str = ""
-    """Why it could not be fetched; empty on success."""
+    """The error message; empty on success."""
 
 
 @frozen
@@ -164,4 +160,4 @@ class LookElsewhere(Command[FarScreen], name="look_elsewhere", access=READS):
 
     handle: str
     viewed: bool
-    """Whether the user opened it on purpose, which marks a finished turn there as seen."""
+    """Whether the user opened the row deliberately, which marks its finished turn as seen."""
