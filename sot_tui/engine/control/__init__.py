@@ -1,1 +1,1 @@
-"""The control socket: where it listens, who is let in, and each connection."""
+"""The daemon's control socket: listening, admitting clients, and serving their connections."""

@@ -1,9 +1,9 @@
-"""Admission: what a connection has to say before anything else, and why it is turned away.
+"""The handshake of the control socket: validates a connection's first frame, and admits or rejects it.
 
-The first frame must be a hello (docs/wire.md), checked in this order: it can be read, it speaks the protocol, it names
-its host and account, and it is on the comm home that is served here. The kernel has proved the account, so what a hello
-calls it decides nothing (decision 0041). There is exactly one refusal, and nothing else is served. Nothing here touches
-a socket, and no hello changes what the next one is answered.
+The first frame must be a hello (docs/wire.md). The checks run in this order: it parses, its protocol version matches,
+it names its host and account, and it uses the comm home that this daemon serves. The kernel has already verified the
+account, so the account named in the hello decides nothing (decision 0041). A rejected connection gets exactly one error
+and nothing else. This module does no I/O, and keeps no state between hellos.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ if TYPE_CHECKING:
     from sot_tui.wire.client import Frame
 
 TEXT_LIMIT = 1024
-"""Characters of any text of a hello."""
+"""The maximum length of any string in a hello."""
 
 
 class Role(StrEnum):
-    """What a connection is for (docs/wire.md)."""
+    """The kind of client at the other end of a connection (docs/wire.md)."""
 
     CLI = "cli"
     AGENT = "agent"
@@ -36,7 +36,7 @@ class Role(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Hello:
-    """Who a connection says it is. All of its text is foreign."""
+    """How a client identifies itself in its first frame. All strings are untrusted."""
 
     client_id: str
     protocol: int
@@ -49,33 +49,32 @@ class Hello:
     session_id: str = ""
     last_seen_revision: int = 0
     comm_home: str = ""
-    """The comm home of a client of ours; empty when it does not say."""
+    """The comm home of a sot-tui client; empty if the client does not send one."""
     lenient: bool = False
     """Whether a dashboard skips the fields that it does not know."""
 
 
 @dataclass(frozen=True, slots=True)
 class Denied:
-    """A connection is turned away."""
+    """The error with which a connection is rejected."""
 
     code: str
     sentence: str
     extra: tuple[tuple[str, object], ...] = ()
 
     def payload(self) -> dict[str, object]:
-        """Return the refusal as it is sent."""
         return {"error": self.sentence, "code": self.code, **dict(self.extra)}
 
 
 class Admission:
-    """The checks of one daemon."""
+    """Checks each client's hello against this daemon's protocol version, host and comm home."""
 
     def __init__(self, version: str, host: str, comm_home: str) -> None:
         self._version, self._host = version, host
         self._comm_home = frames.utf8(comm_home).decode()  # a path may hold bytes that no frame can carry
 
     def judge(self, frame: Frame) -> Hello | Denied:
-        """Return who the first frame says is there, or the one refusal."""
+        """Return the parsed hello, or the first reason to reject the connection."""
         hello = parsed(frame)
         if isinstance(hello, Denied):
             return hello
@@ -84,10 +83,10 @@ class Admission:
     def _other_protocol(self, hello: Hello) -> Denied | None:
         if hello.protocol == PROTOCOL:
             return None
-        theirs = hello.app_version or "<pre-versioning>"
+        client_version = hello.app_version or "<pre-versioning>"
         return Denied(
             "protocol_mismatch",
-            f"protocol mismatch: backend {self._version} (protocol {PROTOCOL}) vs frontend {theirs} (protocol "
+            f"protocol mismatch: backend {self._version} (protocol {PROTOCOL}) vs frontend {client_version} (protocol "
             f"{hello.protocol}) — update the older side",
             (
                 ("backend_protocol", PROTOCOL),
@@ -98,7 +97,7 @@ class Admission:
         )
 
     def _other_home(self, hello: Hello) -> Denied | None:
-        """Refuse a client of this box that is on another comm home; another box has one of its own."""
+        """Reject a client on this machine that uses another comm home. Other machines have their own."""
         if not hello.comm_home or hello.comm_home == self._comm_home or hello.host.lower() != self._host.lower():
             return None
         return Denied(
@@ -111,42 +110,42 @@ class Admission:
 
 
 def _outdated(hello: Hello) -> Denied | None:
-    """Refuse a dashboard of ours that would fail on the first unknown field; it shows this sentence instead."""
+    """Reject an old sot-tui dashboard that would fail on the first unknown field. It shows this message instead."""
     if hello.lenient or hello.client_id != "sot-tui" or not hello.name.startswith("dashboard-"):
         return None
     return Denied("outdated_window", f"sot-tui was upgraded: {versions.REOPEN}")
 
 
 def parsed(frame: Frame) -> Hello | Denied:
-    """Return the hello in a frame; one that is none, or has a blob, is not authenticated."""
+    """Parse a hello frame. Any other frame, or a hello with a blob, is rejected as unauthenticated."""
     if frame.kind != "req" or frame.op != "hello":
         return _unauthenticated("the first frame has to be a hello")
     if not isinstance(frame.payload, dict):
         return _unauthenticated("hello payload: it is no object")
     if "blob" in frame.payload:
         return _unauthenticated("a hello carries no blob")
-    said = frame.payload
+    payload = frame.payload
     try:
         return Hello(
-            client_id=_text(said, "client_id", needed=True),
-            protocol=_number(said, "protocol"),
-            role=_role(said),
-            host=_text(said, "host"),
-            os_user=_text(said, "os_user"),
-            name=_text(said, "name"),
-            app_version=_text(said, "app_version"),
-            instance=_text(said, "instance"),
-            session_id=_text(said, "session_id"),
-            last_seen_revision=_number(said, "last_seen_revision"),
-            comm_home=_text(said, "comm_home"),
-            lenient=said.get("lenient") is True,
+            client_id=_text(payload, "client_id", needed=True),
+            protocol=_number(payload, "protocol"),
+            role=_role(payload),
+            host=_text(payload, "host"),
+            os_user=_text(payload, "os_user"),
+            name=_text(payload, "name"),
+            app_version=_text(payload, "app_version"),
+            instance=_text(payload, "instance"),
+            session_id=_text(payload, "session_id"),
+            last_seen_revision=_number(payload, "last_seen_revision"),
+            comm_home=_text(payload, "comm_home"),
+            lenient=payload.get("lenient") is True,
         )
     except _BadError as error:
         return _unauthenticated(f"hello payload: {error}")
 
 
 class _BadError(Exception):
-    """A field of a hello is not what it may be."""
+    """A field of a hello has the wrong type or size."""
 
 
 def _nameless(hello: Hello) -> Denied | None:
@@ -154,12 +153,12 @@ def _nameless(hello: Hello) -> Denied | None:
     return Denied("identity_missing", f"this hello does not say its {missing}") if missing else None
 
 
-def _unauthenticated(sentence: str) -> Denied:
-    return Denied("unauthenticated", sentence)
+def _unauthenticated(message: str) -> Denied:
+    return Denied("unauthenticated", message)
 
 
-def _text(said: dict[str, Any], key: str, *, needed: bool = False) -> str:
-    value = said.get(key)
+def _text(payload: dict[str, Any], key: str, *, needed: bool = False) -> str:
+    value = payload.get(key)
     if value is None and not needed:
         return ""
     if not isinstance(value, str) or len(value) > TEXT_LIMIT:
@@ -167,8 +166,8 @@ def _text(said: dict[str, Any], key: str, *, needed: bool = False) -> str:
     return value
 
 
-def _number(said: dict[str, Any], key: str) -> int:
-    value = said.get(key)
+def _number(payload: dict[str, Any], key: str) -> int:
+    value = payload.get(key)
     if value is None:
         return 0
     if not isinstance(value, int) or isinstance(value, bool) or not 0 <= value < 1 << 63:
@@ -176,8 +175,8 @@ def _number(said: dict[str, Any], key: str) -> int:
     return value
 
 
-def _role(said: dict[str, Any]) -> Role:
-    value = said.get("role", Role.CLI)
+def _role(payload: dict[str, Any]) -> Role:
+    value = payload.get("role", Role.CLI)
     try:
         return Role(value)
     except ValueError:

@@ -1,9 +1,9 @@
-"""One connection to the control socket: its frames in, its frames out, and nothing that grows without a bound.
+"""One connection to the control socket: reads and writes frames, with bounded buffers.
 
-A malformed or oversized line ends the connection, since nothing after it can be trusted (docs/wire.md); the raw bytes
-that follow a frame are read and dropped; a peer that does not take one frame within its time is dropped. An answer
-waits until the one before it is taken, so only events can pile up, and they have a bound. Both ends use it: a daemon
-for its clients, and a box for its link to the hub.
+A malformed or oversized line ends the connection, since nothing after it can be trusted (docs/wire.md). Raw bytes that
+follow a frame are read and discarded. A peer that does not read a frame in time is dropped. A response waits until the
+previous one was read, so only events can pile up, and their total size is limited. Both ends use this class: a daemon
+for its clients, and a machine for its link to the hub.
 """
 
 from __future__ import annotations
@@ -23,34 +23,34 @@ if TYPE_CHECKING:
     from sot_tui.wire.client import Frame
 
 WRITE_SECS = 10.0
-"""Seconds in which a peer has to take one frame (docs/wire.md)."""
+"""How long a peer may take to read one frame (docs/wire.md)."""
 EVENTS_BYTES = 4 << 20
-"""Bytes of events that may wait for a peer; one with more is dropped."""
+"""The most bytes of events that may be queued for a peer before it is dropped."""
 PENDING_LIMIT = 64
-"""Requests of one connection that may be under way; while there are more, none is read."""
+"""The most concurrent requests per connection. At the limit, no further request is read."""
 _CHUNK = 1 << 16
 _NOBODY = Hello(client_id="", protocol=0, role=Role.CLI)
 
 
 class Dropped(Exception):
-    """The connection is over; the words say why, empty when its peer just went."""
+    """The connection has ended. The message gives the reason, and is empty if the peer simply disconnected."""
 
 
 class _Out(NamedTuple):
     data: bytes
     taken: asyncio.Future[bool] | None
-    """Done when the peer has taken it, or is gone: whether any of it was sent. None for an event."""
+    """Resolves, once the frame is written or the peer is gone, to whether any of it was sent. None for an event."""
 
 
 class PeerConnection:
-    """One peer."""
+    """A framed connection to one peer, with its outgoing queue and per-client state."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, pid: int) -> None:
         self.pid = pid
         self.hello = _NOBODY
-        """Who it is, from its admission on."""
+        """The client's identity; set once the handshake has succeeded."""
         self.under_way: set[asyncio.Task[None]] = set()
-        """Its requests that are not answered yet."""
+        """The requests that are not answered yet."""
         self.active = False
         self.sessions: Sequence[Mapping[str, str]] = ()
         self.wants_changes = False
@@ -60,34 +60,33 @@ class PeerConnection:
         self.rests = 0
         self.pending = asyncio.Semaphore(PENDING_LIMIT)
         self.why = ""
-        """Why it was dropped."""
         self._reader, self._writer = reader, writer
         self._out: deque[_Out] = deque()
         self._waiting_bytes = 0
         self._more = asyncio.Event()
         self._closed = False
-        # A frame counts as taken once the kernel has the whole of it.
+        # A frame counts as delivered once the kernel has all of it.
         writer.transport.set_write_buffer_limits(high=0)
 
-    # -- in ----------------------------------------------------------------------------------------------------------
+    # -- reading -------------------------------------------------------------------------------------------------------
 
     async def frame(self, *, greeting: bool = False) -> Frame | None:
-        """Return the next frame, None at the end; raises Dropped for what is no frame.
+        """Return the next frame, or None at EOF. Raises ConnectionDropped for a line that is not a frame.
 
-        `greeting` passes over lines that are none, as a login's words before the first one.
+        With `skip_banner`, such lines are skipped instead, since a login may print text before the first frame.
         """
         while True:
-            found = await self._next()
-            if found is None:
+            line = await self._next()
+            if line is None:
                 return None
-            frame = wire.decode(found)
+            frame = wire.decode(line)
             if frame is not None and frame.number >= 0 and frame.kind in {"req", "res", "evt"}:
                 return frame
             if not greeting:
                 raise Dropped("a line is no envelope")
 
     async def _next(self) -> bytes | None:
-        """Return the next line without its end, None when there is no more."""
+        """Return the next line without its newline, or None at EOF."""
         try:
             return (await self._reader.readuntil(b"\n"))[:-1]
         except asyncio.IncompleteReadError as error:
@@ -100,7 +99,7 @@ class PeerConnection:
             raise Dropped("") from error
 
     async def skip(self, count: int) -> None:
-        """Read and drop the raw bytes that follow a frame."""
+        """Read and discard the raw bytes that follow a frame."""
         while count:
             try:
                 part = await self._reader.read(min(count, _CHUNK))
@@ -110,27 +109,27 @@ class PeerConnection:
                 raise Dropped("it ended within a blob")
             count -= len(part)
 
-    # -- out ---------------------------------------------------------------------------------------------------------
+    # -- writing -------------------------------------------------------------------------------------------------------
 
     def send(self, data: bytes) -> asyncio.Future[bool]:
-        """Send a frame; the result, once the peer has taken it or is gone, is whether any of it was sent."""
-        taken: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
+        """Queue a frame. Once it is written or the peer is gone, the future resolves to whether any of it was sent."""
+        sent: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         if self._closed:
-            taken.set_result(False)
+            sent.set_result(False)
         else:
-            self._out.append(_Out(data, taken))
+            self._out.append(_Out(data, sent))
             self._more.set()
-        return taken
+        return sent
 
-    def withdraw(self, taken: asyncio.Future[bool]) -> bool:
-        """Send a frame no more, since nobody waits for what comes of it; False when it is on its way already."""
-        left = deque(out for out in self._out if out.taken is not taken)
-        withdrawn, self._out = len(left) < len(self._out), left
-        taken.cancel()
+    def withdraw(self, sent: asyncio.Future[bool]) -> bool:
+        """Remove a frame from the outgoing queue. Return False if it is already being sent."""
+        remaining = deque(out for out in self._out if out.taken is not sent)
+        withdrawn, self._out = len(remaining) < len(self._out), remaining
+        sent.cancel()
         return withdrawn
 
     def tell(self, data: bytes) -> None:
-        """Send an event; a peer with too many that it has not taken is dropped."""
+        """Queue an event. A peer with too many unread events is dropped."""
         if self._closed:
             return
         if self._waiting_bytes + len(data) > EVENTS_BYTES:
@@ -141,7 +140,7 @@ class PeerConnection:
         self._more.set()
 
     async def write(self) -> None:
-        """Write what there is to write, one frame at a time, until the connection is over."""
+        """Write queued frames, one at a time, until the connection ends."""
         while not self._closed:
             await self._more.wait()
             self._more.clear()
@@ -164,20 +163,20 @@ class PeerConnection:
                 out.taken.set_result(True)
 
     async def flushed(self) -> None:
-        """Wait until everything there is to write was taken."""
+        """Wait until all queued frames have been written."""
         await self.send(b"")
 
-    def drop(self, why: str) -> None:
-        """End the connection at once; whoever waits for an answer to be taken waits no more."""
+    def drop(self, reason: str) -> None:
+        """Abort the connection at once, and release everything that waits for a frame to be written."""
         if self._closed:
             return
-        self.why = why
-        if not self._writer.transport.is_closing():  # a pipe that has ended by itself cannot be ended again
+        self.why = reason
+        if not self._writer.transport.is_closing():  # a pipe that has already closed cannot be aborted
             self._writer.transport.abort()
         self._let_go()
 
     def _let_go(self) -> None:
-        """Send nothing more, and let nobody wait for what will not be sent."""
+        """Stop sending, and resolve the futures of all queued frames to False."""
         self._closed = True
         while self._out:
             out = self._out.popleft()
@@ -186,7 +185,7 @@ class PeerConnection:
         self._more.set()
 
     async def close(self) -> None:
-        """End the connection once what was written is on its way."""
+        """Close the connection once the data already written has been flushed."""
         if not self._closed:
             self._let_go()
             self._writer.close()

@@ -1,8 +1,9 @@
-"""The control socket's place in the file system: who may listen there, and what is done with what lies there.
+"""Creates, probes and removes the control socket's file.
 
-Nothing starts unless this account owns the folders and no other can enter them (docs/wire.md). A socket that takes a
-connection belongs to a live daemon and is never taken from it; only one that refuses is stale, and it is removed only
-by whoever holds the lock of the state root. The socket is 0600 from its first moment. All but `opened` block.
+The daemon starts only if this account owns the socket's folders and no other account can enter them (docs/wire.md). A
+socket that accepts a connection belongs to a live daemon and is never replaced. One that refuses connections is stale,
+and only the holder of the state root's lock removes it. The socket has mode 0600 from its creation. All functions that
+are not async block.
 """
 
 from __future__ import annotations
@@ -27,11 +28,11 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 BACKLOG = 1024
-"""Connections that may wait to be accepted; past it, many a client takes its connection for open that is not."""
+"""The listen backlog. Beyond it, many clients believe that their connection is open when it is not."""
 
 
 class Found(Enum):
-    """What a look at the path came to."""
+    """Whether the socket path is unused, stale, or served by a live daemon."""
 
     NOTHING = "nothing"
     STALE = "a socket that nobody listens on"
@@ -39,7 +40,7 @@ class Found(Enum):
 
 
 class Listener(NamedTuple):
-    """An open listener, and which file it is."""
+    """A listening socket, with its path and the device and inode of its file."""
 
     socket: socket.socket
     path: str
@@ -47,7 +48,7 @@ class Listener(NamedTuple):
 
 
 def look(home: Home, path: str) -> Found:
-    """Return what listens at a path; raises Refused for what is no socket, or cannot be told."""
+    """Check whether a daemon listens at a path. Raises Refused if the file is not a socket or cannot be probed."""
     try:
         is_socket = stat.S_ISSOCK(home.disk.stat(path).st_mode)
     except FileNotFoundError:
@@ -61,7 +62,7 @@ def look(home: Home, path: str) -> Found:
         try:
             probe.connect(path)
         except BlockingIOError:
-            return Found.LIVE  # its queue is full
+            return Found.LIVE  # its backlog is full
         except ConnectionRefusedError:
             return Found.STALE
         except FileNotFoundError:
@@ -72,33 +73,33 @@ def look(home: Home, path: str) -> Found:
 
 
 def listen(home: Home, path: str) -> Listener:
-    """Listen at a path, for a caller that holds the lock of the state root; raises Refused with the reason."""
+    """Bind and listen at a path; raises Refused on failure. The caller must hold the state root's lock."""
     folder = os.path.dirname(path)
-    for each in (os.path.dirname(folder), folder) if _is_usual(path) else (folder,):
-        _make_private(home, each)
-    found = look(home, path)
-    if found is Found.LIVE:
+    for parent in (os.path.dirname(folder), folder) if _is_usual(path) else (folder,):
+        _make_private(home, parent)
+    state = look(home, path)
+    if state is Found.LIVE:
         raise Refused(taken(path))
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
-        if found is Found.STALE:
+        if state is Found.STALE:
             home.disk.unlink(path)
-        # Not by the umask: it is of the whole process, and other threads make folders meanwhile.
+        # Do not use the umask: it is process-wide, and other threads may be creating folders.
         if sys.platform == "linux":
             os.fchmod(listener.fileno(), FILE_MODE)
         listener.bind(path)
         home.disk.chmod(path, FILE_MODE)
         listener.listen(BACKLOG)
         listener.setblocking(False)
-        made = home.disk.stat(path)
+        file_stat = home.disk.stat(path)
     except OSError as error:
         listener.close()
         raise Refused(f"{path}: could not listen there: {error.strerror or error}") from error
-    return Listener(listener, path, (made.st_dev, made.st_ino))
+    return Listener(listener, path, (file_stat.st_dev, file_stat.st_ino))
 
 
 async def opened(home: Home, in_thread: Awaitable[Listener]) -> Listener:
-    """Wait for a thread that opens a listener; when this is given up meanwhile, no listener is left behind."""
+    """Wait for a thread that opens a listener. If cancelled, close the listener so that it does not leak."""
     listening = asyncio.ensure_future(in_thread)
     try:
         return await asyncio.shield(listening)
@@ -109,21 +110,21 @@ async def opened(home: Home, in_thread: Awaitable[Listener]) -> Listener:
 
 
 async def accept(listener: socket.socket) -> socket.socket:
-    """Return the next connection. The loop's own `sock_accept` loses one that comes just as it is cancelled."""
-    loop, knocked = asyncio.get_running_loop(), asyncio.Event()
+    """Return the next connection. asyncio's `sock_accept` loses one that arrives just as it is cancelled."""
+    loop, readable = asyncio.get_running_loop(), asyncio.Event()
     while True:
         with suppress(BlockingIOError):
             return listener.accept()[0]
-        knocked.clear()
-        loop.add_reader(listener, knocked.set)
+        readable.clear()
+        loop.add_reader(listener, readable.set)
         try:
-            await knocked.wait()
+            await readable.wait()
         finally:
             loop.remove_reader(listener)
 
 
 def taken(path: str) -> str:
-    """Return why nobody else may listen where a daemon does (docs/wire.md)."""
+    """Return the error message for a socket that another daemon is listening on (docs/wire.md)."""
     return (
         f"another daemon is already listening on {path}; refusing to start on its socket (stop that daemon first, or "
         "pass a different --socket)"
@@ -131,24 +132,24 @@ def taken(path: str) -> str:
 
 
 def is_there(home: Home, listener: Listener) -> bool:
-    """Tell whether the path still is this listener's socket."""
+    """Return whether the file at the socket's path is still the one that this listener bound."""
     try:
-        found = home.disk.stat(listener.path)
+        file_stat = home.disk.stat(listener.path)
     except OSError:
         return False
-    return (found.st_dev, found.st_ino) == listener.file
+    return (file_stat.st_dev, file_stat.st_ino) == listener.file
 
 
 def close(home: Home, listener: Listener) -> None:
-    """Listen no more; the socket file goes if it is still this listener's."""
+    """Close the socket, and remove its file unless another socket has replaced it."""
     listener.socket.close()
     if is_there(home, listener):
-        with suppress(OSError):  # whoever starts next finds that nobody listens there
+        with suppress(OSError):  # the next daemon will find the socket stale
             home.disk.unlink(listener.path)
 
 
 def _is_usual(path: str) -> bool:
-    """Tell whether a path lies where sessions' sockets do: then the folder above is ours to make, too."""
+    """Return whether the path is in the default `sessions` folder, whose parent must be created too."""
     return os.path.basename(os.path.dirname(path)) == "sessions"
 
 
@@ -158,7 +159,7 @@ def _make_private(home: Home, folder: str) -> None:
     except FileExistsError:
         pass
     except OSError as error:
-        words = "there is no such folder" if error.errno == errno.ENOENT else error.strerror
-        raise Refused(f"{folder} could not be made: {words}") from error
+        reason = "there is no such folder" if error.errno == errno.ENOENT else error.strerror
+        raise Refused(f"{folder} could not be made: {reason}") from error
     if not endpoints.is_private(home, folder):
         raise Refused(f"{folder} is not a folder that only this account can open; refusing to listen there")

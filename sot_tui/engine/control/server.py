@@ -1,10 +1,10 @@
-"""The control socket: every client of this daemon, what it asks, and what all of them are told.
+"""The control socket server: accepts clients, runs their requests, and broadcasts events.
 
-Another account's connection is closed unread, and nothing is served before a hello (docs/wire.md). Each request is
-carried out by itself, so a slow one delays no other, and answered with its own op and id. Events are said to every
-connection; a reader that is slow costs itself the connection and nobody else anything. The links of other boxes come in
-here as well, and what the filer offers goes out by them (`engine.mail.hub`). The socket is never taken from a live
-daemon, and its end lets what is under way come to an end, for a while.
+A connection from another account is closed unread, and nothing is served before a hello (docs/wire.md). Each request
+runs in its own task, so a slow one delays no other, and its response carries the same op and id. Events go to every
+connection; a slow reader is dropped and does not affect the others. Links from other machines connect here too, and
+messages for those machines go out over them (`engine.mail.hub`). The socket is never taken from a live daemon. At
+shutdown, running requests get a limited time to finish.
 """
 
 from __future__ import annotations
@@ -50,59 +50,58 @@ if TYPE_CHECKING:
     from sot_tui.wire.client import Frame
 
 HELLO_SECS = 10.0
-"""Seconds in which a connection has to say hello (docs/wire.md)."""
+"""How long a new connection has to send its hello (docs/wire.md)."""
 SILENCE_SECS = 90.0
-"""Seconds of silence after which a frontend that pings counts as gone (docs/wire.md); so does a link that pings."""
+"""A frontend or link that has sent pings is dropped after this much silence (docs/wire.md)."""
 POLL_SECS = 1.5
-"""Seconds between two looks at the registry for what other clients are told of (docs/wire.md)."""
+"""How often the registry is polled for changes to broadcast to clients (docs/wire.md)."""
 PATH_SECS = 5.0
-"""Seconds between two looks at whether the socket file is still there."""
+"""How often the server checks that its socket file still exists."""
 CONNECTIONS_LIMIT = 512
-"""Connections at a time; one more is closed at once, unless another process crowds the socket."""
+"""The most concurrent connections. A further one is closed at once, unless another process holds too many."""
 OF_A_PROCESS = 128
-"""Requests of one process that are carried out at a time, over all its connections: half of the threads."""
+"""The most concurrent requests of one process, over all its connections: half of the threads."""
 THREADS_LIMIT = 256
-"""Threads for what may block: so many held inbox locks delay no further filing."""
+"""Threads for blocking work. Message delivery continues until this many wait for inbox locks."""
 RING = 256
-"""Events that a connection which was lost can have told again."""
+"""How many recent events are kept to replay to a client that reconnects."""
 RING_BYTES = 2 << 20
-"""Bytes of them at most."""
+"""The maximum total size of the events kept for replay."""
 GONE_LIMIT = 32
-"""Connections that are over and are still named by `version.query`."""
+"""How many closed connections `version.query` still lists."""
 DRAIN_SECS = 5.0
-"""Seconds that requests under way are given when the daemon ends; a filing takes no longer than its lock wait."""
+"""How long running requests get to finish at shutdown. Filing a message takes no longer than its lock wait."""
 ACCEPT_PAUSE_SECS = 0.1
-"""Before another try when there is no descriptor left for a connection."""
+"""The pause before accepting again after running out of file descriptors."""
 
 TELL_AGAIN_SECS = 60.0
-"""Before the log says again that somebody was turned away."""
+"""The minimum interval between two identical log lines about a rejected client."""
 
 _HANDED_OFF = frozenset({"proxy.connect", "lane.connect", "fe.lease"})
-"""What a `handoff` connection may ask for (docs/wire.md); none of it is served here."""
+"""The ops that a `handoff` connection may request (docs/wire.md). None of them is implemented here."""
 _STAYING = frozenset({Role.FE, Role.BRIDGE, Role.LINK})
-"""The roles of which it matters that they are gone; a script comes and goes."""
+"""Roles with long-lived connections, whose disconnection is recorded. Scripts connect only briefly."""
 _WIRE_ACTIONS = frozenset({"created", "destroyed", "agent_joined", "run_ended"})
-"""The changes of a row of which other clients are told (docs/wire.md)."""
+"""The row changes that are broadcast to clients (docs/wire.md)."""
 
 
 @dataclass(frozen=True, slots=True)
 class Site:
-    """Where and as what a daemon is reached."""
+    """A daemon's comm home, host name, socket path and version."""
 
     home: Home
     environ: Mapping[str, str]
     host: str
-    """The declared host."""
     path: str
-    """Where it listens."""
+    """The path of the control socket."""
     version: str
     label: str = endpoints.DEFAULT_LABEL
 
 
 class Server:
-    """The control socket of one daemon. It is the roster that the ops see."""
+    """Serves one daemon's control socket. Implements the `ConnectionRoster` protocol for the ops."""
 
-    def __init__(  # noqa: PLR0913  (what it serves, and what a test sets)
+    def __init__(  # noqa: PLR0913  (dependencies, and overrides for tests)
         self,
         site: Site,
         rows: Rows,
@@ -116,15 +115,16 @@ class Server:
         own_window: str = "",
         noticed: Callable[[str], None] = lambda _words: None,
     ) -> None:
-        """`client` is the engine, as a screen knows it; `told` logs a line, and whether all is well.
+        """Set up the server without listening yet.
 
-        `windows` is told how many persons' windows there are whenever one comes or goes; `link` says how this box's own
-        link to its hub stands. `own_window` is the name of the dashboard that this daemon runs in, and `noticed` shows
-        a notice there and in every other. A test may give `offers` of its own, in the place of those to the links.
+        `client` is the engine. `log` takes a line and whether it reports success. `on_window_count` is called whenever
+        one of the user's windows connects or disconnects. `link` returns the status of this machine's link to its hub.
+        `own_window` is the name of the dashboard that this daemon runs in, and `show_notice` shows a notice in all
+        windows. Tests can pass `offers` to replace delivery over links.
         """
         self.site = site
         self.ready = asyncio.Event()
-        """Set while it listens."""
+        """Set while the server is listening."""
         self.revision = 0
         self._home, self._told, self._windows, self._link = site.home, told, windows, link
         self._rows, self._client = rows, client
@@ -135,9 +135,9 @@ class Server:
         self._ops = ops()
         self._connections: dict[PeerConnection, None] = {}
         self._kept_by: dict[asyncio.Task[None], tuple[int, socket.socket]] = {}
-        """One for each connection from the moment it is accepted: many of them can come in one burst."""
+        """One task per connection, recorded on accept so that a burst cannot exceed the limit."""
         self._not_begun: set[socket.socket] = set()
-        """Those whose task has not run yet; one that is cancelled before it has closes nothing."""
+        """Sockets whose task has not started. A task that is cancelled before it starts does not close its socket."""
         self._admitted: dict[PeerConnection, None] = {}
         self._somebody = asyncio.Event()
         self._gone: deque[tuple[str, float]] = deque(maxlen=GONE_LIMIT)
@@ -168,34 +168,34 @@ class Server:
             told=told,
         )
 
-    # -- life --------------------------------------------------------------------------------------------------------
+    # -- lifecycle -----------------------------------------------------------------------------------------------------
 
-    async def serve(self, well: Callable[[], None]) -> None:
-        """Listen and serve until it is cancelled or the socket is gone; raises Refused where nobody may listen."""
+    async def serve(self, mark_healthy: Callable[[], None]) -> None:
+        """Listen and serve until cancelled or until the socket file is gone. Raises Refused if it cannot listen."""
         self._listener = await listeners.opened(
             self._home, self._pool.run(lambda: listeners.listen(self._home, self.site.path))
         )
         self._unhear_rows = self._rows.listen(self._row_changed)
-        unhear_fleet = self._client.listen(self.fleet_changed)
+        unsubscribe_fleet = self._client.listen(self.fleet_changed)
         try:
             async with asyncio.TaskGroup() as self._group:
                 accepting = self._accept(self._listener.socket)
                 self._accepting = self._group.create_task(accepting, name="sot-accept")
                 self._group.create_task(self._poll(await self._pool.run(self._first_look)), name="sot-poll")
                 self.ready.set()
-                well()
-                while await self._pool.run(self._is_there):  # noqa: ASYNC110  (of a file nobody tells)
+                mark_healthy()
+                while await self._pool.run(self._is_there):  # noqa: ASYNC110  (there is no event for this file)
                     await asyncio.sleep(PATH_SECS)
                 raise Unreadable(f"{self.site.path} is not this daemon's socket any more")
-        except BaseExceptionGroup as faults:
-            found, others = faults.split(SotError)
-            if others is not None or found is None:
+        except BaseExceptionGroup as errors:
+            expected, others = errors.split(SotError)
+            if others is not None or expected is None:
                 raise
-            raise _first(found) from None
+            raise _first(expected) from None
         finally:
             self.ready.clear()
             self._unhear_rows()
-            unhear_fleet()
+            unsubscribe_fleet()
             for connection in tuple(self._connections):
                 connection.drop("")
             while self._not_begun:
@@ -206,7 +206,7 @@ class Server:
                 self._listener = None
 
     async def drain(self, seconds: float = DRAIN_SECS) -> None:
-        """Take no further connection and no further request, and let those under way come to their end."""
+        """Stop accepting connections and requests, and let running requests finish."""
         self._draining = True
         await self._stop_listening()
         if self._under_way:
@@ -214,20 +214,20 @@ class Server:
         await asyncio.gather(*(connection.close() for connection in tuple(self._connections)), return_exceptions=True)
 
     def use(self, rows: Rows) -> None:
-        """Go on with other rows: their duty was started again."""
+        """Switch to a new row supervisor after the rows service has restarted."""
         self._unhear_rows()
         self._rows, self._control = rows, replace(self._control, rows=rows)
         self._unhear_rows = rows.listen(self._row_changed)
 
     def close(self) -> None:
-        """Let the threads go once they have done what they are at."""
+        """Let the worker threads exit once their current work is done."""
         self._pool.close()
 
     def _is_there(self) -> bool:
         return self._listener is None or listeners.is_there(self._home, self._listener)
 
     async def _stop_listening(self) -> None:
-        """Listen no more. The accept ends first: the loop must not watch a descriptor that is another's by then."""
+        """Close the listener. Accepting stops first, so that the loop never watches a reused file descriptor."""
         listener, self._listener = self._listener, None
         if listener is None:
             return
@@ -245,16 +245,16 @@ class Server:
                 await asyncio.sleep(ACCEPT_PAUSE_SECS)
                 continue
             self._take(accepted)
-            await asyncio.sleep(0)  # accepting goes on without a pause while there is somebody to accept
+            await asyncio.sleep(0)  # yield to the loop: accept does not suspend while connections are waiting
 
     def _take(self, accepted: socket.socket) -> None:
-        """Let an accepted connection in, unless its peer is of another account or there are too many."""
+        """Start serving an accepted socket, unless its peer is another account or there are too many connections."""
         try:
-            own, pid = peers.is_own(accepted), peers.process_of(accepted)
+            is_own_account, pid = peers.is_own(accepted), peers.process_of(accepted)
         except OSError:
             accepted.close()
             return
-        if not own:
+        if not is_own_account:
             self._turned_away("a process of another account was turned away from the control socket")
         elif len(self._kept_by) >= CONNECTIONS_LIMIT and not self._makes_room(pid):
             self._turned_away(f"there are {CONNECTIONS_LIMIT} connections; one more was turned away")
@@ -267,27 +267,27 @@ class Server:
         accepted.close()
 
     def _makes_room(self, pid: int) -> bool:
-        """End a connection of the process that crowds the socket, if another one than `pid` does."""
-        place = processes.crowding([holder for holder, _ in self._kept_by.values()], pid)
-        if place is None:
+        """Close one connection of a process, other than `pid`, that holds too many. Return whether one was closed."""
+        index = processes.crowding([holder for holder, _ in self._kept_by.values()], pid)
+        if index is None:
             return False
-        holder, its = self._kept_by.pop(list(self._kept_by)[place])
+        holder, victim = self._kept_by.pop(list(self._kept_by)[index])
         with suppress(OSError):
-            its.shutdown(socket.SHUT_RDWR)
+            victim.shutdown(socket.SHUT_RDWR)
         self._turned_away("a connection was closed to make room", f": process {holder} holds too many")
         return True
 
-    def _turned_away(self, words: str, more: str = "") -> None:
-        """Tell why somebody was not let in: the same words not more than once a minute, whoever knocks how often."""
+    def _turned_away(self, message: str, details: str = "") -> None:
+        """Log why a client was rejected. The same message is logged at most once a minute."""
         now = self._home.clock.monotonic()
-        if now - self._last_told.get(words, -math.inf) >= TELL_AGAIN_SECS:
-            self._last_told[words] = now
-            self._told(words + more, False)
+        if now - self._last_told.get(message, -math.inf) >= TELL_AGAIN_SECS:
+            self._last_told[message] = now
+            self._told(message + details, False)
 
-    # -- a connection ------------------------------------------------------------------------------------------------
+    # -- connections ---------------------------------------------------------------------------------------------------
 
     async def _kept(self, accepted: socket.socket, pid: int) -> None:
-        """Serve a connection until it ends; whatever goes wrong with it ends it alone."""
+        """Serve a connection until it ends. An error ends only this connection."""
         self._not_begun.discard(accepted)
         loop = asyncio.get_running_loop()
         reader = asyncio.StreamReader(limit=wire.FRAME_LIMIT)
@@ -306,11 +306,11 @@ class Server:
             connection.drop(str(dropped))
         except TimeoutError:
             connection.drop("it was silent")
-        except Exception as fault:  # noqa: BLE001  (the top of a connection: its fault ends it and nothing else)
-            self._told(f"a connection ended by a fault: {type(fault).__name__}: {fault}", False)
+        except Exception as error:  # noqa: BLE001  (an error must end only this connection)
+            self._told(f"a connection ended by a fault: {type(error).__name__}: {error}", False)
         finally:
             self._leave(connection)
-            while connection.rests:  # its dialog went with it, and nobody else would end that
+            while connection.rests:  # the window's recovery dialogs closed with it, so end their write pauses
                 connection.rests -= 1
                 await self._client.do(RestWrites(rest=False))
             writing.cancel()
@@ -325,8 +325,8 @@ class Server:
             return
         hello = self._admission.judge(first)
         if isinstance(hello, Hello) and hello.role is Role.LINK and connection.pid:
-            why = await self._pool.run(lambda: self._control.no_person(self._home, connection.pid))
-            hello = Denied("not_a_person", f"this process is no link of another machine: {why}") if why else hello
+            reason = await self._pool.run(lambda: self._control.no_person(self._home, connection.pid))
+            hello = Denied("not_a_person", f"this process is no link of another machine: {reason}") if reason else hello
         if isinstance(hello, Denied):
             self._turned_away(f"a hello was refused ({hello.code})", f", of process {connection.pid}: {hello.sentence}")
             await connection.send(wire.encode(first.number, "res", "hello", hello.payload()))
@@ -352,13 +352,13 @@ class Server:
             pings = pings or frame.op == "ping"
             await connection.pending.acquire()
             self._begin(connection, frame)
-        # A client that has said all it has to say may still be reading.
+        # A client that has finished sending may still be reading.
         if connection.under_way:
             await asyncio.wait(connection.under_way)
         await connection.flushed()
 
     def _admit(self, connection: PeerConnection, hello: Hello, first: Frame) -> None:
-        """Answer the hello, tell again what the peer has missed, and count it among those that are told."""
+        """Answer the hello, replay the events that the peer missed, and subscribe it to new ones."""
         connection.hello = hello
         self._admitted[connection] = None
         self._somebody.set()
@@ -370,7 +370,7 @@ class Server:
             self._hub.joined(connection)
 
     def _welcome(self, first: Frame, *, pending: bool) -> bytes:
-        """Return the answer to a hello; `pending` says that not all that was missed can be told again."""
+        """Return the response to a hello. `pending` means that some missed events cannot be replayed."""
         payload = {
             "session_id": self._session,
             "revision": self.revision,
@@ -387,7 +387,7 @@ class Server:
         return wire.encode(first.number, "res", "hello", payload, self.revision)
 
     def _missed(self, hello: Hello) -> list[bytes] | None:
-        """Return the events a peer that comes back has missed, None when they cannot all be told again."""
+        """Return the events that a reconnecting peer has missed, or None if some are no longer available."""
         if not hello.session_id:
             return []
         if hello.session_id != self._session:
@@ -396,7 +396,7 @@ class Server:
         return missed if len(missed) == self.revision - hello.last_seen_revision else None
 
     async def _handed_off(self, connection: PeerConnection, first: Frame) -> None:
-        """Answer a connection that wants to be handed on: none of what it may ask for is served here."""
+        """Answer a `handoff` connection's request with an error, since none of its ops is implemented here."""
         await connection.send(self._welcome(first, pending=False))
         async with asyncio.timeout(HELLO_SECS):
             frame = await connection.frame()
@@ -425,7 +425,7 @@ class Server:
             if connection.why:
                 self._told(f"the connection of {name} was dropped: {connection.why}", False)
 
-    # -- a request ---------------------------------------------------------------------------------------------------
+    # -- requests ------------------------------------------------------------------------------------------------------
 
     def _begin(self, connection: PeerConnection, frame: Frame) -> None:
         if self._group is None or self._draining:
@@ -442,8 +442,8 @@ class Server:
                 reply = await self._reply(connection, frame)
             data = wire.encode(frame.number, "res", frame.op, reply.payload, reply.rev)
             if len(data) - 1 > wire.FRAME_LIMIT:
-                words = f"frame envelope is {len(data) - 1} bytes; cap is {wire.FRAME_LIMIT}"
-                data = wire.encode(frame.number, "res", frame.op, {"error": words, "code": "envelope_too_large"})
+                message = f"frame envelope is {len(data) - 1} bytes; cap is {wire.FRAME_LIMIT}"
+                data = wire.encode(frame.number, "res", frame.op, {"error": message, "code": "envelope_too_large"})
             await connection.send(data)
         finally:
             connection.pending.release()
@@ -455,28 +455,28 @@ class Server:
         try:
             return await op(self._control, Asked(frame.op, frame.payload, peer))
         except BadPayload as error:
-            words = str(error)
-        except SotError as fault:
-            words = fault.sentence
-            self._told(f"{frame.op} failed: {words}", False)
-        except Exception as fault:  # noqa: BLE001  (the top of a request: whatever it is, its asker is told)
-            words = f"{type(fault).__name__}: {fault}"
-            self._told(f"{frame.op} failed: {words}", False)
-        return Reply({"error": f"{frame.op} payload: {words}", "code": "handler_error"})
+            message = str(error)
+        except SotError as exception:
+            message = exception.sentence
+            self._told(f"{frame.op} failed: {message}", False)
+        except Exception as exception:  # noqa: BLE001  (any error is reported to the caller)
+            message = f"{type(exception).__name__}: {exception}"
+            self._told(f"{frame.op} failed: {message}", False)
+        return Reply({"error": f"{frame.op} payload: {message}", "code": "handler_error"})
 
-    # -- what all of them are told -----------------------------------------------------------------------------------
+    # -- broadcasts ----------------------------------------------------------------------------------------------------
 
     def peers(self) -> Sequence[Peer]:
-        """Return every admitted connection, the oldest first."""
+        """Return every admitted connection, oldest first."""
         return tuple(self._admitted)
 
     def gone(self) -> Sequence[tuple[str, float]]:
-        """Return who was here, and for how many seconds no more."""
+        """Return the names of recently disconnected clients, each with the seconds since it left."""
         now = self._home.clock.monotonic()
         return [(name, now - at) for name, at in self._gone]
 
     def publish(self, op: str, payload: Mapping[str, object]) -> None:
-        """Say an event to every connection, and keep it for who comes back."""
+        """Send an event to every connection, and keep it for clients that reconnect."""
         self.revision += 1
         data = wire.encode(0, "evt", op, payload, self.revision)
         self._ring.append((self.revision, data))
@@ -491,47 +491,47 @@ class Server:
             self.publish("workspace.changed", row_ops.changed(action, row))
 
     async def links(self) -> LinkStanding:
-        """Return how this box's own link stands, and which boxes are linked to it."""
+        """Return the status of this machine's link to its hub, and which machines are linked to this one."""
         linked = self._hub.linked()
         shown = tuple(visible(host, links.WHY_LIMIT) for host in linked)
         return self._link()._replace(linked=shown, missing=await self._hub.missing(linked))
 
     def windows_changed(self) -> None:
-        """Tell how many windows there are now."""
+        """Report the current number of connected windows to the engine."""
         self._windows(sum(connection.window for connection in self._admitted))
 
     def fleet_changed(self) -> None:
-        """Tell who has asked for the fleet that there is a newer one: once, until it asks again."""
+        """Notify subscribed clients that the fleet has changed. Each is notified once, until it fetches again."""
         for connection in tuple(self._admitted):
             if connection.wants_changes:
                 connection.wants_changes = False
                 connection.tell(wire.encode(0, "evt", "tui.changed", {}))
 
     def _first_look(self) -> tuple[_RegistryLook, str]:
-        """Take down what there is before anybody is connected, so that only what changes is told."""
-        look = _RegistryLook(self._home)
-        look.changed()
-        return look, topology_hash(self._home, self.site.environ)
+        """Read the registry and hosts.toml before any client connects, so that only changes are broadcast."""
+        detector = _RegistryLook(self._home)
+        detector.changed()
+        return detector, topology_hash(self._home, self.site.environ)
 
-    async def _poll(self, first: tuple[_RegistryLook, str]) -> None:
-        """Look for what other clients show of the registry, and at the list of boxes (docs/wire.md).
+    async def _poll(self, baseline: tuple[_RegistryLook, str]) -> None:
+        """Poll the registry and hosts.toml, and broadcast an event when either changes (docs/wire.md).
 
-        While nobody is connected nothing is looked at: who comes then is told what has changed since, within one pause.
+        Polling pauses while no client is connected. The next client learns of any change within one interval.
         """
-        look, boxes = first
+        detector, hosts_hash = baseline
         while True:
             await asyncio.sleep(POLL_SECS)
             await self._somebody.wait()
-            if await self._pool.run(look.changed):
+            if await self._pool.run(detector.changed):
                 self.publish("workspace.changed", {"action": "agent_state", "slug": "", "workspace_id": ""})
-            found = await self._pool.run(lambda: topology_hash(self._home, self.site.environ))
-            if found != boxes:
-                self.publish("topology.changed", {"hash": found})
-            boxes = found
+            new_hash = await self._pool.run(lambda: topology_hash(self._home, self.site.environ))
+            if new_hash != hosts_hash:
+                self.publish("topology.changed", {"hash": new_hash})
+            hosts_hash = new_hash
 
 
 class _RegistryLook:
-    """What other clients show of the registry, from one look to the next; a look that fails is none."""
+    """Detects changes in the registry fields that other clients display. A failed read is ignored."""
 
     def __init__(self, home: Home) -> None:
         self._home = home
@@ -539,28 +539,28 @@ class _RegistryLook:
         self._seen: dict[str, tuple[object, ...]] | None = None
 
     def changed(self) -> bool:
-        """Look, and tell whether it differs; the first look only takes it down."""
+        """Read the registry and return whether it has changed. The first call only records it."""
         try:
             data = self._home.disk.read_up_to(self._home.registry, registry.REGISTRY_LIMIT)
         except OSError:
             return False
         if data == self._data:
             return False
-        book = registry.parse(data)
-        if book is None:
+        parsed = registry.parse(data)
+        if parsed is None:
             return False
-        was, self._data = self._seen, data
-        entries = {handle: book.entry(handle) or {} for handle in book.agents}
+        previous, self._data = self._seen, data
+        entries = {handle: parsed.entry(handle) or {} for handle in parsed.agents}
         self._seen = {handle: tuple(entry.get(key) for key in _SHOWN) for handle, entry in entries.items()}
-        return was is not None and was != self._seen
+        return previous is not None and previous != self._seen
 
 
 _SHOWN = ("state", "summary", "status_at", "host")
-"""The keys of an entry that other clients show (docs/wire.md)."""
+"""The keys of a registry entry that other clients display (docs/wire.md)."""
 
 
 def _first(group: BaseExceptionGroup[SotError]) -> BaseException:
-    fault: BaseException = group
-    while isinstance(fault, BaseExceptionGroup):
-        fault = fault.exceptions[0]
-    return fault
+    error: BaseException = group
+    while isinstance(error, BaseExceptionGroup):
+        error = error.exceptions[0]
+    return error
