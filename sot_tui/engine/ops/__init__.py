@@ -1,1 +1,1 @@
-"""The ops of the control socket, a few to a module; `table` names them."""
+"""The request handlers ("ops") of the control socket. `table` maps op names to handlers."""

@@ -1,4 +1,4 @@
-"""The ops about the daemon itself, the frontends and the logins (docs/wire.md)."""
+"""Control socket ops for the daemon's status, its frontends and its accounts (docs/wire.md)."""
 
 from __future__ import annotations
 
@@ -20,41 +20,40 @@ if TYPE_CHECKING:
     from sot_tui.engine.ops.request import Peer
 
 TOPOLOGY_BYTES = 1 << 20
-"""Bytes of hosts.toml that are hashed."""
+"""How many bytes of hosts.toml are hashed."""
 SESSIONS_LIMIT = 1000
-"""Sessions that a frontend may list."""
+"""The most sessions that a frontend may report."""
 _LOGIN = ".credentials.json"
-"""The file by which Claude Code is logged in."""
+"""The file that holds Claude Code's login credentials."""
 _SESSION_KEYS = ("handle", "state", "summary", "status_at")
 
 
-async def ping(_control: Control, _asked: Asked) -> Reply:
-    """Say that the daemon is there."""
+async def ping(_context: Control, _request: Asked) -> Reply:
     return Reply({"ok": True})
 
 
-async def version(control: Control, _asked: Asked) -> Reply:
-    """Say what runs here, and who is connected."""
-    now = control.home.clock.monotonic()
+async def version(context: Control, _request: Asked) -> Reply:
+    """Return the daemon's version and uptime, its connected clients, and its links to other machines."""
+    now = context.home.clock.monotonic()
     about = {
-        "app_version": control.version,
+        "app_version": context.version,
         "protocol": PROTOCOL,
-        "lane_build": control.version,
+        "lane_build": context.version,
         "lane_proto": LANE,
-        "host": control.host,
-        "hosts_toml_hash": await control.in_thread(lambda: topology_hash(control.home, control.environ)),
-        "uptime_s": int(now - control.begun),
-        "comm_home": control.home.path,
+        "host": context.host,
+        "hosts_toml_hash": await context.in_thread(lambda: topology_hash(context.home, context.environ)),
+        "uptime_s": int(now - context.begun),
+        "comm_home": context.home.path,
         "program": "sot-tui",
         "row_arguments": True,
     }
-    gone = [{"identity": identity, "since_s": int(seconds)} for identity, seconds in control.roster.gone()]
+    disconnected = [{"identity": identity, "since_s": int(seconds)} for identity, seconds in context.roster.gone()]
     return Reply(
         {
             "daemon": about,
-            "clients": [_client(peer) for peer in control.roster.peers()],
-            "disconnected": gone,
-            "links": (await control.roster.links())._asdict(),
+            "clients": [_client(peer) for peer in context.roster.peers()],
+            "disconnected": disconnected,
+            "links": (await context.roster.links())._asdict(),
         }
     )
 
@@ -75,55 +74,57 @@ def _client(peer: Peer) -> dict[str, object]:
 
 
 def topology_hash(home: Home, environ: Mapping[str, str]) -> str:
-    """Return what tells one hosts.toml from another; "" where there is none, or it cannot be read."""
+    """Return the SHA-256 of hosts.toml, or "" if it is missing or unreadable."""
     try:
         return hashlib.sha256(home.disk.read_up_to(paths.topology_file(environ), TOPOLOGY_BYTES)).hexdigest()
     except OSError:
         return ""
 
 
-async def accounts(control: Control, _asked: Asked) -> Reply:
-    """List the logins of this box, the default one first."""
-    return Reply({"accounts": await control.in_thread(lambda: _accounts(control.environ))})
+async def accounts(context: Control, _request: Asked) -> Reply:
+    """List the Claude Code accounts on this machine, the default one first."""
+    return Reply({"accounts": await context.in_thread(lambda: _accounts(context.environ))})
 
 
 def _accounts(environ: Mapping[str, str]) -> list[dict[str, object]]:
     return [
-        {"name": name, "kinds": ["claude"], "logged_in": {"claude": os.path.isfile(f"{place}/{_LOGIN}")}}
-        for name, place in launch.accounts(environ)
+        {"name": name, "kinds": ["claude"], "logged_in": {"claude": os.path.isfile(f"{folder}/{_LOGIN}")}}
+        for name, folder in launch.accounts(environ)
     ]
 
 
-async def command(control: Control, asked: Asked) -> Reply:
-    """Publish a command for the frontends, and say how many of them it is for."""
-    said = asked.record()
-    target = asked.text("target", "")
-    fronts = [peer for peer in control.roster.peers() if peer.hello.role is Role.FE]
-    meant = [peer for peer in fronts if target in {"", peer.hello.name, peer.hello.instance}]
-    its = {"target": target} if target else {}
-    control.roster.publish("fe.command", {"v": 1, "cmd": asked.text("cmd"), "args": said.get("args"), **its})
-    resolved = {"resolved_target": meant[0].hello.name} if target and meant else {}
-    return Reply({"ok": True, **resolved, "delivered_to": len(meant)})
+async def command(context: Control, request: Asked) -> Reply:
+    """Broadcast a command to the frontends, and reply with how many of them it targets."""
+    payload = request.record()
+    target = request.text("target", "")
+    frontends = [peer for peer in context.roster.peers() if peer.hello.role is Role.FE]
+    targeted = [peer for peer in frontends if target in {"", peer.hello.name, peer.hello.instance}]
+    target_field = {"target": target} if target else {}
+    context.roster.publish(
+        "fe.command", {"v": 1, "cmd": request.text("cmd"), "args": payload.get("args"), **target_field}
+    )
+    resolved = {"resolved_target": targeted[0].hello.name} if target and targeted else {}
+    return Reply({"ok": True, **resolved, "delivered_to": len(targeted)})
 
 
-async def presence(_control: Control, asked: Asked) -> Reply:
-    """Note that a person is at a frontend."""
-    asked.peer.active = True
+async def presence(_context: Control, request: Asked) -> Reply:
+    """Record that the user is active at this frontend."""
+    request.peer.active = True
     return Reply({"ok": True})
 
 
-async def sessions(_control: Control, asked: Asked) -> Reply:
-    """Note which sessions a frontend shows."""
-    asked.peer.sessions = _sessions(asked.record().get("sessions"))
+async def sessions(_context: Control, request: Asked) -> Reply:
+    """Record which sessions this frontend shows."""
+    request.peer.sessions = _sessions(request.record().get("sessions"))
     return Reply({"ok": True})
 
 
-def _sessions(said: object) -> Sequence[Mapping[str, str]]:
-    if not isinstance(said, list) or len(said) > SESSIONS_LIMIT:
+def _sessions(value: object) -> Sequence[Mapping[str, str]]:
+    if not isinstance(value, list) or len(value) > SESSIONS_LIMIT:
         raise BadPayload(f"`sessions` is no list of up to {SESSIONS_LIMIT}")
-    found = []
-    for one in said:
-        if not isinstance(one, dict) or not all(isinstance(one.get(key, ""), str) for key in _SESSION_KEYS):
+    parsed = []
+    for session in value:
+        if not isinstance(session, dict) or not all(isinstance(session.get(key, ""), str) for key in _SESSION_KEYS):
             raise BadPayload("`sessions` holds what is no session")
-        found.append({key: one.get(key, "") for key in _SESSION_KEYS})
-    return found
+        parsed.append({key: session.get(key, "") for key in _SESSION_KEYS})
+    return parsed

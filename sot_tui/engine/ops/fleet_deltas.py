@@ -1,8 +1,8 @@
 """Deltas between two fleets, for windows in other processes.
 
 A fleet of a thousand agents takes half a megabyte, and most changes affect one agent. So a window gets the difference
-from the last fleet that it received, at first from an empty one. `applied(was, changes(was, newer)) == newer` holds,
-including the order of every mapping. Unknown fields are skipped.
+from the last fleet that it received, at first from an empty one. `apply_delta(old, compute_delta(old, new)) == new`
+holds, including the order of every mapping. Unknown fields are skipped.
 """
 
 from __future__ import annotations
@@ -16,10 +16,10 @@ from sot_tui.engine.ops.json_values import BadValue
 from sot_tui.fleet.values import Fleet
 
 
-def changes(was: Fleet, newer: Fleet) -> dict[str, Any]:
+def changes(old: Fleet, newer: Fleet) -> dict[str, Any]:
     """Return the delta from one fleet to a newer one; empty if they are equal."""
     result: dict[str, Any] = {}
-    for name, before, after in zip(Fleet._fields, was, newer, strict=True):
+    for name, before, after in zip(Fleet._fields, old, newer, strict=True):
         if isinstance(before, Mapping) and isinstance(after, Mapping):
             if change := _mapping_changes(before, after):
                 result[name] = change
@@ -48,29 +48,29 @@ def _differs(value: object, other: object) -> bool:
     return value is not other and value != other
 
 
-def applied(was: Fleet, delta: Any) -> Fleet:
-    """Return the fleet with a delta applied; raises BadValue if it is malformed."""
+def applied(old: Fleet, delta: Any) -> Fleet:
+    """Return the fleet with a delta applied. Raises JsonDecodingError if the delta is malformed."""
     if not isinstance(delta, dict):
         raise BadValue("it is no change of a fleet")
-    kinds = json_values.hints(Fleet)
+    field_types = json_values.hints(Fleet)
     new: dict[str, Any] = {}
     for name, change in delta.items():
-        if name not in kinds:
+        if name not in field_types:
             continue
-        before = getattr(was, name)
+        before = getattr(old, name)
         if isinstance(before, Mapping):
-            new[name] = _mapping_applied(kinds[name], before, change)
+            new[name] = _mapping_applied(field_types[name], before, change)
         else:
-            new[name] = json_values.decoded(kinds[name], change, lenient=True)
-    return was._replace(**new)
+            new[name] = json_values.decoded(field_types[name], change, lenient=True)
+    return old._replace(**new)
 
 
-def _mapping_applied(kind: Any, before: Mapping[str, Any], delta: Any) -> Mapping[str, Any]:
+def _mapping_applied(mapping_type: Any, before: Mapping[str, Any], delta: Any) -> Mapping[str, Any]:
     if not isinstance(delta, dict) or not delta.keys() <= {"put", "gone", "order"}:
         raise BadValue("it is no change of a mapping")
     gone = frozenset(json_values.decoded(tuple[str, ...], delta.get("gone", [])))
     result = {key: value for key, value in before.items() if key not in gone}
-    result.update(json_values.decoded(kind, delta.get("put", {}), lenient=True))
+    result.update(json_values.decoded(mapping_type, delta.get("put", {}), lenient=True))
     if "order" in delta:
         order = json_values.decoded(tuple[str, ...], delta["order"])
         if result.keys() != set(order) or len(result) != len(order):

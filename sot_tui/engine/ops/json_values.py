@@ -29,7 +29,7 @@ class BadValue(Exception):
 
 
 def encoded(value: Any) -> Any:
-    """Return a value as plain JSON data."""
+    """Convert a value to plain JSON data."""
     if type(value) in _SCALARS:
         return value
     if isinstance(value, Enum):
@@ -46,13 +46,13 @@ def encoded(value: Any) -> Any:
 
 
 def given(command: Any) -> dict[str, Any]:
-    """Return a command's fields, except those at their defaults, which an older engine may not know."""
+    """Encode a command's fields, except those at their defaults, which an older engine may not know."""
     data = ((item, getattr(command, item.name)) for item in fields(command))
     return {item.name: encoded(value) for item, value in data if value != item.default}
 
 
 def decoded(kind: Any, data: Any, *, lenient: bool = False) -> Any:
-    """Build a value of the given type from JSON data; raises BadValue."""
+    """Build a value of the given type from JSON data. Raises JsonDecodingError if the data does not match."""
     if kind in {str, int, float, bool}:
         return _decode_scalar(kind, data)
     if isinstance(kind, type) and (is_dataclass(kind) or hasattr(kind, "_fields")):
@@ -109,7 +109,6 @@ def _decode_optional(kinds: tuple[Any, ...], data: Any, *, lenient: bool) -> Any
 
 @cache
 def hints(kind: Any) -> dict[str, Any]:
-    """Return the types of a record's fields."""
     return get_type_hints(kind, localns=_NAMES)
 
 

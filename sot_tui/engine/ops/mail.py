@@ -1,7 +1,7 @@
-"""The ops that carry words: `comm.file`, which is mail, and `agent.send`, which is not.
+"""Control socket ops that carry text: `comm.file` delivers mail, and `agent.send` broadcasts a notice.
 
-Each message takes a single `comm.file` request and a single reply (RT2-01). `agent.send` broadcasts a notice to all
-connections; given a recipient, it is refused and reaches nobody (RES-10).
+Each message takes a single `comm.file` request and a single reply (RT2-01). `agent.send` goes to all connections; if it
+names a recipient, it is refused and reaches nobody (RES-10).
 """
 
 from __future__ import annotations
@@ -22,29 +22,29 @@ if TYPE_CHECKING:
     from sot_tui.engine.mail.filer import Filed
 
 NOTICE_CHARS = 300
-"""Characters of a notice that a window shows, and of who sent it."""
+"""The most characters that a window shows of a notice, and of its sender's name."""
 
 
-async def file(control: Control, asked: Asked) -> Reply:
-    """File a message; ok only once its line is flushed."""
-    request = request_in(asked.payload)
-    return await unless_own_name(control, asked, asked.text("from")) or replied(await control.filer.file(request))
+async def file(context: Control, request: Asked) -> Reply:
+    """Deliver a message to an inbox. Replies ok only once the line is flushed to disk."""
+    message = request_in(request.payload)
+    return await unless_own_name(context, request, request.text("from")) or replied(await context.filer.file(message))
 
 
-async def unless_own_name(control: Control, asked: Asked, name: str) -> Reply | None:
-    """Return the refusal for a session that uses the person's handle, or a name that reads as if it began with it."""
-    pid, handle = asked.peer.pid, "".join(re.findall(r"[a-z0-9._-]+", name[:200].lower())[:1])
-    may_be = handle.startswith(operators.PREFIX) or handle == control.client.fleet.operator.lower()
-    if not (handle and may_be) or pid in {0, control.home.procs.pid()}:
+async def unless_own_name(context: Control, request: Asked, name: str) -> Reply | None:
+    """Return a refusal if an agent session uses the user's handle, or a name that appears to start with it."""
+    pid, handle = request.peer.pid, "".join(re.findall(r"[a-z0-9._-]+", name[:200].lower())[:1])
+    resembles_operator = handle.startswith(operators.PREFIX) or handle == context.client.fleet.operator.lower()
+    if not (handle and resembles_operator) or pid in {0, context.home.procs.pid()}:
         return None
-    why = await control.in_thread(lambda: operators.refusal(control.home, handle, pid))
-    if why:
-        control.client.log_refusal(f"acting as @{handle}", origin_of(asked.peer), why)
-    return refused("not_a_person", why) if why else None
+    reason = await context.in_thread(lambda: operators.refusal(context.home, handle, pid))
+    if reason:
+        context.client.log_refusal(f"acting as @{handle}", origin_of(request.peer), reason)
+    return refused("not_a_person", reason) if reason else None
 
 
 def request_in(payload: object) -> Request:
-    """Return the message that a `comm.file` hands over."""
+    """Parse the payload of a `comm.file` request."""
     return Request(
         text_in(payload, "from"),
         text_in(payload, "to"),
@@ -55,28 +55,27 @@ def request_in(payload: object) -> Request:
 
 
 def replied(outcome: Filed | NotFiled) -> Reply:
-    """Return how an outcome is answered."""
     return refused(outcome.code, outcome.sentence) if isinstance(outcome, NotFiled) else Reply({"ok": True})
 
 
-async def send(control: Control, asked: Asked) -> Reply:
-    """Publish a notice to every connection and show it in every window; say who is there to see it."""
-    sender, to, text = asked.text("from"), asked.text("to", ""), asked.text("text")
-    number = asked.record().get("id")
+async def send(context: Control, request: Asked) -> Reply:
+    """Broadcast a notice to every connection and window, and reply with the names of the receivers."""
+    sender, to, text = request.text("from"), request.text("to", ""), request.text("text")
+    notice_id = request.record().get("id")
     if to:
-        words = f"agent.send carries no mail: @{to} is reached by comm.file; nothing was published"
-        return refused("mail_requires_comm_file", words)
-    if denied := await unless_own_name(control, asked, sender):
+        message = f"agent.send carries no mail: @{to} is reached by comm.file; nothing was published"
+        return refused("mail_requires_comm_file", message)
+    if denied := await unless_own_name(context, request, sender):
         return denied
-    its = {} if number is None else {"id": number}
-    control.roster.publish(
-        "agent.message", {"from": sender, "to": "", "text": text, "ts": stamp(control.home.clock.now()), **its}
+    id_field = {} if notice_id is None else {"id": notice_id}
+    context.roster.publish(
+        "agent.message", {"from": sender, "to": "", "text": text, "ts": stamp(context.home.clock.now()), **id_field}
     )
-    control.noticed(f"@{visible(sender, NOTICE_CHARS)}: {visible(text, NOTICE_CHARS)}")
-    return Reply({"ok": True, "receivers": _others(control, asked), **its})
+    context.noticed(f"@{visible(sender, NOTICE_CHARS)}: {visible(text, NOTICE_CHARS)}")
+    return Reply({"ok": True, "receivers": _others(context, request), **id_field})
 
 
-def _others(control: Control, asked: Asked) -> Sequence[str]:
-    """Return the names of the other connections and of this daemon's own window, each once."""
-    named = (peer.hello.name for peer in control.roster.peers() if peer is not asked.peer and peer.hello.name)
-    return list(dict.fromkeys([*([control.own_window] if control.own_window else []), *named]))
+def _others(context: Control, request: Asked) -> Sequence[str]:
+    """Return the names of the other connections and of this daemon's own window, without duplicates."""
+    named = (peer.hello.name for peer in context.roster.peers() if peer is not request.peer and peer.hello.name)
+    return list(dict.fromkeys([*([context.own_window] if context.own_window else []), *named]))

@@ -1,8 +1,8 @@
-"""What an op is given, what it may reach, and how it answers.
+"""The types that control socket ops work with: the request, the context and the reply.
 
-A refusal is a payload with `error` and `code`; each op has its own keys for success (docs/wire.md). A payload that is
-not what it may be raises `BadPayload`, which the server answers as a `handler_error`; unknown keys are passed over. No
-op touches a disk on the event loop.
+A refusal is a payload with `error` and `code`; each op has its own keys for success (docs/wire.md). An invalid payload
+raises `BadPayload`, which the server answers as a `handler_error`. Unknown keys are ignored. No op does disk I/O on the
+event loop.
 """
 
 from __future__ import annotations
@@ -25,199 +25,195 @@ if TYPE_CHECKING:
 
 
 class BadPayload(Exception):
-    """A request's payload does not say what its op needs."""
+    """A request's payload lacks a field that the op needs, or has one of the wrong type."""
 
 
 class Reply(NamedTuple):
-    """The answer to a request."""
+    """An op's response payload, with an optional event revision."""
 
     payload: Mapping[str, object]
     rev: int | None = None
 
 
-def refused(code: str, sentence: str, **more: object) -> Reply:
-    """Return a refusal."""
-    return Reply({"error": sentence, "code": code, **more})
+def refused(code: str, message: str, **extra: object) -> Reply:
+    return Reply({"error": message, "code": code, **extra})
 
 
-def refusal(said: Refused) -> Reply:
-    """Return the refusal that the rows gave."""
-    return refused(said.code, said.sentence, **dict(said.extra))
+def refusal(error: Refused) -> Reply:
+    """Convert a refusal from the row supervisor to an error reply."""
+    return refused(error.code, error.sentence, **dict(error.extra))
 
 
 class Typed(Protocol):
-    """Bytes were typed into a row."""
+    """The result of typing bytes into a row's terminal."""
 
     @property
     def count(self) -> int:
-        """Return how many."""
+        """Return how many bytes were typed."""
 
     @property
     def enter(self) -> str:
-        """Return what became of Enter: `sent`, `not_sent` or `unknown`."""
+        """Return whether Enter was sent: `sent`, `not_sent` or `unknown`."""
 
 
 class Rows(Protocol):
-    """The rows of this box, as the ops need them."""
+    """The part of the row supervisor that the ops use."""
 
     @property
     def began(self) -> bool:
-        """Tell whether every row was looked at once."""
+        """Return whether every row has been checked once since startup."""
 
     def listed(self) -> tuple[Row, ...]:
-        """Return every row, in the order of their slugs."""
+        """Return every row, sorted by slug."""
 
     def find(self, key: str) -> Row | None:
-        """Return the row that an id or a slug names."""
+        """Return the row with this id or slug."""
 
     def handle_of(self, row: Row) -> str:
-        """Return the handle a row has (docs/wire.md)."""
+        """Return a row's handle (docs/wire.md)."""
 
     def holder_of(self, handle: str) -> str:
-        """Return the id of the row that holds a handle, "" when none does."""
+        """Return the id of the row that holds a handle, or "" if none does."""
 
     async def create(self, wanted: Wanted) -> Row | Refused:
-        """Make a row and start its agent."""
+        """Create a row and start its agent."""
 
     async def destroy(self, key: str) -> object | Refused:
-        """End a row's run and remove the row."""
+        """Stop a row's process and remove the row."""
 
     async def declare(self, row_id: str, handle: str) -> Refused | None:
-        """Give a handle to a row, and to no other."""
+        """Assign a handle to a row, taking it from any other row."""
 
     async def viewed(self, key: str) -> str:
-        """Clear the `done` of a row that a person looks at; return its id, "" when there is none."""
+        """Mark a row's finished turn as seen. Return the row's id, or "" if there is no such row."""
 
     async def resume(self, key: str) -> Row | Refused:
-        """Start a row's agent again."""
+        """Restart a row's agent."""
 
     async def type(self, key: str, data: bytes, *, enter: bool) -> Typed | Refused:
-        """Type bytes into a row, and Enter once its screen has come to rest."""
+        """Type bytes into a row's terminal and, with `enter`, press Enter once the screen stops changing."""
 
     async def screen(self, key: str) -> Snapshot | Refused:
-        """Return what a row's terminal shows."""
+        """Return a snapshot of a row's terminal."""
 
     def listen(self, changed: Callable[[str, Row], None]) -> Callable[[], None]:
-        """Have `changed` called with each action and its row; return what ends that."""
+        """Call `changed` with the action and the row after each change. Return a function that unsubscribes."""
 
 
 class Peer(Protocol):
-    """One admitted connection."""
+    """The state of one client that has completed the handshake."""
 
     hello: Hello
     pid: int
-    """The process that connected, 0 where that is not known."""
+    """The pid of the client, or 0 if unknown."""
     active: bool
-    """A frontend has said that a person is at it."""
+    """Whether this frontend has reported that the user is active."""
     sessions: Sequence[Mapping[str, str]]
-    """What a frontend has said of its sessions."""
+    """The sessions that this frontend has reported."""
     wants_changes: bool
-    """It is told of the next change of the fleet."""
+    """Whether the client is subscribed to the next change of the fleet."""
     window: bool
-    """It is a person's window: while it is there, so is the person."""
+    """Whether the client is one of the user's windows. The user counts as present while one is connected."""
     given: Fleet
-    """The fleet that it was last given whole, or made whole by what has changed since."""
+    """The client's current copy of the fleet, from which the next delta is computed."""
     parts: dict[int, str]
-    """What is left of answers that are fetched in parts, by their tickets."""
+    """The remaining text of multi-part replies, by ticket."""
     rests: int
-    """How many recover dialogs it has open, for which the engine's own writes rest."""
+    """How many lock recovery dialogs the client has open. Each pauses the engine's own registry writes."""
 
 
 class Roster(Protocol):
-    """Every admitted connection, and what is said to all of them."""
+    """Lists the connected clients and broadcasts events to them."""
 
     revision: int
-    """How many events there were."""
+    """The number of events published so far."""
 
     def peers(self) -> Sequence[Peer]:
-        """Return every admitted connection, the oldest first."""
+        """Return every admitted connection, oldest first."""
 
     def gone(self) -> Sequence[tuple[str, float]]:
-        """Return who was here, and for how many seconds no more."""
+        """Return the names of recently disconnected clients, each with the seconds since it left."""
 
     def fleet_changed(self) -> None:
-        """Tell who has asked for the fleet that there is a newer one."""
+        """Notify subscribed clients that the fleet has changed."""
 
     def windows_changed(self) -> None:
-        """Tell how many windows there are now."""
+        """Report the current number of connected windows to the engine."""
 
     def publish(self, op: str, payload: Mapping[str, object]) -> None:
-        """Say an event to every connection."""
+        """Send an event to every connection."""
 
     async def links(self) -> LinkStanding:
-        """Return how the links of this daemon stand."""
+        """Return the status of this daemon's links to other machines."""
 
 
 @dataclass(frozen=True, slots=True)
 class Control:
-    """What the ops of one daemon may reach."""
+    """The parts of the daemon that control socket ops can use."""
 
     home: Home
     environ: Mapping[str, str]
     host: str
-    """The declared host."""
     version: str
     rows: Rows
     filer: Filer
     client: LocalEngine
     in_thread: InThread
-    """Runs what blocks, each in a thread of its own."""
+    """Runs blocking work, each call in its own thread."""
     roster: Roster
     begun: float
-    """When this daemon began, on the clock that never steps."""
+    """When this daemon started, on the monotonic clock."""
     no_person: Callable[[Home, int], str]
-    """Returns why a process is not a person's; empty when it is."""
+    """Returns why a process does not belong to the user; empty if it does."""
     own_window: str
-    """The name of the window that hosts this daemon, which no connection stands for; empty where there is none."""
+    """The name of the window that hosts this daemon, which has no connection; empty if there is none."""
     noticed: Callable[[str], None]
-    """Shows a notice in every window, this daemon's own among them."""
+    """Shows a notice in every window, including this daemon's own."""
     told: Callable[[str, bool], None]
-    """Logs a line, and whether all is well."""
+    """Logs a line; the second argument is False for a failure."""
 
 
 class Asked(NamedTuple):
-    """One request."""
-
     op: str
     payload: Any
     peer: Peer
 
-    def text(self, key: str, otherwise: str | None = None) -> str:
-        """Return a text of the payload; without `otherwise` it has to be there."""
-        return text_in(self.payload, key, otherwise)
+    def text(self, key: str, default: str | None = None) -> str:
+        """Return a string field of the payload. It is required unless `default` is given."""
+        return text_in(self.payload, key, default)
 
     def switch(self, key: str) -> bool:
-        """Return a yes or no of the payload."""
+        """Return a boolean field of the payload; False if it is missing."""
         return switch_in(self.payload, key)
 
     def record(self) -> dict[str, Any]:
-        """Return the payload, which has to be an object."""
+        """Return the payload as a dict. Raises BadPayload if it is not a JSON object."""
         return record_in(self.payload)
 
 
 def record_in(payload: object) -> dict[str, Any]:
-    """Return a payload, which has to be an object."""
+    """Return the payload as a dict. Raises BadPayload if it is not a JSON object."""
     if not isinstance(payload, dict):
         raise BadPayload("it is no object")
     return payload
 
 
-def text_in(payload: object, key: str, otherwise: str | None = None) -> str:
-    """Return a text of a payload; without `otherwise` it has to be there."""
-    return str(_field(payload, key, str, "a text", otherwise))
+def text_in(payload: object, key: str, default: str | None = None) -> str:
+    """Return a string field of the payload. It is required unless `default` is given."""
+    return str(_field(payload, key, str, "a text", default))
 
 
 def switch_in(payload: object, key: str) -> bool:
-    """Return a yes or no of a payload."""
+    """Return a boolean field of the payload; False if it is missing."""
     return bool(_field(payload, key, bool, "true or false", otherwise=False))
 
 
-def _field(payload: object, key: str, kind: type[Any], what: str, otherwise: object) -> Any:
+def _field(payload: object, key: str, kind: type[Any], type_name: str, otherwise: object) -> Any:
     value = record_in(payload).get(key)
     if value is None:
         value = otherwise
     if value is None:
         raise BadPayload(f"missing field `{key}`")
     if not isinstance(value, kind):
-        raise BadPayload(f"`{key}` is not {what}")
+        raise BadPayload(f"`{key}` is not {type_name}")
     return value

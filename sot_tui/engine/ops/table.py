@@ -1,4 +1,4 @@
-"""Every op by its name (docs/wire.md); what is not here is answered `unknown op: <op>`."""
+"""Maps each control socket op name to its handler (docs/wire.md). Any other op gets `unknown op: <op>`."""
 
 from __future__ import annotations
 
@@ -15,7 +15,6 @@ if TYPE_CHECKING:
 
 
 def ops() -> Mapping[str, Op]:
-    """Return the ops of one daemon."""
     return {
         "comm.file": mail.file,
         "agent.send": mail.send,

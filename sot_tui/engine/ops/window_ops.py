@@ -35,38 +35,38 @@ PARTS_LIMIT = 8
 """How many unfinished replies are kept for a connection; the oldest is dropped first."""
 
 
-async def fleet(control: Control, asked: Asked) -> Reply:
+async def fleet(context: Control, request: Asked) -> Reply:
     """Return the fleet as `sot-tui list --json` prints it, and subscribe to its next change."""
-    newest = control.client.fleet
-    marks = await control.in_thread(MarksFile(control.home, control.environ).read)
-    encoded = await control.in_thread(partial(as_json.fleet_object, newest, control.client.now(), marks))
-    _subscribe(control, asked.peer, newest)
+    newest = context.client.fleet
+    marks = await context.in_thread(MarksFile(context.home, context.environ).read)
+    encoded = await context.in_thread(partial(as_json.fleet_object, newest, context.client.now(), marks))
+    _subscribe(context, request.peer, newest)
     return Reply({"revision": newest.revision, **encoded})
 
 
-async def rows(control: Control, _asked: Asked) -> Reply:
-    """Return the fleet's rows, for our own command-line verbs."""
-    return Reply({"rows": list(control.client.fleet.rows.values())})
+async def rows(context: Control, _request: Asked) -> Reply:
+    """Return the fleet's rows, for sot-tui's own command-line verbs."""
+    return Reply({"rows": list(context.client.fleet.rows.values())})
 
 
-async def needs(control: Control, asked: Asked) -> Reply:
-    """Return the needs that the caller does not have yet, as many as fit."""
-    on_screens = dict((await control.client.do(ReadScreens())).requests)
-    have, found, room = listed(asked.record().get("have")), list[object](), PART_CHARS
-    for need in listed_needs(control.client.fleet, on_screens, control.client.now()):
+async def needs(context: Control, request: Asked) -> Reply:
+    """Return the needs that the caller does not have yet, as many as fit in one reply."""
+    terminal_dialogs = dict((await context.client.do(ReadScreens())).requests)
+    have, batch, chars_left = listed(request.record().get("have")), list[object](), PART_CHARS
+    for need in listed_needs(context.client.fleet, terminal_dialogs, context.client.now()):
         if need["id"] not in have:
-            room -= len(json.dumps(need))
-            if found and room < 0:
+            chars_left -= len(json.dumps(need))
+            if batch and chars_left < 0:
                 break
-            found.append(need)
-    return Reply({"needs": found, "more": room < 0, "away": control.client.fleet.away})
+            batch.append(need)
+    return Reply({"needs": batch, "more": chars_left < 0, "away": context.client.fleet.away})
 
 
-async def reachable(control: Control, _asked: Asked) -> Reply:
-    """Return the ways by which a question would reach the user."""
-    home, environ, fleet = control.home, control.environ, control.client.fleet
-    phone = await control.in_thread(lambda: switch.read(home, environ, settings.target(home, environ)))
-    is_open = bool(control.own_window) or any(peer.window for peer in control.roster.peers())
+async def reachable(context: Control, _request: Asked) -> Reply:
+    """Report whether a question would reach the user, through an open window or on the phone."""
+    home, environ, fleet = context.home, context.environ, context.client.fleet
+    phone = await context.in_thread(lambda: switch.read(home, environ, settings.target(home, environ)))
+    is_open = bool(context.own_window) or any(peer.window for peer in context.roster.peers())
     is_live = fleet.operator in fleet.agents and rules.is_live(fleet, fleet.agents[fleet.operator], home.clock.now())
     works = phone and not any(fault.duty == "answers" for fault in fleet.faults)
     pushes = unhooked_needs.waiting_sessions(fleet) if works else []
@@ -74,89 +74,89 @@ async def reachable(control: Control, _asked: Asked) -> Reply:
 
 
 def origin_of(peer: Peer) -> Origin:
-    """Return who is at the other end of a connection, by what the kernel says of it."""
+    """Return a connection's origin, based on the pid that the kernel reports for it."""
     return Origin(Via.WINDOW if peer.window else Via.SOCKET, peer.pid, processes.controlling_terminal(peer.pid))
 
 
-async def unless_person(control: Control, peer: Peer) -> Reply | None:
-    """Return the refusal for a process that may not answer an agent."""
-    why = await control.in_thread(partial(person.why_not, control.home, control.environ, peer.pid))
-    return refused("not_a_person", f"only a person may do this, and not this process: {why}") if why else None
+async def unless_person(context: Control, peer: Peer) -> Reply | None:
+    """Return a refusal if the peer is not allowed to answer agents on the user's behalf."""
+    reason = await context.in_thread(partial(person.why_not, context.home, context.environ, peer.pid))
+    return refused("not_a_person", f"only a person may do this, and not this process: {reason}") if reason else None
 
 
-def _subscribe(control: Control, peer: Peer, newest: Fleet) -> None:
+def _subscribe(context: Control, peer: Peer, newest: Fleet) -> None:
     """Subscribe the peer to the next change. If one has already happened, notify it right after the reply."""
     peer.wants_changes = True
-    if control.client.fleet.revision != newest.revision:
-        asyncio.get_running_loop().call_soon(control.roster.fleet_changed)
+    if context.client.fleet.revision != newest.revision:
+        asyncio.get_running_loop().call_soon(context.roster.fleet_changed)
 
 
-async def window(control: Control, asked: Asked) -> Reply:
+async def window(context: Control, request: Asked) -> Reply:
     """Register the connection as a window. The user counts as present while it is open."""
-    why = await _not_a_person(control, asked.peer)
-    if why:
-        control.client.log_refusal("opening a window", origin_of(asked.peer), why)
-        return refused("not_a_person", why)
-    if not asked.peer.window:
-        asked.peer.window = True
-        control.roster.windows_changed()
+    reason = await _not_a_person(context, request.peer)
+    if reason:
+        context.client.log_refusal("opening a window", origin_of(request.peer), reason)
+        return refused("not_a_person", reason)
+    if not request.peer.window:
+        request.peer.window = True
+        context.roster.windows_changed()
     return Reply({"ok": True})
 
 
-async def state(control: Control, asked: Asked) -> Reply:
+async def state(context: Control, request: Asked) -> Reply:
     """Return the delta from the fleet that this connection last received; the first time, the whole fleet."""
-    newest, was = control.client.fleet, asked.peer.given
-    asked.peer.given = newest
-    text = await control.in_thread(lambda: json.dumps(fleet_deltas.changes(was, newest), separators=(",", ":")))
-    _subscribe(control, asked.peer, newest)
-    return Reply({"revision": newest.revision, **_in_parts(asked.peer, text)})
+    newest, previous = context.client.fleet, request.peer.given
+    request.peer.given = newest
+    text = await context.in_thread(lambda: json.dumps(fleet_deltas.changes(previous, newest), separators=(",", ":")))
+    _subscribe(context, request.peer, newest)
+    return Reply({"revision": newest.revision, **_in_parts(request.peer, text)})
 
 
-async def do(control: Control, asked: Asked) -> Reply:
+async def do(context: Control, request: Asked) -> Reply:
     """Check the caller, run a command and return its result. A window sends and receives both as JSON text."""
-    name = asked.text("command")
-    kind = COMMANDS.get(name)
-    if kind is None:
+    name = request.text("command")
+    command_type = COMMANDS.get(name)
+    if command_type is None:
         return refused("unknown_command", f"there is no command {name!r}")
-    text = asked.text("json", "")
+    text = request.text("json", "")
     try:
-        command = json_values.decoded(kind, _fields(text) if text else asked.record().get("fields") or {})
+        command = json_values.decoded(command_type, _fields(text) if text else request.record().get("fields") or {})
     except json_values.BadValue as error:
         return refused("bad_command", f"{name}: {error}")
-    origin = origin_of(asked.peer)
-    denied = await unless_person(control, asked.peer) if command.is_user_only() else None
-    if denied is None and (why := await _not_a_person(control, asked.peer)):
-        denied = refused("not_a_person", f"{name} is not done for {why}")
+    origin = origin_of(request.peer)
+    denied = await unless_person(context, request.peer) if command.is_user_only() else None
+    if denied is None and (reason := await _not_a_person(context, request.peer)):
+        denied = refused("not_a_person", f"{name} is not done for {reason}")
     if denied:
-        control.client.log_refusal(name, origin, str(denied.payload["error"]))
+        context.client.log_refusal(name, origin, str(denied.payload["error"]))
         return denied
     if isinstance(command, FromProcess):
-        command = cast("Any", replace(command, asker=asked.peer.pid))
+        command = cast("Any", replace(command, asker=request.peer.pid))
     outcome: object
     if isinstance(command, RestWrites):
-        outcome = await _pause_writes(control, asked.peer, command)
+        outcome = await _pause_writes(context, request.peer, command)
     else:
-        outcome = await control.client.do(command, origin)
+        outcome = await context.client.do(command, origin)
     if not text:
         return Reply({"ok": True, "outcome": json_values.encoded(outcome)})
-    encoded = await control.in_thread(lambda: json.dumps(json_values.encoded(outcome), separators=(",", ":")))
-    return Reply({"ok": True, **_in_parts(asked.peer, encoded)})
+    encoded = await context.in_thread(lambda: json.dumps(json_values.encoded(outcome), separators=(",", ":")))
+    return Reply({"ok": True, **_in_parts(request.peer, encoded)})
 
 
-async def _pause_writes(control: Control, peer: Peer, command: RestWrites) -> Outcome:
+async def _pause_writes(context: Control, peer: Peer, command: RestWrites) -> Outcome:
     """Pause or resume the engine's writes for a window, which can end only its own pauses."""
     if not command.rest and not peer.rests:
         return Outcome(good=True)
     peer.rests += 1 if command.rest else -1
-    return await control.client.do(command)
+    return await context.client.do(command)
 
 
-async def more(_control: Control, asked: Asked) -> Reply:
+async def more(_context: Control, request: Asked) -> Reply:
     """Return the next part of a long reply."""
-    ticket = asked.record().get("ticket")
-    if not isinstance(ticket, int) or ticket not in asked.peer.parts:
+    ticket = request.record().get("ticket")
+    if not isinstance(ticket, int) or ticket not in request.peer.parts:
         raise BadPayload("there is nothing left of such a ticket")
-    return Reply(_in_parts(asked.peer, asked.peer.parts.pop(ticket), ticket))
+    return Reply(_in_parts(request.peer, request.peer.parts.pop(ticket), ticket))
 
 
 def _fields(text: str) -> Any:
@@ -167,7 +167,7 @@ def _fields(text: str) -> Any:
 
 
 def _in_parts(peer: Peer, text: str, ticket: int = 0) -> dict[str, object]:
-    """Return the first part of a text, and keep the rest under a ticket that stays the same for all parts."""
+    """Return the first part of a long reply, and store the rest under a ticket that is the same for all parts."""
     if len(text) <= PART_CHARS:
         return {"json": text}
     ticket = ticket or max(peer.parts, default=0) + 1
@@ -177,8 +177,8 @@ def _in_parts(peer: Peer, text: str, ticket: int = 0) -> dict[str, object]:
     return {"json": text[:PART_CHARS], "more": ticket}
 
 
-async def _not_a_person(control: Control, peer: Peer) -> str:
+async def _not_a_person(context: Control, peer: Peer) -> str:
     """Return why the peer is not one of the user's own processes; empty if it is."""
     pid = peer.pid
-    why = await control.in_thread(partial(control.no_person, control.home, pid)) if pid else "it is not shown here"
-    return f"process {pid}: {why}; only a person's own process may ask for it" if why else ""
+    reason = await context.in_thread(partial(context.no_person, context.home, pid)) if pid else "it is not shown here"
+    return f"process {pid}: {reason}; only a person's own process may ask for it" if reason else ""
