@@ -57,12 +57,12 @@ class Connection:
         readonly: bool = False,
         no_person: Callable[[Home, int], str] | None = None,
     ) -> None:
-        """Tests pass `no_person` to replace the check that a window's process belongs to the user."""
+        """Tests pass `why_not_user` to replace the check that a window's process belongs to the user."""
         self._home, self._environ, self._readonly, self._no_person = home, environ, readonly, no_person
         self.fleet = Fleet(home=home.path)
         """The newest fleet. It is replaced only between callbacks of the UI loop, never during one."""
         self.parting_message = ""
-        """What to tell the user after `close`, such as whether their agents keep running."""
+        """The message to print after `close`, such as whether the user's agents keep running."""
         self.upgrade_news: str | None = None
         """After `wait_ready`: what was done about an older daemon, if there was one."""
         self.ended: asyncio.Future[None] | None = None
@@ -87,7 +87,7 @@ class Connection:
     # -- the UI thread -----------------------------------------------------------------------------------------------
 
     async def preview(self) -> bool:
-        """Before `start`: list the registry's names, since loading the engine takes long. Tell whether it did."""
+        """Before `start`: show the registry's handles, since the engine is slow to import. Return whether it did."""
         if not self._readonly:
             home, environ = self._home, self._environ
             self._preview = await self._pool.run(
@@ -136,15 +136,14 @@ class Connection:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        """Close."""
         await self.close()
 
     def now(self) -> float:
-        """Return the time that ages are measured against."""
+        """Return the current time, for computing ages."""
         return self._home.clock.now()
 
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
-        """Call `changed` after visible changes, once for any number of them. Return the function that unsubscribes."""
+        """Call `changed` after visible changes, which may be coalesced. Return a function that unsubscribes."""
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
@@ -228,8 +227,8 @@ class Connection:
         if command.is_user_only():
             from sot_tui.session import person  # noqa: PLC0415  (loaded with the engine)
 
-            if why := await asyncio.to_thread(person.why_not, self._home, self._environ, self._home.procs.pid()):
-                return command.failed(f"this dashboard cannot answer: {why}")
+            if reason := await asyncio.to_thread(person.why_not, self._home, self._environ, self._home.procs.pid()):
+                return command.failed(f"this dashboard cannot answer: {reason}")
         with suppress(TimeoutError):
             async with asyncio.timeout(0 if self._finished else TAKEOVER_SECS):
                 await self._available.wait()

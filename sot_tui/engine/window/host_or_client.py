@@ -1,7 +1,7 @@
 """Chooses a dashboard's role: it hosts the engine, is a client of the process that does, or only observes.
 
 A kernel lock decides who hosts, so no work is done twice. A client that loses its engine races for the lock at once,
-and the losers become clients of the winner. A window that is turned away (another comm home, an incompatible version, a
+and the losers become clients of the winner. A window that is rejected (another comm home, an incompatible version, a
 stopped host) runs a read-only engine of its own, shows the reason, and retries. All of this runs on the engine thread,
 so a window whose terminal is blocked still takes over.
 """
@@ -53,15 +53,15 @@ class HostOrClient:
     ) -> None:
         self._home, self._environ, self._use, self._closed = home, environ, use, closed
         self._no_person = no_person or ancestry.not_a_person
-        only_look = why_only_look(home, asked=readonly) if readonly or no_person is None else ""
-        self._hosting = Hosting(home, environ, only_look)
+        read_only_reason = why_only_look(home, asked=readonly) if readonly or no_person is None else ""
+        self._hosting = Hosting(home, environ, read_only_reason)
         self._pool = Pool("connect", 4)
         self._leaving = Leaving(home, environ, self._pool.run)
         self._last_fleet: Fleet | None = None
 
-    async def run(self, shown: Fleet | None) -> str:
-        """Run until closed, and return the parting message. `shown` stays listed until an engine has read the disk."""
-        self._last_fleet = shown
+    async def run(self, initial_fleet: Fleet | None) -> str:
+        """Run until closed, and return the exit message. `initial_fleet` is shown until an engine has read the disk."""
+        self._last_fleet = initial_fleet
         with closing(self._pool):
             try:
                 await self._keep_an_engine()
@@ -127,9 +127,9 @@ class HostOrClient:
             self._use(None)
             self._last_fleet = client.fleet
 
-    async def _observe(self, why: str) -> SocketClient | None:
-        """Run a read-only engine until the host lets this window in. It becomes the host if the lock comes free."""
-        self._hosting.unserved = why
+    async def _observe(self, reason: str) -> SocketClient | None:
+        """Run a read-only engine until the host accepts this window. It becomes the host if the lock is released."""
+        self._hosting.unserved = reason
         async with self._local_engine() as engine:
             while not await until(self._closed, AGAIN_SECS) and _only_observes(engine):
                 client = await self._connect()
@@ -148,6 +148,6 @@ def _only_observes(engine: Engine) -> bool:
 
 
 def _has_running_window(engine: Engine) -> bool:
-    """Tell whether another window can take over; a stopped process cannot."""
+    """Return whether another window can take over the engine; a stopped process cannot."""
     peers = engine.server.peers() if engine.server else ()
     return any(peer.window and not processes.is_stopped(peer.pid) for peer in peers)
