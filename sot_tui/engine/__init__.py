@@ -1,1 +1,1 @@
-"""The daemon's duties, without a screen."""
+"""The engine: the daemon's background services and command handlers, with no UI."""

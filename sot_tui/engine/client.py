@@ -37,24 +37,20 @@ class Viewer(Protocol):
 
     @property
     def has_ended(self) -> bool:
-        """Tell whether the row has reported the end of its run."""
+        """Return whether the row has reported that its process ended."""
         ...
 
     @property
     def why_closed(self) -> str:
-        """Return why the connection is closed; empty while it is open."""
+        """Return why the connection was closed; empty while it is open."""
         ...
 
-    async def status(self) -> RowStatus:
-        """Return the row's status."""
-        ...
+    async def status(self) -> RowStatus: ...
 
-    async def snapshot(self) -> Snapshot:
-        """Return the current screen."""
-        ...
+    async def snapshot(self) -> Snapshot: ...
 
     async def history(self, start: int, count: int) -> History:
-        """Return lines of the scrollback."""
+        """Return `count` lines of the scrollback, beginning at `start`."""
         ...
 
     def on_changed(self, changed: Callable[[], None]) -> None:
@@ -62,7 +58,7 @@ class Viewer(Protocol):
         ...
 
     def on_copied(self, copied: Callable[[str], None]) -> None:
-        """Call `copied` with each text that the program puts on the clipboard."""
+        """Call `copied` with each string that the program copies to the clipboard."""
         ...
 
     def on_closed(self, closed: Callable[[], None]) -> None:
@@ -78,7 +74,7 @@ class Viewer(Protocol):
         ...
 
     async def paste(self, text: str) -> str:
-        """Paste a text of any length; return the error, if any."""
+        """Paste text of any length; return the error, if any."""
         ...
 
     async def resize(self, columns: int, lines: int, who: str = "") -> str:
@@ -92,23 +88,21 @@ class Viewer(Protocol):
 
 @frozen
 class NotLive:
-    """A row has no live terminal here."""
+    """Returned instead of a viewer when a row has no live terminal on this machine."""
 
     sentence: str
-    """Why, or how its last run ended."""
+    """Why there is no terminal, or how the row's last run ended."""
     screen: Screen | None = None
-    """Its last screen, if that was saved."""
+    """The row's last screen, if it was saved."""
     ended: float | None = None
-    """When its last run ended; None when that is not known."""
+    """When the last run ended; None if unknown."""
 
 
 class Client(Protocol):
     """The interface through which a screen uses an engine."""
 
     @property
-    def fleet(self) -> Fleet:
-        """Return the newest fleet."""
-        ...
+    def fleet(self) -> Fleet: ...
 
     def now(self) -> float:
         """Return the engine's current time, for computing ages."""
@@ -128,12 +122,12 @@ class Client(Protocol):
 
 
 class LocalEngine(Client, Protocol):
-    """An engine as its own process sees it: only there can a command be given an origin."""
+    """The interface of an engine in the same process, where a command can be given an origin."""
 
     async def do(self, command: Command[_T], origin: Origin = IN_PROCESS) -> _T:
-        """Run a command for a caller whose right to send it has been checked."""
+        """Run a command. The caller's permission to send it must already have been checked."""
         ...
 
-    def log_refusal(self, action: str, origin: Origin, why: str) -> None:
-        """Log that a caller was turned away. `action` is a command's name, or says what it tried."""
+    def log_refusal(self, action: str, origin: Origin, reason: str) -> None:
+        """Log that a caller was refused. `action` is a command name, or describes what the caller tried."""
         ...

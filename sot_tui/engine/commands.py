@@ -38,7 +38,7 @@ C = TypeVar("C", bound=Command[Any])
 
 
 class Handler(NamedTuple):
-    """How the engine runs one type of command."""
+    """A command's handler function, with its log topic and whether to rescan the comm home afterwards."""
 
     run: Callable[[Context, Any], Awaitable[Any]]
     log: What | None
@@ -49,7 +49,7 @@ HANDLERS: dict[type, Handler] = {}
 
 
 def handles(
-    kind: type[C], *, log: What | None = None, rescan: bool = True
+    command_type: type[C], *, log: What | None = None, rescan: bool = True
 ) -> Callable[[Callable[[Context, C], Awaitable[T]]], Callable[[Context, C], Awaitable[T]]]:
     """Register a command's handler. It returns the result, or raises Refused, which becomes `command.failed(...)`.
 
@@ -58,16 +58,16 @@ def handles(
     """
 
     def register(run: Callable[[Context, C], Awaitable[T]]) -> Callable[[Context, C], Awaitable[T]]:
-        if kind in HANDLERS:
-            raise TypeError(f"{kind.spec.name} has two handlers")
-        HANDLERS[kind] = Handler(run, log, rescan)
+        if command_type in HANDLERS:
+            raise TypeError(f"{command_type.spec.name} has two handlers")
+        HANDLERS[command_type] = Handler(run, log, rescan)
         return run
 
     return register
 
 
 class Unavailable(Refused):
-    """The engine cannot begin the command, so nothing was done."""
+    """The engine cannot start the command, so nothing was done."""
 
 
 class Running(NamedTuple):
@@ -78,12 +78,12 @@ class Running(NamedTuple):
     requests: Requests
     prompts: Callable[[], Dispatcher]
     forget_turn: Callable[[str], None]
-    """Marks a row's turn as over, after the user ended it on purpose."""
+    """Marks a row's turn as over, after the user ended it deliberately."""
     dialogs: Dialogs
 
 
 class Context:
-    """What a handler works with: the parts of the engine, and the origin of the command."""
+    """The context passed to a command handler: the parts of the engine, and the origin of the command."""
 
     def __init__(
         self, core: Core, observer: Observer, mailroom: Mailroom, store: DeskStore, running: Running, work: InThread
@@ -104,13 +104,13 @@ class Context:
         self.first_tasks.close()
 
     def with_origin(self, origin: Origin) -> Context:
-        """Return the context for another caller. All parts of the engine are shared with this one."""
+        """Return a copy of this context for another caller. All parts of the engine are shared."""
         context = copy(self)
         context.origin = origin
         return context
 
     def require_rows(self) -> Rows:
-        """Return the row supervisor; raises Unavailable while it does not run."""
+        """Return the row supervisor. Raises EngineUnavailable if it is not running."""
         if (rows := self.running.rows()) is None:
             raise Unavailable(self.core.fleet.stance_why or "the rows of this box are not known yet")
         return rows

@@ -1,6 +1,6 @@
 """The state that an engine's services and command handlers share: the fleet, the event log and the worker threads.
 
-The fleet changes only through `update` and `tell`, and no service keeps a copy of its own.
+The fleet changes only through `update` and `apply_event`, and no service keeps a copy of its own.
 """
 
 from __future__ import annotations
@@ -33,18 +33,18 @@ _EXECUTORS = ("registry", "look", "count", "inbox", "send", "search", "desk", "w
 class Core:
     """The shared state of one engine. Use it only from the event loop."""
 
-    def __init__(self, home: Home, environ: Mapping[str, str], begun: Fleet) -> None:
+    def __init__(self, home: Home, environ: Mapping[str, str], initial_fleet: Fleet) -> None:
         self.home, self.environ = home, environ
-        self.fleet = begun
-        """The newest fleet; `update` and `tell` replace it."""
+        self.fleet = initial_fleet
+        """The newest fleet; `update` and `apply_event` replace it."""
         self.journal, self.log_hint = Journal(), asyncio.Event()
         self.look_hint = asyncio.Event()
         """Set to read the comm home now rather than at the next tick."""
         self.may_write = asyncio.Event()
-        """Set unless our own registry writes are paused."""
+        """Set unless the engine's own registry writes are paused."""
         self.may_write.set()
         self.joining = asyncio.Lock()
-        """Held while the user joins: the list may show their entry before the join has finished."""
+        """Held while the operator joins, because the list may show its entry before the join has finished."""
         self._pauses = self._writing = 0
         self._listeners: list[Callable[[], None]] = []
         self._executors = {name: Executor(name) for name in _EXECUTORS}
@@ -53,7 +53,7 @@ class Core:
         """Wait for writes in progress."""
         await asyncio.gather(*(executor.close(LEAVE_SECS) for executor in self._executors.values()))
 
-    # -- what happens ------------------------------------------------------------------------------------------------
+    # -- fleet changes -------------------------------------------------------------------------------------------------
 
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
         """Call `changed` after each visible change; return a function that unsubscribes."""
@@ -65,7 +65,7 @@ class Core:
         self.tell(Updated(fields))
 
     def tell(self, event: Event) -> None:
-        """Apply an event to the fleet, log it if it is worth a line, and call the listeners after a visible change."""
+        """Apply an event to the fleet, log it if needed, and call the listeners after a visible change."""
         if isinstance(event, Mended) and not self.fleet.faults:  # every service reports this after every round
             return
         before, after = self.fleet, fold(self.fleet, event)
@@ -80,18 +80,17 @@ class Core:
             for changed in tuple(self._listeners):
                 changed()
 
-    # -- the disk ----------------------------------------------------------------------------------------------------
+    # -- blocking work -------------------------------------------------------------------------------------------------
 
     def executor(self, name: str) -> Executor:
-        """Return one of the named threads."""
         return self._executors[name]
 
     async def run(self, executor: str, function: Callable[[], T]) -> T:
         """Run a blocking function in the named thread."""
         return await self._executors[executor].run(function)
 
-    async def written(self, write: str, function: Callable[[], T]) -> T:
-        """Run a registry write. If it reclaims a dead holder's lock, log that under the description `write`."""
+    async def written(self, description: str, function: Callable[[], T]) -> T:
+        """Run a registry write in its thread. If it reclaims a dead holder's lock, log that with `description`."""
         cleared: list[Record] = []
 
         def work() -> T:
@@ -105,25 +104,25 @@ class Core:
             return await self.run("registry", work)
         finally:
             self._writing -= 1
-            self._log_reclaimed(cleared, write)
+            self._log_reclaimed(cleared, description)
 
     def tell_other_clearings(self) -> None:
-        """Log the locks that other writes have reclaimed, unless `written` is running and will log its own."""
+        """Log locks that were reclaimed by other writes, unless `write_registry` is running and will log its own."""
         if not self._writing:
             self._log_reclaimed(registry_lock.reclaimed(), "a write of our own")
 
-    def _log_reclaimed(self, holders: list[Record], write: str) -> None:
+    def _log_reclaimed(self, holders: list[Record], description: str) -> None:
         for holder in holders:
-            words = f"the registry lock of {holder.name} pid {holder.pid} was cleared by {write}"
-            self.tell(Happened(What.LOCK, words))
+            message = f"the registry lock of {holder.name} pid {holder.pid} was cleared by {description}"
+            self.tell(Happened(What.LOCK, message))
 
     async def wait_for_join(self) -> None:
-        """Wait until a join of the user that is under way has finished."""
+        """Wait until the operator has finished joining, if a join is in progress."""
         async with self.joining:
             pass
 
     def rest(self, *, rest: bool) -> None:
-        """Pause or resume our own registry writes. Pauses are counted, since several dialogs may be open."""
+        """Pause or resume the engine's own registry writes. Pauses are counted, since several dialogs may be open."""
         self._pauses = max(0, self._pauses + (1 if rest else -1))
         if self._pauses:
             self.may_write.clear()

@@ -1,8 +1,8 @@
-"""The engine without a window: `sotd run`, in the foreground until it is told to stop.
+"""`sotd run`: runs the engine without a window, in the foreground, until it is told to stop.
 
-One engine runs for a state root; this one waits a while for one that is just ending, and never beside another, whoever
-that is. It tells a service manager when it serves, that it is alive, and that it ends; the rows it started are not told
-where that manager listens. A signal lets what is under way come to its end, within a bound, and no row ends with it.
+Only one engine runs per state root. The daemon waits briefly for one that is shutting down, and never runs beside
+another. It notifies the service manager when it is ready, alive and stopping; rows do not inherit the manager's
+address. On a signal, work in progress gets a limited time to finish, and the rows keep running.
 """
 
 from __future__ import annotations
@@ -37,13 +37,13 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 PREDECESSOR_SECS = 10.0
-"""Seconds for which an engine that holds the lock is waited for: its drain takes no longer."""
+"""How long to wait for an engine that still holds the lock; its shutdown takes no longer."""
 PREDECESSOR_POLL_SECS = 0.25
-"""Between two tries (docs/wire.md)."""
+"""The pause between two attempts to take the lock (docs/wire.md)."""
 NEEDLESS_SECS = 60.0
-"""Seconds without a row or a window after which a daemon ends that was started for the rows."""
+"""A daemon started with `--while-rows` exits after this long without a row or a window."""
 LOCK_SECS = 5.0
-"""Seconds between two looks at whether the lock still keeps others out."""
+"""How often the daemon checks that it still holds the lock."""
 _TAKE_OVER_POLL_SECS = 0.002
 _SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
@@ -55,146 +55,146 @@ def main(home: Home, socket: str = "", *, while_rows: bool = False, replace: boo
     hosting = Hosting(home, os.environ, "", socket, what="daemon")
     if replace:
         _take_over(home, hosting)
-    why = _waited_for(home, hosting)
-    if not why:
+    error = _waited_for(home, hosting)
+    if not error:
         try:
-            why = asyncio.run(_serve(home, hosting, manager, while_rows=while_rows))
+            error = asyncio.run(_serve(home, hosting, manager, while_rows=while_rows))
         finally:
             hosting.release()
-    if why:
-        print(f"sotd: {visible(why)}", file=sys.stderr)  # noqa: T201  (the one line a person reads)
-    return 1 if why else 0
+    if error:
+        print(f"sotd: {visible(error)}", file=sys.stderr)  # noqa: T201  (the error message for the user)
+    return 1 if error else 0
 
 
 def _take_over(home: Home, hosting: Hosting) -> None:
     """Stop an older daemon and take its lock, polling fast enough to beat an older dashboard to it."""
     old = daemon_lock.holder(home, os.environ)
-    for number in (signal.SIGTERM, signal.SIGKILL):
+    for signum in (signal.SIGTERM, signal.SIGKILL):
         if old.what != "daemon" or not versions.is_older(old) or daemon_lock.holder(home, os.environ) != old:
             return
         with suppress(ProcessLookupError):
-            os.kill(int(old.pid), number)
+            os.kill(int(old.pid), signum)
         deadline = home.clock.monotonic() + END_SECS
         while hosting.settle().stance is not Stance.HOST and home.clock.monotonic() < deadline:
             home.clock.sleep(_TAKE_OVER_POLL_SECS)
 
 
 def _waited_for(home: Home, hosting: Hosting) -> str:
-    """Take the lock of the state root, waiting for a predecessor to end; return why it cannot be had."""
+    """Take the state root's lock, waiting for a previous engine to exit. Return the error, or "" on success."""
     deadline = home.clock.monotonic() + PREDECESSOR_SECS
     while True:
-        found = hosting.settle()
-        if found.stance is Stance.HOST:
+        role = hosting.settle()
+        if role.stance is Stance.HOST:
             return ""
         if hosting.is_served_by_another:
             return listener.taken(hosting.path)
-        if found.stance is Stance.READ_ONLY:
-            return found.why
+        if role.stance is Stance.READ_ONLY:
+            return role.why
         if home.clock.monotonic() >= deadline:
-            return f"{paths.state_root(os.environ)}: {found.why}"
+            return f"{paths.state_root(os.environ)}: {role.why}"
         home.clock.sleep(PREDECESSOR_POLL_SECS)
 
 
 async def _serve(home: Home, hosting: Hosting, manager: Manager, *, while_rows: bool) -> str:
-    """Serve until a signal; return why it could not."""
-    told = asyncio.Event()
+    """Run the engine until a signal arrives. Return the error, or "" after a clean stop."""
+    stop = asyncio.Event()
     loop = asyncio.get_running_loop()
-    for number in _SIGNALS:
-        loop.add_signal_handler(number, told.set)
-    gc.freeze()  # modules stay, so the collector need never scan them
+    for signum in _SIGNALS:
+        loop.add_signal_handler(signum, stop.set)
+    gc.freeze()  # imported modules are never freed, so the collector can skip them
     gc.enable()
     engine = Engine(home, dict(os.environ), hosting=hosting, window=False)
     log = _Log(home, engine)
     async with engine:
         writing = asyncio.create_task(log.write(), name="sotd-log")
-        why = await _until_served(engine, told)
-        if not why and not told.is_set():
-            words = f"sotd: serving {hosting.path} for the comm home {home.path}"
-            print(visible(words), file=sys.stderr, flush=True)  # noqa: T201  (as above)
+        error = await _until_served(engine, stop)
+        if not error and not stop.is_set():
+            message = f"sotd: serving {hosting.path} for the comm home {home.path}"
+            print(visible(message), file=sys.stderr, flush=True)  # noqa: T201  (the startup message for the user)
             manager.say("READY=1")
-            watching = [asyncio.create_task(_until_lost(hosting, told), name="sotd-lock")]
+            watchers = [asyncio.create_task(_until_lost(hosting, stop), name="sotd-lock")]
             if while_rows:
-                watching.append(asyncio.create_task(until_needless(engine, told), name="sotd-rows"))
-            await manager.keep_alive(told)
-            for one in watching:
-                one.cancel()
+                watchers.append(asyncio.create_task(until_needless(engine, stop), name="sotd-rows"))
+            await manager.keep_alive(stop)
+            for task in watchers:
+                task.cancel()
             if not hosting.still_hosts():
-                why = f"{paths.daemon_lock(os.environ)} is gone, or another's: this daemon ends, before there are two"
+                error = f"{paths.daemon_lock(os.environ)} is gone, or another's: this daemon ends, before there are two"
         manager.say("STOPPING=1")
     await log.end(writing)
-    return why
+    return error
 
 
-async def _until_lost(hosting: Hosting, told: asyncio.Event) -> None:
-    """Give the word to end when the lock keeps nobody out any more: its folder was removed, and perhaps made anew."""
+async def _until_lost(hosting: Hosting, stop: asyncio.Event) -> None:
+    """Set `stop` when the daemon lock no longer excludes others, because its folder was removed or recreated."""
     disk = Executor("sotd-lock")
     try:
-        while await disk.run(hosting.still_hosts):  # noqa: ASYNC110  (of a file nobody tells)
+        while await disk.run(hosting.still_hosts):  # noqa: ASYNC110  (there is no event for this file)
             await asyncio.sleep(LOCK_SECS)
-        told.set()
+        stop.set()
     finally:
         await disk.close(1.0)
 
 
-async def until_needless(engine: Engine, told: asyncio.Event, needless_secs: float = NEEDLESS_SECS) -> None:
-    """Give the word to end once no row has run, no window was open and the user was not away for so many seconds."""
+async def until_needless(engine: Engine, stop: asyncio.Event, idle_secs: float = NEEDLESS_SECS) -> None:
+    """Set `stop` after `idle_secs` without a running row, an open window or away mode."""
     clock = asyncio.get_running_loop().time
-    last = clock()
-    while clock() - last < needless_secs:
-        await asyncio.sleep(needless_secs / 10)
+    last_needed = clock()
+    while clock() - last_needed < idle_secs:
+        await asyncio.sleep(idle_secs / 10)
         if engine.windows or needs_daemon(engine.fleet):
-            last = clock()
-    told.set()
+            last_needed = clock()
+    stop.set()
 
 
-async def _until_served(engine: Engine, told: asyncio.Event) -> str:
-    """Wait until the socket is listened on; return why it is not, "" also when there was a signal before."""
+async def _until_served(engine: Engine, stop: asyncio.Event) -> str:
+    """Wait until the control socket is listening. Return the error, or "" on success or after a signal."""
     changed = asyncio.Event()
-    unheard = engine.listen(changed.set)
+    unsubscribe = engine.listen(changed.set)
     try:
-        while not told.is_set():
+        while not stop.is_set():
             changed.clear()
             if engine.server is not None and engine.server.ready.is_set():
                 return ""
-            for fault in engine.fleet.faults:
-                if fault.duty == "socket":
-                    return fault.sentence.partition("; next try")[0]
-            await until_any(changed, told, engine.serving)
+            for failure in engine.fleet.faults:
+                if failure.duty == "socket":
+                    return failure.sentence.partition("; next try")[0]
+            await until_any(changed, stop, engine.serving)
     finally:
-        unheard()
+        unsubscribe()
     return ""
 
 
 class Manager:
-    """A service manager that wants to be told (sd_notify(3)); without one, nothing is said."""
+    """Sends sd_notify(3) status messages to the service manager, if there is one."""
 
     def __init__(self, environ: MutableMapping[str, str]) -> None:
-        """Take its variables out of the environment: they are for this process alone, and never for a row."""
+        """Read the manager's variables and remove them from the environment, so that rows do not inherit them."""
         address = environ.pop("NOTIFY_SOCKET", "")
         period, pid = environ.pop("WATCHDOG_USEC", ""), environ.pop("WATCHDOG_PID", "")
         self._address = "\0" + address[1:] if address.startswith("@") else address
         is_ours = not pid or pid == str(os.getpid())
         self._period_s = int(period) / 1e6 if is_ours and period.isdecimal() else 0.0
 
-    def say(self, word: str) -> None:
-        """Tell it one thing; one that does not listen is not waited for."""
+    def say(self, message: str) -> None:
+        """Send one status message without blocking. Errors are ignored."""
         if self._address[:1] not in {"/", "\0"}:
             return
-        with suppress(OSError), sockets.socket(sockets.AF_UNIX, sockets.SOCK_DGRAM) as one:
-            one.setblocking(False)
-            one.sendto(word.encode(), self._address)
+        with suppress(OSError), sockets.socket(sockets.AF_UNIX, sockets.SOCK_DGRAM) as sock:
+            sock.setblocking(False)
+            sock.sendto(message.encode(), self._address)
 
-    async def keep_alive(self, told: asyncio.Event) -> None:
-        """Tell it, twice in each of its periods, that the loop goes round, until the event comes."""
+    async def keep_alive(self, stop: asyncio.Event) -> None:
+        """Send a watchdog ping twice per watchdog period until `stop` is set."""
         pause = self._period_s / 2 or None
-        while not told.is_set():
-            await until(told, pause)
-            if not told.is_set():
+        while not stop.is_set():
+            await until(stop, pause)
+            if not stop.is_set():
                 self.say("WATCHDOG=1")
 
 
 class _Log:
-    """The daemon's log, `sotd.log`: every line of the engine's own log, as it comes."""
+    """Copies every line of the engine's event log to `sotd.log` as it arrives."""
 
     def __init__(self, home: Home, engine: Engine) -> None:
         self._home, self._engine = home, engine
@@ -210,7 +210,7 @@ class _Log:
             self._changed.clear()
 
     async def end(self, writing: asyncio.Task[None]) -> None:
-        """Write what is left, and end."""
+        """Cancel the writer task, write the remaining lines, and close the thread."""
         writing.cancel()
         with suppress(asyncio.CancelledError):
             await writing
@@ -222,6 +222,6 @@ class _Log:
         if not lines:
             return
         path = paths.daemon_log(os.environ)
-        with suppress(SotError):  # a full disk: the lines come with the next ones
+        with suppress(SotError):  # a full disk: these lines are retried with the next ones
             await self._disk.run(lambda: event_log.append_to(self._home, path, lines))
             self._written = lines[-1].number

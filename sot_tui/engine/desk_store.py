@@ -1,9 +1,9 @@
-"""What the dashboard keeps for the person: which messages were opened, the drafts, and the sheets an editor works on.
+"""Stores the user's window state: which messages were opened, drafts, and temporary editor files.
 
-All of it is ours alone and lies under the state root, in `tui/`, in one folder for each comm home; nothing of it enters
-a comm home. Folders are 0700, files 0600. A draft is one file, replaced in one step, so that two dashboards do not take
-each other's. A mark names a line by its number and its hash, so that a new or a cut-back inbox never passes a stranger
-off as opened; a mark that is lost only shows a message as new again.
+Everything is private to sot-tui and is stored under the state root, in `tui/`, with one folder per comm home. Nothing
+is written to a comm home. Folders are 0700, files 0600. Each draft is one file, replaced atomically, so that two
+dashboards do not overwrite each other's drafts. An opened mark identifies a message by line number and hash, so a new
+or truncated inbox never shows a different message as opened. A lost mark only makes a message look new again.
 """
 
 from __future__ import annotations
@@ -31,20 +31,20 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import Letter
 
 MARKS_LIMIT = 20_000
-"""Marks that are kept, the newest ones; about a mebibyte."""
+"""How many of the newest opened marks are kept; about a mebibyte."""
 DRAFT_CHARS = 1_000_000
-"""Characters of a draft that can be kept; what is longer belongs in a file that a session can read."""
+"""The longest draft that can be saved. Longer text belongs in a file that a session can read."""
 DRAFTS_LIMIT = 500
-"""Drafts that are read; a person has a few."""
+"""The most drafts that are loaded; a user normally has a few."""
 SHEET_BYTES = 1 << 22
-"""Bytes of a sheet that are taken back from an editor."""
+"""The largest file that is read back from an editor."""
 _FILE_BYTES = 1 << 23
-"""Bytes of a file of ours that are read; each sign of a draft may be six of them."""
+"""The most bytes read from a state file. One character of a draft can take six bytes."""
 _SHEET = "message.txt"
 
 
 class DeskStore:
-    """The folder of one comm home. Its methods block, and each may be called from any thread."""
+    """The stored window state for one comm home. Methods block, and may be called from any thread."""
 
     def __init__(self, home: Home, own_state: str) -> None:
         self._home = home
@@ -57,17 +57,20 @@ class DeskStore:
         self._waiting_stamp: tuple[int, ...] = ()
         self._swept = False
         self.only_looks = False
-        """Whether nothing may be written, not even tidied."""
+        """If set, nothing is written, not even for cleanup."""
 
     def carry_over(self) -> None:
-        """Take over what was kept under this comm home's earlier paths; raises OSError, and then the rest stays."""
+        """Move in the drafts and opened marks stored under this comm home's earlier paths.
+
+        Raises OSError, in which case the remaining files stay where they are.
+        """
         for folder, old in former_names.desks(self._home, self._base).items():
             if folder == self.folder or not former_names.leads_here(self._home, self._base, old):
                 continue
             self._make_folder(f"{self.folder}/drafts")
             for name in self._disk.listdir(f"{folder}/drafts") if self._disk.exists(f"{folder}/drafts") else ():
                 if isinstance(draft := self._draft_at(f"{folder}/drafts/{name}"), KeptDraft):
-                    while self._disk.exists(self._draft_path(draft.slot)):  # both stay, as those of two windows do
+                    while self._disk.exists(self._draft_path(draft.slot)):  # keep both drafts, as with two windows
                         draft = replace(draft, slot=f"{draft.slot}#")
                     self._write_draft(draft)
                     self._disk.flush_folder(f"{self.folder}/drafts")
@@ -78,22 +81,21 @@ class DeskStore:
                     self._marks = None
                 self._disk.unlink(f"{folder}/opened")
 
-    # -- which messages were opened ----------------------------------------------------------------------------------
+    # -- opened messages -----------------------------------------------------------------------------------------------
 
     def is_opened(self, inbox: str, line: int, mark: str) -> bool:
-        """Tell whether the person has opened a message."""
         with self._lock:
             return (inbox, line, mark) in self._loaded_marks()
 
-    def mark_opened(self, letter: Letter) -> str:
-        """Mark a message as opened; return what went wrong, or nothing. The mark holds here in either case."""
-        key = (letter.inbox, letter.line, letter.mark)
+    def mark_opened(self, message: Letter) -> str:
+        """Mark a message as opened; return the error, if any. The mark is kept in memory even if saving fails."""
+        key = (message.inbox, message.line, message.mark)
         with self._lock:
             marks = self._loaded_marks()
             if key in marks:
                 return ""
             marks[key] = None
-            self._change_waiting(letter.inbox, (), (Waits(letter.line, letter.mark, letter.at),))
+            self._change_waiting(message.inbox, (), (Waits(message.line, message.mark, message.at),))
             try:
                 self._make_folder(self.folder)
                 self._append(f"{self.folder}/opened", _mark_line(key))
@@ -103,46 +105,48 @@ class DeskStore:
                 return f"that this message was opened could not be kept: {error.strerror}"
         return ""
 
-    # -- which messages to the person were listed, and not opened ------------------------------------------------------
+    # -- messages to the user that were listed but not opened ----------------------------------------------------------
 
     def waiting(self, handle: str) -> tuple[Waits, ...]:
-        """Return the messages to a handle that were listed and are not opened, in the order of their lines."""
+        """Return the messages to a handle that were listed but not opened, in inbox order."""
         with self._lock:
             return tuple(self._loaded_waiting().get(handle, {}).values())
 
     def all_waiting(self) -> dict[str, tuple[Waits, ...]]:
-        """Return the same for every handle that has any."""
+        """Return the listed but unopened messages of every handle that has any."""
         with self._lock:
-            return {handle: tuple(waits.values()) for handle, waits in self._loaded_waiting().items()}
+            return {handle: tuple(messages.values()) for handle, messages in self._loaded_waiting().items()}
 
-    def let_wait(self, handle: str, letters: Iterable[Letter]) -> str:
-        """Keep that these messages are listed, where they are to the person and not opened; return what went wrong."""
+    def let_wait(self, handle: str, messages: Iterable[Letter]) -> str:
+        """Record the listed messages that are addressed to the user and not yet opened. Return the error, if any."""
         with self._lock:
             marks = self._loaded_marks()
-            fresh = [
-                Waits(one.line, one.mark, one.at)
-                for one in letters
-                if one.kind is Kind.DIRECTED and (one.inbox, one.line, one.mark) not in marks
+            added = [
+                Waits(message.line, message.mark, message.at)
+                for message in messages
+                if message.kind is Kind.DIRECTED and (message.inbox, message.line, message.mark) not in marks
             ]
-            return self._change_waiting(handle, fresh, ())
+            return self._change_waiting(handle, added, ())
 
-    def let_wait_no_more(self, handle: str, gone: Iterable[Waits]) -> str:
-        """Forget messages that are not in the inbox any more, or that the cursor has not passed after all."""
+    def let_wait_no_more(self, handle: str, removed: Iterable[Waits]) -> str:
+        """Forget unopened messages that have left the inbox, or that the cursor has not passed after all."""
         with self._lock:
-            return self._change_waiting(handle, (), gone)
+            return self._change_waiting(handle, (), removed)
 
-    def _change_waiting(self, handle: str, fresh: Iterable[Waits], gone: Iterable[Waits]) -> str:
-        """Change what waits for a handle, and keep it; where it cannot be kept it holds here all the same."""
-        whole = self._loaded_waiting()
-        was = whole.get(handle, {})
-        rows = was | {(one.line, one.mark): one for one in fresh}
-        for one in gone:
-            rows.pop((one.line, one.mark), None)
-        if rows.keys() == was.keys():
+    def _change_waiting(self, handle: str, added: Iterable[Waits], removed: Iterable[Waits]) -> str:
+        """Update and save a handle's unopened messages. The change is kept in memory even if saving fails."""
+        by_handle = self._loaded_waiting()
+        previous = by_handle.get(handle, {})
+        updated = previous | {(message.line, message.mark): message for message in added}
+        for message in removed:
+            updated.pop((message.line, message.mark), None)
+        if updated.keys() == previous.keys():
             return ""
-        whole[handle] = dict(sorted(rows.items()))
+        by_handle[handle] = dict(sorted(updated.items()))
         try:
-            unopened_mail.write(self._home, self._base, {name: list(each.values()) for name, each in whole.items()})
+            unopened_mail.write(
+                self._home, self._base, {name: list(messages.values()) for name, messages in by_handle.items()}
+            )
         except Unreadable as error:
             return f"which messages you have not opened could not be kept: {error.sentence}"
         finally:
@@ -150,29 +154,29 @@ class DeskStore:
         return ""
 
     def _loaded_waiting(self) -> dict[str, dict[tuple[int, str], Waits]]:
-        """Return what waits; when another dashboard has written it since, as it stands now."""
-        found = self._stamp_of(f"{self._base}/{unopened_mail.FILE}")
-        if self._waiting is None or found != self._waiting_stamp:
-            kept = unopened_mail.read(self._home, self._base)
-            self._waiting = {name: {(row.line, row.mark): row for row in rows} for name, rows in kept.items()}
-            self._waiting_stamp = found
+        """Return the unopened messages, reloading the file if another dashboard has changed it."""
+        signature = self._stamp_of(f"{self._base}/{unopened_mail.FILE}")
+        if self._waiting is None or signature != self._waiting_stamp:
+            stored = unopened_mail.read(self._home, self._base)
+            self._waiting = {name: {(row.line, row.mark): row for row in rows} for name, rows in stored.items()}
+            self._waiting_stamp = signature
         return self._waiting
 
     def _stamp_of(self, path: str) -> tuple[int, ...]:
         try:
-            found = self._disk.stat(path)
+            file_stat = self._disk.stat(path)
         except OSError:
             return ()
-        return (found.st_ino, found.st_size, found.st_mtime_ns)
+        return (file_stat.st_ino, file_stat.st_size, file_stat.st_mtime_ns)
 
     def _loaded_marks(self) -> dict[tuple[str, int, str], None]:
         if self._marks is None:
             data = self._read(f"{self.folder}/opened")
-            found = [key for line in data.decode("utf-8", "replace").split("\n") if (key := _mark_of(line))]
-            self._marks = dict.fromkeys(found)
-            untidy = len(found) > MARKS_LIMIT or (data and not data.endswith(b"\n"))
-            if untidy and not self.only_looks:
-                with suppress(OSError):  # too many, or a torn last line: it stays so until the next start
+            keys = [key for line in data.decode("utf-8", "replace").split("\n") if (key := _mark_of(line))]
+            self._marks = dict.fromkeys(keys)
+            needs_rewrite = len(keys) > MARKS_LIMIT or (data and not data.endswith(b"\n"))
+            if needs_rewrite and not self.only_looks:
+                with suppress(OSError):  # too many marks, or an incomplete last line: retried at the next start
                     self._write_marks(self._marks)
         return self._marks
 
@@ -184,7 +188,7 @@ class DeskStore:
     # -- drafts --------------------------------------------------------------------------------------------------------
 
     def drafts(self) -> Drafts:
-        """Return every draft that is kept, the oldest first; a file that is none is named and left alone."""
+        """Return all saved drafts, oldest first. A file that is not a valid draft is reported and left alone."""
         folder = f"{self.folder}/drafts"
         try:
             names = sorted(name for name in self._disk.listdir(folder) if name.endswith(".json"))
@@ -192,20 +196,20 @@ class DeskStore:
             return Drafts()
         except OSError as error:
             return Drafts(faults=(f"the drafts in {folder} could not be read: {error.strerror}",))
-        found: list[KeptDraft] = []
-        faults: list[str] = []
+        loaded: list[KeptDraft] = []
+        errors: list[str] = []
         for name in names[:DRAFTS_LIMIT]:
             draft = self._draft_at(f"{folder}/{name}")
             if isinstance(draft, str):
-                faults.append(draft)
+                errors.append(draft)
             else:
-                found.append(draft)
+                loaded.append(draft)
         if len(names) > DRAFTS_LIMIT:
-            faults.append(f"{folder} holds {len(names)} drafts; {DRAFTS_LIMIT} of them are shown")
-        return Drafts(tuple(sorted(found, key=lambda draft: (draft.at, draft.slot))), tuple(faults))
+            errors.append(f"{folder} holds {len(names)} drafts; {DRAFTS_LIMIT} of them are shown")
+        return Drafts(tuple(sorted(loaded, key=lambda draft: (draft.at, draft.slot))), tuple(errors))
 
     def keep(self, draft: KeptDraft) -> str:
-        """Keep a draft in the place of the one of its slot; return what went wrong, or nothing."""
+        """Save a draft, replacing the one in its slot. Return the error, if any."""
         if len(draft.text) > DRAFT_CHARS:
             return f"this draft is not kept: it is longer than {DRAFT_CHARS} characters"
         try:
@@ -216,7 +220,7 @@ class DeskStore:
         return ""
 
     def drop(self, slot: str) -> str:
-        """Remove the draft of a slot; return what went wrong, or nothing."""
+        """Delete the draft in a slot. Return the error, if any."""
         try:
             JsonFile(self._disk, self._draft_path(slot)).refuse_if_newer()
             self._disk.unlink(self._draft_path(slot))
@@ -227,7 +231,7 @@ class DeskStore:
         return ""
 
     def _draft_at(self, path: str) -> KeptDraft | str:
-        """Return the draft in a file, or why there is none."""
+        """Return the draft in a file, or an error message."""
         try:
             return JsonFile(self._disk, path, _FILE_BYTES).read(_parse_draft)
         except stored_format.Newer as error:
@@ -243,49 +247,56 @@ class DeskStore:
     def _draft_path(self, slot: str) -> str:
         return f"{self.folder}/drafts/{_hash(slot)}.json"
 
-    # -- sheets for an editor ------------------------------------------------------------------------------------------
+    # -- editor files --------------------------------------------------------------------------------------------------
 
     def lay_out(self, data: bytes) -> Sheet:
-        """Write a private file for an editor, in a folder of its own: what an editor leaves beside it goes with it."""
-        sheets = f"{self.folder}/sheets"
+        """Write a private file for an editor.
+
+        It gets its own folder, so that swap and backup files are removed with it.
+        """
+        editor_folder = f"{self.folder}/sheets"
         try:
-            self._make_folder(sheets)
-            self._sweep(sheets)
-            folder = f"{sheets}/{self._home.procs.pid()}-{self._home.procs.serial()}"
+            self._make_folder(editor_folder)
+            self._sweep(editor_folder)
+            folder = f"{editor_folder}/{self._home.procs.pid()}-{self._home.procs.serial()}"
             self._disk.mkdir(folder)
             self._disk.put(f"{folder}/{_SHEET}", data)
         except OSError as error:
             return Sheet(fault=f"there is no file to open an editor with: {error.strerror}")
         return Sheet(f"{folder}/{_SHEET}")
 
-    def take_up(self, sheet: Sheet) -> Body:
-        """Return what an editor left in a sheet, and remove the sheet; one that cannot be taken back stays."""
-        path = os.path.normpath(sheet.path)
-        if path != sheet.path or os.path.dirname(os.path.dirname(path)) != os.path.normpath(f"{self.folder}/sheets"):
-            # It names a folder that is removed, and may come from another process.
-            return Body(fault=f"this is no sheet of this engine: {sheet.path}")
+    def take_up(self, editor_file: Sheet) -> Body:
+        """Return the text that an editor saved, and remove the file. A file that cannot be read back is kept."""
+        path = os.path.normpath(editor_file.path)
+        if path != editor_file.path or os.path.dirname(os.path.dirname(path)) != os.path.normpath(
+            f"{self.folder}/sheets"
+        ):
+            # The path may come from another process, and its folder is about to be removed.
+            return Body(fault=f"this is no sheet of this engine: {editor_file.path}")
         try:
-            data = self._head(sheet.path, SHEET_BYTES + 1)
+            data = self._head(editor_file.path, SHEET_BYTES + 1)
         except OSError as error:
-            return Body(fault=f"what the editor wrote could not be read ({error.strerror}): {sheet.path}")
+            return Body(fault=f"what the editor wrote could not be read ({error.strerror}): {editor_file.path}")
         if len(data) > SHEET_BYTES:
-            return Body(fault=f"what the editor wrote is longer than {SHEET_BYTES} bytes; it stays in {sheet.path}")
-        self._remove(os.path.dirname(sheet.path))
+            return Body(
+                fault=f"what the editor wrote is longer than {SHEET_BYTES} bytes; it stays in {editor_file.path}"
+            )
+        self._remove(os.path.dirname(editor_file.path))
         text = data.decode("utf-8", "replace").replace("\r\n", "\n").removesuffix("\n")
         return Body(text, len(text))
 
-    def _sweep(self, sheets: str) -> None:
-        """Remove, once, the sheets of dashboards that are gone."""
+    def _sweep(self, editor_folder: str) -> None:
+        """Remove the editor files of dashboards that have exited. Runs only once."""
         if self._swept:
             return
         self._swept = True
-        for name in self._disk.listdir(sheets):
+        for name in self._disk.listdir(editor_folder):
             pid = name.partition("-")[0]
             if pid.isdecimal() and self._home.procs.start_of(int(pid)) is None:
-                self._remove(f"{sheets}/{name}")
+                self._remove(f"{editor_folder}/{name}")
 
     def _remove(self, folder: str) -> None:
-        with suppress(OSError):  # a folder that an editor made in it stays, closed
+        with suppress(OSError):  # if the editor created a subfolder, the folder stays, still private
             for name in self._disk.listdir(folder):
                 self._disk.unlink(f"{folder}/{name}")
             self._disk.rmdir(folder)
@@ -293,14 +304,14 @@ class DeskStore:
     # -- files ---------------------------------------------------------------------------------------------------------
 
     def _make_folder(self, path: str) -> None:
-        """Make a folder and those above it, each 0700."""
+        """Create a folder and its parents, each with mode 0700."""
         try:
             self._disk.mkdir(path)
         except FileExistsError:
             return
         except FileNotFoundError:
             self._make_folder(os.path.dirname(path))
-            with suppress(FileExistsError):  # another dashboard was first
+            with suppress(FileExistsError):  # another dashboard created it first
                 self._disk.mkdir(path)
         if path == self.folder:
             self._replace(
@@ -308,7 +319,7 @@ class DeskStore:
             )
 
     def _read(self, path: str) -> bytes:
-        """Return what a file of ours holds; nothing when there is none, or it cannot be read."""
+        """Return the contents of a state file, or b"" if it is missing or unreadable."""
         try:
             return self._head(path, _FILE_BYTES)
         except OSError:
@@ -329,12 +340,12 @@ class DeskStore:
             self._disk.close(descriptor)
 
     def _replace(self, path: str, data: bytes) -> None:
-        draft = f"{path}.{self._home.procs.pid()}.{self._home.procs.serial()}"
-        self._disk.replace(draft, path, data)
+        temp_path = f"{path}.{self._home.procs.pid()}.{self._home.procs.serial()}"
+        self._disk.replace(temp_path, path, data)
 
 
 def _key(home: Home) -> str:
-    """Return the name of a comm home's folder: two ways to the same home are one home."""
+    """Return the folder name for a comm home: a hash of its real path, so that symlinks to it share the folder."""
     return _hash(home.disk.real_path(home.path))
 
 
@@ -356,5 +367,5 @@ def _parse_draft(fields: dict[str, Any]) -> KeptDraft:
     slot, to, text, about, refused, at = (
         expect(str, fields[key]) for key in ("slot", "to", "text", "about", "refused", "at")
     )
-    left = tuple(map(str, expect(list, fields["left"])))
-    return KeptDraft(slot, to, text, about, refused, fields.get("to_all") is True, left, at)
+    unreached = tuple(map(str, expect(list, fields["left"])))
+    return KeptDraft(slot, to, text, about, refused, fields.get("to_all") is True, unreached, at)

@@ -1,8 +1,9 @@
-"""The two facts that the daemon writes for sessions whose hooks do not: `dialog` and `resumed`.
+"""Writes the `dialog` and `resumed` facts to the registry for sessions whose hooks do not.
 
-The list here does not need them; other machines and other clients have nothing else. A dialog of a working Claude Code
-row is stamped, as the contract asks. Its end is stamped for every session of which it is known, for no hook runs after
-a "No" or an Esc. Each has to stand for a moment first: a hook comes before its dialog.
+The local list does not need these facts, but other machines and clients have no other source. A dialog in a working
+Claude Code row is recorded, as the contract requires. The end of a dialog is recorded for every session where it is
+detected, because no hook runs after "No" or Esc. Each change must persist briefly first, because a hook fires before
+its dialog is drawn.
 """
 
 from __future__ import annotations
@@ -33,65 +34,70 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Agent, Fleet
 
 STAND_SECS = 0.7
-"""Seconds for which a difference stands before it is written."""
+"""How long a change must persist before it is written."""
 
 RETRY_SECS = 5.0
 
 
 def owed(fleet: Fleet, waited: set[str]) -> dict[Agent, Said]:
-    """Return what the entries lack; `waited` keeps the handles whose agents were seen to wait at the stamped dialog."""
-    found: dict[Agent, Said] = {}
+    """Return the `dialog` and `resumed` facts that registry entries are missing.
+
+    `waited` is updated in place: it holds the handles whose agents were seen waiting at the recorded dialog.
+    """
+    missing: dict[Agent, Said] = {}
     waited &= {handle for handle in waited if handle in fleet.agents and fleet.agents[handle].fact == "dialog"}
     if fleet.registry.reading is not Reading.PRESENT or not (fleet.rows or fleet.sessions or fleet.links):
-        return found
-    for one in fleet.agents.values():
-        if one.fact not in {"floor", "dialog"}:
+        return missing
+    for agent in fleet.agents.values():
+        if agent.fact not in {"floor", "dialog"}:
             continue
-        known, row = rules.evidence_of(fleet, one), rules.row_of(fleet, one)
-        said, is_read = known.spoken, row is not None and catalog.table_of(row.agent).woken
-        if said.asks or known.screen.asks:
-            waited.add(one.handle)
-            if is_read and one.fact == "floor" and not known.ended:
-                found[one] = Said(Verb.DIALOG, (known.screen.says or said.says)[:LINE_LIMIT])
-        elif one.fact == "dialog":
-            newer = one.handle in waited or said.since >= (seconds_of(one.status_at) or 0.0)
-            has_stopped = bool(said.state) and not said.unsure and newer
-            if has_stopped or known.ended or known.link.gone or (is_read and known.screen.source):
-                found[one] = Said(Verb.RESUMED)
-    return found
+        evidence, row = rules.evidence_of(fleet, agent), rules.row_of(fleet, agent)
+        report, is_screen_read = evidence.spoken, row is not None and catalog.table_of(row.agent).woken
+        if report.asks or evidence.screen.asks:
+            waited.add(agent.handle)
+            if is_screen_read and agent.fact == "floor" and not evidence.ended:
+                missing[agent] = Said(Verb.DIALOG, (evidence.screen.says or report.says)[:LINE_LIMIT])
+        elif agent.fact == "dialog":
+            newer = agent.handle in waited or report.since >= (seconds_of(agent.status_at) or 0.0)
+            has_stopped = bool(report.state) and not report.unsure and newer
+            if has_stopped or evidence.ended or evidence.link.gone or (is_screen_read and evidence.screen.source):
+                missing[agent] = Said(Verb.RESUMED)
+    return missing
 
 
-async def keep(core: Core, well: Callable[[], None]) -> None:
-    """Write what is owed, for ever."""
+async def keep(core: Core, mark_healthy: Callable[[], None]) -> None:
+    """Write missing dialog facts to the registry whenever the fleet changes, until cancelled."""
     changed, waited = asyncio.Event(), set[str]()
-    unheard = core.listen(changed.set)
+    unsubscribe = core.listen(changed.set)
     try:
         while True:
             changed.clear()
             before = owed(core.fleet, waited)
             await asyncio.sleep(STAND_SECS)
-            for one, said in owed(core.fleet, waited).items() if before else ():
-                if before.get(one) == said:
-                    await _write(core, one, said)
-            well()
+            for agent, fact in owed(core.fleet, waited).items() if before else ():
+                if before.get(agent) == fact:
+                    await _write(core, agent, fact)
+            mark_healthy()
             if not before:
                 await changed.wait()
     finally:
-        unheard()
+        unsubscribe()
 
 
-async def _write(core: Core, one: Agent, said: Said) -> None:
+async def _write(core: Core, agent: Agent, fact: Said) -> None:
     def edit(entry: dict[str, Any], now: Stamp) -> dict[str, Any] | None:
-        is_as_seen = registry_entry.agent(one.handle, entry) == one  # else a hook has spoken since
-        return facts.apply(entry, said.verb, said.text, "", now) if is_as_seen else None
+        is_unchanged = (
+            registry_entry.agent(agent.handle, entry) == agent
+        )  # otherwise a hook has updated the entry since
+        return facts.apply(entry, fact.verb, fact.text, "", now) if is_unchanged else None
 
     await core.may_write.wait()
-    write = partial(stamping.write, core.home, one.handle, None, edit, Wait.TOUCH)
-    written = await core.written("our own write (a dialog)", write)
+    write = partial(stamping.write, core.home, agent.handle, None, edit, Wait.TOUCH)
+    result = await core.written("our own write (a dialog)", write)
     core.look_hint.set()
-    if isinstance(written, registry.NotWritten):
-        core.tell(Happened(What.WAKE, f"@{one.handle}: its dialog was not stamped: {written.sentence}", good=False))
+    if isinstance(result, registry.NotWritten):
+        core.tell(Happened(What.WAKE, f"@{agent.handle}: its dialog was not stamped: {result.sentence}", good=False))
         await asyncio.sleep(RETRY_SECS)
     else:
-        words = "its dialog is gone" if said.text is None else f"a dialog waits on you: {said.text}"
-        core.tell(Happened(What.WAKE, f"@{one.handle}: {words}"))
+        message = "its dialog is gone" if fact.text is None else f"a dialog waits on you: {fact.text}"
+        core.tell(Happened(What.WAKE, f"@{agent.handle}: {message}"))

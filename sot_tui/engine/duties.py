@@ -1,8 +1,7 @@
-"""The supervisor of the engine's duties.
+"""Runs the engine's background services, and provides small asyncio helpers.
 
-Everything the engine runs is a named duty in one task group. A duty that raises, or that ends though it should go on,
-is started again after a pause that grows, and what went wrong stands in the fleet until the duty works again: never a
-silent task, never the end of the dashboard.
+All services are named tasks in one task group. A service that raises or returns is restarted with exponential backoff,
+and its error stays in the fleet until it recovers. No task fails silently, and none takes the dashboard down.
 """
 
 from __future__ import annotations
@@ -20,58 +19,56 @@ if TYPE_CHECKING:
     from sot_tui.engine.next_fleet import Event
 
 FIRST_PAUSE = 0.5
-"""Seconds before a duty is started again the first time; each fault in a row doubles them."""
+"""Seconds before the first restart of a service. Each consecutive failure doubles the delay."""
 LONGEST_PAUSE = 30.0
-"""Seconds that the pause grows to."""
 
 
 class Duties:
-    """The running duties of one engine, which owns the task group they are in."""
+    """Starts an engine's services and restarts those that fail. The engine owns the task group."""
 
-    def __init__(self, group: asyncio.TaskGroup, clock: Clock, tell: Callable[[Event], None]) -> None:
+    def __init__(self, group: asyncio.TaskGroup, clock: Clock, apply_event: Callable[[Event], None]) -> None:
         self._group = group
         self._clock = clock
-        self._tell = tell
+        self._tell = apply_event
         self._tasks: list[asyncio.Task[None]] = []
 
-    def start(self, name: str, duty: Callable[[Callable[[], None]], Awaitable[None]]) -> None:
-        """Run `duty` for ever. It is given a function to call whenever a round of its work has gone well."""
-        self._tasks.append(self._group.create_task(self._keep(name, duty), name=f"sot-{name}"))
+    def start(self, name: str, service: Callable[[Callable[[], None]], Awaitable[None]]) -> None:
+        """Run a service until stopped. The service receives a `mark_healthy` callback to call after each good round."""
+        self._tasks.append(self._group.create_task(self._keep(name, service), name=f"sot-{name}"))
 
     def stop(self) -> None:
-        """End every duty."""
         for task in self._tasks:
             task.cancel()
 
-    async def _keep(self, name: str, duty: Callable[[Callable[[], None]], Awaitable[None]]) -> None:
+    async def _keep(self, name: str, service: Callable[[Callable[[], None]], Awaitable[None]]) -> None:
         pause = FIRST_PAUSE
 
-        def well() -> None:
+        def mark_healthy() -> None:
             nonlocal pause
             pause = FIRST_PAUSE
             self._tell(Mended(name))
 
         while True:
             try:
-                await duty(well)
-                words = "it ended"
-            except SotError as fault:
-                words = fault.sentence
-            except Exception as fault:  # noqa: BLE001  (the supervisor: whatever it is, a person is told)
-                words = _words(fault)
-            self._tell(Faulted(name, f"{words}; next try in {pause:g} s", self._clock.now()))
+                await service(mark_healthy)
+                message = "it ended"
+            except SotError as error:
+                message = error.sentence
+            except Exception as error:  # noqa: BLE001  (any error is shown to the user)
+                message = _words(error)
+            self._tell(Faulted(name, f"{message}; next try in {pause:g} s", self._clock.now()))
             await asyncio.sleep(pause)
             pause = min(LONGEST_PAUSE, pause * 2)
 
 
-def _words(fault: Exception) -> str:
-    """Return what went wrong, as the system says it where it was the system."""
-    said_by_system = isinstance(fault, OSError) and fault.strerror
-    return told_by(fault) if said_by_system else f"{type(fault).__name__}: {fault}"
+def _words(error: Exception) -> str:
+    """Return an exception's message, using the operating system's wording for an OSError."""
+    is_os_error = isinstance(error, OSError) and error.strerror
+    return told_by(error) if is_os_error else f"{type(error).__name__}: {error}"
 
 
 async def until(event: asyncio.Event, seconds: float | None) -> bool:
-    """Wait for an event, at most so long; tell whether it came."""
+    """Wait for an event for at most `seconds`. Return whether it was set."""
     try:
         async with asyncio.timeout(seconds):
             return await event.wait()
@@ -80,7 +77,6 @@ async def until(event: asyncio.Event, seconds: float | None) -> bool:
 
 
 async def until_any(*events: asyncio.Event) -> None:
-    """Wait for the first of some events."""
     waits = [asyncio.create_task(event.wait()) for event in events]
     try:
         await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
@@ -90,7 +86,7 @@ async def until_any(*events: asyncio.Event) -> None:
 
 
 async def give_up(*tasks: asyncio.Task[object]) -> None:
-    """Cancel tasks and wait for their ends, whatever those are."""
+    """Cancel tasks and wait for them to finish, ignoring their results and exceptions."""
     for task in tasks:
         task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)

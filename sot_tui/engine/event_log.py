@@ -1,7 +1,8 @@
 """The event log: what the engine did and decided, in order.
 
-Every event passes `Core.tell`; `told` decides which ones get a line. The newest lines stay in memory, and all are
-appended to a private file under the state root that is rotated at a fixed size. Lines are plain text, never markup.
+Every event passes through `EngineCore.apply_event`, and `describe_event` decides which ones get a line. The newest
+lines stay in memory, and all are appended to a private file under the state root that is rotated at a fixed size. Lines
+are plain text, never markup.
 """
 
 from __future__ import annotations
@@ -46,9 +47,9 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 MEMORY_LINES = 2000
-"""Lines that are kept in memory, and at most so many that wait for a disk that fails."""
+"""How many lines are kept in memory. Also limits the unwritten lines while the disk is failing."""
 FILE_BYTES = 1 << 20
-"""Bytes of the file at which it is put aside; with the one put aside before, the log never takes more than two."""
+"""The size at which the log file is rotated. One old file is kept, so the log takes at most twice this."""
 
 _ORIGINS = {
     Via.HOST: "in the hosting dashboard",
@@ -59,7 +60,7 @@ _ORIGINS = {
 
 
 class Said(NamedTuple):
-    """A line without its number and moment."""
+    """A log line before it gets its number and timestamp."""
 
     what: What
     text: str
@@ -67,42 +68,42 @@ class Said(NamedTuple):
 
 
 def told(before: Fleet, event: Event, after: Fleet) -> Said | None:
-    """Return the line that an event is worth, seen from the fleets before and after it; None when it is worth none."""
+    """Return the log line for an event, given the fleets before and after it, or None if it needs no line."""
     match event:
-        case Happened(what, text, good):
-            return Said(what, text, good)
-        case Faulted(duty, sentence):
-            known = any((fault.duty, fault.sentence) == (duty, sentence) for fault in before.faults)
-            return None if known else Said(What.DUTY, f"{duty}: {sentence}", good=False)
-        case Mended(duty):
-            failed = any(fault.duty == duty for fault in before.faults)
-            return Said(What.DUTY, f"{duty}: it works again") if failed else None
-        case RegistryUnread(_, why, _):
-            known = before.registry.reading is Reading.UNREADABLE and before.registry.why == why
-            return None if known else Said(What.REGISTRY, f"it could not be read: {why}", good=False)
+        case Happened(topic, text, good):
+            return Said(topic, text, good)
+        case Faulted(service, message):
+            known = any((failure.duty, failure.sentence) == (service, message) for failure in before.faults)
+            return None if known else Said(What.DUTY, f"{service}: {message}", good=False)
+        case Mended(service):
+            failed = any(failure.duty == service for failure in before.faults)
+            return Said(What.DUTY, f"{service}: it works again") if failed else None
+        case RegistryUnread(_, reason, _):
+            known = before.registry.reading is Reading.UNREADABLE and before.registry.why == reason
+            return None if known else Said(What.REGISTRY, f"it could not be read: {reason}", good=False)
         case RegistryRead():
-            was = before.registry.reading
-            return Said(What.REGISTRY, "it can be read again") if was is Reading.UNREADABLE else None
+            previous = before.registry.reading
+            return Said(What.REGISTRY, "it can be read again") if previous is Reading.UNREADABLE else None
         case LockLooked():
             return _lock_line(before, after)
-        case StanceIs(stance, why) if (stance, why) != (before.stance, before.stance_why):
-            return Said(What.ENGINE, why or f"started, watching {after.home}")
+        case StanceIs(role, reason) if (role, reason) != (before.stance, before.stance_why):
+            return Said(What.ENGINE, reason or f"started, watching {after.home}")
         case _:
             return None
 
 
 def _lock_line(before: Fleet, after: Fleet) -> Said | None:
-    was, now = before.lock, after.lock
-    if now.wedged and (not was.wedged or was.record != now.record):
-        who = f" by {now.holder}" if now.holder else ""
-        age = age_text(now.held_s(now.looked_at))
-        verdict = now.verdict or now.phase.value
-        return Said(What.LOCK, f"the registry lock is {now.grip} for {age}{who}: {verdict}", good=False)
-    if was.wedged and not now.wedged:
-        free = now.phase is LockPhase.FREE
-        then = "is free again" if free else f"is held by {now.holder or 'someone else'} now"
-        by = f" by {was.holder or 'an unknown holder'}" if was.grip == "held" else ""
-        return Said(What.LOCK, f"the registry lock that was {was.grip}{by} {then}")
+    previous, current = before.lock, after.lock
+    if current.wedged and (not previous.wedged or previous.record != current.record):
+        who = f" by {current.holder}" if current.holder else ""
+        age = age_text(current.held_s(current.looked_at))
+        verdict = current.verdict or current.phase.value
+        return Said(What.LOCK, f"the registry lock is {current.grip} for {age}{who}: {verdict}", good=False)
+    if previous.wedged and not current.wedged:
+        free = current.phase is LockPhase.FREE
+        then = "is free again" if free else f"is held by {current.holder or 'someone else'} now"
+        by = f" by {previous.holder or 'an unknown holder'}" if previous.grip == "held" else ""
+        return Said(What.LOCK, f"the registry lock that was {previous.grip}{by} {then}")
     return None
 
 
@@ -113,23 +114,23 @@ def describe_origin(origin: Origin) -> str:
 
 
 def of_command(command: Command[Any], result: object, topic: What | None, origin: Origin) -> tuple[Said, ...]:
-    """Return the lines for a result, under its handler's topic. User-only commands name their origin."""
+    """Return the log lines for a command's result, under the handler's topic. User-only commands name their origin."""
     if topic is None:
         return ()
     prefix = f"{describe_origin(origin)}: " if command.is_user_only() else ""
     match result:
-        case BroadcastDone(good, sentence, failed):
-            return (Said(topic, prefix + sentence, good), *(Said(topic, line, good=False) for line in failed))
-        case Recovered(what, sentence):
-            return (Said(topic, prefix + sentence, what is not Recovery.REFUSED),)
-        case Outcome(good, sentence) | RowDone(good, sentence) | PromptOutcome(good, sentence) if sentence:
-            return (Said(topic, prefix + sentence, good),)
+        case BroadcastDone(good, message, failed):
+            return (Said(topic, prefix + message, good), *(Said(topic, line, good=False) for line in failed))
+        case Recovered(status, message):
+            return (Said(topic, prefix + message, status is not Recovery.REFUSED),)
+        case Outcome(good, message) | RowDone(good, message) | PromptOutcome(good, message) if message:
+            return (Said(topic, prefix + message, good),)
         case _:
             return ()
 
 
 class Journal:
-    """The lines of one engine: the newest of them, and those that are not in the file yet."""
+    """Holds an engine's newest log lines, and those not yet written to the file."""
 
     def __init__(self) -> None:
         self._lines: deque[Happening] = deque(maxlen=MEMORY_LINES)
@@ -137,34 +138,32 @@ class Journal:
         self.last = 0
         """The number of the newest line."""
 
-    def add(self, said: Said, at: float) -> None:
-        """Add a line."""
+    def add(self, message: Said, at: float) -> None:
         self.last += 1
-        line = Happening(self.last, at, said.what, said.text, said.good)
+        line = Happening(self.last, at, message.what, message.text, message.good)
         self._lines.append(line)
         self._unwritten.append(line)
 
     def after(self, number: int) -> tuple[Happening, ...]:
-        """Return the lines behind one of them that are still there."""
+        """Return the lines after the given line number that are still in memory."""
         return tuple(line for line in self._lines if line.number > number)
 
     def unwritten(self) -> tuple[Happening, ...]:
-        """Return the lines that are not in the file yet."""
         return tuple(self._unwritten)
 
     def written(self, number: int) -> None:
-        """Note that the lines up to this one are in the file."""
+        """Record that all lines up to this number have been written to the file."""
         while self._unwritten and self._unwritten[0].number <= number:
             self._unwritten.popleft()
 
 
 def append(home: Home, environ: Mapping[str, str], lines: Iterable[Happening]) -> None:
-    """Add lines to the log file; raises Unreadable when they do not all stand there."""
+    """Append lines to the event log file. Raises Unreadable if they could not all be written."""
     append_to(home, paths.events_log(environ), lines)
 
 
 def append_to(home: Home, path: str, lines: Iterable[Happening]) -> None:
-    """Add lines to a log, as `append` does."""
+    """Append lines to the log file at `path`. Raises Unreadable if they could not all be written."""
     data = "".join(f"{stamp(line.at)} {line.what.value} {visible(line.text)}\n" for line in lines).encode()
     disk = home.disk
     try:
@@ -178,12 +177,12 @@ def append_to(home: Home, path: str, lines: Iterable[Happening]) -> None:
         raise Unreadable(f"the event log {path} could not be written: {error.strerror}") from error
 
 
-def _opened(home: Home, path: str, more: int) -> int:
-    """Open the log for so many more bytes; one that has no room for them is put aside first."""
+def _opened(home: Home, path: str, extra_bytes: int) -> int:
+    """Open the log for appending, rotating it first if `extra_bytes` would not fit."""
     disk = home.disk
     descriptor = disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
     try:
-        full = disk.size(descriptor) + more > FILE_BYTES
+        full = disk.size(descriptor) + extra_bytes > FILE_BYTES
     except OSError:
         full = False
     if not full:

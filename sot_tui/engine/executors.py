@@ -1,8 +1,9 @@
-"""Named, private threads for work that blocks: locks, flushes, reads.
+"""Named worker threads for blocking work: locks, flushes and reads.
 
-The event loop touches no disk. Python's own executors are small, shared, and waited for at exit however long a lock
-takes; these are named for what they do, one thread each or as many as there is work, so that a wait for one lock holds
-up nothing else. Work in a thread cannot be cancelled: who awaits it may go, the work goes on to its own deadline.
+The event loop does no disk I/O. Python's own executors are small, shared, and joined at exit however long a lock takes.
+These are named after their job and have one thread each, or one per concurrent task, so that waiting for one lock
+blocks nothing else. Work in a thread cannot be cancelled: if the caller is cancelled, the work runs on until its own
+timeout.
 """
 
 from __future__ import annotations
@@ -21,30 +22,30 @@ T = TypeVar("T")
 
 
 class InThread(Protocol):
-    """Runs work that blocks in a thread, and returns what it returns."""
+    """An async callable that runs a blocking function in a thread."""
 
     async def __call__(self, function: Callable[[], T]) -> T:
-        """Return what `function` returns, or raise what it raises."""
+        """Run `function` in a thread and return its result, or raise its exception."""
 
 
 class Executor:
-    """One thread with a queue: what is handed to it is done one at a time, in order."""
+    """One worker thread with a queue. Functions run one at a time, in order."""
 
     def __init__(self, name: str) -> None:
         self.name = name
         self._work: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
-        # A daemon thread: a wait for a held lock does not keep a closed dashboard from ending.
+        # A daemon thread, so that waiting for a held lock does not keep a closed dashboard from exiting.
         self._thread = threading.Thread(target=_work_off, args=(self._work,), name=f"sot-{name}", daemon=True)
         self._thread.start()
 
     async def run(self, function: Callable[[], T]) -> T:
-        """Return what `function` returns, or raise what it raises, once the thread has come to it."""
-        work, answer = _job(function, _nothing)
+        """Queue `function` on the thread and return its result, or raise its exception."""
+        work, future = _job(function, _nothing)
         self._work.put(work)
-        return await answer
+        return await future
 
     async def close(self, within: float) -> bool:
-        """Let what was handed over be done, for at most `within` seconds; tell whether it was."""
+        """Wait up to `within` seconds for queued work to finish, then stop the thread. Return whether it finished."""
         try:
             await asyncio.wait_for(self.run(_nothing), within)
         except TimeoutError:
@@ -55,9 +56,9 @@ class Executor:
 
 
 class Pool:
-    """Threads of one name, as many as there is work at a time: what one of them waits for delays no other.
+    """A thread pool that grows with the amount of concurrent work, so that one blocked task delays no other.
 
-    Past the limit work waits its turn, first come, first served. A thread that was made stays.
+    Beyond the limit, work is queued in order. Idle threads are kept.
     """
 
     def __init__(self, name: str, limit: int) -> None:
@@ -67,24 +68,24 @@ class Pool:
         self._under_way = 0
 
     async def run(self, function: Callable[[], T]) -> T:
-        """Return what `function` returns, or raise what it raises, once a thread has come to it."""
-        work, answer = _job(function, self._end)
+        """Run `function` in a pool thread and return its result, or raise its exception."""
+        work, future = _job(function, self._end)
         self._under_way += 1
         if self._under_way > self._made and self._made < self._limit:
             name = f"sot-{self.name}-{self._made + 1}"
             try:
                 threading.Thread(target=_work_off, args=(self._work,), name=name, daemon=True).start()
-            except RuntimeError:  # the system has no thread left: those that were made do the work
+            except RuntimeError:  # the system cannot start another thread, so the existing ones do the work
                 if not self._made:
                     self._under_way -= 1
                     raise
             else:
                 self._made += 1
         self._work.put(work)
-        return await answer
+        return await future
 
     def close(self) -> None:
-        """Let every thread end once it has done what it is at; what is handed over after that has one of its own."""
+        """Let every thread exit after its current work. Work submitted later starts a new thread."""
         made, self._made = self._made, 0
         for _ in range(made):
             self._work.put(None)
@@ -94,30 +95,33 @@ class Pool:
 
 
 def _nothing() -> None:
-    """Do nothing: when the thread has come to it, all that was handed over before is done."""
+    """Do nothing. Queued last to find out when all earlier work has finished."""
 
 
-def _job(function: Callable[[], T], ended: Callable[[], None]) -> tuple[Callable[[], None], asyncio.Future[T]]:
-    """Return the work for a thread, and its answer; `ended` is called on the loop, even if whoever asked has gone."""
+def _job(function: Callable[[], T], on_done: Callable[[], None]) -> tuple[Callable[[], None], asyncio.Future[T]]:
+    """Return a callable for a worker thread, and the future for its result.
+
+    `on_done` is called on the event loop, even if the caller was cancelled.
+    """
     loop = asyncio.get_running_loop()
-    answer: asyncio.Future[T] = loop.create_future()
+    future: asyncio.Future[T] = loop.create_future()
 
-    def end(tell: Callable[[], None]) -> None:
-        ended()
-        if not answer.done():
-            tell()
+    def end(resolve: Callable[[], None]) -> None:
+        on_done()
+        if not future.done():
+            resolve()
 
     def work() -> None:
         try:
-            tell = partial(answer.set_result, function())
-        except BaseException as fault:  # noqa: BLE001  (it is raised where the work was asked for)
-            tell = partial(answer.set_exception, fault)
-        with suppress(RuntimeError):  # the loop has ended, and with it whoever asked
-            loop.call_soon_threadsafe(end, tell)
+            resolve = partial(future.set_result, function())
+        except BaseException as error:  # noqa: BLE001  (re-raised in the caller)
+            resolve = partial(future.set_exception, error)
+        with suppress(RuntimeError):  # the loop is closed, so nobody is waiting
+            loop.call_soon_threadsafe(end, resolve)
 
-    return work, answer
+    return work, future
 
 
-def _work_off(waiting: queue.SimpleQueue[Callable[[], None] | None]) -> None:
-    while (work := waiting.get()) is not None:
+def _work_off(jobs: queue.SimpleQueue[Callable[[], None] | None]) -> None:
+    while (work := jobs.get()) is not None:
         work()

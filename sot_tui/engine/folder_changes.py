@@ -1,7 +1,8 @@
-"""Changes in folders, from `watchfiles`, without waking while there are none (decision 0055).
+"""Watches folders with `watchfiles`, without waking the CPU while nothing changes (decision 0055).
 
-Its thread sleeps a step, asks whether it is to stop, and looks for changes, over and over. On Linux that question is
-answered only once the kernel has an event in one of the folders, so the thread rests and the step can be short.
+The `watchfiles` thread loops: it sleeps one step, calls `stop_event.is_set()`, and checks for changes. On Linux, our
+`is_set` blocks until the kernel reports an event in one of the folders, so the thread stays idle and the step can be
+short.
 """
 
 from __future__ import annotations
@@ -19,17 +20,17 @@ if TYPE_CHECKING:
     from watchfiles import Change
 
 STEP_MS = 10
-"""Milliseconds without a further change after which the changes are told, where the thread can rest."""
+"""Changes are reported after this many quiet milliseconds, where the thread can block on inotify."""
 _AWAKE_STEPS = 5
-"""Steps without a rest after an event; then rests grow. `watchfiles` hears of it in a thread that may be late."""
+"""Steps without blocking after an event, since `watchfiles` learns of it in another thread that may lag."""
 _GROWTHS = 10
-"""How often a rest grows fourfold at most; that is longer than any watch asks for."""
+"""How many times the blocking timeout can quadruple; the result is longer than any watcher's timeout."""
 _WRITES = 0xFC6
-"""inotify(7): a file is modified, moved, made or deleted, or its attributes change; the folder itself goes."""
+"""The inotify(7) mask: a file is modified, moved, created or deleted, its attributes change, or the folder goes."""
 
 
 class _Stop:
-    """The `stop_event` of a watch. `is_set` waits for an event in the folders, for `set`, or for so many seconds."""
+    """A `stop_event` for `watchfiles` whose `is_set` blocks until a folder changes, `set` is called, or a timeout."""
 
     def __init__(self, folders: Collection[str], secs: float) -> None:
         self._secs, self._is_set, self._awake = secs, False, -_GROWTHS
@@ -52,8 +53,8 @@ class _Stop:
         with self._waiting:
             if self.events is not None and not self._is_set:
                 self._awake -= 1
-                rest_ms = min(self._secs * 1000, STEP_MS * 4 ** min(1 - self._awake, _GROWTHS))
-                if self._poll.poll(0 if self._awake > 0 else rest_ms):
+                block_ms = min(self._secs * 1000, STEP_MS * 4 ** min(1 - self._awake, _GROWTHS))
+                if self._poll.poll(0 if self._awake > 0 else block_ms):
                     self._awake = _AWAKE_STEPS
                     with suppress(BlockingIOError):
                         os.read(self.events, 1 << 16)
@@ -61,9 +62,9 @@ class _Stop:
 
 
 def _inotify(folders: Collection[str]) -> int | None:
-    """Return a descriptor that becomes readable when one of the folders changes; None where there is none to be had."""
+    """Return an inotify descriptor that becomes readable when one of the folders changes, or None if unavailable."""
     if os.environ.get("WATCHFILES_FORCE_POLLING") or "microsoft" in os.uname().release.lower():
-        return None  # `watchfiles` polls there, and would find the change when its thread rests again
+        return None  # `watchfiles` polls there, and would find the change only after its thread has blocked again
     with suppress(AttributeError, OSError):
         libc = ctypes.CDLL(None)
         descriptor: int = libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC)
@@ -75,18 +76,24 @@ def _inotify(folders: Collection[str]) -> int | None:
 
 
 async def batches(
-    folders: Collection[str], counts: Callable[[Change, str], bool] | None, *, secs: float, step_ms: int, most_ms: int
+    folders: Collection[str],
+    watch_filter: Callable[[Change, str], bool] | None,
+    *,
+    secs: float,
+    step_ms: int,
+    most_ms: int,
 ) -> AsyncGenerator[set[str]]:
-    """Yield the paths that have changed and count, after at most `most_ms` of changes; none after `secs` without any.
+    """Yield sets of changed paths that pass `watch_filter`, or an empty set after `secs` without a change.
 
-    `step_ms` is the step where the thread cannot rest.
+    Continuous changes are batched for at most `debounce_ms`. `step_ms` is the polling step where inotify is
+    unavailable.
     """
-    from watchfiles import awatch  # noqa: PLC0415  (the list need not wait for it)
+    from watchfiles import awatch  # noqa: PLC0415  (not needed to draw the first list)
 
     stop = _Stop(folders, secs)
     changes = awatch(
         *folders,
-        watch_filter=counts,
+        watch_filter=watch_filter,
         step=step_ms if stop.events is None else STEP_MS,
         debounce=most_ms,
         stop_event=stop,

@@ -1,8 +1,9 @@
-"""What becomes of the duties when the dashboard that hosts them is closed: a background daemon goes on with them.
+"""Hands the engine's work to a background daemon when the hosting dashboard closes.
 
-Rows run on by themselves, but nothing files their mail, wakes them or keeps their handles live without an engine. The
-daemon is started detached, before the lock is let go, and waits for that by itself; whether it has come is seen, and
-said in one line. Nothing here ends a row, and a dashboard that cannot start a daemon ends all the same.
+Rows keep running on their own, but without an engine nothing delivers their mail, wakes them or keeps their handles
+live. The daemon is started detached before the lock is released, and waits for the lock itself. The dashboard then
+checks whether it came up, and reports that in one line. Nothing here ends a row, and the dashboard exits even if it
+cannot start a daemon.
 """
 
 from __future__ import annotations
@@ -26,19 +27,19 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 COME_SECS = 3.0
-"""Seconds in which the daemon has to have the duties; it takes one."""
+"""How long the daemon gets to take over; it usually needs one second."""
 POLL_SECS = 0.05
 GOES_ON = frozenset(phase.value for phase in (Phase.STARTING, Phase.READY, Phase.ENDING, Phase.UNREACHABLE))
-"""The phases of a row that has, or may have, an agent."""
+"""The phases in which a row has, or may have, a running agent."""
 
 
 def running_rows(fleet: Fleet) -> int:
-    """Return how many rows have, or may have, an agent."""
+    """Return how many rows have, or may have, a running agent."""
     return sum(row.phase in GOES_ON for row in fleet.rows.values())
 
 
 def needs_daemon(fleet: Fleet) -> bool:
-    """Tell whether an engine is needed without a window: for running agents, or for pushes while the user is away."""
+    """Return whether an engine is needed without a window: for running agents, or for pushes while the user is away."""
     return fleet.away or running_rows(fleet) > 0
 
 
@@ -53,17 +54,17 @@ def _run_on(rows: int) -> str:
 
 
 class Leaving:
-    """The hand-over of one dashboard's duties."""
+    """Starts a background daemon when a dashboard exits, and composes the exit message."""
 
     def __init__(self, home: Home, environ: Mapping[str, str], blocking: InThread) -> None:
         self._home, self._environ, self._blocking = home, environ, blocking
         self._daemon: subprocess.Popen[bytes] | None = None
         self._rows = ""
         self.sentence = ""
-        """What a person is told when the terminal is given back; empty when there is nothing to tell."""
+        """The message to print once the terminal is restored; empty if there is none."""
 
     async def begin(self, fleet: Fleet, on_leave: str) -> None:
-        """Start the daemon if one is to go on: by the setting `rows`, when a row runs or the user is away."""
+        """Start the daemon if `on_leave` calls for one. The value `rows` does so if a row runs or the user is away."""
         running = running_rows(fleet)
         self._rows = "Away mode stays on" if fleet.away and not running else _run_on(running)
         if on_leave == "never" or (on_leave == "rows" and not needs_daemon(fleet)):
@@ -77,13 +78,13 @@ class Leaving:
         await self._blocking(partial(self._start, () if on_leave == "always" else ("--while-rows",)))
 
     async def leave_to(self, fleet: Fleet) -> None:
-        """Say who goes on with the rows, where another process has had the duties all along."""
+        """Set the exit message for a dashboard that was only a client of another process's engine."""
         running = running_rows(fleet)
         holder = await self._blocking(lambda: daemon_lock.last_holder(self._home, self._environ))
         if running and holder.what == "daemon":
             self.sentence = f"{_run_on(running)}. Run sot-tui to come back"
 
-    def _start(self, words: tuple[str, ...]) -> None:
+    def _start(self, arguments: tuple[str, ...]) -> None:
         command = services.daemon_command()
         if not command:
             self.sentence = (
@@ -91,32 +92,32 @@ class Leaving:
             )
             return
         try:
-            self._daemon = restart.start(self._home, self._environ, command, words)
+            self._daemon = restart.start(self._home, self._environ, command, arguments)
         except OSError as error:
             self.sentence = (
                 f"{self._rows}, but without the daemon: sotd run could not be started: {error.strerror or error}"
             )
 
     async def settle(self) -> None:
-        """See whether the daemon has come, once the lock is let go."""
+        """Wait for the new daemon to take over, and set the exit message. Call this after releasing the lock."""
         daemon, log = self._daemon, paths.daemon_log(self._environ)
         if daemon is None:
             return
         deadline = self._home.clock.monotonic() + COME_SECS
-        while not (came := await self._blocking(lambda: self._holds(daemon.pid))):
+        while not (is_ready := await self._blocking(lambda: self._holds(daemon.pid))):
             if daemon.poll() is not None or self._home.clock.monotonic() >= deadline:
                 break
             await asyncio.sleep(POLL_SECS)
-        if came:
+        if is_ready:
             self.sentence = f"{self._rows}. Run sot-tui to come back"
         elif daemon.returncode is not None:
             self.sentence = f"{self._rows}, but without the daemon: sotd run ended with {daemon.returncode}; why: {log}"
         else:
             self.sentence = f"{self._rows}. The daemon is still starting (its log: {log})"
         if daemon.returncode is None:
-            daemon.returncode = 0  # it goes on without us: nobody here waits for its end
+            daemon.returncode = 0  # it outlives this process, which never waits for it
 
     def _holds(self, pid: int) -> bool:
-        """Tell whether the daemon has the lock and listens: the person's next command may need it."""
+        """Return whether the daemon holds the lock and is listening, since the user's next command may need it."""
         listens = bool(endpoints.of_running_engine(self._home, self._environ))
         return listens and daemon_lock.last_holder(self._home, self._environ).pid == str(pid)

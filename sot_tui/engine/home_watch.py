@@ -1,8 +1,9 @@
-"""The watch: a hint that something in the comm home changed. Without hints, the tick finds it within two seconds.
+"""Watches the comm home for file changes. Without these events, polling finds a change within two seconds.
 
-The folders are watched, not the files, because a file that is replaced is soon watched no more; and not what lies below
-them, because a comm home holds project trees and litter. Lock temps and markers come and go with every write and say
-nothing. A folder that was removed and made again is silent for ever, so the watch ends when one is another than before.
+Folders are watched rather than files, because a watch on a file is lost when the file is replaced. The watch is not
+recursive, because a comm home can contain project trees and stray files. Lock temp files and markers change with every
+write and are ignored. A folder that was removed and recreated sends no more events, so the watch ends when that
+happens.
 """
 
 from __future__ import annotations
@@ -22,16 +23,18 @@ if TYPE_CHECKING:
     from sot_tui.engine.executors import Executor
 
 STEP_MS = 25
-"""Milliseconds between two looks of a watcher that cannot rest. A person waits for it up to twice."""
+"""The polling step where inotify is unavailable. The user waits for up to two steps."""
 DEBOUNCE_MS = 50
-"""Milliseconds after which a hint is given while changes go on."""
+"""During continuous changes, a notification is sent after this many milliseconds."""
 PAUSE_SECS = 0.05
-"""Seconds after a hint before the next: the first change is shown at once, and a storm of them leaves room for keys.
-After a lock that was taken there are none: what its holder writes is waited for."""
+"""The pause after each notification: the first change shows at once, and a burst leaves time to handle keys.
+
+There is no pause when only the lock changed, because its holder's write is about to follow.
+"""
 CHECK_SECS = 2.0
-"""Seconds between two looks at whether the folders are still the same."""
+"""How often to check that the folders have not been replaced."""
 IN_TURN = 64
-"""Mailboxes that each look checks although no event has named them."""
+"""How many mailboxes each scan checks in rotation, even without a file event for them."""
 
 _LOCAL_KINDS = mounts.FRESH_KINDS | {"overlay"}
 _NAMES = frozenset({"registry.json", ".registry.lock"})
@@ -39,7 +42,7 @@ _ENDINGS = {"inbox": ".jsonl", "read": ".cursor"}
 
 
 def says_something(home: Home, path: str) -> bool:
-    """Tell whether a change of this path can change the fleet."""
+    """Return whether a change to this path can change the fleet."""
     folder, name = os.path.split(path)
     if folder == home.path:
         return name in _NAMES
@@ -47,7 +50,7 @@ def says_something(home: Home, path: str) -> bool:
 
 
 class Mailboxes:
-    """Which mailboxes a look has to check: all, unless the kernel is known to report every write (decision 0055)."""
+    """Tracks which mailboxes a scan must check: all, unless the kernel reliably reports every write (decision 0055)."""
 
     def __init__(self) -> None:
         self._reported = False
@@ -55,28 +58,32 @@ class Mailboxes:
         self._turn = 0
 
     def start_over(self, *, reported: bool) -> None:
-        """Have all checked at the next look; `reported` says whether events can be relied on from now on."""
+        """Make the next scan check all mailboxes. `reliable` says whether file events can be trusted from now on."""
         self._reported, self._unchanged = reported, set()
 
     def changed(self, paths: Collection[str]) -> None:
-        """Take note of events."""
+        """Mark the mailboxes with these paths for the next scan."""
         self._unchanged -= {os.path.basename(path).rpartition(".")[0] for path in paths}
 
     def due(self, handles: Collection[str]) -> set[str]:
-        """Return those of the handles that are to be checked now."""
+        """Return the handles whose mailboxes must be checked now, and mark them as checked."""
         self._turn = self._turn + IN_TURN if self._turn + IN_TURN < len(handles) else 0
-        everyone = set(handles)
-        due = (everyone - self._unchanged).union(list(handles)[self._turn : self._turn + IN_TURN])
-        self._unchanged = everyone if self._reported else set()
+        all_handles = set(handles)
+        due = (all_handles - self._unchanged).union(list(handles)[self._turn : self._turn + IN_TURN])
+        self._unchanged = all_handles if self._reported else set()
         return due
 
 
 async def watch(
-    home: Home, disk: Executor, changed: Callable[[], None], well: Callable[[], None], boxes: Mailboxes | None = None
+    home: Home,
+    disk: Executor,
+    changed: Callable[[], None],
+    mark_healthy: Callable[[], None],
+    mailboxes: Mailboxes | None = None,
 ) -> None:
-    """Call `changed` after each change, until a folder is another one or the watcher ends; then it is started anew."""
-    folders, boxes, begun = (home.path, home.inboxes, home.cursors), boxes or Mailboxes(), False
-    were, local = await disk.run(lambda: (_which(folders), all(_is_local(home, folder) for folder in folders)))
+    """Call `changed` after each change. Returns, to be restarted, when a folder is replaced or the watcher ends."""
+    folders, mailboxes, started = (home.path, home.inboxes, home.cursors), mailboxes or Mailboxes(), False
+    folder_ids, local = await disk.run(lambda: (_which(folders), all(_is_local(home, folder) for folder in folders)))
     batches = folder_changes.batches(
         folders,
         lambda change, path: change is change.deleted if path in folders else says_something(home, path),
@@ -87,20 +94,20 @@ async def watch(
     try:
         async with aclosing(batches):
             async for paths in batches:
-                if not begun:
-                    begun = True
-                    boxes.start_over(reported=local)
+                if not started:
+                    started = True
+                    mailboxes.start_over(reported=local)
                 if paths:
-                    boxes.changed(paths)
+                    mailboxes.changed(paths)
                     changed()
                     if paths != {home.lock}:
                         await asyncio.sleep(PAUSE_SECS)
-                if paths.intersection(folders) or await disk.run(lambda: _which(folders)) != were:
+                if paths.intersection(folders) or await disk.run(lambda: _which(folders)) != folder_ids:
                     break
-                well()
-        await disk.run(lambda: _which(folders))  # a folder that is gone is a fault, and not just another one
+                mark_healthy()
+        await disk.run(lambda: _which(folders))  # raises if a folder is gone, which is an error, unlike a replaced one
     finally:
-        boxes.start_over(reported=False)
+        mailboxes.start_over(reported=False)
         changed()
 
 
@@ -110,5 +117,5 @@ def _is_local(home: Home, folder: str) -> bool:
 
 
 def _which(folders: tuple[str, ...]) -> list[tuple[int, int]]:
-    """Return which folders these are; raises FileNotFoundError when one is gone."""
-    return [(found.st_dev, found.st_ino) for found in map(os.stat, folders)]
+    """Return the device and inode of each folder. Raises FileNotFoundError if one is gone."""
+    return [(file_stat.st_dev, file_stat.st_ino) for file_stat in map(os.stat, folders)]

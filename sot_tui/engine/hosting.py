@@ -1,8 +1,9 @@
-"""Whether this engine writes: it hosts the duties, or it only looks, and why.
+"""Decides whether this engine hosts the services that write, or is read-only, and why.
 
-One engine per state root and box hosts; a kernel lock decides which. Another one on the same state root only looks,
-with no stamp, no poll and no file of its own, until the first ends. A dashboard that was opened read-only, in a row or
-below an agent, never asks for the lock. Whatever would write is then refused with the reason.
+One engine hosts per state root and machine; a kernel lock decides which. Any other engine on that state root is
+read-only until the host exits: it updates no `last_seen`, moves no cursor and writes no file. A dashboard that was
+opened read-only, inside a row or under an agent never tries for the lock. Commands that would write are then refused
+with the reason.
 """
 
 from __future__ import annotations
@@ -25,133 +26,141 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 HOST_TRY_SECS = 1.0
-"""Seconds between a viewer's attempts to take over the duties; a takeover may take three at most."""
+"""How often a read-only engine tries to take over. A takeover must take at most three seconds."""
 ASK_SECS = 1.0
-"""Seconds in which a daemon that is not ours says who it is."""
+"""The timeout for asking another program's daemon for its version."""
 READ_ONLY = "this dashboard was opened read-only (--readonly)"
-"""Why nothing is written when a person asked for it."""
+"""The reason shown when the user asked for read-only mode."""
 
 
 def why_only_look(home: Home, *, asked: bool) -> str:
-    """Return why a dashboard in this process must only look; empty when it may host.
+    """Return why a dashboard in this process must be read-only; empty if it may host.
 
-    An agent is not a person: nobody asked for what it would do here as the operator (SUB-03).
+    A dashboard started by an agent is read-only, because it would otherwise act as the operator without the user's
+    consent (SUB-03).
     """
     if asked:
         return READ_ONLY
-    judged = ancestry.judge(ancestry.lineage(home, home.procs.pid()), "")
-    if judged.agents:
-        return f"this dashboard was started by {judged.agents[0]}, an agent, so it is read-only"
-    if judged.verdict is ancestry.Verdict.UNREAD:
+    verdict = ancestry.judge(ancestry.lineage(home, home.procs.pid()), "")
+    if verdict.agents:
+        return f"this dashboard was started by {verdict.agents[0]}, an agent, so it is read-only"
+    if verdict.verdict is ancestry.Verdict.UNREAD:
         return "it is not clear who started this dashboard, so it is read-only"
-    why = ancestry.not_a_person(home, home.procs.pid())
-    return f"this dashboard is read-only: {why}" if why else ""
+    reason = ancestry.not_a_person(home, home.procs.pid())
+    return f"this dashboard is read-only: {reason}" if reason else ""
 
 
 class Hosting:
-    """One engine's claim on the duties that write."""
+    """Acquires and holds the daemon lock, which entitles one engine to run the services that write."""
 
     def __init__(
-        self, home: Home, environ: Mapping[str, str], only_look: str, socket: str = "", *, what: str = "dashboard"
+        self,
+        home: Home,
+        environ: Mapping[str, str],
+        read_only_reason: str,
+        socket: str = "",
+        *,
+        what: str = "dashboard",
     ) -> None:
-        """`what` this is, for whoever finds that it hosts."""
+        """`what` is "dashboard" or "daemon". Other processes see it when they find the lock held."""
         self._home = home
         self._environ = environ
-        self._only_look = only_look
+        self._only_look = read_only_reason
         self._held: daemon_lock.Held | None = None
         self.path = socket or endpoints.session_socket(home, environ, label(environ))
-        """Where the engine that hosts is asked."""
+        """The path of the hosting engine's control socket."""
         self._what = what
         self._then = "; stop it first" if what == "daemon" else "; this one is read-only until it ends"
         self._foreign = ""
         self.unserved = ""
-        """Why the engine that hosts lets no window of this process in; empty where that was not asked."""
+        """Why the hosting engine rejects this process's window; empty if it was not asked."""
 
     @property
     def is_served_by_another(self) -> bool:
-        """Tell whether a daemon that does not hold our lock was found at the socket."""
+        """Return whether a daemon that does not hold our lock was found listening at the socket."""
         return bool(self._foreign)
 
     def settle(self) -> StanceIs:
-        """Try once to host, and return how this engine stands now."""
+        """Try once to take the daemon lock, and return this engine's resulting role."""
         if self._only_look:
             return StanceIs(Stance.READ_ONLY, self._only_look)
         if self._held is None:
-            got = daemon_lock.take(self._home, self._environ, self._what)
-            if isinstance(got, daemon_lock.NotHere):
-                only = "" if self._what == "daemon" else "this dashboard is read-only: "
-                return StanceIs(Stance.READ_ONLY, f"{only}{got.why}")
-            if isinstance(got, daemon_lock.HeldBy):
-                return StanceIs(Stance.VIEWER, self._viewer_words(got))
-            foreign = self._served_by_another()
-            if foreign:
-                daemon_lock.release(self._home, got)
-                return StanceIs(Stance.VIEWER, foreign)
+            lock = daemon_lock.take(self._home, self._environ, self._what)
+            if isinstance(lock, daemon_lock.NotHere):
+                prefix = "" if self._what == "daemon" else "this dashboard is read-only: "
+                return StanceIs(Stance.READ_ONLY, f"{prefix}{lock.why}")
+            if isinstance(lock, daemon_lock.HeldBy):
+                return StanceIs(Stance.VIEWER, self._viewer_words(lock))
+            other_daemon = self._served_by_another()
+            if other_daemon:
+                daemon_lock.release(self._home, lock)
+                return StanceIs(Stance.VIEWER, other_daemon)
             try:
                 machine_name.keep(self._home.disk, self._environ, self._home.procs)
             except stored_format.Newer as error:
-                daemon_lock.release(self._home, got)
+                daemon_lock.release(self._home, lock)
                 return StanceIs(Stance.READ_ONLY, f"{paths.state_root(self._environ)} is left alone: {error.strerror}")
             except (OSError, UnicodeError):
                 pass  # a full disk must not keep the engine from starting; the next start tries again
-            self._held = got
+            self._held = lock
         return StanceIs(Stance.HOST)
 
     def _served_by_another(self) -> str:
-        """Return who serves the socket though it has not the lock: a daemon that is not ours, or of another state root.
+        """Describe a daemon that serves the socket without holding the lock; empty if there is none.
 
-        It was here first and has rows of its own, so nothing is hosted beside it.
+        That is another program's daemon, or one with another state root. It was there first and has its own rows, so
+        this engine does not host beside it.
         """
         try:
-            found = listener.look(self._home, self.path)
+            state = listener.look(self._home, self.path)
         except Refused:
-            return ""  # the duty that listens there says what is wrong
-        if found is not listener.Found.LIVE:
+            return ""  # the socket service reports the error
+        if state is not listener.Found.LIVE:
             self._foreign = ""
             return ""
         self._foreign = self._foreign or _who_serves(self._home, self._environ, self.path)
         return f"{self._foreign}{self._then}"
 
     def still_hosts(self) -> bool:
-        """Tell whether the claim still keeps others out; one whose lock file is gone does not."""
+        """Return whether the lock is held and still excludes others, which it does not once its file is deleted."""
         return self._held is not None and daemon_lock.still_counts(self._home, self._environ, self._held)
 
     def release(self) -> None:
-        """Let another dashboard host."""
+        """Release the daemon lock, so that another dashboard can host."""
         if self._held is not None:
             daemon_lock.release(self._home, self._held)
             self._held = None
 
-    def _viewer_words(self, by: daemon_lock.HeldBy) -> str:
-        if not by.pid and (foreign := self._served_by_another()):
-            return foreign  # it holds the lock, and is none of ours
-        what = "daemon" if by.what == "daemon" else "dashboard"
-        who = f"the {what} of pid {by.pid}" if by.pid else "another dashboard"
-        what = "hosts" if by.home in {"", self._home.path} else f"hosts {by.home}"
-        why = f" and serves no window here: {self.unserved}" if self.unserved else ""
-        return f"{who} {what}{why}{self._then}"
+    def _viewer_words(self, holder: daemon_lock.HeldBy) -> str:
+        if not holder.pid and (other_daemon := self._served_by_another()):
+            return other_daemon  # another program's daemon holds the lock
+        what = "daemon" if holder.what == "daemon" else "dashboard"
+        who = f"the {what} of pid {holder.pid}" if holder.pid else "another dashboard"
+        what = "hosts" if holder.home in {"", self._home.path} else f"hosts {holder.home}"
+        rejection = f" and serves no window here: {self.unserved}" if self.unserved else ""
+        return f"{who} {what}{rejection}{self._then}"
 
 
 def label(environ: Mapping[str, str]) -> str:
-    """Return the label of a daemon of this environment (docs/wire.md)."""
+    """Return the daemon label that this environment selects (docs/wire.md)."""
     return environ.get("SOT_BACKEND_LABEL") or endpoints.DEFAULT_LABEL
 
 
 def _who_serves(home: Home, environ: Mapping[str, str], path: str) -> str:
-    """Return which daemon serves a socket, as it says itself, and how to part it from this one where that is needed."""
+    """Ask the daemon at a socket who it is and describe it, with advice if it serves another comm home."""
     try:
-        asker = wire.Caller(names.declared_host(environ, home.procs), "", "cli")
+        caller = wire.Caller(names.declared_host(environ, home.procs), "", "cli")
     except SotError:
         return f"another daemon serves {path}"
-    answer = wire.ask(home.clock, f"unix:{path}", asker, "version.query", {}, ASK_SECS)
+    answer = wire.ask(home.clock, f"unix:{path}", caller, "version.query", {}, ASK_SECS)
     about = answer.payload.get("daemon") if isinstance(answer, wire.Answer) else None
     if not isinstance(about, dict):
         return f"another daemon serves {path}"
-    words = f"another daemon ({about.get('program') or 'sotd'} {about.get('app_version')}) serves {path}"
-    its_home = about.get("comm_home")
-    if isinstance(its_home, str) and its_home != home.path:
-        words += (
-            f" for the comm home {its_home} (to part them, give this one an XDG_STATE_HOME and an XDG_RUNTIME_DIR of "
+    message = f"another daemon ({about.get('program') or 'sotd'} {about.get('app_version')}) serves {path}"
+    other_home = about.get("comm_home")
+    if isinstance(other_home, str) and other_home != home.path:
+        message += (
+            f" for the comm home {other_home} (to part them, give this one an XDG_STATE_HOME and an XDG_RUNTIME_DIR of "
             "its own)"
         )
-    return visible(words)
+    return visible(message)

@@ -1,9 +1,9 @@
-"""The daemon keeps the handles of running rows live by stamping them once a minute (LIV-04).
+"""Keeps the handles of running rows live by updating their `last_seen` once a minute (LIV-04).
 
-A row's session may be idle for hours and stays live while it runs. Only an entry that is there is stamped, and only
-`last_seen`: no entry is made, no work-state fact is touched, no other box's entry is. If locking, reading or writing
-the registry fails, the pass is skipped (LIV-05). A warning then gives the handles and the lock's own message each
-minute, because sends to a row start failing once its stamp is ten minutes old.
+A row's session may be idle for hours and stays live while it runs. Only `last_seen` of existing entries is updated: no
+entry is created, and work-state facts and other machines' entries are not touched. If locking, reading or writing the
+registry fails, the pass is skipped (LIV-05). A warning with the handles and the lock's message is then logged each
+minute, because sends to a row start failing once its `last_seen` is ten minutes old.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 TICK_SECS = 2.0
-"""Seconds between two looks at which rows run (docs/wire.md)."""
+"""How often to check which rows are running (docs/wire.md)."""
 PASS_SECS = 60.0
-"""Seconds after which the same handles are stamped again (LIV-04)."""
+"""How often `last_seen` is updated while the set of handles stays the same (LIV-04)."""
 FAILED = (
     "row liveness stamp failed: the comm registry could not be locked, read or written; once a row's last stamp is ten "
     "minutes old, sends to it fail as no live session"
@@ -34,9 +34,9 @@ FAILED = (
 
 
 class Passes:
-    """When a pass is due: the handles are others than at the last one, or a minute has gone by; none for no handle.
+    """Decides when to update `last_seen`: when the set of handles changes, or after a minute.
 
-    Either clock may say so: the monotonic one stands still while the machine sleeps, and ages are read on the other.
+    Both clocks are checked, because the monotonic one stops while the machine sleeps, and ages use the wall clock.
     """
 
     def __init__(self, clock: Clock) -> None:
@@ -45,38 +45,38 @@ class Passes:
         self._at = self._stamped = float("-inf")
 
     def is_due(self, handles: tuple[str, ...]) -> bool:
-        """Tell whether these handles are to be stamped now."""
+        """Return whether `last_seen` should be updated now for these handles."""
         if not handles and not self._handles:
             return False
-        gone = max(self._clock.monotonic() - self._at, abs(self._clock.now() - self._stamped))
-        return handles != self._handles or gone >= PASS_SECS
+        elapsed = max(self._clock.monotonic() - self._at, abs(self._clock.now() - self._stamped))
+        return handles != self._handles or elapsed >= PASS_SECS
 
     def done(self, handles: tuple[str, ...]) -> None:
-        """Note a pass; one that failed counts too, and is tried again when the next is due."""
+        """Record an update pass. A failed pass counts too, and is retried when the next one is due."""
         self._handles, self._at, self._stamped = handles, self._clock.monotonic(), self._clock.now()
 
 
 def askers(fleet: Fleet) -> list[str]:
-    """Return the running sessions outside rows that wait for the person's answer, however long that takes."""
-    return sorted({one.session for one in fleet.mail_of(fleet.operator).questions} & fleet.sessions.keys())
+    """Return the handles of running sessions outside rows that are waiting for the user to answer a question."""
+    return sorted({question.session for question in fleet.mail_of(fleet.operator).questions} & fleet.sessions.keys())
 
 
 def stamp_rows(home: Home, handles: Sequence[str], host: str) -> str:
-    """Stamp the entries of these handles that are of this box; return the warning, "" when all went well."""
+    """Update `last_seen` for those of the handles that belong to this machine. Return a warning, or "" on success."""
 
-    def change(book: Registry) -> bool:
+    def change(contents: Registry) -> bool:
         now = stamp(home.clock.now())
-        found = False
+        changed = False
         for handle in handles:
-            entry = book.entry(handle)
+            entry = contents.entry(handle)
             if entry is not None and registry.is_of_host(entry, host):
-                book.agents[handle] = {**entry, "last_seen": now}
-                found = True
-        return found
+                contents.agents[handle] = {**entry, "last_seen": now}
+                changed = True
+        return changed
 
     if not handles:
         return ""
-    written = registry.replace(home, change, Wait.TOUCH)
-    if not isinstance(written, registry.NotWritten):
+    result = registry.replace(home, change, Wait.TOUCH)
+    if not isinstance(result, registry.NotWritten):
         return ""
-    return f"{FAILED} (handles: {', '.join(handles)}). {written.sentence}"
+    return f"{FAILED} (handles: {', '.join(handles)}). {result.sentence}"

@@ -49,8 +49,6 @@ class RegistryRead:
 
 @frozen
 class RegistryUnread:
-    """The registry could not be read."""
-
     missing: bool
     why: str
     no_home: bool = False
@@ -58,14 +56,14 @@ class RegistryUnread:
 
 @frozen
 class MailCounted:
-    """These inboxes were counted; the others have not changed."""
+    """New unread counts for some inboxes; the others have not changed."""
 
     mail: Mapping[str, Mail]
 
 
 @frozen
 class LockLooked:
-    """The registry lock was inspected. `fold` fills in `seen.looks` and `seen.first_mono`."""
+    """The registry lock was inspected. `reduce_fleet` fills in `seen.looks` and `seen.first_mono`."""
 
     seen: LockState
     mono: float
@@ -74,8 +72,6 @@ class LockLooked:
 
 @frozen
 class Faulted:
-    """A service has failed."""
-
     duty: str
     sentence: str
     at: float
@@ -83,8 +79,6 @@ class Faulted:
 
 @frozen
 class Mended:
-    """A service works again."""
-
     duty: str
 
 
@@ -101,7 +95,7 @@ class Happened:
 
 @frozen
 class StanceIs:
-    """The engine hosts, or is read-only for this reason. A change is logged."""
+    """The engine became the host, or is read-only for the given reason. A change is logged."""
 
     stance: Stance
     why: str = ""
@@ -119,19 +113,19 @@ def fold(fleet: Fleet, event: Event) -> Fleet:
             after = fleet._replace(**{name: _frozen_copy(value) for name, value in fields.items()})
         case RegistryRead():
             after = _with_registry(fleet, event)
-        case RegistryUnread(missing, why, no_home):
-            state = fleet.registry._replace(reading=Reading.UNREADABLE, missing=missing, why=why, no_home=no_home)
+        case RegistryUnread(missing, reason, no_home):
+            state = fleet.registry._replace(reading=Reading.UNREADABLE, missing=missing, why=reason, no_home=no_home)
             after = fleet._replace(registry=state)
         case MailCounted(mail):
             after = _with_mail(fleet, mail)
         case LockLooked(seen, mono, cleared):
             after = fleet._replace(lock=looked(fleet.lock, seen, mono), lock_cleared=cleared or fleet.lock_cleared)
-        case Faulted(duty, sentence, at):
-            after = _with_fault(fleet, duty, sentence, at)
-        case Mended(duty):
-            after = fleet._replace(faults=tuple(fault for fault in fleet.faults if fault.duty != duty))
-        case StanceIs(stance, why):
-            after = fleet._replace(stance=stance, stance_why=why)
+        case Faulted(service, message, at):
+            after = _with_fault(fleet, service, message, at)
+        case Mended(service):
+            after = fleet._replace(faults=tuple(failure for failure in fleet.faults if failure.duty != service))
+        case StanceIs(role, reason):
+            after = fleet._replace(stance=role, stance_why=reason)
         case Happened():
             return fleet
         case _:
@@ -141,7 +135,7 @@ def fold(fleet: Fleet, event: Event) -> Fleet:
 
 def _visible(fleet: Fleet) -> tuple[Fleet, bool]:
     """Blank out the fields that change with every poll. Any other difference repaints the screens."""
-    lock = _FREE if fleet.lock.looks == 1 else fleet.lock  # seen only once, it is probably a write in progress
+    lock = _FREE if fleet.lock.looks == 1 else fleet.lock  # a lock seen only once is probably a write in progress
     untimed_lock = lock._replace(age_s=0.0, looks=0, first_mono=0.0, looked_at=0.0)
     return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=untimed_lock), lock.wedged
 
@@ -168,13 +162,13 @@ def _with_mail(fleet: Fleet, counts: Mapping[str, Mail]) -> Fleet:
         if handle not in fleet.agents:
             continue
         old = fleet.mail_of(handle)
-        # A failed count is not 0: the last good numbers stay, and `trust` marks them as old.
+        # A failed count is not 0: the last good numbers stay, and `trust` marks them as stale.
         good = new.trust is MailCount.COUNTED
         mail[handle] = new if good else new._replace(unread=old.unread, oldest=old.oldest, total=old.total)
     return fleet._replace(mail=MappingProxyType(mail))
 
 
-def _with_fault(fleet: Fleet, duty: str, sentence: str, at: float) -> Fleet:
-    since = next((fault.since for fault in fleet.faults if fault.duty == duty), at)
-    others = (fault for fault in fleet.faults if fault.duty != duty)
-    return fleet._replace(faults=(*others, Fault(duty, sentence, since)))
+def _with_fault(fleet: Fleet, service: str, message: str, at: float) -> Fleet:
+    since = next((failure.since for failure in fleet.faults if failure.duty == service), at)
+    others = (failure for failure in fleet.faults if failure.duty != service)
+    return fleet._replace(faults=(*others, Fault(service, message, since)))

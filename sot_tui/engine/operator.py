@@ -1,8 +1,8 @@
-"""The operator: the person at the dashboard, as a comm identity of their own outside any row.
+"""The operator: the dashboard user's own identity in the comm home, outside any row.
 
-Joined by the same code and held to the same rules as anybody. The self file is private, and its name avoids the form
-`<host>__<id>.txt`, which would claim a row (ROW-09). The operator's project is the comm home itself, and the entry
-holds no facts: a person has no work state.
+It joins through the same code and follows the same rules as any session. Its self file is private, and its name avoids
+the form `<host>__<id>.txt`, which would claim a row (ROW-09). The operator's project is the comm home itself, and its
+entry has no facts, because a user has no work state.
 """
 
 from __future__ import annotations
@@ -23,51 +23,51 @@ if TYPE_CHECKING:
 
 
 class Operator(NamedTuple):
-    """Who the person is here."""
+    """The user's handle, and the self file and project that it is pinned to."""
 
     handle: str
     pin: Pin
 
 
-def operator_of(home: Home, environ: Mapping[str, str], wanted: str) -> Operator:
-    """Return the operator of this box: the handle that the settings name, else `operator-<host>`.
+def operator_of(home: Home, environ: Mapping[str, str], configured_handle: str) -> Operator:
+    """Return this machine's operator, with the handle from the settings or else `operator-<host>`.
 
-    Raises Refused when the settings name something that is no handle.
+    Raises Refused if the configured name is not a valid handle.
     """
     host = names.declared_host(environ, home.procs)
-    piece = names.host_piece(host)
+    host_part = names.host_piece(host)
     return Operator(
-        names.operator_handle(host, wanted),
-        # By its real path: the same folder reached through a link is the same project.
-        Pin(f"{home.selves}/{operators.PREFIX}{piece}.txt", identity.make_project(home.disk.real_path(home.path))),
+        names.operator_handle(host, configured_handle),
+        # Use the real path, so that the same folder reached through a symlink is the same project.
+        Pin(f"{home.selves}/{operators.PREFIX}{host_part}.txt", identity.make_project(home.disk.real_path(home.path))),
     )
 
 
-def join(home: Home, environ: Mapping[str, str], person: Operator) -> str:
-    """Join as the operator and return the handle; raises Refused with the join's own words."""
-    # The slot is this program's own and lies in the comm home itself: one that names another root is of a time when the
-    # home lay elsewhere, and is written over.
-    wish = joining.Wish(name=person.handle, repin=True)
-    outcome = joining.join(home, environ, home.path, wish, person.pin)
+def join(home: Home, environ: Mapping[str, str], operator: Operator) -> str:
+    """Join as the operator and return the handle. Raises Refused with the join's error message."""
+    # The self file belongs to sot-tui and is inside the comm home. If it names another root, the comm home has moved,
+    # so it is overwritten.
+    request = joining.Wish(name=operator.handle, repin=True)
+    outcome = joining.join(home, environ, home.path, request, operator.pin)
     if isinstance(outcome, joining.NotJoined):
-        raise Refused(outcome.notes[-1] if outcome.notes else f"@{person.handle} could not join")
+        raise Refused(outcome.notes[-1] if outcome.notes else f"@{operator.handle} could not join")
     return outcome.handle
 
 
-def remove_stale(home: Home, environ: Mapping[str, str], person: Operator, handle: str) -> Outcome:
-    """Remove the entry of a handle that is not live, as the leave verb does for an orphan; one that lives is left."""
-    here = verified(home, environ, person)
-    if here.refusal:
-        return Outcome(good=False, sentence=here.refusal)
-    if handle == person.handle:
+def remove_stale(home: Home, environ: Mapping[str, str], operator: Operator, handle: str) -> Outcome:
+    """Remove the registry entry of a handle that is not live, as the `leave` verb does for an orphan."""
+    caller = verified(home, environ, operator)
+    if caller.refusal:
+        return Outcome(good=False, sentence=caller.refusal)
+    if handle == operator.handle:
         return Outcome(good=False, sentence="this is you; nothing was removed")
-    book = registry.read(home)
-    if not isinstance(book, registry.Unread) and registry.is_live(book.entry(handle), home.clock.now()):
+    contents = registry.read(home)
+    if not isinstance(contents, registry.Unread) and registry.is_live(contents.entry(handle), home.clock.now()):
         return Outcome(good=False, sentence=f"@{handle} is live again; nothing was removed")
-    outcome = joining.remove(home, here, handle, environ)
+    outcome = joining.remove(home, caller, handle, environ)
     return Outcome(good=isinstance(outcome, joining.Left), sentence=outcome.sentence)
 
 
-def verified(home: Home, environ: Mapping[str, str], person: Operator) -> Context:
-    """Return who this process may act as, asked afresh: a send bears a handle that is verified its own."""
-    return identity.who_am_i(home, environ, home.path, person.pin)
+def verified(home: Home, environ: Mapping[str, str], operator: Operator) -> Context:
+    """Resolve the operator's identity again, because a message may only be sent under a verified handle."""
+    return identity.who_am_i(home, environ, home.path, operator.pin)

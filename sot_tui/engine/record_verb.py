@@ -1,9 +1,9 @@
-"""`sot-tui record`: make a scrubbed recording of a row's screen, or of a program's, for the tests of the wake.
+"""`sot-tui record`: save a scrubbed recording of a row's or a program's terminal, for use in wake tests.
 
-A row's capsule records what its agent writes anyway; that is taken as it stands, with the moment of asking as its end.
-A program runs in a terminal of its own below this one. Names of the person, of the host and of the home folder become
-placeholders of the same length, so that columns stay where they are; whoever commits the file reads it first. It
-writes one new file, and types nothing into any row.
+A row's capsule already records its agent's output; that recording is copied up to the current time. A program is run in
+a new child terminal. The user name, host name and home folder are replaced by placeholders of the same length, so that
+columns stay aligned. Read the file before committing it. The command writes one new file, and types nothing into any
+row.
 """
 
 from __future__ import annotations
@@ -47,19 +47,19 @@ Read the file before you share it: it holds all that was on the screen.
 """
 
 _FILLER = "demosample"
-"""What a placeholder is made of."""
+"""The text that placeholders are cut from."""
 _SHORTEST = 3
-"""Characters of a word that is replaced; a shorter one stands in every other."""
+"""The shortest word that is replaced; shorter ones occur inside too many other words."""
 _SECRETS = re.compile(r"[\w.+-]+@[\w-]+\.[\w.-]+|\b(?:sk|ghp|gho|xox[bp])[-_][\w-]{8,}")
-"""What is replaced wherever it stands: mail addresses, and the keys of well-known services."""
+"""Patterns that are always replaced: email addresses, and API keys of well-known services."""
 
 
 class NotRecorded(SotError):
-    """There is nothing to record, or nowhere to put it."""
+    """There is nothing to record, or the output file cannot be written."""
 
 
 class _Cast(NamedTuple):
-    """A recording that is to be written."""
+    """A terminal recording: its size and its events."""
 
     columns: int
     lines: int
@@ -68,51 +68,51 @@ class _Cast(NamedTuple):
 
 def main(argv: list[str]) -> int:
     """Make a recording; the exit code is 0, 1 (nothing was recorded) or 2 (usage)."""
-    words, program = list(argv), []
-    if "--" in words:
-        place = words.index("--")
-        words, program = words[:place], words[place + 1 :]
-    given, words, wrong = options.read(words, USAGE)
-    more = [value for _, value in given]
-    of_a_row = not program
-    if wrong or len(words) != (2 if of_a_row else 1) or (of_a_row and words[0].endswith(".cast")):
-        wrong = wrong or "a handle and a file, or a file and a program, are needed"
-        sys.stderr.write(f"sot-tui record: {wrong}\n{USAGE}")
+    arguments, program = list(argv), []
+    if "--" in arguments:
+        index = arguments.index("--")
+        arguments, program = arguments[:index], arguments[index + 1 :]
+    flags, arguments, error = options.read(arguments, USAGE)
+    extra_words = [value for _, value in flags]
+    is_row = not program
+    if error or len(arguments) != (2 if is_row else 1) or (is_row and arguments[0].endswith(".cast")):
+        error = error or "a handle and a file, or a file and a program, are needed"
+        sys.stderr.write(f"sot-tui record: {error}\n{USAGE}")
         return Exit.USAGE
     home = home_here()
-    file = typed_values.path(words[-1], os.environ)
+    file = typed_values.path(arguments[-1], os.environ)
     if os.path.lexists(file):
         raise NotRecorded(f"{file} is there already; nothing was recorded")
-    cast = _of_row(home, words[0]) if of_a_row else _of_program(program)
-    write(file, cast.columns, cast.lines, scrubbed(cast.events, [*_own_names(home, os.environ), *more]))
+    cast = _of_row(home, arguments[0]) if is_row else _of_program(program)
+    write(file, cast.columns, cast.lines, scrubbed(cast.events, [*_own_names(home, os.environ), *extra_words]))
     sys.stderr.write(f"{file}: {len(cast.events)} events. Read it before you share it.\n")
     return Exit.OK
 
 
 def scrubbed(events: Iterable[Event], words: Iterable[str]) -> list[Event]:
-    """Return events in which each word is a placeholder of its length, also where two events share it between them."""
-    found = list(events)
-    wanted = sorted({word for word in words if len(word) >= _SHORTEST}, key=len, reverse=True)
-    pattern = re.compile("|".join([*map(re.escape, wanted), _SECRETS.pattern]), re.IGNORECASE)
-    after: dict[int, str] = {}
+    """Replace each word with a placeholder of the same length, even where a word is split across two events."""
+    originals = list(events)
+    longest_first = sorted({word for word in words if len(word) >= _SHORTEST}, key=len, reverse=True)
+    pattern = re.compile("|".join([*map(re.escape, longest_first), _SECRETS.pattern]), re.IGNORECASE)
+    scrubbed_data: dict[int, str] = {}
     for kind in ("o", "i"):
-        of_kind = [(place, data) for place, (_, one, data) in enumerate(found) if one == kind]
+        of_kind = [(index, data) for index, (_, event_kind, data) in enumerate(originals) if event_kind == kind]
         text = pattern.sub(lambda match: _placeholder(match[0]), "".join(data for _, data in of_kind))
         start = 0
-        for place, data in of_kind:
-            after[place] = text[start : start + len(data)]
+        for index, data in of_kind:
+            scrubbed_data[index] = text[start : start + len(data)]
             start += len(data)
-    return [(at, kind, after.get(place, data)) for place, (at, kind, data) in enumerate(found)]
+    return [(at, kind, scrubbed_data.get(index, data)) for index, (at, kind, data) in enumerate(originals)]
 
 
 def write(file: str, columns: int, lines: int, events: list[Event]) -> None:
-    """Write a recording, with its end marked, into a file that is not there yet."""
+    """Write a recording with an end marker to a new file. Fails if the file exists."""
     end = events[-1][0] if events else 0.0
-    head = {"version": 2, "width": columns, "height": lines, "duration": round(end, 3)}
-    whole = [head, *([round(at, 3), kind, data] for at, kind, data in events), [round(end, 3), "m", "end"]]
+    header = {"version": 2, "width": columns, "height": lines, "duration": round(end, 3)}
+    records = [header, *([round(at, 3), kind, data] for at, kind, data in events), [round(end, 3), "m", "end"]]
     try:
         with open(file, "x", encoding="utf-8", opener=lambda path, flags: os.open(path, flags, FILE_MODE)) as out:
-            out.writelines(json.dumps(line, ensure_ascii=True) + "\n" for line in whole)
+            out.writelines(json.dumps(line, ensure_ascii=True) + "\n" for line in records)
     except OSError as error:
         raise NotRecorded(f"{file} could not be written: {error.strerror}") from error
 
@@ -122,18 +122,18 @@ def _placeholder(word: str) -> str:
 
 
 def _own_names(home: Home, environ: Mapping[str, str]) -> list[str]:
-    """Return the names by which a person or a machine could be known."""
-    found = [environ.get("USER", ""), environ.get("LOGNAME", ""), *paths.home_folder(environ).split("/")]
+    """Return the names that could identify the user or the machine."""
+    candidates = [environ.get("USER", ""), environ.get("LOGNAME", ""), *paths.home_folder(environ).split("/")]
     with suppress(SotError):
-        found += [names.declared_host(environ, home.procs), names.raw_host(environ, home.procs)]
-    return [word for word in found if word and word not in {"home", "Users", "root", "tmp"}]
+        candidates += [names.declared_host(environ, home.procs), names.raw_host(environ, home.procs)]
+    return [word for word in candidates if word and word not in {"home", "Users", "root", "tmp"}]
 
 
 def _of_row(home: Home, handle: str) -> _Cast:
-    """Return what a row's capsule has recorded of its run."""
-    book = registry.read(home)
-    handle = handle_spelling.listed(home, book, handle)
-    entry = book.entry(handle) if isinstance(book, Registry) else None
+    """Return the recording that a row's capsule has made of its current run."""
+    contents = registry.read(home)
+    handle = handle_spelling.listed(home, contents, handle)
+    entry = contents.entry(handle) if isinstance(contents, Registry) else None
     row = entry.get("workspace_id") if entry else None
     if not isinstance(row, str) or not names.is_file_safe(row):
         raise NotRecorded(f"no row of this box holds @{handle}; nothing was recorded")
@@ -146,7 +146,7 @@ def _of_row(home: Home, handle: str) -> _Cast:
     columns, lines, events = screen_verb.read(run_folder.cast_file(folder, run))
     if events and not any("\x1b[2J" in data or "\x1bc" in data for _, kind, data in events if kind == "o"):
         sys.stderr.write("note: the recording begins in the middle of the run; its first screen may not be whole\n")
-    # What the clock of the file says of now is not known; that nothing more came for a moment, is.
+    # The current time on the recording's clock is unknown, but the file's mtime tells how long it has been quiet.
     end = events[-1][0] if events else 0.0
     return _Cast(columns, lines, [*events, (end + _quiet_secs(run_folder.cast_file(folder, run)), "m", "asked")])
 
@@ -157,33 +157,33 @@ def _quiet_secs(path: str) -> float:
     return 0.0
 
 
-def _of_program(words: list[str]) -> _Cast:
-    """Run a program in a terminal as large as this one, pass keys on to it, and return all that went either way."""
-    import pexpect  # noqa: PLC0415  (nobody else needs it)
+def _of_program(argv: list[str]) -> _Cast:
+    """Run a program in a terminal of the same size as this one, forward keys to it, and record its input and output."""
+    import pexpect  # noqa: PLC0415  (only needed here)
 
     columns, lines = os.get_terminal_size(1) if os.isatty(1) else (80, 24)
-    began = time.monotonic()
+    started = time.monotonic()
     events: list[Event] = []
     decode = {kind: codecs.getincrementaldecoder("utf-8")("replace").decode for kind in ("o", "i")}
 
-    def note(kind: str, data: bytes) -> bytes:
-        events.append((time.monotonic() - began, kind, decode[kind](data)))
+    def record(kind: str, data: bytes) -> bytes:
+        events.append((time.monotonic() - started, kind, decode[kind](data)))
         return data
 
     try:
-        # Its stubs say str; without an encoding all of it is bytes.
-        child: Any = pexpect.spawn(words[0], words[1:], dimensions=(lines, columns), timeout=None)
+        # The type stubs say str, but without an encoding everything is bytes.
+        child: Any = pexpect.spawn(argv[0], argv[1:], dimensions=(lines, columns), timeout=None)
     except pexpect.ExceptionPexpect as error:
-        raise NotRecorded(f"{words[0]} could not be run; nothing was recorded") from error
+        raise NotRecorded(f"{argv[0]} could not be run; nothing was recorded") from error
     if os.isatty(0):
         child.interact(
             escape_character=None,
-            output_filter=lambda data: note("o", data),
-            input_filter=lambda data: note("i", data),
+            output_filter=lambda data: record("o", data),
+            input_filter=lambda data: record("i", data),
         )
     else:
         with suppress(pexpect.EOF, KeyboardInterrupt):
             while True:
-                note("o", child.read_nonblocking(65536))
+                record("o", child.read_nonblocking(65536))
     child.close()
-    return _Cast(columns, lines, [*events, (time.monotonic() - began, "m", "ended")])
+    return _Cast(columns, lines, [*events, (time.monotonic() - started, "m", "ended")])

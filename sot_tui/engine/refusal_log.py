@@ -1,4 +1,4 @@
-"""Event log lines for callers that were turned away, limited so that a flood cannot push out the other events. Pure."""
+"""Builds event log lines for refused callers, rate-limited so that a flood cannot push out other events. No I/O."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import Origin
 
 BURST, REFILL_SECS = 20, 600.0
-"""So many refusals in a row are logged, and then one in each such period."""
+"""`BURST` refusals are logged in a row, and after that one every `REFILL_SECS`."""
 
 
 class RefusalLog:
-    """A token bucket. Refusals without a token are counted, and the next line gives their number."""
+    """Rate-limits refusal log lines with a token bucket. The next logged line says how many were left out."""
 
     def __init__(self) -> None:
         self._tokens, self._updated, self._omitted = float(BURST), 0.0, 0
 
-    def line(self, action: str, origin: Origin, why: str, now: float) -> Said | None:
+    def line(self, action: str, origin: Origin, reason: str, now: float) -> Said | None:
         """Return the line for a refusal, or None if it is only counted. `now` is monotonic."""
         self._tokens, self._updated = min(BURST, self._tokens + (now - self._updated) / REFILL_SECS), now
         if self._tokens < 1:
@@ -31,5 +31,5 @@ class RefusalLog:
         if self._tokens < 1:
             notes.append("further refusals are only counted for a while")
         self._omitted = 0
-        text = "; ".join((f"{describe_origin(origin)}: refused {action}: {why}", *notes))
+        text = "; ".join((f"{describe_origin(origin)}: refused {action}: {reason}", *notes))
         return Said(What.WIRE, text, good=False)

@@ -1,7 +1,7 @@
-"""Looking at the registry and at its lock: what the tick sees, as events, and the recover that a person asks for.
+"""Reads the registry and its lock into fleet events, and recovers a dead holder's lock on request.
 
-A look takes nothing and writes nothing. A recover proves the death again at the moment it is asked for, and then
-reclaims the lock through `registry_lock.clear` (FLD-12).
+Reading takes no lock and writes nothing. A recovery verifies again that the holder is dead, and then reclaims the lock
+through `registry_lock.clear` (FLD-12).
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class Observer:
-    """The eyes of one comm home."""
+    """Reads the registry and the locks of one comm home."""
 
     def __init__(self, home: Home) -> None:
         self._home = home
@@ -33,7 +33,7 @@ class Observer:
         self._recovering = ""
 
     def registry(self) -> RegistryRead | RegistryUnread:
-        """Read the registry; the same bytes as last time are not taken apart again."""
+        """Read the registry. Parsing is skipped if the bytes have not changed."""
         now = self._home.clock.now()
         data = book_of.registry_bytes(self._home)
         if isinstance(data, book_of.Unread):
@@ -41,42 +41,41 @@ class Observer:
             return RegistryUnread(data.missing, no_home or data.why, bool(no_home))
         if self._last_read is not None and self._last_read[0] == data:
             return RegistryRead(self._last_read[1].agents, self._last_read[1].version, now)
-        book = book_of.parse(data)
-        if book is None:
+        contents = book_of.parse(data)
+        if contents is None:
             return RegistryUnread(missing=False, why="it is not one JSON document with an object .agents")
-        self._named = from_registry.agents_in(book, self._named)
-        event = RegistryRead(self._named.agents, book.version, now)
+        self._named = from_registry.agents_in(contents, self._named)
+        event = RegistryRead(self._named.agents, contents.version, now)
         self._last_read = (data, event)
         return event
 
     def _no_home(self) -> str:
-        """Return that there is no comm home at all, or nothing when there is a folder at its place."""
+        """Return an error message if the comm home is missing or is not a folder; otherwise ""."""
         try:
             mode = self._home.disk.target_stat(self._home.path).st_mode
         except FileNotFoundError:
             return f"there is no comm home at {self._home.path}"
         except OSError:
-            return ""  # the registry's own reason says it
+            return ""  # the registry's own error explains it
         return "" if stat.S_ISDIR(mode) else f"{self._home.path} is no folder, and has to be moved aside first"
 
     def locks(self) -> Locks:
-        """Look at every lock: the registry's with its markers, and the inboxes'."""
-        found = lock_look.look(self._home)
+        """Inspect the registry lock, its reclaim markers and the inbox locks."""
+        inspection = lock_look.look(self._home)
         self._inboxes = proc_locks.since(self._inboxes, proc_locks.look(self._home))
-        markers = lock_look.markers(self._home, found.record)
-        return Locks(looks.lock_state(self._home, found), markers, self._inboxes)
+        markers = lock_look.markers(self._home, inspection.record)
+        return Locks(looks.lock_state(self._home, inspection), markers, self._inboxes)
 
     def lock(self) -> LockLooked:
-        """Look at the registry lock."""
-        found, cleared = lock_look.look(self._home), None
-        if self._dead and found.record != self._dead and (found.record or found.state is LockIs.FREE):
+        inspection, cleared = lock_look.look(self._home), None
+        if self._dead and inspection.record != self._dead and (inspection.record or inspection.state is LockIs.FREE):
             cleared, self._dead = self._cleared(self._dead), None
-        if found.provable:
-            self._dead = found.record
-        return LockLooked(looks.lock_state(self._home, found), self._home.clock.monotonic(), cleared)
+        if inspection.provable:
+            self._dead = inspection.record
+        return LockLooked(looks.lock_state(self._home, inspection), self._home.clock.monotonic(), cleared)
 
     def _cleared(self, dead: Record) -> LockCleared:
-        """Return who cleared a dead holder's lock: the last marker in its chain names them (RCL-06)."""
+        """Work out who cleared a dead holder's lock, from the last marker in its reclaim chain (RCL-06)."""
         chain, record = lock_look.markers(self._home, dead).chain, dead.line.rstrip("\n")
         if not chain:
             by = "hand"
@@ -89,16 +88,16 @@ class Observer:
         return LockCleared(record, by, self._home.clock.now())
 
     def recover(self, record: str) -> Recovered:
-        """Clear the lock if it still names `record` and this box still proves its holder dead."""
-        look = lock_look.look(self._home)
-        if look.state is LockIs.FREE:
+        """Clear the lock if it still holds `record` and this machine can still prove that the holder is dead."""
+        inspection = lock_look.look(self._home)
+        if inspection.state is LockIs.FREE:
             return Recovered(Recovery.ANOTHER, f"{ANOTHER_WRITER}: the registry lock is free")
-        state = looks.lock_state(self._home, look)
+        state = looks.lock_state(self._home, inspection)
         if state.record != record:
             holder = state.holder or "someone else"
             return Recovered(Recovery.ANOTHER, f"{ANOTHER_WRITER}: it is held by {holder} now")
-        if not look.provable:
-            return Recovered(Recovery.REFUSED, look.sentence)
+        if not inspection.provable:
+            return Recovered(Recovery.REFUSED, inspection.sentence)
         self._recovering = record
         outcome = registry_lock.clear(self._home)
         if isinstance(outcome, registry_lock.NotCleared):

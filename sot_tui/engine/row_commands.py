@@ -1,4 +1,4 @@
-"""Handlers of the commands that start, end, resume and look at rows, and that list folders to start one in."""
+"""Handlers for the commands that start, end, resume and view rows, and that list folders to start a row in."""
 
 from __future__ import annotations
 
@@ -31,7 +31,9 @@ async def _create_row(context: Context, command: CreateRow) -> RowDone:
     if result.good:
         context.running.forget_turn(result.row)
         key = rules.row_key(result.row)
-        if command.instead_of and key in context.core.fleet.queues:  # they were written for another conversation
+        if (
+            command.instead_of and key in context.core.fleet.queues
+        ):  # the queued prompts were written for another conversation
             await context.do(PauseQueue(key))
         if command.task.strip():
             await context.do(SendPrompt(key, command.task, first_task=True))
@@ -39,7 +41,7 @@ async def _create_row(context: Context, command: CreateRow) -> RowDone:
 
 
 async def _create(context: Context, rows: Rows, command: CreateRow) -> RowDone:
-    """Look up the past conversation and make the worktree, where the command asks for them; then start the row."""
+    """Look up the past conversation and create the worktree, if the command asks for them; then start the row."""
     home, environ = context.home, context.environ
     if command.past:
         complete = partial(past_conversation.completed, home, environ, rows.here, command, rows.listed())
@@ -54,7 +56,7 @@ async def _create(context: Context, rows: Rows, command: CreateRow) -> RowDone:
     worktree = await context.in_thread(partial(new_row.worktree, home, environ, command))
     if isinstance(worktree, Refused):
         return _not_started(worktree)
-    _log_warnings(context, (f"{worktree.path}: {fault}" for fault in worktree.faults))
+    _log_warnings(context, (f"{worktree.path}: {error}" for error in worktree.faults))
     return replace(await _start(context, rows, replace(command, root=worktree.path)), worktree=worktree.path)
 
 
@@ -78,8 +80,8 @@ async def _start(context: Context, rows: Rows, command: CreateRow) -> RowDone:
             await context.in_thread(partial(start_defaults.remember, home, environ, row.root, row.agent, row.arguments))
         except SotError as error:
             _log_warnings(context, [error.sentence])
-    whose = f" of @{plan.handle}" if plan.handle else ""
-    return RowDone(good=True, sentence=f"started row '{row.label}'{whose} in {row.cwd}", row=row.id)
+    handle_text = f" of @{plan.handle}" if plan.handle else ""
+    return RowDone(good=True, sentence=f"started row '{row.label}'{handle_text} in {row.cwd}", row=row.id)
 
 
 def _not_started(refusal: Refused) -> RowDone:
@@ -148,7 +150,9 @@ async def _list_folders(context: Context, command: asks.ListFolders) -> asks.Fol
     home, environ, fleet = context.home, context.environ, context.core.fleet
 
     def scan() -> asks.Folders:
-        callers_path = environment_origin.of_process(home, command.asker).get("PATH", "")  # agents may be only there
+        callers_path = environment_origin.of_process(home, command.asker).get(
+            "PATH", ""
+        )  # some agents may be only on the caller's PATH
         path = f"{callers_path}:{environ.get('PATH', os.defpath)}"
         folders = new_row.folders({**environ, "PATH": path}, fleet, command.prefix)
         return new_row.with_project(home, environ, folders, command.prefix)

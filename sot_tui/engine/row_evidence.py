@@ -1,7 +1,7 @@
-"""What each row of this box says and shows: the signs that its capsule sends at once, and its screen when that changed.
+"""Tracks the state of each local row, from the terminal signals that its capsule sends and from its screen.
 
-A screen is read at most every five seconds, as the contract has it for Claude Code, and sooner where a dialog is open
-or the screen is all there is to go by. Two equal reads come before a change. It reads, and types nothing.
+A screen is read at most every five seconds, as the contract specifies for Claude Code. It is read sooner while a dialog
+is open, or if the screen is the only source of state. A change counts only after two identical reads. Nothing is typed.
 """
 
 from __future__ import annotations
@@ -34,14 +34,14 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.terminal_values import Snapshot
 
 READ_SECS = 5.0
-"""Seconds between two reads of a screen that keeps changing."""
+"""The interval between reads of a screen that keeps changing."""
 
 _NO_DIALOG = Report(source=SCREEN)
 
 
 @dataclass(slots=True)
 class _Followed:
-    """One run, as far as it has spoken."""
+    """The latest signals and screen state of one run of a row."""
 
     id: str
     table: Table = ANY_AGENT
@@ -52,13 +52,13 @@ class _Followed:
     screen: Report = NOTHING
     looks: Looks = field(default_factory=Looks)
     drawn: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set when the screen is to be read."""
+    """Set when the screen needs to be read."""
     urgent: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set when that cannot wait for the end of the pause."""
+    """Set when the read cannot wait for the end of the pause."""
 
 
 class RowEvidence:
-    """Follows every row whose lane is open; `changed` is called when one of them says something else."""
+    """Tracks every row whose capsule socket is open, and calls `changed` when the state of one changes."""
 
     def __init__(
         self, home: Home, environ: Mapping[str, str], rows: Rows, blocking: InThread, changed: Callable[[], None]
@@ -72,96 +72,97 @@ class RowEvidence:
         rows.on_lane = self._opened
 
     async def close(self) -> None:
-        """Follow no more."""
+        """Stop tracking all rows."""
         await give_up(*self._tasks)
         await self.turns.close()
 
     def seen(self) -> tuple[RowSeen, ...]:
-        """Return the rows as the fleet holds them."""
+        """Return the current state of every row, in the form that the fleet stores."""
         rows = self._rows.listed()
-        for gone in self._followed.keys() - {row.id for row in rows if not row.ended}:
-            del self._followed[gone]
+        for row_id in self._followed.keys() - {row.id for row in rows if not row.ended}:
+            del self._followed[row_id]
         if self._rows.began:
             self.turns.keep_only({row.id for row in rows})
         return tuple(self._seen(row)._replace(interrupted=self.turns.cut_off_at(row)) for row in rows)
 
     def _seen(self, row: Row) -> RowSeen:
         agent = os.path.basename(row.command[0]) if row.command else row.agent
-        what = (row.id, row.slug, row.label, row.root, agent, row.phase.value, self._rows.handle_of(row))
-        how = (row.ended, row.activation_error, row.crashed)
+        identity = (row.id, row.slug, row.label, row.root, agent, row.phase.value, self._rows.handle_of(row))
+        ending = (row.ended, row.activation_error, row.crashed)
         run, is_agent = self._followed.get(row.id), row.agent != catalog.SHELL.key
         if run is None or (row.phase not in RUNS and row.phase is not Phase.ENDING):
-            return RowSeen(*what, *how, row.ended_at, folder=row.folder, beside=row.beside, is_agent=is_agent)
+            return RowSeen(*identity, *ending, row.ended_at, folder=row.folder, beside=row.beside, is_agent=is_agent)
         if is_agent and run.id == row.run:
             self.turns.observe(row, run.report.state or run.screen.state)
         runs = "" if run.table is ANY_AGENT or run.running is not None else run.table.key
-        seen = RowSeen(*what, *how, run.since, run.running, run.report, run.screen, row.folder, row.beside)
-        return seen._replace(is_agent=is_agent, runs=runs)
+        state = RowSeen(*identity, *ending, run.since, run.running, run.report, run.screen, row.folder, row.beside)
+        return state._replace(is_agent=is_agent, runs=runs)
 
-    def _opened(self, row_id: str, lane: Lane) -> None:
+    def _opened(self, row_id: str, capsule: Lane) -> None:
         row = self._rows.find(row_id)
         run = self._followed[row_id] = _Followed(row.run if row else "")
-        task = asyncio.create_task(self._follow(row_id, lane, run), name=f"sot-evidence-{row_id}")
+        task = asyncio.create_task(self._follow(row_id, capsule, run), name=f"sot-evidence-{row_id}")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
-        lane.on_closed(run.drawn.set)
+        capsule.on_closed(run.drawn.set)
 
-    async def _follow(self, row_id: str, lane: Lane, run: _Followed) -> None:
+    async def _follow(self, row_id: str, capsule: Lane, run: _Followed) -> None:
         self._tables = (await self._blocking(partial(custom_agents.read, self._home.disk, self._environ))).tables
         row = self._rows.find(row_id)
         if row is None:
             return
         with suppress(LaneGone):
-            tells = await lane.follow(partial(self._told, row, run))
-            lane.on_changed(run.drawn.set)
-            while not lane.closed.is_set():
+            sends_signals = await capsule.follow(partial(self._told, row, run))
+            capsule.on_changed(run.drawn.set)
+            while not capsule.closed.is_set():
                 await run.drawn.wait()
                 run.drawn.clear()
                 run.urgent.clear()
-                if tells and not _is_read(row, run):
+                if sends_signals and not _is_read(row, run):
                     continue
-                seen = await lane.snapshot()
-                # An older capsule does not say who has the terminal: in a shell, the sender may be long gone.
-                if not tells and (row.command or row.agent != catalog.SHELL.key):
-                    self._told(row, run, seen.signs)
-                soon = self._read(run, seen) or run.screen.asks or run.report.asks or run.table.screen
+                snapshot = await capsule.snapshot()
+                # An older capsule does not report the foreground program. In a shell, the sender may have exited long
+                # ago.
+                if not sends_signals and (row.command or row.agent != catalog.SHELL.key):
+                    self._told(row, run, snapshot.signs)
+                read_again_soon = self._read(run, snapshot) or run.screen.asks or run.report.asks or run.table.screen
                 await asyncio.sleep(AGAIN_SECS)
-                if not soon:
+                if not read_again_soon:
                     await until(run.urgent, READ_SECS - AGAIN_SECS)
 
-    def _told(self, row: Row, run: _Followed, told: Signs) -> None:
-        """Take the signs of a row."""
+    def _told(self, row: Row, run: _Followed, signs: Signs) -> None:
+        """Update a run's state from the terminal signals that its capsule reported."""
         is_agent = row.agent != catalog.SHELL.key
-        table = self._tables.get(row.agent) if is_agent else catalog.running(told.program, self._tables)
-        report = terminal_signs.meaning(told, table or ANY_AGENT)
-        if report.source != REPORT and report.state == run.report.state:  # a spinner in a title is no news
+        table = self._tables.get(row.agent) if is_agent else catalog.running(signs.program, self._tables)
+        report = terminal_signs.meaning(signs, table or ANY_AGENT)
+        if report.source != REPORT and report.state == run.report.state:  # a spinner in the title is not a change
             report = report._replace(since=run.report.since)
-        running = "" if told.at_prompt else None if is_agent or table else told.program or "a program"
-        anew = told.program != run.signs.program or _asking(report) != _asking(run.report)
-        if anew:
+        running = "" if signs.at_prompt else None if is_agent or table else signs.program or "a program"
+        is_new_state = signs.program != run.signs.program or _asking(report) != _asking(run.report)
+        if is_new_state:
             run.screen, run.looks = NOTHING, Looks()
-        if anew or report.state != run.report.state:
+        if is_new_state or report.state != run.report.state:
             run.drawn.set()
             if report.asks or report.source != REPORT:
                 run.urgent.set()
-        run.table, run.signs = table or ANY_AGENT, told
-        if anew or (report, running) != (run.report, run.running):
-            run.since = run.since if running == run.running else told.since
+        run.table, run.signs = table or ANY_AGENT, signs
+        if is_new_state or (report, running) != (run.report, run.running):
+            run.since = run.since if running == run.running else signs.since
             run.report, run.running = report, running
             self._changed()
 
-    def _read(self, run: _Followed, seen: Snapshot) -> bool:
-        """Take what a screen shows; tell whether it has to be read once more."""
-        if not (seen.lag or seen.synchronizing):
-            waiting, now = dialog.read(seen.screen), self._home.clock.now()
-            run.looks = Looks(waiting, waiting) if run.report.asks else run.looks.after(waiting)
+    def _read(self, run: _Followed, snapshot: Snapshot) -> bool:
+        """Update a run's state from a screen snapshot. Return whether the screen must be read again soon."""
+        if not (snapshot.lag or snapshot.synchronizing):
+            open_dialog, now = dialog.read(snapshot.screen), self._home.clock.now()
+            run.looks = Looks(open_dialog, open_dialog) if run.report.asks else run.looks.after(open_dialog)
             if run.looks.last == run.looks.settled:
                 hints = (
-                    terminal_signs.on_screen(prompt.text_of(seen.screen), run.table, now)
+                    terminal_signs.on_screen(prompt.text_of(snapshot.screen), run.table, now)
                     if run.table.screen
                     else NOTHING
                 )
-                shown = waiting.as_report(now) if waiting else hints if hints.state else _NO_DIALOG
+                shown = open_dialog.as_report(now) if open_dialog else hints if hints.state else _NO_DIALOG
                 if shown._replace(since=0.0) != run.screen._replace(since=0.0):
                     run.screen = shown
                     self._changed()
@@ -171,12 +172,12 @@ class RowEvidence:
 
 
 def _asking(report: Report) -> tuple[object, ...]:
-    """Return what tells one reported dialog from another, and from none."""
+    """Return a key that identifies the reported dialog; empty if there is none."""
     return (report.says, *(part.id for part in report.parts if part.state == "blocked")) if report.asks else ()
 
 
 def _is_read(row: Row, run: _Followed) -> bool:
-    """Tell whether a row's screen can say more than its signs do."""
+    """Return whether a row's screen can reveal more than its terminal signals do."""
     if run.report.source == REPORT:
         # Codex reports the end of a turn, but not the menu that follows a plan.
         may_show_plan = run.report.state != WORKING and "plan" in dict(run.table.headings)

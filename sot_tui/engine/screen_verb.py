@@ -1,7 +1,7 @@
-"""`sot-tui screen`: replay a recording through the very code that watches a live row, and say what it makes of it.
+"""`sot-tui screen`: replay a recording through the code that watches live rows, and print the detected state.
 
-For whoever adds a recording of a screen, or asks why a row was woken or not. It reads one file and writes nothing. It
-stands beside the verbs because it loads the terminal model, which no verb of a session may.
+Use it when adding a screen recording, or to find out why a row was or was not woken. It reads one file and writes
+nothing. It is not in `verbs/` because it imports the terminal emulator, which session verbs must not.
 """
 
 from __future__ import annotations
@@ -36,24 +36,24 @@ _FILE_LIMIT = 256 << 20
 
 
 class NoCast(SotError):
-    """The file is no recording."""
+    """The file is not a readable terminal recording."""
 
 
 def main(argv: list[str]) -> int:
     """Replay a recording; the exit code is 0, 1 (no readable recording) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    if given.wrong or len(given.words) != 1:
-        return _misused(given.wrong or "one recording is needed")
-    as_json, every = given.has("--json"), given.has("--every")
+    parsed = options.read(argv, USAGE)
+    if parsed.wrong or len(parsed.words) != 1:
+        return _misused(parsed.wrong or "one recording is needed")
+    as_json, every = parsed.has("--json"), parsed.has("--every")
     try:
-        at = float(given.values["--at"].removesuffix("s")) if given.has("--at") else None
+        at = float(parsed.values["--at"].removesuffix("s")) if parsed.has("--at") else None
     except ValueError:
         at = math.nan
     if not math.isfinite(at or 0):
         return _misused("--at wants a number of seconds, like 4.2")
     if every and at is not None:
         return _misused("--at and --every exclude each other")
-    columns, lines, events = read(typed_values.path(given.words[0], os.environ))
+    columns, lines, events = read(typed_values.path(parsed.words[0], os.environ))
     if every:
         last = None
         for last in replay.moments(columns, lines, events):
@@ -61,16 +61,16 @@ def main(argv: list[str]) -> int:
         if last is not None:
             _print_json(last)
         return Exit.OK
-    moment = moment_at(columns, lines, events, at)
+    state = moment_at(columns, lines, events, at)
     if as_json:
-        _print_json(moment)
+        _print_json(state)
     else:
-        sys.stdout.write(_for_a_person(moment))
+        sys.stdout.write(_for_a_person(state))
     return Exit.OK
 
 
 def read(path: str) -> tuple[int, int, list[Event]]:
-    """Return the size and the events of a recording; raise NoCast for what is none."""
+    """Return a recording's columns, lines and events. Raises InvalidRecording if it cannot be read."""
     try:
         with open(path, "rb") as file:
             data = file.read(_FILE_LIMIT + 1)
@@ -84,38 +84,38 @@ def read(path: str) -> tuple[int, int, list[Event]]:
 
 
 def moment_at(columns: int, lines: int, events: list[Event], at: float | None) -> Moment:
-    """Return a moment of a recording, its last one where none is named."""
-    told = replay.Replay(columns, lines)
+    """Replay a recording up to `at` seconds, or to its end if None, and return the state at that time."""
+    player = replay.Replay(columns, lines)
     end = 0.0
     for event in events:
         if at is not None and event[0] > at:
             break
-        told.take(event)
+        player.take(event)
         end = event[0]
-    return told.look(end if at is None else at)
+    return player.look(end if at is None else at)
 
 
-def _misused(why: str) -> int:
-    sys.stderr.write(f"sot-tui screen: {why}\n{USAGE}")
+def _misused(reason: str) -> int:
+    sys.stderr.write(f"sot-tui screen: {reason}\n{USAGE}")
     return Exit.USAGE
 
 
-def _print_json(moment: Moment) -> None:
-    sys.stdout.write(json.dumps(replay.told(moment), ensure_ascii=False) + "\n")
+def _print_json(state: Moment) -> None:
+    sys.stdout.write(json.dumps(replay.told(state), ensure_ascii=False) + "\n")
 
 
-def _for_a_person(moment: Moment) -> str:
-    told = replay.told(moment)
-    dialog = f"{told['dialog']}: {told['dialog_line']}" if told["dialog"] else "none"
+def _for_a_person(state: Moment) -> str:
+    fields = replay.told(state)
+    dialog = f"{fields['dialog']}: {fields['dialog_line']}" if fields["dialog"] else "none"
     rows = {
-        "at": f"{moment.at:g} s",
-        "state": f"{told['state']} ({told['evidence']}) {moment.verdict.summary}".rstrip(),
-        "prompt": told["prompt"],
-        "reason": told["reason"] or "nothing is against it",
+        "at": f"{state.at:g} s",
+        "state": f"{fields['state']} ({fields['evidence']}) {state.verdict.summary}".rstrip(),
+        "prompt": fields["prompt"],
+        "reason": fields["reason"] or "nothing is against it",
         "dialog": dialog,
-        "wake": told["wake"],
-        "cursor": f"row {moment.screen.cursor_y}, column {moment.screen.cursor_x}",
+        "wake": fields["wake"],
+        "cursor": f"row {state.screen.cursor_y}, column {state.screen.cursor_x}",
     }
-    lines = [f"{name:<7} {visible(str(said))}" for name, said in rows.items()]
-    shown = [f"{row:>4} │{visible(line)}" for row, line in enumerate(prompt.text_of(moment.screen))]
+    lines = [f"{name:<7} {visible(str(value))}" for name, value in rows.items()]
+    shown = [f"{row:>4} │{visible(line)}" for row, line in enumerate(prompt.text_of(state.screen))]
     return "\n".join([*lines, "", *shown]) + "\n"

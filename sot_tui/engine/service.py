@@ -1,8 +1,8 @@
-"""The engine: it starts the duties in order and says what each of them needs; what they share is `core`.
+"""The engine: starts the services in order and wires up their dependencies. Shared state is in `core`.
 
-The comm home is looked at by the 2 s tick, which is the truth, and at once after a hint of the watch. Every read and
-every write is a function of `comm` in a named thread; the loop touches no disk. An engine that does not host looks and
-counts, and writes nothing at all.
+The comm home is polled every 2 s, and immediately after a file event. Events can be lost, so the poll is authoritative.
+Every read and write is a `comm` function that runs in a named thread; the event loop does no disk I/O. An engine that
+does not host only reads, and writes nothing at all.
 """
 
 from __future__ import annotations
@@ -64,25 +64,25 @@ T = TypeVar("T")
 HANDLER_MODULES = (door_commands, limit_commands, mail_commands, prompt_commands, row_commands, upkeep_commands)
 """Importing them registers the handler of every command."""
 TICK_SECS = 2.0
-"""Seconds between two looks when nothing hints at a change; a held lock's banner is due after two."""
+"""The polling interval when there is no file event. The banner for a held lock is due after two seconds."""
 HELD_TICK_SECS = 0.5
-"""The same while the registry lock is held, so that a banner comes soon after the two seconds."""
+"""The polling interval while the registry lock is held, so that the banner appears promptly."""
 STAMP_SECS = 60.0
-"""Seconds between two stamps of the operator's `last_seen` (as for rows, LIV-04)."""
+"""How often the operator's `last_seen` is updated (as for rows, LIV-04)."""
 HEAD_START_SECS = 0.05
-"""Seconds between the first look and whatever else takes the interpreter: what was read is to be drawn first."""
+"""The pause after the first scan, so that the UI can draw it before other services compete for the interpreter."""
 ROW_THREADS = 8
-"""Threads for what the rows do on the disk: a wait for the registry lock in one of them delays no other row."""
+"""Threads for the rows' disk work, so that one row waiting for the registry lock delays no other."""
 _LISTED = ("revision", "operator", "agents", "mail", "registry", "rows", "aside", "sessions", "links", "queues")
-"""What an engine takes from the one before it."""
+"""The fleet fields that a new engine copies from the previous one."""
 WAKE_THREADS = 4
-"""Threads in which mail is counted for the wake: a busy inbox delays no other row."""
+"""Threads that count unread mail for the wake, so that a busy inbox delays no other row."""
 
 
 class Engine:
-    """The duties of one comm home, in this process; an asynchronous context that is alive while it is entered."""
+    """Runs the services for one comm home in this process. Use it as an async context manager."""
 
-    def __init__(  # noqa: PLR0913  (where it runs, and what a test sets)
+    def __init__(  # noqa: PLR0913  (dependencies, and overrides for tests)
         self,
         home: Home,
         environ: Mapping[str, str],
@@ -95,36 +95,36 @@ class Engine:
         stamp_s: float = STAMP_SECS,
         no_person: Callable[[Home, int], str] = ancestry.not_a_person,
     ) -> None:
-        """`hosting` is a claim on the duties that was made before; without any window nobody is the operator.
+        """Set up the engine without starting its services.
 
-        `last` is the fleet of the engine whose place this one takes: what it listed stays until it is looked at anew,
-        so that a person who chose a line still has it under their keys.
+        `hosting` is an existing claim on the daemon lock. While no window is open, there is no operator. `last` is the
+        fleet of the engine that this one replaces: its entries stay listed until they are read again, so that the
+        user's selection does not move.
         """
         self._home, self._environ = home, environ
         self._tick_s = tick_s
         self.config = config.read(environ)
         doubt_secs = self.config.seconds("doubt_secs")
-        begun = Fleet(home=home.path, host=_host(home, environ), doubt_secs=doubt_secs)
-        begun = begun._replace(stance=Stance.VIEWER, stance_why="the engine has not begun yet")
+        initial = Fleet(home=home.path, host=_host(home, environ), doubt_secs=doubt_secs)
+        initial = initial._replace(stance=Stance.VIEWER, stance_why="the engine has not begun yet")
         if last is not None:
-            begun = begun._replace(**{name: getattr(last, name) for name in _LISTED})
-        self.core = Core(home, environ, begun)
-        """What the duties share."""
+            initial = initial._replace(**{name: getattr(last, name) for name in _LISTED})
+        self.core = Core(home, environ, initial)
         self._starts, self._row_work = Pool("start", BOOT_AT_ONCE), Pool("rows", ROW_THREADS)
         self._sees_rows = False
         self._wake_work, self._wake_hint = Pool("wake", WAKE_THREADS), asyncio.Event()
         self._wakes: Wakes | None = None
         self.rows: Rows | None = None
-        """The rows of this box, while their duty runs."""
+        """The row supervisor, while its service runs."""
         self._rows_are = asyncio.Event()
         self.server: Server | None = None
-        """The control socket, while its duty runs."""
+        """The control socket server, while its service runs."""
         self.serving = asyncio.Event()
-        """Set while it can be asked there."""
+        """Set while the control socket accepts requests."""
         self._link: Link | None = None
         self._window, self._no_person = window, no_person
         self.windows = 0
-        """The windows of persons in other processes."""
+        """The number of the user's windows in other processes."""
         self._group = asyncio.TaskGroup()
         self._duties = Duties(self._group, home.clock, self.core.tell)
         self._mail_hint, self._boxes = asyncio.Event(), Mailboxes()
@@ -151,16 +151,16 @@ class Engine:
         self._notifying = Notifying(self.core, self._looked, from_phone, self._stamps.by_phone, window=window)
         self.decisions = self._notifying.decisions
 
-    # -- life --------------------------------------------------------------------------------------------------------
+    # -- lifecycle -----------------------------------------------------------------------------------------------------
 
     async def __aenter__(self) -> Self:
-        """Start every duty, in the order in which one needs another."""
+        """Start all services, in dependency order."""
         await self._group.__aenter__()
-        registry_lock.reclaimed()  # what this process cleared before is no news of this engine's
+        registry_lock.reclaimed()  # discard locks that this process reclaimed before this engine started
         for number, warning in enumerate(warnings := self.config.warnings, 1):
-            # Each is a fault of its own: none of them is mended by another.
-            which = "settings" if len(warnings) == 1 else f"settings, {number} of {len(warnings)}"
-            self.core.tell(Faulted(which, warning, self._home.clock.now()))
+            # Each warning gets its own name, so that one does not replace another.
+            name = "settings" if len(warnings) == 1 else f"settings, {number} of {len(warnings)}"
+            self.core.tell(Faulted(name, warning, self._home.clock.now()))
         marks = await self.core.run("desk", lambda: set_aside.read(self._home, self._environ))
         self.core.update(aside=marks.by_handle)
         if marks.fault:
@@ -177,9 +177,9 @@ class Engine:
         return self
 
     async def __aexit__(
-        self, kind: type[BaseException] | None, fault: BaseException | None, trace: TracebackType | None
+        self, error_type: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        """End every duty, and let a write under way come to its end."""
+        """Stop all services, and let a write in progress finish."""
         try:
             if self.server is not None:
                 await self.server.drain()
@@ -187,7 +187,7 @@ class Engine:
             await self._group.__aexit__(None, None, None)
             if self.fleet.stance is Stance.HOST:
                 self.core.tell(Happened(What.ENGINE, "stopped"))
-                with suppress(SotError):  # nobody is left to tell
+                with suppress(SotError):  # there is nowhere left to report it
                     await self._write_log()
             await self.core.close()
             await self._notifying.close()
@@ -200,46 +200,45 @@ class Engine:
         finally:
             self._hosting.release()
 
-    # -- the engine in this process, as a screen knows it (engine.client.Client) ---------------------------------------
+    # -- the `engine.client.EngineClient` interface --------------------------------------------------------------------
 
     @property
     def fleet(self) -> Fleet:
-        """Return the newest fleet."""
         return self.core.fleet
 
     def now(self) -> float:
-        """Return the moment that ages are taken against."""
+        """Return the current time, for computing ages."""
         return self._home.clock.now()
 
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
-        """Have `changed` called after each visible change; return what ends that."""
+        """Call `changed` after each visible change; return a function that unsubscribes."""
         return self.core.listen(changed)
 
     async def do(self, command: Command[T], origin: Origin = IN_PROCESS) -> T:
-        """Run a command for a caller whose right to send it has been checked."""
+        """Run a command. The caller's permission to send it must already have been checked."""
         return await self._commands.with_origin(origin).do(command)
 
-    def log_refusal(self, action: str, origin: Origin, why: str) -> None:
-        """Log that a caller was turned away. `action` is a command's name, or says what it tried."""
-        if line := self._refusals.line(action, origin, why, self._home.clock.monotonic()):
+    def log_refusal(self, action: str, origin: Origin, reason: str) -> None:
+        """Log that a caller was refused. `action` is a command name, or describes what the caller tried."""
+        if line := self._refusals.line(action, origin, reason, self._home.clock.monotonic()):
             self.core.tell(Happened(*line))
 
     async def viewer(self, row: str) -> Viewer | NotLive:
-        """Open the live terminal of a row: its capsule's own lane, so that nothing of it passes through here."""
-        from sot_tui.engine.rows.open_terminal import viewer_of  # noqa: PLC0415  (behind the first handles on the screen)
+        """Open a row's live terminal. The viewer connects directly to the capsule, bypassing the engine."""
+        from sot_tui.engine.rows.open_terminal import viewer_of  # noqa: PLC0415  (not needed to draw the first list)
 
         return await viewer_of(self._home.disk, self._environ, row, self._row_work.run)
 
     # -- hosting -----------------------------------------------------------------------------------------------------
 
     async def _settle_stance(self) -> None:
-        """Try to host; start the duties that write, or look without making anything."""
+        """Try to become the host. If that succeeds, start the services that write; otherwise run read-only."""
         await away.load(self.core)
-        settled = await self.core.run("registry", self._hosting.settle)
-        if settled.stance is Stance.HOST:  # before a window hears of it, and loads the drafts
+        role = await self.core.run("registry", self._hosting.settle)
+        if role.stance is Stance.HOST:  # before a window learns of the role and loads the drafts
             for event in await self.core.run("desk", self._keeper.after_a_move):
                 self.core.tell(event)
-        self.core.tell(settled)
+        self.core.tell(role)
         hosts = self.fleet.stance is Stance.HOST
         self._mailroom.only_looks = self._store.only_looks = not hosts
         if hosts:
@@ -269,18 +268,18 @@ class Engine:
             self._sees_rows = True
             self._duties.start("rows elsewhere", self._see_rows)
 
-    def _windows_are(self, elsewhere: int) -> None:
-        """Take note of the windows in other processes: the person is here as long as any window is open."""
-        self.windows = elsewhere
-        self._stamps.by_window(bool(self._window or elsewhere))
+    def _windows_are(self, count: int) -> None:
+        """Record the number of windows in other processes. The user counts as present while any window is open."""
+        self.windows = count
+        self._stamps.by_window(bool(self._window or count))
 
-    async def _see_rows(self, well: Callable[[], None]) -> None:
-        """Show the rows that this box's daemon runs, where this engine only looks."""
+    async def _see_rows(self, mark_healthy: Callable[[], None]) -> None:
+        """While this engine is read-only, poll the rows that this machine's daemon runs."""
         while not self._hosts():
-            found = await self._row_work.run(lambda: look.rows(self._home, self._environ, self.fleet.host))
-            if found is not None and not self._hosts() and found != tuple(self.fleet.rows.values()):
-                self._show_rows(found)
-            well()
+            rows = await self._row_work.run(lambda: look.rows(self._home, self._environ, self.fleet.host))
+            if rows is not None and not self._hosts() and rows != tuple(self.fleet.rows.values()):
+                self._show_rows(rows)
+            mark_healthy()
             await asyncio.sleep(self._tick_s)
         await asyncio.Event().wait()
 
@@ -290,22 +289,22 @@ class Engine:
     def _hosts(self) -> bool:
         return self.fleet.stance is Stance.HOST
 
-    async def _wait_to_host(self, well: Callable[[], None]) -> None:
-        """Take the duties over when the dashboard that hosts them ends."""
+    async def _wait_to_host(self, mark_healthy: Callable[[], None]) -> None:
+        """Take over the services when the hosting dashboard exits."""
         while self.fleet.stance is Stance.VIEWER:
             await asyncio.sleep(HOST_TRY_SECS)
             await self._settle_stance()
-            well()
+            mark_healthy()
         await asyncio.Event().wait()
 
-    async def _log(self, well: Callable[[], None]) -> None:
-        """Write the event log's new lines to its file; those that could not be written wait for the next try."""
+    async def _log(self, mark_healthy: Callable[[], None]) -> None:
+        """Write new event log lines to the file. Lines that could not be written are retried."""
         self.core.log_hint.set()
         while True:
             await self.core.log_hint.wait()
             self.core.log_hint.clear()
             await self._write_log()
-            well()
+            mark_healthy()
 
     async def _write_log(self) -> None:
         lines = self.core.journal.unwritten()
@@ -313,10 +312,10 @@ class Engine:
             await self.core.run("log", lambda: event_log.append(self._home, self._environ, lines))
             self.core.journal.written(lines[-1].number)
 
-    # -- duties ------------------------------------------------------------------------------------------------------
+    # -- services ------------------------------------------------------------------------------------------------------
 
-    async def _look(self, well: Callable[[], None]) -> None:
-        """Read the registry and look at its lock, each tick and after each hint."""
+    async def _look(self, mark_healthy: Callable[[], None]) -> None:
+        """Read the registry and inspect its lock, on every tick and after every file event."""
         await self._made.wait()
         self.core.update(live_secs=registry.live_secs())
         while True:
@@ -329,49 +328,49 @@ class Engine:
                 self._looked.set()
             self._stamps.notice_registry()
             self._mail_hint.set()
-            well()
+            mark_healthy()
             free = self.fleet.lock.phase is LockPhase.FREE
             await until(self.core.look_hint, self._tick_s if free else HELD_TICK_SECS)
 
-    async def _count_mail(self, well: Callable[[], None]) -> None:
-        """Count the unread mail of every handle whose inbox or cursor is another than it was."""
+    async def _count_mail(self, mark_healthy: Callable[[], None]) -> None:
+        """Count the unread mail of every handle whose inbox or cursor has changed."""
         while True:
             await self._mail_hint.wait()
             self._mail_hint.clear()
-            handles, person = self.fleet.agents, self.fleet.operator
-            count = partial(self._mailroom.counted, handles, self._boxes.due(handles), person)
+            handles, operator = self.fleet.agents, self.fleet.operator
+            count = partial(self._mailroom.counted, handles, self._boxes.due(handles), operator)
             counted = await self.core.run("count", count)
             if counted:
                 self.core.tell(MailCounted(counted))
                 self._wake_hint.set()
-            well()
+            mark_healthy()
 
-    async def _watch(self, well: Callable[[], None]) -> None:
-        """Give a hint after each change; when a folder is another one, watch that."""
+    async def _watch(self, mark_healthy: Callable[[], None]) -> None:
+        """Request a scan after each file change. If a watched folder is replaced, watch the new one."""
         await self._looked.wait()
         while True:
             if self.fleet.stance is not Stance.HOST:
-                await self._wait_for_home(well)
-            await watch(self._home, self.core.executor("watch"), self.core.look_hint.set, well, self._boxes)
+                await self._wait_for_home(mark_healthy)
+            await watch(self._home, self.core.executor("watch"), self.core.look_hint.set, mark_healthy, self._boxes)
             self.core.tell(
                 Happened(What.DUTY, "watch: a watched folder is another one than it was; it is watched anew")
             )
 
-    async def _wait_for_home(self, well: Callable[[], None]) -> None:
-        """Wait until somebody else has made the comm home: where nothing is made, that it is missing is no fault."""
+    async def _wait_for_home(self, mark_healthy: Callable[[], None]) -> None:
+        """Wait until another process has created the comm home. A missing one is no error for a read-only engine."""
         while not await self.core.run("watch", lambda: os.path.isdir(self._home.inboxes)):
-            well()
+            mark_healthy()
             await asyncio.sleep(self._tick_s)
 
-    async def _keep_rows(self, well: Callable[[], None]) -> None:
-        """Run the rows of this box, and keep their handles live; the capsules outlive this duty."""
+    async def _keep_rows(self, mark_healthy: Callable[[], None]) -> None:
+        """Supervise this machine's rows and keep their handles live. The capsules outlive this service."""
         if not self.fleet.host:
             raise Unreadable("this machine has no host name, so no rows; set SOT_SELF_HOST")
         await self._made.wait()
-        await until(self._looked, self._tick_s)  # the rows wait for the first picture, but not for a look that fails
+        await until(self._looked, self._tick_s)  # wait for the first scan, but not forever if it fails
         from sot_tui.engine.row_evidence import RowEvidence  # noqa: PLC0415  (as below)
         from sot_tui.engine.rows import launch  # noqa: PLC0415  (as below)
-        from sot_tui.engine.rows.supervisor import Rows  # noqa: PLC0415  (behind the first handles on the screen)
+        from sot_tui.engine.rows.supervisor import Rows  # noqa: PLC0415  (not needed to draw the first list)
 
         rows = Rows(
             self._home,
@@ -379,12 +378,12 @@ class Engine:
             launch.place(self._home.path, self.fleet.host, self._hosting.path),
             blocking=self._row_work.run,
             starting=self._starts.run,
-            told=lambda words, good: self.core.tell(Happened(What.ROW, words, good)),
+            told=lambda message, good: self.core.tell(Happened(What.ROW, message, good)),
         )
         taken_over = bool(self.fleet.rows)
 
         def changed(*_: object) -> None:
-            # Until each was looked at once, "stopped" may only mean that it was not: the last engine knew better.
+            # Until every row has been checked, "stopped" may only mean unchecked, so keep the previous engine's states.
             if rows.began or not taken_over:
                 self._show_rows(evidence.seen())
 
@@ -399,16 +398,16 @@ class Engine:
                 self.server.use(rows)
             await rows.begin()
             self._show_rows(evidence.seen())
-            await self._stamps.stamp_rows(rows, well)
+            await self._stamps.stamp_rows(rows, mark_healthy)
         finally:
             self.rows = None
             await rows.close()
             await evidence.close()
 
-    async def _wake(self, well: Callable[[], None]) -> None:
-        """Wake the rows with unread mail; say why the others are not (WAK-01)."""
+    async def _wake(self, mark_healthy: Callable[[], None]) -> None:
+        """Wake the rows that have unread mail, and record why any could not be woken (WAK-01)."""
         await self._rows_are.wait()
-        from sot_tui.engine.waking import Wakes  # noqa: PLC0415  (behind the first handles on the screen)
+        from sot_tui.engine.waking import Wakes  # noqa: PLC0415  (not needed to draw the first list)
 
         if self.rows is None:
             raise Unreadable("the rows are not known yet")
@@ -417,48 +416,50 @@ class Engine:
             self._environ,
             self.rows,
             blocking=self._wake_work.run,
-            told=lambda words, good: self.core.tell(Happened(What.WAKE, words, good)),
+            told=lambda message, good: self.core.tell(Happened(What.WAKE, message, good)),
             seen=lambda unwoken: self.core.update(unwoken=unwoken),
             with_door=lambda: notice_policy.reachable(self.fleet),
         )
         try:
-            await self._wakes.run(self._wake_hint, well)
+            await self._wakes.run(self._wake_hint, mark_healthy)
         finally:
             self._wakes = None
 
-    async def _stamp_dialogs(self, well: Callable[[], None]) -> None:
-        """Stamp the dialogs, and their ends, that no hook tells of."""
+    async def _stamp_dialogs(self, mark_healthy: Callable[[], None]) -> None:
+        """Record in the registry the dialogs, and their ends, that no hook reports."""
         await self._rows_are.wait()
         from sot_tui.engine import dialog_stamps  # noqa: PLC0415  (as above)
 
-        await dialog_stamps.keep(self.core, well)
+        await dialog_stamps.keep(self.core, mark_healthy)
 
-    async def _follow_containers(self, well: Callable[[], None]) -> None:
+    async def _follow_containers(self, mark_healthy: Callable[[], None]) -> None:
         await self._rows_are.wait()
         from sot_tui.engine.upkeep import container_conversations  # noqa: PLC0415  (as above)
 
-        await container_conversations.follow(self.core, well)
+        await container_conversations.follow(self.core, mark_healthy)
 
-    async def _run_on_change(self, well: Callable[[], None]) -> None:
-        """Run the person's own commands."""
+    async def _run_on_change(self, mark_healthy: Callable[[], None]) -> None:
+        """Run the user's configured commands when an agent's state changes."""
         await self._rows_are.wait()
         from sot_tui.engine.upkeep import on_change  # noqa: PLC0415  (as above)
 
-        await on_change.keep(self.core, self.config, [row.id for row in self.rows.listed()] if self.rows else (), well)
+        await on_change.keep(
+            self.core, self.config, [row.id for row in self.rows.listed()] if self.rows else (), mark_healthy
+        )
 
-    async def _see_sessions(self, well: Callable[[], None]) -> None:
-        """Show the sessions of this machine, in whatever terminal they run."""
+    async def _see_sessions(self, mark_healthy: Callable[[], None]) -> None:
+        """Keep the fleet's list of agent sessions on this machine up to date, whichever terminal they run in."""
         await until(self._looked, self._tick_s)
-        await self._sessions.run(well)
+        await self._sessions.run(mark_healthy)
 
-    async def _hear_hooks(self, well: Callable[[], None]) -> None:
-        """Take the requests of hooks."""
+    async def _hear_hooks(self, mark_healthy: Callable[[], None]) -> None:
+        """Accept requests from agents' hooks."""
         await self._rows_are.wait()
-        from sot_tui.engine.doors.hook_door import HookDoor  # noqa: PLC0415  (behind the first handles on the screen)
+        from sot_tui.engine.doors.hook_door import HookDoor  # noqa: PLC0415  (not needed to draw the first list)
         from sot_tui.engine.doors.hook_requests import HookRequests  # noqa: PLC0415  (as above)
 
         requests = HookRequests(self.core, self._requests, self._sessions, lambda: self.rows)
-        await HookDoor(self.core, requests, self._dispatcher().plugins).run(well)
+        await HookDoor(self.core, requests, self._dispatcher().plugins).run(mark_healthy)
 
     def _dispatcher(self) -> Dispatcher:
         if self._prompts is None:
@@ -467,29 +468,29 @@ class Engine:
             self._prompts = Dispatcher(self.core, self._sessions, self._store, self._row_work.run, self._forget_turn)
         return self._prompts
 
-    async def _deliver_prompts(self, well: Callable[[], None]) -> None:
-        """Hand the user's prompts to their agents."""
+    async def _deliver_prompts(self, mark_healthy: Callable[[], None]) -> None:
+        """Deliver the user's queued prompts to their agents."""
         await self._rows_are.wait()
         if self.rows is None:
             raise Unreadable("the rows are not known yet")
-        await self._dispatcher().run(self.rows, well)
+        await self._dispatcher().run(self.rows, mark_healthy)
 
     def _forget_turn(self, row: str) -> None:
         if self._evidence is not None:
             self._evidence.turns.forget_cut_off(self.rows.find(row) if self.rows else None)
             self._show_rows(self._evidence.seen())
 
-    async def _tell_of_mail(self, well: Callable[[], None]) -> None:
-        """Tell the sessions that nobody types into."""
+    async def _tell_of_mail(self, mark_healthy: Callable[[], None]) -> None:
+        """Announce new mail to the sessions that cannot be woken by typing."""
         await self._rows_are.wait()
         from sot_tui.engine.doors.notices import Notices  # noqa: PLC0415  (as above)
 
-        await Notices(self.core, self._sessions, self._wake_work.run).run(well)
+        await Notices(self.core, self._sessions, self._wake_work.run).run(mark_healthy)
 
-    async def _serve(self, well: Callable[[], None]) -> None:
-        """Let this daemon be asked, once it knows its rows: from then on it rules on handles."""
+    async def _serve(self, mark_healthy: Callable[[], None]) -> None:
+        """Serve the control socket once the rows are loaded, since requests about handles depend on them."""
         await self._rows_are.wait()
-        from sot_tui.engine.control.server import Server, Site  # noqa: PLC0415  (as above; nobody asks before)
+        from sot_tui.engine.control.server import Server, Site  # noqa: PLC0415  (as above; no client connects earlier)
 
         if self.rows is None:
             raise Unreadable("the rows are not known yet")
@@ -498,46 +499,46 @@ class Engine:
             site,
             self.rows,
             self,
-            lambda words, good: self.core.tell(Happened(What.WIRE, words, good)),
+            lambda message, good: self.core.tell(Happened(What.WIRE, message, good)),
             no_person=self._no_person,
             windows=self._windows_are,
             link=lambda: LinkStanding() if self._link is None else self._link.standing(),
             own_window=about.window_name(self._home.procs.pid()) if self._window else "",
-            noticed=lambda words: self.core.tell(Happened(What.NOTICE, words)),
+            noticed=lambda message: self.core.tell(Happened(What.NOTICE, message)),
         )
         self.server = server
 
-        def begun() -> None:
+        def on_listening() -> None:
             self.serving.set()
-            well()
+            mark_healthy()
 
         try:
-            await server.serve(begun)
+            await server.serve(on_listening)
         finally:
             self._windows_are(0)
             self.serving.clear()
             self.server = None
             server.close()
 
-    async def _hold_link(self, well: Callable[[], None]) -> None:
-        """Hold this box's link to its hub, where it has to have one, and file what is offered over it."""
+    async def _hold_link(self, mark_healthy: Callable[[], None]) -> None:
+        """Maintain this machine's link to its hub, if it needs one, and deliver the messages that arrive over it."""
         await self._made.wait()
         await until(self._looked, self._tick_s)
-        from sot_tui.engine.mail.links import Link  # noqa: PLC0415  (behind the first handles on the screen)
+        from sot_tui.engine.mail.links import Link  # noqa: PLC0415  (not needed to draw the first list)
 
         if self._link is None:
             self._link = Link(
                 self._home,
                 self._environ,
                 self.fleet.host,
-                lambda words, good: self.core.tell(Happened(What.WIRE, words, good)),
-                lambda words: self.core.tell(Faulted("link", words, self._home.clock.now())),
+                lambda message, good: self.core.tell(Happened(What.WIRE, message, good)),
+                lambda message: self.core.tell(Faulted("link", message, self._home.clock.now())),
             )
-        await self._link.keep(well)
+        await self._link.keep(mark_healthy)
 
 
 def _host(home: Home, environ: Mapping[str, str]) -> str:
     try:
         return names.declared_host(environ, home.procs)
     except SotError:
-        return ""  # the operator's duty says what is wrong with it
+        return ""  # the operator service reports the error

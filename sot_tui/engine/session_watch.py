@@ -1,6 +1,6 @@
-"""The sessions of this machine, kept in the fleet: each tick, and at once when a file or a server hints at a change.
+"""Keeps this machine's agent sessions up to date in the fleet, on every tick and after file or server events.
 
-It also keeps each row's conversation up to date, for agents whose hooks do not.
+It also tracks each row's current conversation, for agents whose hooks do not.
 """
 
 from __future__ import annotations
@@ -43,17 +43,17 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 STEP_MS = 150
-"""Milliseconds between two looks of a watcher that cannot rest; each costs while nothing happens."""
+"""The polling step where inotify is unavailable. Each step uses CPU even while nothing happens."""
 
 PAUSE_SECS = 0.1
-"""Seconds after a look before the next: a session's log grows by many lines a second."""
+"""The minimum pause between two scans, because a session's log grows by many lines a second."""
 
 FOLLOW_UP_SECS = 0.5
-"""Seconds until the look that follows a change: an agent writes its transcript a moment after its state."""
+"""The delay of the extra scan after a change, because an agent writes its transcript shortly after its state."""
 
 
 class SessionWatch:
-    """The duty."""
+    """The service that discovers agent sessions on this machine and publishes them in the fleet."""
 
     def __init__(
         self,
@@ -68,68 +68,68 @@ class SessionWatch:
         self._machine = Machine(core.home, core.environ, more_folders)
         self._hint = asyncio.Event()
         self._kept: dict[str, tuple[int, str]] = {}
-        """The process and the conversation that each row was last seen in."""
+        """The pid and conversation id last seen in each row."""
         self._lines: tuple[int, list[tuple[str, str]]] = (0, [])
         self._turns = WatchedTurns(core.home, core.environ)
         self._watched: list[Session] = []
-        """The sessions whose turn the last look found to have ended before the user's eyes."""
+        """The sessions whose turn, according to the last scan, ended while the user was watching."""
         self._door = ServerDoor(requests, self.speak, SubagentDialogs(core, dialogs, rows))
         self._plan_door, self._plan_finder = PlanDoor(requests, dialogs, rows), PlanFinder(core.home.disk, core.environ)
         self._next_look = asyncio.Event()
 
     async def look_again(self) -> None:
-        """Return after a look that began after this call."""
+        """Request a scan, and wait for one that began after this call."""
         self._machine.scan_next_time()
         self._hint.set()
         await self._next_look.wait()
 
     async def speak(self, function: Callable[[], T]) -> T:
-        """Run what speaks to a server, in the thread that has their connections; it may hear news on the way."""
+        """Run a function in the thread that owns the server connections, then rescan, since it may have read events."""
         try:
             return await self._core.run("sessions", function)
         finally:
             self._hint.set()
 
     def servers(self) -> list[Server]:
-        """Return the servers of Codex, for work in that thread."""
+        """Return the connected Codex servers. Use them only in the sessions thread."""
         return list(self._machine.servers.values())
 
-    async def run(self, well: Callable[[], None]) -> None:
-        """Look for ever."""
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        """Scan for sessions until cancelled."""
         core, watched = self._core, set[str]()
         watcher: asyncio.Task[bool] | None = None
-        unheard = core.listen(self._fleet_changed)
+        unsubscribe = core.listen(self._fleet_changed)
         try:
             while True:
                 self._hint.clear()
-                looked, self._next_look = self._next_look, asyncio.Event()
+                scan_done, self._next_look = self._next_look, asyncio.Event()
                 try:
-                    sessions, linked, asked = await core.run("sessions", partial(self._look, core.fleet))
+                    sessions, linked, requests = await core.run("sessions", partial(self._look, core.fleet))
                 finally:
-                    looked.set()
+                    scan_done.set()
                 by_line = session_lines.by_line(core.fleet, sessions, linked, core.home.clock.now())
                 has_changed = by_line != core.fleet.sessions
                 if has_changed or linked != core.fleet.links:
                     core.update(sessions=by_line, links=linked)
-                self._door.seen(asked)
+                self._door.seen(requests)
                 await self._update_plans(sessions)
                 if self._machine.fault:
                     core.tell(Faulted(FILES_DUTY, self._machine.fault, core.home.clock.now()))
                 elif core.fleet.faults:
                     core.tell(Mended(FILES_DUTY))
                 await self._clear_watched()
-                well()
+                mark_healthy()
                 folders = self._machine.watched | ({handle_links.folder(core.environ)} if linked else set())
                 if folders != watched or (watcher and watcher.done() and watcher.result()):
                     await _end(watcher)
                     watched, watcher = folders, asyncio.create_task(self._watch(folders)) if folders else None
-                    self._hint.set()  # for what happens until it watches
-                # The watcher tells of all but a kill, and that of a session at rest can wait for another tick.
-                at_rest = watcher and not watcher.done() and all(one.report.state == IDLE for one in sessions)
-                pause = 2 * self._tick_s if at_rest else self._tick_s
+                    self._hint.set()  # catch changes made before the watcher starts
+                # The watcher reports everything except a kill, and an idle session's kill can wait one more tick.
+                all_idle = watcher and not watcher.done() and all(session.report.state == IDLE for session in sessions)
+                pause = 2 * self._tick_s if all_idle else self._tick_s
                 await self._rest(min(pause, FOLLOW_UP_SECS) if has_changed else pause)
         finally:
-            unheard()
+            unsubscribe()
             await _end(watcher)
             self._machine.close()
 
@@ -140,7 +140,7 @@ class SessionWatch:
         await self._plan_door.update(plans, core.fleet)
 
     async def _clear_watched(self) -> None:
-        """Clear the `done` that hooks have put into the registry for the turns that were watched."""
+        """Clear the registry's `done` flag for turns that ended while the user was watching."""
         core, ids = self._core, {session.id for session in self._watched}
         for handle, session in core.fleet.sessions.items():
             if session.id in ids and handle in core.fleet.agents:
@@ -149,7 +149,7 @@ class SessionWatch:
                 core.look_hint.set()
 
     def _fleet_changed(self) -> None:
-        """Look again when a handle or a row has come or gone, or a row's turn or dialog has begun or ended."""
+        """Request a scan when a handle or row appears or disappears, or a row's turn or dialog starts or ends."""
         fleet = self._core.fleet
         lines = (len(fleet.agents), [(row.report.state, row.screen.kind) for row in fleet.rows.values()])
         if lines != self._lines:
@@ -161,24 +161,25 @@ class SessionWatch:
         self._machine.attends = fleet.stance is Stance.HOST
         sessions = self._machine.look()
         self._watched = self._turns.mark(sessions, away=fleet.away) if fleet.stance is Stance.HOST else []
-        sessions = [one._replace(unseen=False) if one in self._watched else one for one in sessions]
+        sessions = [item._replace(unseen=False) if item in self._watched else item for item in sessions]
         if fleet.stance is Stance.HOST:
-            now = {one.row: one for one in sessions if one.row in fleet.rows and self._is_own(one, fleet)}
-            for row, one in now.items():
-                if self._kept.get(row) != (one.pid, one.id):
+            by_row = {item.row: item for item in sessions if item.row in fleet.rows and self._is_own(item, fleet)}
+            for row, item in by_row.items():
+                if self._kept.get(row) != (item.pid, item.id):
                     agent = fleet.rows[row].agent
-                    conversations.follow(home, paths.row_folder(environ, row), agent, one.id, _folder_of(one))
-            self._kept = {row: (one.pid, one.id) for row, one in now.items()}
-        asked = [(server, one) for server in self.servers() for one in server.asked.values()]
-        return sessions, handle_links.read(home, environ, fleet.agents), asked
+                    conversations.follow(home, paths.row_folder(environ, row), agent, item.id, _folder_of(item))
+            self._kept = {row: (item.pid, item.id) for row, item in by_row.items()}
+        requests = [(server, item) for server in self.servers() for item in server.asked.values()]
+        return sessions, handle_links.read(home, environ, fleet.agents), requests
 
     def _is_own(self, session: Session, fleet: Fleet) -> bool:
-        """Tell whether a session is that of its row's own agent, and not of one that this has called as a tool.
+        """Return whether a session belongs to its row's own agent, rather than to one that the agent ran as a tool.
 
-        A person's file may start a known agent under another name: that process has had the id which the row chose.
+        A user-defined agent may start a known agent under another name. That process is recognised by the conversation
+        id that the row chose.
         """
         agent, core = fleet.rows[session.row].agent, self._core
-        if session.agent in unannounced.TABLES:  # theirs is found when the run ends, with better evidence
+        if session.agent in unannounced.TABLES:  # their conversation is found when the run ends, with better evidence
             return False
         if agent in catalog.SHIPPED:
             return agent == session.agent
@@ -205,8 +206,8 @@ class SessionWatch:
         await asyncio.sleep(max(0.0, began + PAUSE_SECS - loop.time()))
 
     async def _watch(self, folders: set[str]) -> bool:
-        """Give hints. Return True when a folder itself has changed: one that was made anew has to be watched anew."""
-        # A folder may go, or no watch be left: the tick is the truth.
+        """Request a scan after each file change. Return True if a folder itself changed and must be watched again."""
+        # A folder may vanish, or the system may run out of watches. Polling is authoritative.
         with suppress(OSError, RuntimeError, ExceptionGroup):
             async with aclosing(folder_changes.batches(folders, None, secs=60, step_ms=STEP_MS, most_ms=1)) as batches:
                 async for changed in batches:
@@ -220,10 +221,10 @@ class SessionWatch:
 
 
 def _folder_of(session: Session) -> str:
-    """Return the folder in which a session's process keeps its conversations; empty when that is not known."""
+    """Return the folder in which a session's process stores its conversations; empty if unknown."""
     table = catalog.table_of(session.agent)
-    said = processes.variables_of(session.pid, ("HOME", table.folder_variable))
-    return os.path.join(session.folder, table.folder_in(said)) if said else ""
+    variables = processes.variables_of(session.pid, ("HOME", table.folder_variable))
+    return os.path.join(session.folder, table.folder_in(variables)) if variables else ""
 
 
 async def _end(watcher: asyncio.Task[bool] | None) -> None:

@@ -1,8 +1,8 @@
 """The transport to an engine in another process, over any pair of streams that reaches its control socket.
 
 It keeps a full copy of the engine's fleet: one complete fetch, then one delta after each change notification. When the
-connection is lost, the fleet's stance says so. A command that was sent but not answered may have run, so it is reported
-and never retried (RES-05).
+connection is lost, the fleet becomes read-only and gives the reason. A command that was sent but not answered may have
+run, so it is reported and never retried (RES-05).
 """
 
 from __future__ import annotations
@@ -46,23 +46,23 @@ LATE_SECS = 5.0
 
 @cache
 def _own_version() -> str:
-    """Return the version that this window started with; an upgrade changes the installed one under it."""
+    """Return the version that this window started with. Cached, because an upgrade changes the installed version."""
     return about.version()
 
 
 class Unserved(NamedTuple):
-    """Why no engine admitted this window."""
+    """Why this window could not connect to an engine."""
 
     why: str
     yet: bool = False
-    """Nobody is listening, but an engine may be about to."""
+    """Whether nobody is listening yet, but an engine may be about to."""
 
 
 class _NoResponse(Exception):
     """A request got no usable response. With `unsent`, it certainly did not run."""
 
-    def __init__(self, why: str, *, unsent: bool = False) -> None:
-        super().__init__(why)
+    def __init__(self, reason: str, *, unsent: bool = False) -> None:
+        super().__init__(reason)
         self.unsent = unsent
 
 
@@ -97,7 +97,7 @@ async def connect(home: Home, environ: Mapping[str, str], path: str, blocking: I
 
 
 class SocketClient:
-    """One connection to a hosting engine. Call `greet` first."""
+    """One connection to a hosting engine. Call `handshake` first."""
 
     def __init__(
         self,
@@ -113,7 +113,7 @@ class SocketClient:
         """The engine's fleet, plus this window's own warnings."""
         self.lost = asyncio.Event()
         self.why_stopped: Callable[[], str | None] = lambda: None
-        """Tells whether the engine's process is stopped, where that can be known."""
+        """Returns a message if the engine's process is known to be stopped, else None."""
         self._last_id = 0
         self._pending: dict[int, asyncio.Future[dict[str, Any]]] = {}
         self._listeners: list[Callable[[], None]] = []
@@ -142,7 +142,6 @@ class SocketClient:
             return command.failed(f"the answer is not understood: {self._version_warning or error}")
 
     async def close(self) -> None:
-        """End the connection."""
         self._disconnect("it was closed here")
         await give_up(*self._tasks)
         with suppress(OSError, TimeoutError):
@@ -186,7 +185,7 @@ class SocketClient:
         return None
 
     async def _request(self, op: str, payload: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the payload of the response; raises _NoResponse."""
+        """Send a request and return the payload of its response. Raises _NoResponse."""
         if self.lost.is_set():
             raise _NoResponse(self._why_lost, unsent=True)
         request_id = self._last_id = self._last_id + 1
@@ -208,7 +207,7 @@ class SocketClient:
             self._pending.pop(request_id, None)
 
     async def _request_text(self, op: str, payload: Mapping[str, Any]) -> str:
-        """Return the JSON text of a response, which may come in several parts; raises _NoResponse."""
+        """Send a request and return its JSON text, which may come in several parts. Raises _NoResponse."""
         parts: list[str] = []
         while True:
             response = await self._request(op, payload)
@@ -264,18 +263,18 @@ class SocketClient:
         delta = json.loads(await self._request_text("tui.state", {}))
         self._received = fleet_deltas.applied(self._received, delta)
 
-    def _disconnect(self, why: str) -> None:
+    def _disconnect(self, reason: str) -> None:
         """End the connection, and fail every pending request."""
         if self.lost.is_set():
             return
-        self._why_lost = why
+        self._why_lost = reason
         self.lost.set()
         self._writer.transport.abort()
         for response in self._pending.values():
             if not response.done():
-                response.set_exception(_NoResponse(why))
+                response.set_exception(_NoResponse(reason))
         self._received = self._received._replace(revision=self._received.revision + 1)
-        self._publish(visible(f"{why}; this dashboard takes over, or joins the one that does"))
+        self._publish(visible(f"{reason}; this dashboard takes over, or joins the one that does"))
 
     def _publish(self, why_read_only: str | None = None) -> None:
         """Make the received fleet the current one, and notify the listeners if it visibly differs."""

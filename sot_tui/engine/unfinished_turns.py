@@ -1,4 +1,4 @@
-"""Remembers on disk which of our agents are in a turn, so that a reboot or a kill does not pass for its end."""
+"""Records on disk which agents are in the middle of a turn, so that a reboot or a kill is not mistaken for its end."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class UnfinishedTurns:
-    """For each row in a turn, the run in which it began and when. Kept in `tui/turns.json`."""
+    """For each row in a turn, stores the run and the time at which the turn began, in `tui/turns.json`."""
 
     def __init__(self, home: Home, environ: Mapping[str, str], blocking: InThread) -> None:
         self._home, self._blocking = home, blocking
@@ -30,16 +30,16 @@ class UnfinishedTurns:
         self._saving: asyncio.Task[None] | None = None
 
     async def load(self) -> None:
-        """Read what the last engine knew."""
+        """Load the turns that the previous engine saved."""
         self._turns = await self._blocking(lambda: self._file.read_or(_parse_turns, self._turns))
 
     async def close(self) -> None:
-        """Let a write under way finish."""
+        """Wait for a write in progress."""
         if self._saving:
             await self._saving
 
     def observe(self, row: Row, state: str) -> None:
-        """Note the state that a row's agent reports."""
+        """Record the start or end of a turn, based on the state that a row's agent reports."""
         if row.phase is not Phase.READY:
             return
         in_this_run = row.id in self._turns and self._turns[row.id][0] == row.run
@@ -49,16 +49,16 @@ class UnfinishedTurns:
             self.keep_only(self._turns.keys() - {row.id})
 
     def forget_cut_off(self, row: Row | None) -> None:
-        """Count a turn that was cut off as settled; one that runs stays noted."""
+        """Forget a row's interrupted turn. A turn that is still running is kept."""
         if row and self.cut_off_at(row):
             self.keep_only(self._turns.keys() - {row.id})
 
     def keep_only(self, row_ids: Collection[str]) -> None:
-        """Forget all other rows."""
+        """Forget the turns of all rows except these."""
         self._replace({row: turn for row, turn in self._turns.items() if row in row_ids})
 
     def cut_off_at(self, row: Row) -> float:
-        """Return when the turn began that the end of a run has cut off; 0 if there is none."""
+        """Return the start time of the turn that was interrupted when the row's run ended; 0 if there is none."""
         run, since = self._turns.get(row.id, ("", 0.0))
         return since if row.run and (run != row.run or row.phase in LATCHED) else 0.0
 

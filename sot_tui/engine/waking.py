@@ -1,10 +1,10 @@
-"""The wake: every two seconds, and at once when mail lands, each row with unread mail is looked at and maybe woken.
+"""Wakes rows that have unread mail, by typing a fixed line and Enter into their terminals.
 
-The pure `wake.policy` and `wake.typist` decide what may be typed, and when (WAK-01 to WAK-11); here their looks are
-brought and their steps carried out, each on the very screen that it was judged on. Mail is counted under the shared
-inbox lock, and again at the moment of typing; a busy inbox waits for the next tick. What is remembered of a handle
-lives in this process alone: a restart forgets it, looks once at each row, and sends at most Enter. This is the only
-thing that types by itself, and it types one fixed line and Enter, never any other key.
+Rows are checked every two seconds, and at once when mail arrives. The pure `wake.policy` and `wake.typist` decide what
+may be typed, and when (WAK-01 to WAK-11). This module feeds them snapshots and carries out each step on the same screen
+that it was decided on. Mail is counted under the shared inbox lock, and again just before typing; a busy inbox waits
+for the next tick. Wake state is kept only in memory: after a restart, each row is checked once and gets at most an
+Enter. This is the only code that types on its own initiative, and it never types any other key.
 """
 
 from __future__ import annotations
@@ -47,18 +47,18 @@ if TYPE_CHECKING:
     from sot_tui.wake.policy import Stretch
 
 TICK_SECS = 2.0
-"""Seconds between two looks at every row (WAK-01)."""
+"""How often every row is checked (WAK-01)."""
 LOOK_SECS = 0.1
-"""Seconds between two looks of one attempt."""
+"""The interval between screen reads during one wake attempt."""
 AT_ONCE = 16
-"""Rows that are being woken at the same time."""
+"""The most rows that are woken concurrently."""
 FIRST_SECS = 10.0
-"""Seconds that a daemon's one look at a row may take: an agent that draws, or a dialog, may stand in its way."""
+"""How long the daemon's first check of a row may take, since output or a dialog can delay it."""
 TOLD_SECS = 60.0
-"""Seconds of one refusal after which the log says so."""
+"""A reason for not waking a row is logged once it has lasted this long."""
 _SETS_VIM = re.compile(rb'"editorMode"\s*:\s*"vim"|"vimMode"\s*:\s*true')
 SETTINGS_LIMIT = 1 << 24
-"""Bytes of an agent's settings that are read."""
+"""The most bytes read from an agent's settings file."""
 
 BUSY = "its inbox is being written"
 SEVERAL = "two rows claim this handle"
@@ -67,18 +67,18 @@ NOT_READY = "its row is not ready"
 READ_MEANWHILE = "its mail was read meanwhile"
 OWED = "the line is typed, Enter is owed"
 SPANS_KEPT = 200
-"""Wakes that are remembered for each handle."""
+"""How many wakes are remembered for each handle."""
 
 
 class Span(NamedTuple):
-    """The lines of an inbox for which one wake was typed."""
+    """The range of inbox lines that one wake was typed for."""
 
     first: int
     last: int
 
 
 class Wakes:
-    """The wake of one daemon's rows."""
+    """The service that wakes this daemon's rows when they have unread mail."""
 
     def __init__(
         self,
@@ -91,9 +91,11 @@ class Wakes:
         seen: Callable[[Mapping[str, Unwoken]], None],
         with_door: Callable[[], Mapping[str, Session]] = dict,
     ) -> None:
-        """`blocking` runs work on the disk in threads, `told` logs a line, `seen` hears why rows are not woken.
+        """Set up the service without starting it.
 
-        `with_door` returns the sessions that may be told by another way too, so that a batch has to be claimed.
+        `blocking` runs disk work in threads, `log` logs a line, and `on_reasons` receives the reasons why rows are not
+        woken. `get_notifiable` returns the sessions that can also be notified another way, for which a batch of mail
+        must be claimed first.
         """
         self._with_door = with_door
         self._home, self._environ, self._rows = home, environ, rows
@@ -102,80 +104,80 @@ class Wakes:
         self._spans: dict[str, list[Span]] = {}
         self._rest: dict[str, Stretch] = {}
         self._first: dict[str, float] = {}
-        """Until when each run counts as not looked at yet by this daemon."""
+        """For each run, the deadline until which this daemon's first check is still pending."""
         self._vim: set[str] = set()
-        """The runs whose screen named a vim mode."""
+        """The runs whose screen has shown a vim mode."""
         self._why: dict[str, Unwoken] = {}
         self._empty: dict[str, tuple[object, ...]] = {}
-        """How the inboxes and cursors stood in which nothing was unread: they are counted again once they changed."""
+        """File signatures of the mailboxes that had no unread mail. They are counted again only after they change."""
         self._logged: set[str] = set()
         self._kept: tuple[dict[str, Unwoken], float] = ({}, float("-inf"))
         self._settings: dict[str, tuple[object, bool]] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._gate = asyncio.Semaphore(AT_ONCE)
 
-    # -- life --------------------------------------------------------------------------------------------------------
+    # -- lifecycle -----------------------------------------------------------------------------------------------------
 
-    async def run(self, hint: asyncio.Event, well: Callable[[], None]) -> None:
-        """Tick for ever; `hint` is set when mail may have landed."""
+    async def run(self, hint: asyncio.Event, mark_healthy: Callable[[], None]) -> None:
+        """Check the rows until cancelled. `hint` is set when mail may have arrived."""
         try:
             while True:
                 self.tick(await self._blocking(partial(self._stamps, tuple(self._empty))) if self._empty else {})
                 await self._keep()
-                well()
+                mark_healthy()
                 await until(hint, TICK_SECS)
                 hint.clear()
         finally:
             await self.close()
 
     async def close(self) -> None:
-        """Give up what is under way."""
+        """Cancel the wake attempts in progress."""
         await give_up(*self._tasks.values())
 
     def _stamps(self, handles: tuple[str, ...]) -> dict[str, object]:
         return {handle: inbox.mailbox_stamp(self._home, handle) for handle in handles}
 
-    def tick(self, stamps: Mapping[str, object]) -> None:
-        """Begin a look at every row that has none under way, unless `stamps` show that its mailbox is still empty."""
+    def tick(self, signatures: Mapping[str, object]) -> None:
+        """Start a check of each row that has none running, unless `signatures` show its mailbox is still empty."""
         claimed: dict[str, list[Row]] = {}
         for row in self._rows.listed():
             handle = self._rows.handle_of(row)
             if handle and row.phase not in LATCHED:
                 claimed.setdefault(handle, []).append(row)
-        for gone in self._why.keys() - claimed.keys():
-            self._say(gone, "")
+        for stale_handle in self._why.keys() - claimed.keys():
+            self._say(stale_handle, "")
         for handle, claimants in claimed.items():
-            under_way = self._tasks.get(handle)
-            if under_way is not None and not under_way.done():
+            task = self._tasks.get(handle)
+            if task is not None and not task.done():
                 continue
-            still_empty = handle in self._empty and stamps.get(handle) == self._empty[handle]
+            still_empty = handle in self._empty and signatures.get(handle) == self._empty[handle]
             if still_empty and handle not in self._rung and not self._is_first(claimants[0]):
                 self._say(handle, "")
             else:
                 self._tasks[handle] = asyncio.create_task(self._guarded(handle, claimants), name=f"sot-wake-{handle}")
-        for gone in self._tasks.keys() - claimed.keys():
-            if self._tasks[gone].done():
-                del self._tasks[gone]
-                self._empty.pop(gone, None)
+        for stale_handle in self._tasks.keys() - claimed.keys():
+            if self._tasks[stale_handle].done():
+                del self._tasks[stale_handle]
+                self._empty.pop(stale_handle, None)
 
-    def rung(self, letter: Letter) -> Known:
-        """Tell whether a wake was typed for a message; what an earlier daemon did is not known."""
-        spans = self._spans.get(letter.inbox, [])
-        if any(span.first <= letter.line <= span.last for span in spans):
+    def rung(self, message: Letter) -> Known:
+        """Return whether a wake was typed for a message. Wakes by an earlier daemon are unknown."""
+        spans = self._spans.get(message.inbox, [])
+        if any(span.first <= message.line <= span.last for span in spans):
             return Known.YES
-        if len(spans) == SPANS_KEPT and letter.line < spans[0].first:
+        if len(spans) == SPANS_KEPT and message.line < spans[0].first:
             return Known.UNKNOWN
-        waits = letter.kind is Kind.DIRECTED and not letter.read and letter.inbox in self._why
-        return Known.NO if waits else Known.UNKNOWN
+        is_waiting = message.kind is Kind.DIRECTED and not message.read and message.inbox in self._why
+        return Known.NO if is_waiting else Known.UNKNOWN
 
     # -- one row -----------------------------------------------------------------------------------------------------
 
     async def _guarded(self, handle: str, claimants: list[Row]) -> None:
         try:
             await self._row(handle, claimants)
-        except Exception as fault:  # noqa: BLE001  (whatever it is, it costs this row one tick and is told)
-            words = fault.strerror if isinstance(fault, OSError) else f"{type(fault).__name__}: {fault}"
-            self._say(handle, f"its wake failed: {words}")
+        except Exception as error:  # noqa: BLE001  (any error is reported, and costs this row only one tick)
+            message = error.strerror if isinstance(error, OSError) else f"{type(error).__name__}: {error}"
+            self._say(handle, f"its wake failed: {message}")
 
     def _is_first(self, row: Row) -> bool:
         return self._mono() < self._first.setdefault(row.run, self._mono() + FIRST_SECS)
@@ -183,45 +185,45 @@ class Wakes:
     async def _row(self, handle: str, claimants: list[Row]) -> None:
         row = claimants[0]
         is_first = self._is_first(row)
-        # The stamp first: a line that comes in between is counted at the next tick.
-        mark = await self._blocking(partial(inbox.mailbox_stamp, self._home, handle))
+        # Read the signature first, so that a line that arrives in between is counted at the next tick.
+        signature = await self._blocking(partial(inbox.mailbox_stamp, self._home, handle))
         counted = await self._blocking(partial(inbox.unread, self._home, handle))
         if not isinstance(counted, inbox.Count):
             self._say(handle, BUSY if isinstance(counted, inbox.Busy) else f"its mail is not counted: {counted.why}")
             return
         self._empty.pop(handle, None)
         if not counted.unread:
-            self._empty[handle] = mark
-        refused = self._refused(claimants) if counted.unread else ""
-        if refused or row.phase is not Phase.READY or len(claimants) > 1 or not catalog.table_of(row.agent).woken:
-            self._say(handle, refused)
+            self._empty[handle] = signature
+        blocker = self._refused(claimants) if counted.unread else ""
+        if blocker or row.phase is not Phase.READY or len(claimants) > 1 or not catalog.table_of(row.agent).woken:
+            self._say(handle, blocker)
             return
         session = self._rivalled(handle, counted)
         if session and not await self._blocking(partial(marks.is_news, self._home, session, counted)):
-            self._rung[handle] = Rung(counted.newest, self._mono())  # it was told: only the reminder is left
+            self._rung[handle] = Rung(counted.newest, self._mono())  # already notified: only the reminder is left
         due = policy.due(counted.unread, counted.newest, self._rung.get(handle), self._mono())
         if due is Due.FORGET:
             self._rung.pop(handle, None)
         if due in {Due.NOTHING, Due.FORGET} and not is_first:
-            rung = self._rung.get(handle)
-            self._say(handle, OWED if counted.unread and rung is not None and rung.owed else "")
+            last_wake = self._rung.get(handle)
+            self._say(handle, OWED if counted.unread and last_wake is not None and last_wake.owed else "")
             return
         goal = Goal.WAKE if due is Due.WAKE else Goal.COMPLETE
         async with self._gate:
-            why = await self._attempt(row, handle, counted, goal)
-        if not why:
+            reason = await self._attempt(row, handle, counted, goal)
+        if not reason:
             self._first[row.run] = self._mono()
-        self._say(handle, why if counted.unread else "")
+        self._say(handle, reason if counted.unread else "")
 
     def _rivalled(self, handle: str, counted: Count) -> str:
-        """Return the session of a handle, if it has a new batch that a door could tell of too."""
-        rung = self._rung.get(handle)
-        is_new = counted.unread and (rung is None or (counted.newest > rung.newest and not rung.owed))
+        """Return the handle's session id if it has new mail that another channel could also announce; otherwise ""."""
+        last_wake = self._rung.get(handle)
+        is_new = counted.unread and (last_wake is None or (counted.newest > last_wake.newest and not last_wake.owed))
         session = self._with_door().get(handle) if is_new else None
         return session.id if session else ""
 
     def _refused(self, claimants: list[Row]) -> str:
-        """Return why a handle with unread mail is not even looked at."""
+        """Return why a handle with unread mail cannot be woken at all; empty if it can."""
         if len(claimants) > 1:
             return SEVERAL
         row = claimants[0]
@@ -230,88 +232,92 @@ class Wakes:
         return "" if row.phase is Phase.READY else f"{NOT_READY} ({row.phase.value})"
 
     async def _attempt(self, row: Row, handle: str, counted: Count, goal: Goal) -> str:
-        """Look, hold, type, look, Enter; return why nothing more was sent, "" when all was."""
+        """Run one wake attempt: watch the screen, type the line, check it, and press Enter.
+
+        Return why the attempt stopped early, or "" if everything was sent.
+        """
         facts = await self._blocking(partial(self._facts, row, handle))
         if isinstance(facts, str):
             return facts
         typist = Typist(goal, facts, self._mono(), self._rest.get(handle, UNSEEN))
         while True:
-            seen = await self._rows.screen(row.id)
-            if isinstance(seen, Refused):
-                return self._after(handle, typist, seen.sentence)
-            if prompt.read(seen.screen).vim:
+            snapshot = await self._rows.screen(row.id)
+            if isinstance(snapshot, Refused):
+                return self._after(handle, typist, snapshot.sentence)
+            if prompt.read(snapshot.screen).vim:
                 self._vim.add(row.run)
-            match typist.step(_sight(seen), self._mono()):
+            match typist.step(_sight(snapshot), self._mono()):
                 case Wait():
                     await asyncio.sleep(LOOK_SECS)
                 case Type():
-                    if await self._typed(row, handle, typist, seen, counted) is None:
+                    if await self._typed(row, handle, typist, snapshot, counted) is None:
                         return READ_MEANWHILE
                 case Enter():
-                    await self._entered(row, handle, typist, seen, counted)
-                case Stop(why):
-                    return self._after(handle, typist, why)
+                    await self._entered(row, handle, typist, snapshot, counted)
+                case Stop(reason):
+                    return self._after(handle, typist, reason)
 
-    async def _typed(self, row: Row, handle: str, typist: Typist, seen: Snapshot, counted: Count) -> Span | None:
-        """Type the line, if its mail is still unread; None when it is not."""
-        again = await self._blocking(partial(inbox.unread, self._home, handle))
+    async def _typed(self, row: Row, handle: str, typist: Typist, snapshot: Snapshot, counted: Count) -> Span | None:
+        """Type the wake line if the mail is still unread. Return the inbox lines that it covers, or None if skipped."""
+        recounted = await self._blocking(partial(inbox.unread, self._home, handle))
         facts = await self._blocking(partial(self._facts, row, handle))
-        if not isinstance(again, inbox.Count) or not again.unread or isinstance(facts, str):
+        if not isinstance(recounted, inbox.Count) or not recounted.unread or isinstance(facts, str):
             return None
         if policy.row_refused(facts):
             return None
-        session = self._rivalled(handle, again)
-        if session and not await self._blocking(partial(marks.claim, self._home, session, again)):
+        session = self._rivalled(handle, recounted)
+        if session and not await self._blocking(partial(marks.claim, self._home, session, recounted)):
             return None
-        span = Span(again.newest - again.unread + 1, max(again.newest, counted.newest))
-        # Remembered before it is typed: whatever happens meanwhile, the line is not typed a second time.
-        was = self._rung.get(handle)
+        span = Span(recounted.newest - recounted.unread + 1, max(recounted.newest, counted.newest))
+        # Record the wake before typing, so that the line is never typed twice, whatever happens meanwhile.
+        previous = self._rung.get(handle)
         self._rung[handle] = Rung(span.last, self._mono(), owed=True)
-        said = await self._rows.type_on(row.id, WAKE_LINE.encode(), seen)
-        if said:
+        error = await self._rows.type_on(row.id, WAKE_LINE.encode(), snapshot)
+        if error:
             typist.missed()
             if session:
                 await self._blocking(partial(marks.take_back, self._home, session))
-            if was is None:
+            if previous is None:
                 del self._rung[handle]
             else:
-                self._rung[handle] = was
+                self._rung[handle] = previous
         else:
             self._spans[handle] = [*self._spans.get(handle, ()), span][-SPANS_KEPT:]
         return span
 
-    async def _entered(self, row: Row, handle: str, typist: Typist, seen: Snapshot, counted: Count) -> None:
-        said = await self._rows.type_on(row.id, b"\r", seen)
-        if said:
+    async def _entered(self, row: Row, handle: str, typist: Typist, snapshot: Snapshot, counted: Count) -> None:
+        error = await self._rows.type_on(row.id, b"\r", snapshot)
+        if error:
             typist.missed()
             return
         now = self._mono()
-        was = self._rung.get(handle)
-        if was is not None:
-            self._rung[handle] = was._replace(owed=False, not_before=now + policy.ENTER_AGAIN_SECS)
+        previous = self._rung.get(handle)
+        if previous is not None:
+            self._rung[handle] = previous._replace(owed=False, not_before=now + policy.ENTER_AGAIN_SECS)
         elif counted.unread:
             self._rung[handle] = Rung(counted.newest, now, not_before=now + policy.ENTER_AGAIN_SECS)
         self._told(f"row '{row.slug}': woke @{handle}, {counted.unread} unread", True)
 
-    def _after(self, handle: str, typist: Typist, why: str) -> str:
-        """Note what an attempt has left; return why it is over."""
+    def _after(self, handle: str, typist: Typist, reason: str) -> str:
+        """Save the state that an attempt ended in, and return `reason` unchanged."""
         self._rest[handle] = typist.rest
-        rung = self._rung.get(handle)
-        if rung is not None and typist.owes_enter and not rung.owed:
-            self._rung[handle] = rung._replace(owed=True)
-        elif rung is not None and typist.found_free:
-            # The line is gone from the box, so nothing is owed; the same mail is told again after its ten minutes only.
-            self._rung[handle] = rung._replace(owed=False)
-        return why
+        last_wake = self._rung.get(handle)
+        if last_wake is not None and typist.owes_enter and not last_wake.owed:
+            self._rung[handle] = last_wake._replace(owed=True)
+        elif last_wake is not None and typist.found_free:
+            # The line has left the input box, so no Enter is pending. The same mail is announced again only after ten
+            # minutes.
+            self._rung[handle] = last_wake._replace(owed=False)
+        return reason
 
-    # -- what is known of a row --------------------------------------------------------------------------------------
+    # -- facts about a row ---------------------------------------------------------------------------------------------
 
     def _facts(self, row: Row, handle: str) -> RowFacts | str:
-        """Return what the registry and the agent's settings say; a sentence where that is not known."""
-        book = registry.read(self._home)
-        if not isinstance(book, Registry):
+        """Return the row's facts from the registry and the agent's settings, or an error message."""
+        contents = registry.read(self._home)
+        if not isinstance(contents, Registry):
             return "the registry could not be read"
-        entry = book.entry(handle)
+        entry = contents.entry(handle)
         if entry is None:
             return NO_ENTRY
         now = self._home.clock.now()
@@ -326,61 +332,69 @@ class Wakes:
         )
 
     def _is_set_to_vim(self, row: Row) -> bool:
-        """Tell whether vim mode stands in any settings that the row's agent reads."""
+        """Return whether any settings file that the row's agent reads enables vim mode."""
         home = self._environ.get("HOME", "")
-        said = launch.account_folder(self._environ, row.account) if row.account else ""
-        said = said or self._environ.get("CLAUDE_CONFIG_DIR", "")
-        own = said or f"{home}/.claude"
-        of_all = f"{said or home}/.claude.json"
+        config_dir = launch.account_folder(self._environ, row.account) if row.account else ""
+        config_dir = config_dir or self._environ.get("CLAUDE_CONFIG_DIR", "")
+        settings_dir = config_dir or f"{home}/.claude"
+        global_file = f"{config_dir or home}/.claude.json"
         project = f"{row.cwd}/.claude"
-        names = (of_all, f"{own}/settings.json", f"{project}/settings.json", f"{project}/settings.local.json")
-        seen = ""  # the row's environment may name another folder than the engine's
+        files = (
+            global_file,
+            f"{settings_dir}/settings.json",
+            f"{project}/settings.json",
+            f"{project}/settings.local.json",
+        )
+        row_dir = ""  # the row's environment may name a different folder from the engine's
         with suppress(OSError):
-            seen = conversations.folder_of_row(self._home, paths.row_folder(self._environ, row.id), row.agent)
-        theirs = (f"{seen}/.claude.json", f"{seen}/settings.json", f"{seen}.json") if seen else ()
-        return any(self._names_vim(name) for name in (*names, *theirs))
+            row_dir = conversations.folder_of_row(self._home, paths.row_folder(self._environ, row.id), row.agent)
+        row_files = (f"{row_dir}/.claude.json", f"{row_dir}/settings.json", f"{row_dir}.json") if row_dir else ()
+        return any(self._names_vim(name) for name in (*files, *row_files))
 
     def _names_vim(self, path: str) -> bool:
         disk = self._home.disk
         try:
-            found = disk.target_stat(path)
+            file_stat = disk.target_stat(path)
         except OSError:
             return False
-        stamp = (found.st_mtime_ns, found.st_size, found.st_ino)
-        known = self._settings.get(path)
-        if known is None or known[0] != stamp:
-            known = self._settings[path] = (stamp, self._says_vim(path))
-        return known[1]
+        signature = (file_stat.st_mtime_ns, file_stat.st_size, file_stat.st_ino)
+        cached = self._settings.get(path)
+        if cached is None or cached[0] != signature:
+            cached = self._settings[path] = (signature, self._says_vim(path))
+        return cached[1]
 
     def _says_vim(self, path: str) -> bool:
-        """Tell whether a file sets vim mode; where it cannot be read, the look between line and Enter is the guard."""
+        """Return whether a settings file enables vim mode.
+
+        An unreadable file counts as no. The screen check between the line and Enter is then the safeguard.
+        """
         try:
             return _SETS_VIM.search(self._home.disk.read_up_to(path, SETTINGS_LIMIT)) is not None
         except OSError:
             return False
 
-    # -- what is told ------------------------------------------------------------------------------------------------
+    # -- reporting -----------------------------------------------------------------------------------------------------
 
-    def _say(self, handle: str, why: str) -> None:
-        """Take note of why a handle is not woken; what has stood for a minute is logged, once."""
-        was = self._why.get(handle)
+    def _say(self, handle: str, reason: str) -> None:
+        """Record why a handle is not woken; "" clears it. A reason that lasts a minute is logged once."""
+        previous = self._why.get(handle)
         now = self._home.clock.now()
-        if not why:
+        if not reason:
             self._logged.discard(handle)
-            if was is not None:
+            if previous is not None:
                 del self._why[handle]
                 self._seen(dict(self._why))
             return
-        if was is None or was.reason != why:
-            self._why[handle] = Unwoken(why, now)
+        if previous is None or previous.reason != reason:
+            self._why[handle] = Unwoken(reason, now)
             self._logged.discard(handle)
             self._seen(dict(self._why))
-        elif now - was.since >= TOLD_SECS and handle not in self._logged:
+        elif now - previous.since >= TOLD_SECS and handle not in self._logged:
             self._logged.add(handle)
-            self._told(f"@{handle} has unread mail and was not woken for {TOLD_SECS:g} s: {why}", False)
+            self._told(f"@{handle} has unread mail and was not woken for {TOLD_SECS:g} s: {reason}", False)
 
     async def _keep(self) -> None:
-        """Write the reasons down for whoever asks without this daemon."""
+        """Save the reasons for not waking rows to disk, for commands that run without this daemon."""
         now = self._mono()
         if self._why == self._kept[0] and now - self._kept[1] < wake_reasons.KEEP_SECS:
             return
@@ -394,7 +408,12 @@ class Wakes:
         return self._home.clock.monotonic()
 
 
-def _sight(seen: Snapshot) -> Sight:
+def _sight(snapshot: Snapshot) -> Sight:
     return Sight(
-        seen.screen, seen.lag, seen.synchronizing, seen.queued, seen.person_s, terminal_signs.meaning(seen.signs)
+        snapshot.screen,
+        snapshot.lag,
+        snapshot.synchronizing,
+        snapshot.queued,
+        snapshot.person_s,
+        terminal_signs.meaning(snapshot.signs),
     )
