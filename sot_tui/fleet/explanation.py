@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 _TIMES = "%H:%M:%S"
 
 
-READER_ENDED = "unread, its reader has ended"
+READER_ENDED = "unread, and the agent has ended"
 
 _SPEAKS = {
     report.REPORT: "its agent reports",
@@ -45,14 +45,22 @@ _SPEAKS = {
     report.SERVER: "its agent's server says",
 }
 _THAT = {
-    State.BLOCKED: "that it waits for you",
+    State.BLOCKED: "that it is waiting for you",
     State.ERROR: "that its turn failed",
     State.LIMITED: "that a limit has stopped it",
     State.INTERRUPTED: "that its turn was cut off",
-    State.WORKING: "that it is at work",
+    State.WORKING: "that it is working",
     State.DONE: "that its turn is over",
-    State.IDLE: "that no turn runs",
-    State.ELSEWHERE: "that it is not of this machine; it may have ended",
+    State.IDLE: "that it is idle",
+    State.ELSEWHERE: "that it is not on this machine; it may have ended",
+}
+_DISPLAY_LABELS = {
+    "live": "reachable",
+    "mail": "messages",
+    "row": "terminal",
+    "root": "folder",
+    "wake": "not told",
+    "set aside": "snoozed",
 }
 
 
@@ -82,10 +90,15 @@ def explain(fleet: Fleet, agent: Agent, now: float) -> tuple[Reason, ...]:
         reasons.append(Reason("row", _row(fleet, agent)))
     elif session is not None:
         reasons.append(Reason("runs", where(session)))
-    reasons.append(Reason("root", agent.root or "not said"))
+    reasons.append(Reason("root", agent.root or "unknown"))
     if not agent.label and not has_ended(fleet, agent.handle, now) and (way := notice_policy.way(fleet, agent)):
         reasons.append(Reason("told by", way))
     return tuple(reasons)
+
+
+def display_label(label: str) -> str:
+    """Return the name that users see for a reason's label. The labels themselves are fixed, as `--json` prints them."""
+    return _DISPLAY_LABELS.get(label, label)
 
 
 def has_ended(fleet: Fleet, handle: str, now: float) -> bool:
@@ -113,7 +126,7 @@ def _wake(unwoken: Unwoken, now: float) -> str:
 
 def _why(fleet: Fleet, agent: Agent, now: float) -> str:
     if agent.malformed:
-        return "the registry holds something under this handle that is no object"
+        return "its registry entry is not a JSON object"
     if agent.handle == fleet.operator:
         return "this is your own address"
     derived = verdict(fleet, agent, now)
@@ -123,11 +136,7 @@ def _why(fleet: Fleet, agent: Agent, now: float) -> str:
     if state_of(fleet, agent, now) is State.STALE:
         return f"it was not seen for ten minutes or more; before that: {evidence}"
     source = f"{derived.source} and {REGISTRY}" if derived.fact and derived.source != REGISTRY else derived.source
-    when = (
-        f"{age_text(now - since)} ago ({source}, {_clock(since)})"
-        if since is not None
-        else "at a time it does not name"
-    )
+    when = f"{age_text(now - since)} ago ({source}, {_clock(since)})" if since is not None else "at an unknown time"
     if since is None and derived.source == PROCESS:
         return evidence
     caveat = ""
@@ -150,17 +159,17 @@ def _spoke(agent: Agent, derived: Verdict) -> str:
     return {
         "dialog": "its agent shows a dialog",
         "question": "it asked a question",
-        "floor": "a person started this turn" if agent.by == facts.USER else "a machine started this turn",
-        "waiting": "it said what it waits for",
+        "floor": "a user started this turn" if agent.by == facts.USER else "a program started this turn",
+        "waiting": "it reported that it is waiting",
         "done": "its turn ended with nothing pending",
-    }.get(derived.fact, f"its entry says {derived.state.value}")
+    }.get(derived.fact, f"it reported the status {derived.state.value}")
 
 
 def _row(fleet: Fleet, agent: Agent) -> str:
     row = row_of(fleet, agent)
     if row is None:
         return agent.workspace_id
-    handle = f"@{row.handle} is its handle" if agent.label and row.handle else ""
+    handle = f"address @{row.handle}" if agent.label and row.handle else ""
     status = () if end_of(row) else (row.phase, row.ended, row.error)  # the summary already describes an ended row
     parts = (row.id, f"'{row.label or row.slug}'", program_of(row), *status, handle)
     return " · ".join(part for part in parts if part)
@@ -173,16 +182,16 @@ def _clock(at: float) -> str:
 def _live(fleet: Fleet, agent: Agent, now: float) -> str:
     last_seen = seconds_of(agent.last_seen)
     if last_seen is None:
-        return "no: it has no last_seen stamp, so a send to it fails"
+        return "no: it has never been seen, so messages to it fail"
     if last_seen - now > CLOCK_SLACK_SECS:
         skew = age_text(last_seen - now)
-        return f"yes, by a stamp {skew} in the future: its clock or this one is wrong, so it seems live {skew} too long"
+        return f"probably: it was last seen {skew} in the future, so its clock or this machine's is wrong"
     ago = f"{age_text(now - last_seen)} ago"
     if is_live(fleet, agent, now):
         if has_ended(fleet, agent.handle, now):
-            return f"it has ended; mail is still filed while its last stamp ({ago}) is fresh"
+            return f"it has ended; messages are accepted until ten minutes after it was last seen ({ago})"
         return f"yes, seen {ago}"
-    return f"no: last seen {ago}, so a send to it fails"
+    return f"no: last seen {ago}, so messages to it fail"
 
 
 def _mail(mail: Mail, *, ended: bool) -> str:

@@ -31,7 +31,7 @@ _PATH_BYTES = 1 << 13
 def found(home: Home, environ: Mapping[str, str], host: str) -> Iterator[tuple[str, str]]:
     """Yield a description of each kind of orphaned data, with the shell command that recovers it."""
     for old in _earlier_hosts(home, environ, host):
-        problem = f"the rows from when this box was called {old} are not shown, and may still run"
+        problem = f"the agents from when this machine was called {old} are not shown, and may still run"
         yield (
             f"{problem}; run this, then reopen the dashboard or run `sotd restart`",
             f"export SOT_SELF_HOST={shell_word(old)}",

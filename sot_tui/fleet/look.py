@@ -38,7 +38,7 @@ SECOND_LOOK_SECS = 0.1
 ROWS_SECS = 2.0
 """The timeout for listing the local daemon's rows. A healthy daemon answers in milliseconds."""
 
-_NO_DAEMON = "no daemon runs, so what is said of rows may be old; open sot-tui, or start one with: sotd run"
+_NO_DAEMON = "no daemon runs, so the agents' status may be out of date; open sot-tui, or start one with: sotd run"
 
 _PHASES = {
     LockIs.FREE: LockPhase.FREE,
@@ -124,7 +124,7 @@ def states(home: Home, environ: Mapping[str, str], settings: Config, snapshot: R
         queues, queue_error = {}, f"the queued prompts could not be read: {error.strerror}"
     errors = {
         "prompts": queue_error,
-        "rows": "the daemon did not list its rows, so they are missing here" if daemon_rows is None else "",
+        "rows": "the daemon did not list its agents, so they are missing here" if daemon_rows is None else "",
         "sessions": machine.fault,
         "daemon": _NO_DAEMON if daemon_rows == () and _has_rows(environ, scanned) else "",
     }

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 HELD_BACK_SECS = 60.0
 
-_WORDS = {BY_BELL: "its bell", BY_SERVER: "its server", BY_QUEUE: "codex queue"}
+_WORDS = {BY_BELL: "a hook", BY_SERVER: "its server", BY_QUEUE: "codex queue"}
 
 
 def is_typed(fleet: Fleet, agent: Agent) -> bool:
@@ -54,4 +54,4 @@ def way(fleet: Fleet, entry: Agent) -> str:
     if channel:
         return f"{channel}, once its turn is over; after an Esc, not before your next prompt"
     agent_key = session.agent if session else row.agent if row else ""
-    return "its hooks, in its next turn; no door is open while it is idle" if agent_key in catalog.HOOKED else ""
+    return "its hooks, in its next turn; it cannot be woken while it is idle" if agent_key in catalog.HOOKED else ""

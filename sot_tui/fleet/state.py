@@ -33,7 +33,7 @@ MADE_ANEW = "nothing is to be done by hand: the next join makes it anew"
 """The advice for a missing registry."""
 BY_HAND = "fixed by hand: move {path} aside; the next comm command creates an empty one"
 """The protocol's advice for a registry that stays unreadable. It is never repaired automatically."""
-OTHER_BOX = "done, its box clears it"
+OTHER_BOX = "done, its machine clears it"
 """The summary of a finished agent on another machine."""
 
 UNPROVED_NEED_SECS = 86400.0
@@ -368,7 +368,7 @@ def derive(fleet: Fleet, agent: Agent, now: float) -> Shown:
     if state is State.YOU:
         return _your_line(fleet, agent)
     if agent.malformed:
-        return Shown(State.SILENT, State.SILENT.value, "its registry entry is no object", None, doubtful=True)
+        return Shown(State.SILENT, State.SILENT.value, "its registry entry is not a JSON object", None, doubtful=True)
     if state is State.STALE:
         return _stale(fleet, agent, now)
     if state is State.LIMITED:

@@ -58,7 +58,7 @@ def _told(fleet: Fleet, one: Agent, now: float) -> str:
     age = "" if shown.since is None else age_text(now - shown.since)
     name = labels.name_of(fleet, one) if one.label else f"@{one.handle}"
     lines = ["  ".join(part for part in (name, shown.word, shown.summary, age) if part)]
-    reasons = explanation.explain(fleet, one, now)
-    wide = max(len(reason.label) for reason in reasons)
-    lines += [f"  {reason.label:<{wide}}  {reason.text}" for reason in reasons]
+    reasons = [(explanation.display_label(label), text) for label, text in explanation.explain(fleet, one, now)]
+    width = max(len(label) for label, _ in reasons)
+    lines += [f"  {label:<{width}}  {text}" for label, text in reasons]
     return "".join(visible(line) + "\n" for line in lines)

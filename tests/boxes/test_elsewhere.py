@@ -99,7 +99,9 @@ def test_row_of_another_box_when_viewed_then_its_box_is_asked_and_clears_its_don
     dashboard.press("l")
     dashboard.until(lambda: dashboard.says("R refresh"), "another key is answered meanwhile")
     dashboard.press("Escape")
-    dashboard.until(lambda: dashboard.says("its box clears it; the daemon on wing did not answer"), "and so is this")
+    dashboard.until(
+        lambda: dashboard.says("its machine clears it; the daemon on wing did not answer"), "and so is this"
+    )
     assert state(hub, "shop-wing") == "done"
     wing.signal(daemon, signal.SIGCONT)
 

@@ -48,7 +48,7 @@ def test_report_when_it_comes_then_every_way_of_asking_says_it_also_after_a_rest
     do(row, hook("session-start"), hook("prompt", prompt="go"), report("blocked", "approve Bash: pytest -q"))
     line = row.becomes("blocked", "approve Bash: pytest -q", evidence="report", needs_you="blocked")
     assert "[blocked] approve Bash: pytest -q" in machine.run("list")
-    assert "its agent reports that it waits for you" in machine.run("explain", "@Api-box")
+    assert "its agent reports that it is waiting for you" in machine.run("explain", "@Api-box")
     assert [(one["state"], one["since"]) for one in machine.listed()["agents"]] == [("blocked", line["since"])]
     until(lambda: machine.ask("tui.fleet")["counts"]["blocked"] == 1)
     machine.stop()

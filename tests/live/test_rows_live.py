@@ -216,7 +216,7 @@ def test_agent_when_killed_in_its_turn_then_it_has_crashed_and_takes_up_its_last
     row.becomes("ended", "crashed", needs_you="crashed")
     until(lambda: any("crashed" in body for body in topic.bodies))
     machine.mail()
-    assert "1 unread, its reader has ended" in machine.run("explain", "@Api-box")
+    assert "1 unread, and the agent has ended" in machine.run("explain", "@Api-box")
     assert f"resume {session['session_id']}" in row.again()
     row.shows("remember this")
 

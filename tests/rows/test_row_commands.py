@@ -195,7 +195,7 @@ async def test_end_when_the_row_is_kept_then_it_stays_with_its_end_and_runs_agai
         assert again == Outcome(good=True, sentence="row 'api' runs again")
         await until(lambda: engine.fleet.rows[row].phase == "ready")
         twice = await engine.do(ResumeRow(row))
-        assert twice == Outcome(good=False, sentence="row 'api' is not over (phase: ready)")
+        assert twice == Outcome(good=False, sentence="agent 'api' has not ended (phase: ready)")
         gone = await engine.do(EndRow(row, remove=True))
         assert gone == Outcome(good=True, sentence="row 'api' is removed")
         assert not engine.fleet.rows

@@ -266,7 +266,7 @@ async def test_row_when_its_agent_ends_then_it_stays_and_says_how(supervised: Su
 
 async def test_end_when_told_once_then_no_later_engine_tells_it_anew(supervised: Supervised, project: Path) -> None:
     """An end is told once, by the engine that sees it first; one that starts later finds it as it is."""
-    told = "row 'api' has ended: it exited with 3"
+    told = "agent 'api' has ended: it exited with 3"
     async with supervised() as rows:
         row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"))
         await rows.type("api", b"3\r", enter=False)
@@ -298,7 +298,7 @@ async def test_end_when_no_engine_saw_it_then_the_next_one_tells_it_with_its_age
     record.write_text(json.dumps(json.loads(record.read_text()) | {"ended": time.time() - 7200}))
     async with supervised() as rows:
         await until(lambda: now(rows).phase is Phase.ENDED)
-        assert rows.said == ["row 'api' has ended: it was ended by signal 9, 2h ago"]  # type: ignore[attr-defined]
+        assert rows.said == ["agent 'api' has ended: it was ended by signal 9, 2h ago"]  # type: ignore[attr-defined]
 
 
 async def test_agent_when_killed_then_the_row_says_by_what(supervised: Supervised, project: Path) -> None:
@@ -333,7 +333,7 @@ async def test_capsule_when_killed_then_its_run_is_resumed(supervised: Supervise
         await runs_anew(rows, row.run)
         await until(lambda: not Path(f"/proc/{agent}").exists())
         assert len(capsules(row)) == 1
-        assert any("its capsule is gone" in line for line in rows.said)  # type: ignore[attr-defined]
+        assert any("its terminal process is gone" in line for line in rows.said)  # type: ignore[attr-defined]
 
 
 async def test_restart_when_it_fails_as_nobody_foresaw_then_is_told_and_tried_again(
@@ -352,7 +352,7 @@ async def test_restart_when_it_fails_as_nobody_foresaw_then_is_told_and_tried_ag
         (capsule,) = capsules(row)
         os.kill(capsule, signal.SIGKILL)
         await runs_anew(rows, row.run)
-        assert "row 'api': RuntimeError: can't start new thread" in rows.said  # type: ignore[attr-defined]
+        assert "agent 'api': RuntimeError: can't start new thread" in rows.said  # type: ignore[attr-defined]
 
 
 async def test_capsule_when_killed_while_no_daemon_runs_then_its_run_is_resumed_at_the_start(
@@ -461,7 +461,7 @@ async def test_end_when_the_agent_that_outlived_its_capsule_does_not_end_then_no
         row = await made(rows, project)
         why = outlived_by(row, other.pid)
         for asked, words in (
-            (rows.end("api", "for the test"), f"row 'api' has not ended: {why}"),
+            (rows.end("api", "for the test"), f"agent 'api' has not ended: {why}"),
             (rows.destroy("api"), f"capsule workspace could not be safely deleted: {why}"),
         ):
             assert await asked == Refused("capsule_end_not_reached", words)
@@ -480,7 +480,7 @@ async def test_row_when_its_agent_does_not_end_then_it_is_not_given_up(
     async with supervised(crash_pauses=()) as rows:
         row = await made(rows, project)
         why = outlived_by(row, other.pid)
-        await until(lambda: f"row 'api': {why}" in rows.said)  # type: ignore[attr-defined]
+        await until(lambda: f"agent 'api': {why}" in rows.said)  # type: ignore[attr-defined]
         assert now(rows).phase is Phase.UNREACHABLE
         other.kill()
         other.wait()

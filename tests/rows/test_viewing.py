@@ -104,7 +104,7 @@ async def test_viewer_when_the_capsule_was_killed_then_its_end_is_not_made_up(ro
     os.kill(row.pids[0], signal.SIGKILL)
     until(lambda: not alive(row.pids[0]), "it is gone")
     found = await looked()
-    assert found == NotLive("its capsule is gone, and has not said how its run ended; no screen was kept")
+    assert found == NotLive("its terminal process is gone and left no exit status or last screen")
 
 
 async def test_viewer_when_the_capsule_is_there_and_silent_then_it_is_not_taken_for_ended(row: CapsuleRow) -> None:

@@ -159,14 +159,14 @@ class CapsuleCare:
             if await self._settled(managed):
                 return
             if managed.lane is None and managed.row.phase is not Phase.FOREIGN:
-                self._told(f"row '{managed.row.slug}' fell silent: its run is resumed", True)
+                self._told(f"agent '{managed.row.slug}' stopped responding and was resumed", True)
                 await self._start(managed, resumes=True)
 
     def _tell_of(self, managed: Kept, message: str) -> None:
         """Store an error on the row and log it, unless it repeats the previous error."""
         if managed.row.activation_error != message:
             self._set(managed, activation_error=message)
-            self._told(f"row '{managed.row.slug}': {message}", False)
+            self._told(f"agent '{managed.row.slug}': {message}", False)
 
     async def _observed(self, managed: Kept) -> float | None:
         """Check a capsule once. If it has crashed, return the delay before its restart, otherwise None."""
@@ -204,12 +204,12 @@ class CapsuleCare:
             self._set(
                 managed, phase=Phase.TERMINAL, activation_error=reason, ended_at=self._home.clock.now(), crashed=True
             )
-            self._told(f"row '{managed.row.slug}' is given up: {reason}", False)
+            self._told(f"agent '{managed.row.slug}' will not be restarted: {reason}", False)
             return None
         pause = self._crash_pauses[len(managed.crashes)]
         managed.crashes.append(now)
         self._set(managed, phase=Phase.UNREACHABLE)
-        self._told(f"row '{managed.row.slug}': its capsule is gone; it is started again in {pause:g} s", False)
+        self._told(f"agent '{managed.row.slug}': its terminal process is gone; restarting in {pause:g} s", False)
         return pause
 
     async def _restart(self, managed: Kept) -> None:
@@ -272,7 +272,7 @@ class CapsuleCare:
         ):
             ago = self._home.clock.now() - record.ended
             when = f", {age_text(ago)} ago" if ago >= _LONG_AGO_SECS else ""
-            self._told(f"row '{row.slug}' has ended: {description}{when}", True)
+            self._told(f"agent '{row.slug}' has ended: {description}{when}", True)
         # A shell exits with the status of its last command, so a non-zero status is not a crash.
         failed = record.signal or (record.exit and (row.agent != catalog.SHELL.key or row.command))
         crashed = bool(failed) and not record.reason and signal.SIGINT not in {record.signal, (record.exit or 0) - 128}

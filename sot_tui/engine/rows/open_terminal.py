@@ -46,7 +46,7 @@ def _left_behind(disk: Disk, folder: str, reason: str) -> NotLive:
             return NotLive("it has never run")
         record = run_folder.record(disk, folder, run)
         if record is None or record.ended is None:
-            return NotLive("its capsule is gone, and has not said how its run ended; no screen was kept")
+            return NotLive("its terminal process is gone and left no exit status or last screen")
         screen = last_screen.read(disk, run_folder.folder(folder, run))
     except SotError as unreadable:
         return NotLive(unreadable.sentence)

@@ -75,4 +75,4 @@ async def in_place(rows: Rows, request: CreateRow) -> RowDone:
         )
     if isinstance(row, Refused):
         return RowDone(good=False, sentence=row.sentence, code=row.code)
-    return RowDone(good=True, sentence=f"row '{row.label}' took up another conversation", row=row.id)
+    return RowDone(good=True, sentence=f"agent '{row.label}' switched to another conversation", row=row.id)

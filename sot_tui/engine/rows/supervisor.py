@@ -210,7 +210,7 @@ class Rows(CapsuleCare):
             if row.id not in self._rows:  # removed while this call waited for the lock
                 return Gone(row)
             if only_if_ended and row.phase not in LATCHED:
-                return Refused("duplicate_root", f"row '{row.slug}' has just been started again")
+                return Refused("duplicate_root", f"agent '{row.slug}' has just been started again")
             stop_error = await self._ended(managed, f"workspace '{row.slug}' deleted")
             if stop_error:
                 return Refused(
@@ -224,7 +224,9 @@ class Rows(CapsuleCare):
             try:
                 await self._blocking(lambda: self._store.remove(row))
             except OSError as error:
-                return Refused("persist_failed", f"the file of row '{row.slug}' could not be removed: {error.strerror}")
+                return Refused(
+                    "persist_failed", f"the file of agent '{row.slug}' could not be removed: {error.strerror}"
+                )
             self._rows.pop(row.id, None)
             self._by_slot.pop(row.id, None)
         if managed.observer:
@@ -240,7 +242,7 @@ class Rows(CapsuleCare):
         async with managed.lock:
             stop_error = await self._ended(managed, reason)
             if stop_error:
-                return Refused("capsule_end_not_reached", f"row '{managed.row.slug}' has not ended: {stop_error}")
+                return Refused("capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}")
         await self._close_shells(managed.row.id)
         return managed.row
 
@@ -256,7 +258,7 @@ class Rows(CapsuleCare):
         async with managed.lock:
             phase = managed.row.phase
             if phase not in LATCHED and phase is not Phase.STOPPED:
-                return Refused("capsule_not_ready", f"row '{managed.row.slug}' is not over (phase: {phase.value})")
+                return Refused("capsule_not_ready", f"agent '{managed.row.slug}' has not ended (phase: {phase.value})")
             managed.crashes.clear()
             managed.environ, managed.size = await self._environment(caller_pid), size or managed.size
             refused = await self._start(managed, resumes=bool(managed.row.run))
@@ -276,7 +278,7 @@ class Rows(CapsuleCare):
             if managed.row.id not in self._rows:
                 return _unknown(key)
             if stop_error := await self._ended(managed, "moved to another account"):
-                return Refused("capsule_end_not_reached", f"row '{managed.row.slug}' has not ended: {stop_error}")
+                return Refused("capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}")
             managed.environ = await self._environment(caller_pid)
             try:
                 await self._blocking(partial(copy_conversation, managed.environ))
@@ -294,7 +296,7 @@ class Rows(CapsuleCare):
             try:
                 await self._rewrite(managed, **changes)
             except OSError as error:
-                return Refused("persist_failed", f"row '{managed.row.slug}' could not be saved: {error.strerror}")
+                return Refused("persist_failed", f"agent '{managed.row.slug}' could not be saved: {error.strerror}")
         return None
 
     def resume_line(self, key: str, caller_pid: int = 0) -> Line:
@@ -398,7 +400,7 @@ class Rows(CapsuleCare):
         try:
             await self._blocking(lambda: self._store.save(row))
         except OSError as error:
-            return Refused("persist_failed", f"row '{row.slug}' could not be saved: {error.strerror}")
+            return Refused("persist_failed", f"agent '{row.slug}' could not be saved: {error.strerror}")
         return await self._start(managed, resumes=False)
 
     async def _roll_back(self, managed: Kept, previous: Row | None) -> None:

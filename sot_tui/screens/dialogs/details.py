@@ -19,8 +19,6 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.desk import Desk
 
-_LABELS = {"live": "reachable", "mail": "messages", "row": "terminal", "root": "folder", "wake": "not told"}
-"""Display names for some of the labels that `explain` prints."""
 _MOST_CELLS, _LABEL_CELLS, _MOST_LINES = 90, 11, 12
 
 
@@ -55,7 +53,7 @@ class Details(Dialog[None]):
             *(fact for fact in explanation.explain(fleet, agent, now) if fact.label not in {"needs you", "set aside"}),
         ]
         rows = [
-            show.hang(_LABELS.get(label, label).capitalize(), text, width, _LABEL_CELLS, _MOST_LINES)
+            show.hang(explanation.display_label(label).capitalize(), text, width, _LABEL_CELLS, _MOST_LINES)
             for label, text in facts
             if text
         ]

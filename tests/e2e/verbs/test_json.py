@@ -195,7 +195,7 @@ def test_explain_when_asked_then_the_reasons_of_the_navs_detail(joined: Box) -> 
     assert lines[0].startswith("@red-box  blocked  Allow Bash?  ")
     assert lines[1].startswith("  why        its agent shows a dialog, ")
     assert "  needs you  it waits on a person" in lines
-    assert "  root       /src/red" in lines
+    assert "  folder     /src/red" in lines
     found = asked(joined, "explain", "@red-box")
     assert [reason["label"] for reason in found["reasons"]] == ["why", "needs you", "live", "mail", "root"]
     assert found["needs_you"] == "blocked"

@@ -76,7 +76,7 @@ async def test_click_when_the_entry_is_another_boxs_then_writes_nothing_and_says
     async with joined(comm_home) as opened:
         before = entry(home, "far")
         await opened.click_line("far")
-        await opened.until(lambda: "its box clears it" in opened.says("#message"), "a reason")
+        await opened.until(lambda: "its machine clears it" in opened.says("#message"), "a reason")
         assert entry(home, "far") == before
         assert opened.fleet.agents["far"].done
 

@@ -36,8 +36,8 @@ def test_session_when_its_main_turn_ended_by_itself_then_it_is_at_rest(agent, re
     ("handle", "agent", "door", "way"),
     [
         ("MyRepo-box", "claude", "", "a typed line"),
-        ("MyRepo-box", "claude", BY_BELL, "a typed line; its bell when its prompt has not been free for a minute"),
-        ("Docs-box", "claude", BY_BELL, "its bell"),
+        ("MyRepo-box", "claude", BY_BELL, "a typed line; a hook when its prompt has not been free for a minute"),
+        ("Docs-box", "claude", BY_BELL, "a hook"),
         ("Docs-box", "codex", BY_SERVER, "its server"),
         ("Docs-box", "codex", BY_QUEUE, "codex queue"),
         ("Docs-box", "gemini", "", "its hooks"),

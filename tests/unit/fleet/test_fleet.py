@@ -79,7 +79,7 @@ IDLE = entry(state="idle", summary="")
         pytest.param(WORKING | {"status_at": stamp(NOW - 299)}, State.WORKING, "working", "n", False, id="almost-old"),
         pytest.param(WORKING | {"status_at": "x"}, State.WORKING, "working?", "n", True, id="working-without-a-stamp"),
         pytest.param(
-            DONE | {"host": "far"}, State.DONE, "done", "done, its box clears it · built", True, id="done-elsewhere"
+            DONE | {"host": "far"}, State.DONE, "done", "done, its machine clears it · built", True, id="done-elsewhere"
         ),
         pytest.param(
             entry(at=None), State.SILENT, "no signal", "no status reported yet", True, id="no-evidence"
@@ -91,7 +91,7 @@ IDLE = entry(state="idle", summary="")
             entry(state="x"), State.SILENT, "no signal", "no status reported yet", True, id="unknown-word"
         ),
         pytest.param(entry(state=7, floor=[]), State.WORKING, "working", "", False, id="facts-alone-still-tell"),
-        pytest.param([1], State.SILENT, "no signal", "its registry entry is no object", True, id="no-object"),
+        pytest.param([1], State.SILENT, "no signal", "its registry entry is not a JSON object", True, id="no-object"),
         pytest.param(
             WORKING | {"last_seen": stamp(NOW - 600)}, State.STALE, "stale", "last seen 10m ago · was working: n", True,
             id="stale-at-the-edge",
@@ -201,8 +201,8 @@ def test_lock_when_held_past_two_seconds_then_is_wedged(lock: LockState, wedged:
     ("ahead", "told"),
     [
         (5, "yes, seen 0s ago"),
-        (6, "yes, by a stamp 6s in the future: its clock or this one is wrong, so it seems live 6s too long"),
-        (180, "yes, by a stamp 3m in the future: its clock or this one is wrong, so it seems live 3m too long"),
+        (6, "probably: it was last seen 6s in the future, so its clock or this machine's is wrong"),
+        (180, "probably: it was last seen 3m in the future, so its clock or this machine's is wrong"),
     ],
 )
 def test_explanation_when_another_boxs_clock_is_ahead_then_says_so(ahead: int, told: str) -> None:
@@ -217,23 +217,23 @@ def test_explanation_when_asked_then_says_which_fact_and_since_when() -> None:
     assert told["needs you"] == "it waits on a person"
     assert told["live"] == "yes, seen 8s ago"
     assert told["mail"] == "2 unread"
-    assert dict(explain(fleet, fleet.agents["far"], NOW))["why"].endswith("; done, its box clears it")
+    assert dict(explain(fleet, fleet.agents["far"], NOW))["why"].endswith("; done, its machine clears it")
     assert "needs you" not in dict(explain(fleet, fleet.agents["far"], NOW))
 
 
 @pytest.mark.parametrize(
     ("said", "words"),
     [
-        (WORKING | {"floor": "machine"}, "a machine started this turn, 8s ago"),
+        (WORKING | {"floor": "machine"}, "a program started this turn, 8s ago"),
         (WORKING | {"status_at": stamp(NOW - 840)}, "no heartbeat since, so it may have stopped"),
         (entry(at=None), "no status has come"),
-        (IDLE, "its entry says idle, 8s ago"),
-        (IDLE | {"status_at": 3}, "its entry says idle, at a time it does not name"),
+        (IDLE, "it reported the status idle, 8s ago"),
+        (IDLE | {"status_at": 3}, "it reported the status idle, at an unknown time"),
         (
             WORKING | {"last_seen": ""},
-            "it was not seen for ten minutes or more; before that: a person started this turn",
+            "it was not seen for ten minutes or more; before that: a user started this turn",
         ),
-        (["x"], "the registry holds something under this handle that is no object"),
+        (["x"], "its registry entry is not a JSON object"),
     ],
 )
 def test_why_when_told_then_names_the_evidence(said: object, words: str) -> None:
@@ -392,7 +392,7 @@ def test_explain_when_nobody_woke_it_then_says_why_and_since_when_and_always_its
     told = {reason.label: reason.text for reason in explain(fleet, fleet.agents["a"], NOW)}
     assert (told["wake"], told["root"]) == ("not woken: it types, for 2m", "/src/a")
     told = {reason.label: reason.text for reason in explain(fleet, fleet.agents["b"], NOW)}
-    assert ("wake" in told, told["root"]) == (False, "not said")
+    assert ("wake" in told, told["root"]) == (False, "unknown")
 
 
 def test_line_when_a_stale_one_has_mail_then_says_how_much_first() -> None:
