@@ -112,7 +112,7 @@ class Context:
     def require_rows(self) -> Rows:
         """Return the row supervisor. Raises EngineUnavailable if it is not running."""
         if (rows := self.running.rows()) is None:
-            raise Unavailable(self.core.fleet.stance_why or "the rows of this box are not known yet")
+            raise Unavailable(self.core.fleet.stance_why or "the agents on this machine are not known yet")
         return rows
 
     async def do(self, command: Command[T]) -> T:

@@ -109,7 +109,7 @@ async def _serve(home: Home, hosting: Hosting, manager: Manager, *, while_rows: 
         writing = asyncio.create_task(log.write(), name="sotd-log")
         error = await _until_served(engine, stop)
         if not error and not stop.is_set():
-            message = f"sotd: serving {hosting.path} for the comm home {home.path}"
+            message = f"sotd: serving {hosting.path} for the message folder {home.path}"
             print(visible(message), file=sys.stderr, flush=True)  # noqa: T201  (the startup message for the user)
             manager.say("READY=1")
             watchers = [asyncio.create_task(_until_lost(hosting, stop), name="sotd-lock")]
@@ -119,7 +119,7 @@ async def _serve(home: Home, hosting: Hosting, manager: Manager, *, while_rows: 
             for task in watchers:
                 task.cancel()
             if not hosting.still_hosts():
-                error = f"{paths.daemon_lock(os.environ)} is gone, or another's: this daemon ends, before there are two"
+                error = f"{paths.daemon_lock(os.environ)} is gone or belongs to another daemon, so this daemon exits"
         manager.say("STOPPING=1")
     await log.end(writing)
     return error

@@ -160,7 +160,6 @@ def _who_serves(home: Home, environ: Mapping[str, str], path: str) -> str:
     other_home = about.get("comm_home")
     if isinstance(other_home, str) and other_home != home.path:
         message += (
-            f" for the comm home {other_home} (to part them, give this one an XDG_STATE_HOME and an XDG_RUNTIME_DIR of "
-            "its own)"
+            f" for the message folder {other_home} (give this one an XDG_STATE_HOME and an XDG_RUNTIME_DIR of its own)"
         )
     return visible(message)

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui record @Docs-box FILE.cast          what the row's agent has shown so far, up to now
+  sot-tui record @Docs-box FILE.cast          save everything that the agent has shown so far
   sot-tui record FILE.cast -- claude          run a program here, and record it until it ends
   sot-tui record FILE.cast --scrub acme -- claude
                                               replace one more word
@@ -43,7 +43,7 @@ Examples:
 Usage: sot-tui record @HANDLE FILE.cast [--scrub WORD]...
        sot-tui record FILE.cast [--scrub WORD]... -- PROGRAM [WORDS...]
 
-Read the file before you share it: it holds all that was on the screen.
+Read the file before you share it: it contains everything that was on the screen.
 """
 
 _FILLER = "demosample"
@@ -76,7 +76,7 @@ def main(argv: list[str]) -> int:
     extra_words = [value for _, value in flags]
     is_row = not program
     if error or len(arguments) != (2 if is_row else 1) or (is_row and arguments[0].endswith(".cast")):
-        error = error or "a handle and a file, or a file and a program, are needed"
+        error = error or "give an agent and a file, or a file and a program"
         sys.stderr.write(f"sot-tui record: {error}\n{USAGE}")
         return Exit.USAGE
     home = home_here()
@@ -136,11 +136,11 @@ def _of_row(home: Home, handle: str) -> _Cast:
     entry = contents.entry(handle) if isinstance(contents, Registry) else None
     row = entry.get("workspace_id") if entry else None
     if not isinstance(row, str) or not names.is_file_safe(row):
-        raise NotRecorded(f"no row of this box holds @{handle}; nothing was recorded")
+        raise NotRecorded(f"no agent that sot-tui started on this machine is @{handle}; nothing was recorded")
     folder = paths.row_folder(os.environ, row)
     run = run_folder.pointer(home.disk, folder)
     if not run:
-        raise NotRecorded(f"the row of @{handle} has never run; nothing was recorded")
+        raise NotRecorded(f"@{handle} has never run; nothing was recorded")
     if not run_folder.is_recorded(home.disk) and not home.disk.exists(run_folder.cast_file(folder, run)):
         raise NotRecorded(f"recordings are off by {paths.settings_file(os.environ)}; nothing was recorded")
     columns, lines, events = screen_verb.read(run_folder.cast_file(folder, run))

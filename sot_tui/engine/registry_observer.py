@@ -54,7 +54,7 @@ class Observer:
         try:
             mode = self._home.disk.target_stat(self._home.path).st_mode
         except FileNotFoundError:
-            return f"there is no comm home at {self._home.path}"
+            return f"there is no message folder at {self._home.path}"
         except OSError:
             return ""  # the registry's own error explains it
         return "" if stat.S_ISDIR(mode) else f"{self._home.path} is no folder, and has to be moved aside first"

@@ -66,7 +66,7 @@ class Elsewhere:
         if not isinstance(reply, str):
             if reply.payload.get("workspace_id"):
                 return Outcome(good=True, sentence=f"Asked {_box(agent)} to mark @{handle} as seen")
-            reply = f"{_box(agent)} runs no such row"
+            reply = f"{_box(agent)} runs no such agent"
         return Outcome(good=False, sentence=f"@{handle}: {OTHER_BOX}; {reply}")
 
     async def _asked(self, fleet: Fleet, agent: Agent, op: str, payload: dict[str, object]) -> wire.Answer | str:

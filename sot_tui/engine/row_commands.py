@@ -81,7 +81,7 @@ async def _start(context: Context, rows: Rows, command: CreateRow) -> RowDone:
         except SotError as error:
             _log_warnings(context, [error.sentence])
     handle_text = f" of @{plan.handle}" if plan.handle else ""
-    return RowDone(good=True, sentence=f"started row '{row.label}'{handle_text} in {row.cwd}", row=row.id)
+    return RowDone(good=True, sentence=f"started agent '{row.label}'{handle_text} in {row.cwd}", row=row.id)
 
 
 def _not_started(refusal: Refused) -> RowDone:
@@ -118,13 +118,13 @@ async def _end_row(context: Context, command: asks.EndRow) -> Outcome:
     rows = context.require_rows()
     row = rows.find(command.row)
     if row is None:
-        return Outcome.failure(f"there is no row {command.row}; nothing was ended")
+        return Outcome.failure(f"there is no agent {command.row}; nothing was ended")
     ended = await (rows.destroy(row.id) if command.remove else rows.end(row.id, "ended at the dashboard"))
     if isinstance(ended, Refused):
         return Outcome.failure(ended.sentence)
     context.running.forget_turn(command.row)
     status = "is removed" if command.remove else "has ended; it stays in the list"
-    return Outcome(good=True, sentence=f"row '{row.label}' {status}")
+    return Outcome(good=True, sentence=f"agent '{row.label}' {status}")
 
 
 @handles(asks.ResumeRow, log=What.ROW)
@@ -132,7 +132,7 @@ async def _resume_row(context: Context, command: asks.ResumeRow) -> Outcome:
     row = await context.require_rows().resume(command.row, command.asker, command.size)
     if isinstance(row, Refused):
         return Outcome.failure(row.sentence)
-    return Outcome(good=True, sentence=f"row '{row.label}' runs again")
+    return Outcome(good=True, sentence=f"agent '{row.label}' is running again")
 
 
 @handles(asks.ResumeLine, rescan=False)

@@ -365,7 +365,7 @@ class Engine:
     async def _keep_rows(self, mark_healthy: Callable[[], None]) -> None:
         """Supervise this machine's rows and keep their handles live. The capsules outlive this service."""
         if not self.fleet.host:
-            raise Unreadable("this machine has no host name, so no rows; set SOT_SELF_HOST")
+            raise Unreadable("this machine has no host name, so it cannot run agents; set SOT_SELF_HOST")
         await self._made.wait()
         await until(self._looked, self._tick_s)  # wait for the first scan, but not forever if it fails
         from sot_tui.engine.row_evidence import RowEvidence  # noqa: PLC0415  (as below)
@@ -410,7 +410,7 @@ class Engine:
         from sot_tui.engine.waking import Wakes  # noqa: PLC0415  (not needed to draw the first list)
 
         if self.rows is None:
-            raise Unreadable("the rows are not known yet")
+            raise Unreadable("the agents are not known yet")
         self._wakes = Wakes(
             self._home,
             self._environ,
@@ -472,7 +472,7 @@ class Engine:
         """Deliver the user's queued prompts to their agents."""
         await self._rows_are.wait()
         if self.rows is None:
-            raise Unreadable("the rows are not known yet")
+            raise Unreadable("the agents are not known yet")
         await self._dispatcher().run(self.rows, mark_healthy)
 
     def _forget_turn(self, row: str) -> None:
@@ -493,7 +493,7 @@ class Engine:
         from sot_tui.engine.control.server import Server, Site  # noqa: PLC0415  (as above; no client connects earlier)
 
         if self.rows is None:
-            raise Unreadable("the rows are not known yet")
+            raise Unreadable("the agents are not known yet")
         site = Site(self._home, self._environ, self.fleet.host, self._hosting.path, about.version())
         server = Server(
             site,

@@ -61,9 +61,9 @@ SETTINGS_LIMIT = 1 << 24
 """The most bytes read from an agent's settings file."""
 
 BUSY = "its inbox is being written"
-SEVERAL = "two rows claim this handle"
-NO_ENTRY = "the registry lists no such handle"
-NOT_READY = "its row is not ready"
+SEVERAL = "two agents claim this address"
+NO_ENTRY = "its address is not in the registry"
+NOT_READY = "its terminal is not ready"
 READ_MEANWHILE = "its mail was read meanwhile"
 OWED = "the line is typed, Enter is owed"
 SPANS_KEPT = 200
@@ -296,7 +296,7 @@ class Wakes:
             self._rung[handle] = previous._replace(owed=False, not_before=now + policy.ENTER_AGAIN_SECS)
         elif counted.unread:
             self._rung[handle] = Rung(counted.newest, now, not_before=now + policy.ENTER_AGAIN_SECS)
-        self._told(f"row '{row.slug}': woke @{handle}, {counted.unread} unread", True)
+        self._told(f"agent '{row.slug}': woke @{handle}, {counted.unread} unread", True)
 
     def _after(self, handle: str, typist: Typist, reason: str) -> str:
         """Save the state that an attempt ended in, and return `reason` unchanged."""

@@ -79,7 +79,7 @@ def _object(fleet: Fleet, agent: Agent | None, request: Request, *, is_blocked: 
     if request.door == MAIL:
         agent = fleet.agents.get(request.session, Agent(request.session))
     row, session = (rules.row_of(fleet, agent), rules.session_of(fleet, agent)) if agent else (None, None)
-    where = f"row '{row.label}'" if row else explanation.where(session) if session else agent and agent.host
+    where = f"terminal '{row.label}'" if row else explanation.where(session) if session else agent and agent.host
     return {
         "id": request.id,
         "kind": request.kind,

@@ -104,7 +104,7 @@ def called(agent: Agent) -> str:
 
 def named(agent: Agent) -> str:
     """Format an agent's name for use in a message: `@handle`, `row 'label'` or `session 'label'`."""
-    return f"{'session' if is_session(agent) else 'row'} '{agent.label}'" if agent.label else f"@{agent.handle}"
+    return f"{'session' if is_session(agent) else 'agent'} '{agent.label}'" if agent.label else f"@{agent.handle}"
 
 
 def row_of(fleet: Fleet, agent: Agent) -> RowSeen | None:

@@ -78,14 +78,14 @@ class Prompt(NamedTuple):
 
 
 NO_BOX = "no input box under the cursor"
-SHELL_MODE = "the box is in shell mode"
-DRAFT = "draft in the box"
-PASTED = "something pasted is in the box"
-CURSOR_ELSEWHERE = "the cursor is not at the start of the box"
+SHELL_MODE = "its input box is in shell mode"
+DRAFT = "draft in its input box"
+PASTED = "something pasted is in its input box"
+CURSOR_ELSEWHERE = "the cursor is not at the start of its input box"
 NOT_AT_THE_END = "the wake line is in the box, its cursor is not behind it"
 ANOTHER_AGENT = "another agent's view may be open"
 TOO_NARROW = "pane too narrow"
-SCROLLED = "the box is scrolled"
+SCROLLED = "its input box is scrolled"
 VIM_MODE = "vim mode is on"
 NO_GLYPH = "no prompt glyph under the cursor"
 

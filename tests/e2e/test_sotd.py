@@ -229,7 +229,7 @@ def test_run_when_its_state_root_is_gone_then_it_ends_before_there_are_two(daemo
     _, err = one.communicate(timeout=DEADLINE_S)
     assert one.returncode == 1
     lock = daemons.log.with_name("daemon.lock")
-    assert err.decode() == f"sotd: {lock} is gone, or another's: this daemon ends, before there are two\n"
+    assert err.decode() == f"sotd: {lock} is gone or belongs to another daemon, so this daemon exits\n"
     daemons.serve()
 
 

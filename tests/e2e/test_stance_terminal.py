@@ -70,7 +70,7 @@ def test_read_only_when_there_is_no_comm_home_then_says_so_and_makes_none(
     comm_home: Path, terminals: Callable[..., Terminal]
 ) -> None:
     terminal = terminals("-m sot_tui --readonly")
-    terminal.until(lambda: terminal.says(f"there is no comm home at {comm_home}"), "it says so")
+    terminal.until(lambda: terminal.says(f"there is no message folder at {comm_home}"), "it says so")
     terminal.press("q")
     terminal.until(lambda: terminal.says("ended with 0"), "a clean end")
     assert not comm_home.exists()

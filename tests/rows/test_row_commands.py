@@ -98,7 +98,7 @@ async def test_create_when_asked_below_a_projects_top_then_the_row_is_the_projec
     (folder / "src").mkdir()
     async with engine_on(comm_home) as engine:
         done = await engine.do(CreateRow("", str(folder / "src"), "none", command=SHELL))
-        assert done == RowDone(good=True, sentence=f"started row 'api' in {folder}/src", row=done.row)
+        assert done == RowDone(good=True, sentence=f"started agent 'api' in {folder}/src", row=done.row)
         assert engine.fleet.rows[done.row].label == "api"
         assert engine.fleet.rows[done.row].handle == ""
         (line,) = [one for one in (await engine.do(ReadEvents())).lines if one.text == done.sentence]
@@ -171,7 +171,7 @@ async def test_create_when_an_agent_is_asked_for_then_its_derived_handle_is_anno
     folder = project(comm_home)
     async with engine_on(comm_home) as engine:
         done = await engine.do(CreateRow("API", str(folder), task="look at the login\nand so on"))
-        assert done.sentence == f"started row 'API' of @api-box in {folder}"
+        assert done.sentence == f"started agent 'API' of @api-box in {folder}"
         entry = json.loads((comm_home / "registry.json").read_text())["agents"]["api-box"]
         assert (entry["status"], entry["workspace_id"], entry["root"]) == ("spawning", done.row, str(folder))
         assert engine.rows is not None
@@ -187,17 +187,17 @@ async def test_end_when_the_row_is_kept_then_it_stays_with_its_end_and_runs_agai
     async with engine_on(comm_home) as engine:
         row = await started(engine, folder)
         ended = await engine.do(EndRow(row, remove=False))
-        assert ended == Outcome(good=True, sentence="row 'api' has ended; it stays in the list")
+        assert ended == Outcome(good=True, sentence="agent 'api' has ended; it stays in the list")
         assert engine.fleet.rows[row].phase == "ended_no_respawn"
         line = await engine.do(ResumeLine(row))
         assert line.text == "/bin/sh -c 'echo up; read x'"
         again = await engine.do(ResumeRow(row))
-        assert again == Outcome(good=True, sentence="row 'api' runs again")
+        assert again == Outcome(good=True, sentence="agent 'api' is running again")
         await until(lambda: engine.fleet.rows[row].phase == "ready")
         twice = await engine.do(ResumeRow(row))
         assert twice == Outcome(good=False, sentence="agent 'api' has not ended (phase: ready)")
         gone = await engine.do(EndRow(row, remove=True))
-        assert gone == Outcome(good=True, sentence="row 'api' is removed")
+        assert gone == Outcome(good=True, sentence="agent 'api' is removed")
         assert not engine.fleet.rows
         said = [one.text for one in (await engine.do(ReadEvents())).lines if one.what is What.ROW]
         assert [ended.sentence, again.sentence, twice.sentence, gone.sentence] == [

@@ -72,7 +72,7 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
         assert not await lane.keys([Key("x")])
         assert (await engine.do(Send("api-box", "again"))).good
         await until(lambda: engine.fleet.unwoken.get("api-box"))
-        await until(lambda: engine.fleet.unwoken["api-box"].reason == "draft in the box")
+        await until(lambda: engine.fleet.unwoken["api-box"].reason == "draft in its input box")
         page = await engine.do(OpenMail("api-box", poll=False))
         assert [letter.rung for letter in page.letters] == [Known.YES, Known.NO]
 
@@ -81,7 +81,7 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
             return capfd.readouterr().out
 
         # In a thread, because the command asks the engine on this loop.
-        await asyncio.to_thread(machine.until, lambda: "not woken: draft in the box" in explained())
+        await asyncio.to_thread(machine.until, lambda: "not woken: draft in its input box" in explained())
         monkeypatch.setattr(waking, "SPANS_KEPT", 1)
         assert not await lane.keys([Key("u", ctrl=True)])
         await until(lambda: _submitted(row) == [WAKE_LINE] * 2)

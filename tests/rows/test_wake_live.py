@@ -214,7 +214,7 @@ async def test_draft_when_in_the_box_then_it_is_left_and_the_row_is_woken_once_i
     await awake.press(row, "half a thought")
     awake.begin()
     awake.mail("alpha")
-    await until(lambda: awake.why.get("alpha") and awake.why["alpha"].reason == "draft in the box")
+    await until(lambda: awake.why.get("alpha") and awake.why["alpha"].reason == "draft in its input box")
     assert awake.unread("alpha") == 1
     await awake.press(row, "\x15")
     await _woken(awake, row, "alpha")
@@ -269,7 +269,7 @@ async def test_daemon_when_it_restarts_then_a_box_that_holds_the_line_gets_enter
     await awake.restart()
     awake.mail("beta")
     await until(lambda: awake.why.get("beta"))
-    assert awake.why["beta"].reason == "draft in the box"
+    assert awake.why["beta"].reason == "draft in its input box"
     assert awake.submitted(other) == []
 
 
@@ -301,7 +301,7 @@ async def test_rows_when_two_claim_one_handle_then_neither_is_typed_into(awake: 
     awake.begin()
     awake.mail("alpha")
     await until(lambda: awake.why.get("alpha"))
-    assert awake.why["alpha"].reason == "two rows claim this handle"
+    assert awake.why["alpha"].reason == "two agents claim this address"
     assert not [said for row in (first, second) for said in awake.log(row) if "got" in said]
 
 

@@ -293,7 +293,7 @@ class FakeClient:
             ReadDialog: DIALOG,
             ReadWholeDialog: DIALOG,
             ResumeLine: Line("/home/me/.local/bin/claude --model opus --permission-mode plan --resume 1a2b3c4d"),
-            CreateRow: RowDone(good=True, sentence="started row 'Api' in /home/me/src/Api", row="ws-api-77"),
+            CreateRow: RowDone(good=True, sentence="started agent 'Api' in /home/me/src/Api", row="ws-api-77"),
             Broadcast: BroadcastDone(good=True, sentence="Broadcast to 9 agent(s)."),
         }
         self.kept: dict[str, KeptDraft] = {}

@@ -17,7 +17,7 @@ ME = "operator-box"
 PLAIN, LOCKED, FAR = fleet(), fleet(lock=DEAD), fleet(lock=ALIEN)
 CLEARED = fleet(lock_cleared=LockCleared(DEAD.record, "another process (box pid 4390)", NOW))
 BROKEN = RegistryState(Reading.UNREADABLE, NOW - 14, why="it is not one JSON document with an object .agents")
-GONE = RegistryState(Reading.UNREADABLE, None, True, "there is no comm home at /home/me/.sot-comm", no_home=True)
+GONE = RegistryState(Reading.UNREADABLE, None, True, "there is no message folder at /home/me/.sot-comm", no_home=True)
 READ_ONLY = fleet(stance=Stance.READ_ONLY, stance_why="this dashboard was opened read-only (--readonly)")
 
 STATES = {

@@ -93,7 +93,7 @@ async def test_comm_home_when_it_is_missing_and_nothing_may_be_made_then_is_said
     async with looking(comm_home, WHY) as opened:
         await opened.until(lambda: opened.says("#registry-banner"))
         banner = opened.says("#registry-banner")
-        assert f"there is no comm home at {comm_home}" in banner
+        assert f"there is no message folder at {comm_home}" in banner
         assert "run sot-tui join in a project to create it" in banner
         assert "Nobody needs you" not in opened.says("#top")
         assert not comm_home.exists()

@@ -103,7 +103,7 @@ def test_row_when_it_acts_on_another_then_only_through_the_engine_which_names_it
         assert said.get("code") == "not_a_person"
     for op, did in (("pty.input", "typed into"), ("workspace.destroy", "removed")):
         asks(agent, control(), hello(name="another") + request(op, {"workspace_id": other, "data_b64": "MQ=="}))
-        logs(f"of row 'api' {did} row 'home'")
+        logs(f"of agent 'api' {did} agent 'home'")
 
 
 def test_dialog_when_it_is_on_the_screen_and_not_in_the_list_then_no_row_types_into_it(machine, agent):
@@ -114,7 +114,7 @@ def test_dialog_when_it_is_on_the_screen_and_not_in_the_list_then_no_row_types_i
     InRow(machine, made["row"]).becomes("working")
     said = asks(agent, control(), hello() + request("pty.input", {"workspace_id": made["row"], "data_b64": "MQ=="}))
     assert said.get("code") == "not_a_person"
-    logs("tried to type into row 'home'")
+    logs("tried to type into agent 'home'")
 
 
 def test_engine_when_it_was_started_in_a_row_then_it_still_types(machine, agent):

@@ -103,7 +103,7 @@ async def _snooze(context: Context, command: needs.SetAside) -> Outcome:
     else:
         marks.pop(handle, None)
     if error := await core.run("desk", lambda: set_aside.write(core.home, core.environ, marks)):
-        return Outcome.failure(f"{name} was not set aside: {error}")
+        return Outcome.failure(f"{name} was not snoozed: {error}")
     core.update(aside=marks)
     return Outcome(True, f"set {name} aside until something changes" if command.aside else f"{name} needs you again")
 

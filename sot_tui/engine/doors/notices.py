@@ -135,7 +135,7 @@ class Notices:
         """Notify a session through its mail channel and return a description for the log. Raises OSError."""
         if session.door == BY_BELL:
             await self._blocking(bell_files.of(self._home, self._core.environ, session.id).ring)
-            return "rang its bell"
+            return "told it through its hook"
         by_server = session.door == BY_SERVER
 
         def queue() -> str:

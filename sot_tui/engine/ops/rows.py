@@ -213,13 +213,13 @@ async def _author(context: Control, request: Asked) -> str:
         lambda: (processes.row_of(pid), person.why_not(context.home, context.environ, pid))
     )
     if row_id and (row := context.rows.find(row_id)):
-        return f"process {pid} of row '{row.slug}'"
+        return f"process {pid} of agent '{row.slug}'"
     return f"process {pid} ({reason})" if reason else ""
 
 
 def _log(context: Control, author: str, action: str, row: Row) -> None:
     if author:
-        context.told(f"{author} {action} row '{row.slug}'", True)
+        context.told(f"{author} {action} agent '{row.slug}'", True)
 
 
 async def _is_stopped(context: Control, row_id: str) -> bool:

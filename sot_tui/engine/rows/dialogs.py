@@ -76,7 +76,7 @@ class Dialogs:
         """Answer a dialog, if the terminal still shows the one that the user saw."""
         row, client = rows.find(command.row), _lane(rows, command.row)
         if row is None:
-            return Outcome(good=False, sentence=f"there is no row {command.row}; nothing was typed")
+            return Outcome(good=False, sentence=f"there is no agent {command.row}; nothing was typed")
         try:
             if isinstance(client, str):
                 raise Refused(f"{CHANGED} ({client})")  # noqa: TRY301

@@ -316,7 +316,7 @@ async def test_duty_when_it_fails_then_is_told_and_comes_back(comm_home: Path) -
 async def test_help_when_asked_then_names_the_keys_that_work_here(comm_home: Path) -> None:
     async with joined(comm_home) as opened:
         await opened.pilot.press("question_mark")
-        assert "Mark finished work as seen" in opened.screen_text()
+        assert "Start an agent." in opened.screen_text()
         await opened.pilot.press("escape")
         assert opened.app.screen is opened.nav
 

@@ -180,7 +180,7 @@ async def test_engine_when_read_only_and_there_is_no_comm_home_then_says_so_and_
     async with engine(Home(str(comm_home)), WHY) as one:
         await until(lambda: one.fleet.registry.reading is Reading.UNREADABLE, "a look")
         assert one.fleet.registry.missing
-        assert one.fleet.registry.why == f"there is no comm home at {comm_home}"
+        assert one.fleet.registry.why == f"there is no message folder at {comm_home}"
         assert one.fleet.faults == ()
         assert not comm_home.exists()
         ensure_home(Home(str(comm_home)))
@@ -372,7 +372,7 @@ async def test_need_when_its_file_cannot_be_written_then_is_not_set_aside_and_sa
         assert [fault.duty for fault in one.fleet.faults] == ["aside"]
         outcome = await one.do(SetAside("anna"))
         assert not outcome.good
-        assert outcome.sentence.startswith(f"@anna was not set aside: {path} could not be read: ")
+        assert outcome.sentence.startswith(f"@anna was not snoozed: {path} could not be read: ")
         assert dict(one.fleet.aside) == {}
         assert path.read_text() == "{"
 
@@ -464,7 +464,7 @@ async def test_engine_when_one_of_another_state_root_serves_the_socket_then_told
             assert second.fleet.stance is Stance.VIEWER
             assert second.fleet.stance_why == (
                 f"another daemon (sot-tui {about.version()}) serves {first.server.site.path if first.server else ''} "
-                f"for the comm home {other.path} (to part them, give this one an XDG_STATE_HOME and an XDG_RUNTIME_DIR "
+                f"for the message folder {other.path} (give this one an XDG_STATE_HOME and an XDG_RUNTIME_DIR "
                 "of its own); this one is read-only until it ends"
             )
 
