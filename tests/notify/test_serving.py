@@ -72,7 +72,7 @@ def test_daemon_when_the_topic_has_changed_since_then_info_and_doctor_say_so_and
         who = f"the daemon (pid {daemon.pid})"
         same = {"STEWARD_NTFY_URL": url(topic), "STEWARD_NTFY_TOKEN": TOKEN}
         assert unlike(**same) == []
-        assert f"senders                   {who} sends as this environment says\n" in ran("info", **same)
+        assert f"senders                   {who} uses the same topic as this shell\n" in ran("info", **same)
         words = "uses a different topic or token than this shell"
         for other in ({"STEWARD_NTFY_URL": url(topic, "another")}, {"STEWARD_NTFY_TOKEN": "another"}):
             ((level, fact, step),) = unlike(**(same | other))

@@ -274,12 +274,12 @@ def test_doctor_when_no_row_would_outlive_the_daemon_then_a_fault_with_the_very_
     assert said(lacks=("KillMode=process", "OOMPolicy=continue"), stand=Stand.FOREIGN) == [
         (
             Level.FAULT,
-            "/u/sotd.service does not say KillMode=process: stopping or restarting the daemon ends every agent",
+            "/u/sotd.service lacks KillMode=process: stopping or restarting the daemon ends every agent",
             "sot-tui service install --force",
         ),
         (
             Level.WARN,
-            "/u/sotd.service does not say OOMPolicy=continue: an agent that runs out of memory ends the daemon too",
+            "/u/sotd.service lacks OOMPolicy=continue: an agent that runs out of memory ends the daemon too",
             "sot-tui service install --force",
         ),
     ]
