@@ -1,1 +1,1 @@
-"""What checks and mends a set-up: the doctor, services, script names."""
+"""Checks and installs this machine's setup: `doctor`'s checks, the daemon's service file, and the scripts."""

@@ -1,7 +1,7 @@
-"""All that agents in the user's other terminals need, as one plan that `sot-tui setup` and `H` preview and apply.
+"""Plans and applies the setup of agents in the user's other terminals, for `sot-tui setup` and the `H` key.
 
-Planning only reads. A problem with one agent's files keeps no other agent from being set up, and nothing is written
-beside settings that cannot be read. `tui/setup.json` records what did not exist before, so that removal is exact.
+Planning only reads. A problem with one agent's files does not stop the others, and nothing is written next to a
+settings file that cannot be read. `tui/setup.json` records the paths that setup created, so that removal is exact.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 class Part(Enum):
-    """One thing that an agent gets; the value says what for."""
+    """A component that setup installs for an agent. Its value describes its purpose to the user."""
 
     HOOKS = "report its state, take your answers, announce messages"
     STATUS_LINE = "shows context and plan usage; your own status line still runs"
@@ -39,44 +39,39 @@ class Part(Enum):
 
     @property
     def label(self) -> str:
-        """Return its name for the user."""
         return self.name.lower().replace("_", " ")
 
 
 class Change(NamedTuple):
-    """What is to be added to, or removed from, one account of an agent."""
+    """The components to add to, or remove from, one account of an agent."""
 
     target: Target
     parts: tuple[Part, ...]
 
     @property
     def title(self) -> str:
-        """Return the agent's name, with the account if it is not the main one."""
         return self.target.title
 
 
 class Plan(NamedTuple):
-    """What would change, and what cannot."""
+    """The changes that setup or removal would make, and the problems found while planning."""
 
     removes: bool
     changes: tuple[Change, ...]
     scripts: str
-    """The folder of the script names, if they change."""
+    """The folder of the `comm-*.sh` scripts; empty if they do not change."""
     problems: tuple[str, ...]
-    """Agents whose files cannot be read or changed."""
+    """One message for each agent whose files cannot be read or changed."""
     notes: tuple[str, ...]
-    """Files of the user's that are in the way and stay."""
+    """One message for each of the user's files that is in the way and is kept."""
     notify: bool = False
 
     @property
     def is_empty(self) -> bool:
-        """Tell whether applying it would do nothing."""
         return not self.changes and not self.scripts
 
 
 class Result(NamedTuple):
-    """What came of applying a plan."""
-
     done: tuple[Change, ...]
     backups: tuple[str, ...]
     problems: tuple[str, ...]
@@ -84,9 +79,9 @@ class Result(NamedTuple):
 
 
 def plan(home: Home, environ: Mapping[str, str], *, remove: bool = False, notify: bool = False) -> Plan:
-    """Return what setting up, or removing, would do for the agents that have a folder here.
+    """Plan the setup, or its removal, for every agent that has a config folder on this machine.
 
-    `notify` adds the hooks that send pushes.
+    `notify` adds the hooks that send push notifications.
     """
     changes, problems, notes = [], [], []
     targets = install_targets.present(environ)
@@ -98,16 +93,20 @@ def plan(home: Home, environ: Mapping[str, str], *, remove: bool = False, notify
             problems.append(f"{target.title}: {error.sentence}")
         else:
             changes += [Change(target, parts)] if parts else []
-    found = scripts.standing(home, about.RELEASE)
+    script_status = scripts.standing(home, about.RELEASE)
     if remove:
-        changes_scripts = found.folder in _created(home, environ) and found.stand is not scripts.Stand.MISSING
+        changes_scripts = (
+            script_status.folder in _created(home, environ) and script_status.stand is not scripts.Stand.MISSING
+        )
     else:
-        changes_scripts = bool(targets) and found.stand not in {scripts.Stand.INSTALLED, scripts.Stand.FOREIGN}
-    return Plan(remove, tuple(changes), found.folder if changes_scripts else "", tuple(problems), tuple(notes), notify)
+        changes_scripts = bool(targets) and script_status.stand not in {scripts.Stand.INSTALLED, scripts.Stand.FOREIGN}
+    return Plan(
+        remove, tuple(changes), script_status.folder if changes_scripts else "", tuple(problems), tuple(notes), notify
+    )
 
 
 def is_outdated(home: Home, environ: Mapping[str, str]) -> bool:
-    """Tell whether an account has the plugin of another version."""
+    """Return whether any account's installed plugin is incomplete or from another version."""
     with suppress(SotError):
         return any(
             skills.standing(home, path, name) in {Skill.MISSING, Skill.OTHER}
@@ -158,56 +157,58 @@ def _parts_with_files(home: Home, target: Target, states: set[Skill]) -> set[Par
 
 
 def _parts_to_add(home: Home, target: Target, *, notify: bool) -> tuple[Part, ...]:
-    there = settings.read(home, target.path).settings
+    current = settings.read(home, target.path).settings
     parts = _parts_with_files(home, target, {Skill.MISSING, Skill.OTHER})
-    if _with_hooks(target, there, notify=notify) != there:
+    if _with_hooks(target, current, notify=notify) != current:
         parts.add(Part.HOOKS)
-    with suppress(Refused):  # `_left_alone` says so
-        if target.table.status_line and status_line.installed(there, target.environ) != there:
+    with suppress(Refused):  # `_list_kept_files` reports this
+        if target.table.status_line and status_line.installed(current, target.environ) != current:
             parts.add(Part.STATUS_LINE)
     return tuple(part for part in Part if part in parts)
 
 
-def _with_hooks(target: Target, there: dict[str, Any], *, notify: bool) -> dict[str, Any]:
+def _with_hooks(target: Target, current: dict[str, Any], *, notify: bool) -> dict[str, Any]:
     try:
-        return hook_entries.installed(there, target.table.key, settings.program(target.environ), notify=notify)
+        return hook_entries.installed(current, target.table.key, settings.program(target.environ), notify=notify)
     except Refused as error:
         raise Refused(f"{target.path} is left alone: {error.sentence}") from error
 
 
 def _parts_to_remove(home: Home, target: Target) -> tuple[Part, ...]:
-    there = settings.read(home, target.path).settings
+    current = settings.read(home, target.path).settings
     parts = _parts_with_files(home, target, {Skill.OURS, Skill.OTHER})
-    if hook_entries.uninstalled(there) != there:
+    if hook_entries.uninstalled(current) != current:
         parts.add(Part.HOOKS)
-    if status_line.uninstalled(there) != there:
+    if status_line.uninstalled(current) != current:
         parts.add(Part.STATUS_LINE)
     return tuple(part for part in Part if part in parts)
 
 
 def _left_alone(home: Home, target: Target, *, remove: bool) -> list[str]:
-    own = [path for name, path in _all_files(target).items() if skills.standing(home, path, name) is Skill.FOREIGN]
+    user_files = [
+        path for name, path in _all_files(target).items() if skills.standing(home, path, name) is Skill.FOREIGN
+    ]
     if not remove and plugin.is_for(target.table) and plugin.is_name_taken(target.folder):
-        own.append(f"{target.folder}/{plugin.INSTALL_FOLDER}")
-    notes = [f"{path} is your own or was edited, and stays as it is" for path in own]
-    there = settings.read(home, target.path).settings
-    if status_line.is_installed(status_line.uninstalled(there)):
+        user_files.append(f"{target.folder}/{plugin.INSTALL_FOLDER}")
+    notes = [f"{path} is your own or was edited, and stays as it is" for path in user_files]
+    current = settings.read(home, target.path).settings
+    if status_line.is_installed(status_line.uninstalled(current)):
         notes.append(f"the status line in {target.path} was edited, and stays as it is")
     elif target.table.status_line and not remove:
         try:
-            status_line.installed(there, target.environ)
+            status_line.installed(current, target.environ)
         except Refused as error:
             notes.append(f"{target.path} gets no status line: {error.sentence}")
     return notes
 
 
 def _add(home: Home, change: Change, *, notify: bool) -> str:
-    """Add what was previewed; return the path of the settings' backup, if there is one."""
+    """Install the planned components. Return the path of the settings backup, or "" if none was made."""
     target, parts = change
 
-    def edit(there: dict[str, Any]) -> dict[str, Any]:
-        there = _with_hooks(target, there, notify=notify) if Part.HOOKS in parts else there
-        return status_line.installed(there, target.environ) if Part.STATUS_LINE in parts else there
+    def edit(current: dict[str, Any]) -> dict[str, Any]:
+        current = _with_hooks(target, current, notify=notify) if Part.HOOKS in parts else current
+        return status_line.installed(current, target.environ) if Part.STATUS_LINE in parts else current
 
     if Part.STATUS_LINE in parts:
         paths.make_folder(home.disk, usage_folder(target.environ))
@@ -221,16 +222,21 @@ def _add(home: Home, change: Change, *, notify: bool) -> str:
 
 
 def _remove(home: Home, target: Target) -> str:
-    """Remove all that is ours; return the path of the settings' backup, if there is one."""
+    """Remove everything that sot-tui installed. Return the path of the settings backup, or "" if none was made."""
 
-    def edit(there: dict[str, Any]) -> dict[str, Any]:
-        return hook_entries.uninstalled(status_line.uninstalled(there))
+    def edit(current: dict[str, Any]) -> dict[str, Any]:
+        return hook_entries.uninstalled(status_line.uninstalled(current))
 
-    there, backup = settings.read(home, target.path).settings, ""
-    if target.path in _created(home, target.environ) and there and not edit(there) and not os.path.islink(target.path):
+    current, backup = settings.read(home, target.path).settings, ""
+    if (
+        target.path in _created(home, target.environ)
+        and current
+        and not edit(current)
+        and not os.path.islink(target.path)
+    ):
         home.disk.unlink(target.path)
         if "/" in target.table.hooks_file:
-            with suppress(OSError):  # the user keeps something in it
+            with suppress(OSError):  # the folder has the user's files in it
                 home.disk.rmdir(os.path.dirname(target.path))
     elif isinstance(outcome := settings.change(home, target.path, edit, make=False), settings.Changed):
         backup = outcome.backup
@@ -241,7 +247,7 @@ def _remove(home: Home, target: Target) -> str:
 
 
 def _apply_scripts(home: Home, environ: Mapping[str, str], planned: Plan) -> None:
-    """Scripts that were there before stay at removal: other machines may share them."""
+    """Install or remove the scripts. Those that predate setup are kept, since other machines may share them."""
     if planned.scripts and planned.removes:
         scripts.uninstall(home)
         _record(home, environ, planned.scripts, created=False)
@@ -252,7 +258,7 @@ def _apply_scripts(home: Home, environ: Mapping[str, str], planned: Plan) -> Non
 
 
 def _next_steps(home: Home, environ: Mapping[str, str], done: list[Change]) -> tuple[str, ...]:
-    """Return what only the user can do."""
+    """Return the manual steps left for the user, such as trusting the new hooks."""
     steps = [change.target.table.after_install for change in done if Part.HOOKS in change.parts]
     for target, _ in done:
         switches = disabled_hooks.off(home, target.environ, target.table)

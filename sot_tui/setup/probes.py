@@ -1,7 +1,6 @@
-"""What `info` prints and `doctor` judges: variables of the environment, files and folders at their paths, and links.
+"""Read-only probes shared by `info` and `doctor`: environment variables, files, free space and daemon links.
 
-Both only look: nothing is made, locked, stamped or written. This box's own daemon is asked how its links stand, once,
-where the list of boxes says that there have to be any; nobody else is asked anything.
+Nothing is created, locked or written. Only this machine's own daemon is contacted.
 """
 
 from __future__ import annotations
@@ -26,24 +25,23 @@ if TYPE_CHECKING:
 
 
 DAEMON_SECS = 2.0
-"""Seconds in which this box's own daemon says how its links stand; one that is alive takes milliseconds."""
+"""Timeout for a request to the local daemon. A healthy one answers within milliseconds."""
 
 
 class Links(NamedTuple):
-    """The links of this box: what it has to do with any, and how they stand."""
+    """The links to other machines that this one should have, and their current state."""
 
     concern: Concern
     standing: LinkStanding | None
     fault: str = ""
-    """Why it is not known how they stand; empty, without a standing, where no daemon runs."""
+    """Why the state is unknown. If this is empty and `standing` is None, no daemon is running."""
 
 
 class Variable(NamedTuple):
-    """A variable of the environment that sets a time."""
+    """An environment variable that sets a duration in seconds."""
 
     name: str
     default: float
-    """Seconds."""
     help: str
 
 
@@ -53,43 +51,41 @@ VARIABLES = (
     Variable(WRITE_WAIT, DEFAULT_WAITS[WRITE_WAIT], "how long a send waits for an inbox"),
     Variable(READ_WAIT, DEFAULT_WAITS[READ_WAIT], "how long a poll waits for an inbox"),
 )
-"""Every one there is."""
 
 
 def fault_of(variable: Variable) -> str:
-    """Return what is wrong with a variable as it is set, or nothing."""
+    """Return the error message if the variable's value is not a valid duration, else ""."""
     try:
         seconds_said(os.environ, variable.name, variable.default)
-    except SotError as fault:
-        return fault.sentence
+    except SotError as error:
+        return error.sentence
     return ""
 
 
 def release() -> str:
-    """Return the release of this program, as an install stamps it."""
     return about.RELEASE
 
 
 def host_of(home: Home) -> tuple[str, str]:
-    """Return this box's declared host, or why it has none."""
+    """Return this machine's host name and an error message; one of the two is empty."""
     try:
         return names.declared_host(os.environ, home.procs), ""
-    except SotError as fault:
-        return "", fault.sentence
+    except SotError as error:
+        return "", error.sentence
 
 
 def silence_of(home: Home, host: str, endpoint: str) -> str:
-    """Return why this box's own daemon does not answer; empty when it does, or when none is there."""
+    """Ping the local daemon. Return why it did not answer, or "" if it did or none is listening."""
     if not isinstance(endpoints.parsed(endpoint), Local):
         return ""
-    from sot_tui.wire import client as wire  # noqa: PLC0415  (as below)
+    from sot_tui.wire import client as wire  # noqa: PLC0415  (only needed if a daemon is listening)
 
     answer = wire.ask(home.clock, endpoint, wire.caller(os.environ, host, "", home.path), "ping", {}, DAEMON_SECS)
     return answer.why if isinstance(answer, wire.NoAnswer) else ""
 
 
 def links_of(home: Home, host: str) -> Links | None:
-    """Return how the links of this box stand, as its own daemon says it; None where it has to do with none."""
+    """Ask the local daemon for the state of its links. Return None if the topology gives this machine none."""
     concern = links.concern(topology.read(os.environ, home.disk), host)
     if concern is None:
         return None
@@ -98,30 +94,30 @@ def links_of(home: Home, host: str) -> Links | None:
         return Links(concern, None)
     if not isinstance(endpoints.parsed(endpoint), Local):
         return Links(concern, None, f"{endpoint} is used instead of this machine's daemon")
-    from sot_tui.wire import client as wire  # noqa: PLC0415  (most boxes have no links)
+    from sot_tui.wire import client as wire  # noqa: PLC0415  (most machines have no links)
 
-    asker = wire.caller(os.environ, host, "", home.path)
-    answer = wire.ask(home.clock, endpoint, asker, "version.query", {}, DAEMON_SECS)
+    caller = wire.caller(os.environ, host, "", home.path)
+    answer = wire.ask(home.clock, endpoint, caller, "version.query", {}, DAEMON_SECS)
     if isinstance(answer, wire.NoAnswer):
         return Links(concern, None, answer.why)
-    standing = links.standing_in(answer.payload.get("links"))
-    fault = answer.error or ("" if standing is not None else f"the daemon at {endpoint} does not report its links")
-    return Links(concern, None if fault else standing, fault)
+    link_state = links.standing_in(answer.payload.get("links"))
+    error = answer.error or ("" if link_state is not None else f"the daemon at {endpoint} does not report its links")
+    return Links(concern, None if error else link_state, error)
 
 
 def entry_at(home: Home, path: str) -> Entry:
-    """Return what stands at a path, links followed."""
+    """Stat a path, following symlinks. Errors are reported in the result, not raised."""
     try:
-        found = home.disk.target_stat(path)
+        stats = home.disk.target_stat(path)
     except FileNotFoundError:
         return Entry(dangling=_dangling(home, path))
     except (OSError, ValueError) as error:
         return Entry(fault=getattr(error, "strerror", "") or str(error))
-    return Entry(mode=found.st_mode, owner=found.st_uid)
+    return Entry(mode=stats.st_mode, owner=stats.st_uid)
 
 
 def _dangling(home: Home, path: str) -> str:
-    """Return the link that leads nowhere, at a path where nothing is found or above it; "" for none."""
+    """Return the broken symlink at or above a missing path, or "" if there is none."""
     while path:
         try:
             is_link = stat.S_ISLNK(home.disk.stat(path).st_mode)
@@ -135,9 +131,9 @@ def _dangling(home: Home, path: str) -> str:
 
 
 def room_at(home: Home, path: str) -> Room | Fault:
-    """Return the space that is left on the file system of a path."""
+    """Return the free space on a path's file system, or the error from reading it."""
     try:
-        found = home.disk.space(path)
+        stats = home.disk.space(path)
     except OSError as error:
         return Fault(error.strerror or str(error), error.errno or 0)
-    return Room(found.f_bavail * found.f_frsize, found.f_favail if found.f_files else None)
+    return Room(stats.f_bavail * stats.f_frsize, stats.f_favail if stats.f_files else None)

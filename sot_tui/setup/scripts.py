@@ -1,10 +1,9 @@
-"""The script names of the comm home: which verb stands behind each, and how they are put into `bin/`.
+"""Installs the protocol's `comm-*.sh` scripts into the comm home's `bin/`, and maps each to its verb.
 
-The installer owns `bin/` and `VERSION` (LAY-02). It lists what it installs in `bin/.sot-comm-installed`, and deletes
-exactly those listed scripts that a later release drops (UPG-02). Each script is a stub that runs whatever `sot-tui` the
-box has, as one home serves many boxes. Nothing that we did not write is written over unless that was asked for, and
-nothing that we did not write is ever removed. The notifier's name is put there on request alone, and never in the place
-of another's program.
+The installer owns `bin/` and `VERSION` (LAY-02). It lists its scripts in `bin/.sot-comm-installed`, and deletes exactly
+those listed scripts that a later release drops (UPG-02). Each script is a stub that runs the local `sot-tui`, because
+one comm home can serve many machines. Files from other clients are overwritten only with `force`, and never removed.
+The `steward` script is installed only on request, and never replaces another program.
 """
 
 from __future__ import annotations
@@ -43,22 +42,22 @@ SCRIPTS = {
     "comm-worktree-status.sh": "worktree-status",
     "comm-worktree-sync.sh": "worktree-sync",
 }
-"""The shell client's scripts, and the verb that each one is here."""
+"""Maps each script name of the shell client to the sot-tui verb that implements it."""
 
 STEWARD = "steward"
-"""The notifier's name in hooks and units that are deployed already; its script is written on request alone."""
+"""The notifier's name in existing hooks and service units. Its script is written only on request."""
 STEWARD_VERBS = ("notify", "notifyd", "session-metadata")
-"""What that name is asked for; another word of it is another program's."""
+"""The subcommands that the `steward` script forwards. Any other belongs to a different program."""
 
 RECORD = ".sot-comm-installed"
-"""In `bin/`: the names an install has put there, one on a line (UPG-02)."""
+"""The file in `bin/` that lists the installed scripts, one per line (UPG-02)."""
 SCRIPT_MODE = 0o755
-"""Mode of a script and of `bin/`: both may be read by whoever gets past the closed home (LAY-02)."""
+"""Mode of the scripts and of `bin/`. The private comm home already keeps other users out (LAY-02)."""
 STAMP = "sot-tui "
-"""How our VERSION begins; the rest is the release."""
+"""The start of a VERSION file written by sot-tui. The release follows."""
 
 _HEAD = b"#!/bin/sh\n# Written by `sot-tui install`"
-"""How each script of ours begins, in every release: what begins otherwise is not ours."""
+"""Every release starts its scripts with these bytes, which is how they are recognised as ours."""
 _STUB = """\
 . It runs the sot-tui of this box, or what SOT_TUI_BIN names.
 tui=${{SOT_TUI_BIN:-sot-tui}}
@@ -78,83 +77,79 @@ echo "{STEWARD}: this one knows {", ".join(STEWARD_VERBS[:-1])} and {STEWARD_VER
 exit 2
 """
 _READ_LIMIT = 1 << 16
-"""Bytes of a script, record or stamp that are read; a real one has some lines."""
+"""Maximum bytes read from a script, the manifest or VERSION. Real ones are a few lines long."""
 
 
 class Installed(NamedTuple):
-    """The scripts stand."""
-
     folder: str
     written: tuple[str, ...]
-    """Names that were written, sorted; empty when all stood already."""
+    """Sorted names of the scripts written; empty if all were up to date."""
     removed: tuple[str, ...]
-    """Names of ours that this release no longer has, or that are no longer wanted."""
+    """Names of our scripts that were deleted, because this release dropped them or they are no longer wanted."""
     total: int
-    """How many stand there now."""
+    """The number of scripts now installed."""
 
 
 class Stand(Enum):
-    """How the scripts stand in a comm home; the value says it to a person, and to a program."""
+    """The state of the scripts in a comm home. The values appear in `info` and its JSON."""
 
     INSTALLED = "installed"
-    """All of them, as this release writes them."""
+    """All scripts are present and match this release."""
     OTHER_VERSION = "another version"
-    """All of them are ours, and another release wrote some."""
+    """All scripts are ours, but some come from another release."""
     INCOMPLETE = "incomplete"
     MISSING = "missing"
     FOREIGN = "foreign"
-    """Another install's stand there; ours are not put over them unless that is asked for."""
+    """Another client's scripts are present. They are overwritten only with `force`."""
     UNREAD = "unreadable"
 
 
 class Standing(NamedTuple):
-    """What a look at `bin/` found."""
+    """The result of inspecting the scripts in `bin/`."""
 
     stand: Stand
     folder: str
     version: str = ""
-    """The first line of VERSION, ours or another install's; empty when there is none. Foreign text."""
+    """The first line of VERSION, which another client may have written; empty if missing. Untrusted text."""
     names: tuple[str, ...] = ()
-    """The scripts that are missing, foreign or of another version, sorted."""
+    """Sorted names of the scripts that are missing, from another client, or from another release."""
     fault: str = ""
-    """Why it could not be looked at."""
 
 
 def verb_of(program: str) -> str:
-    """Return the verb that a program's name stands for, empty when it is no script's."""
+    """Return the verb for a script's path or name, or "" if it is not one of the scripts."""
     return SCRIPTS.get(os.path.basename(program), "")
 
 
 def stub(name: str) -> bytes:
-    """Return the text of a script."""
-    end = _CHOOSE if name == STEWARD else _RUN.format(verb=SCRIPTS[name])
-    return _HEAD + (_STUB.format(name=name) + end).encode()
+    body = _CHOOSE if name == STEWARD else _RUN.format(verb=SCRIPTS[name])
+    return _HEAD + (_STUB.format(name=name) + body).encode()
 
 
 def provide(home: Home, folder: str) -> None:
-    """Have every script stand in a folder that is ours alone, for the search path of rows; raises OSError."""
+    """Write all scripts to a private folder that goes on the PATH of rows. Raises OSError."""
     make_folder(home.disk, folder)
     for name in SCRIPTS:
         _put(home, f"{folder}/{name}", stub(name), FOLDER_MODE)
 
 
 def standing(home: Home, release: str) -> Standing:
-    """Look at the scripts, by the rules that an install goes by; nothing is written."""
+    """Compare the scripts in `bin/` with the ones that `install` would write. Nothing is written."""
     folder = f"{home.path}/bin"
     try:
-        stands = {name: _text_of(home, f"{folder}/{name}") for name in sorted(SCRIPTS)}
-        asked_for = _text_of(home, f"{folder}/{STEWARD}")
-        stamp = _text_of(home, f"{home.path}/VERSION")
+        contents = {name: _text_of(home, f"{folder}/{name}") for name in sorted(SCRIPTS)}
+        steward_script = _text_of(home, f"{folder}/{STEWARD}")
+        version_file = _text_of(home, f"{home.path}/VERSION")
     except OSError as error:
         return Standing(Stand.UNREAD, folder, fault=error.strerror or str(error))
-    version = (stamp or b"").partition(b"\n")[0].decode("utf-8", "replace")
-    if _is_ours(asked_for):
-        stands[STEWARD] = asked_for
-    foreign = [name for name, text in stands.items() if _is_foreign(text)]
-    if stamp is not None and not stamp.startswith(STAMP.encode()):
+    version = (version_file or b"").partition(b"\n")[0].decode("utf-8", "replace")
+    if _is_ours(steward_script):
+        contents[STEWARD] = steward_script
+    foreign = [name for name, text in contents.items() if _is_foreign(text)]
+    if version_file is not None and not version_file.startswith(STAMP.encode()):
         foreign.append("../VERSION")
-    missing = [name for name, text in stands.items() if text is None]
-    older = [name for name, text in stands.items() if text is not None and text != stub(name)]
+    missing = [name for name, text in contents.items() if text is None]
+    older = [name for name, text in contents.items() if text is not None and text != stub(name)]
     if foreign:
         return Standing(Stand.FOREIGN, folder, version, tuple(foreign))
     if missing:
@@ -166,13 +161,13 @@ def standing(home: Home, release: str) -> Standing:
 
 
 def install(home: Home, release: str, *, force: bool = False, steward: bool | None = None) -> Installed:
-    """Put the scripts into `bin/` and the stamp beside it; what stands already as it should be is not touched.
+    """Write the scripts to `bin/`, and VERSION next to it. Files that are up to date are not touched.
 
-    `steward` says whether the notifier's name is to be one of them; None leaves that as it is.
+    `steward` adds or removes the `steward` script; None leaves it as it is. The manifest is extended before the first
+    write and trimmed after the last, so a crash never leaves a script unlisted.
 
-    The record is widened before the first script and cut after the last, so that a death on the way leaves no script
-    unrecorded. Raises Refused, with nothing written, when another install stands there and `force` is not given;
-    Unreadable when a step on the disk failed.
+    Raises Refused, with nothing written, if another client's scripts are present and `force` is not set. Raises
+    Unreadable if a disk operation fails.
     """
     try:
         ensure_home(home)
@@ -182,10 +177,10 @@ def install(home: Home, release: str, *, force: bool = False, steward: bool | No
 
 
 def uninstall(home: Home) -> None:
-    """Remove our scripts, our stamp and their record; another install's files stay. Raises OSError."""
+    """Remove our scripts, VERSION and the manifest, and keep other clients' files. Raises OSError."""
     folder = f"{home.path}/bin"
     recorded = _recorded(home, f"{folder}/{RECORD}")
-    for name in {*SCRIPTS, *recorded} - {STEWARD}:  # services that are deployed may call that one
+    for name in {*SCRIPTS, *recorded} - {STEWARD}:  # installed services may still call it
         if _is_ours(_text_of(home, f"{folder}/{name}")):
             home.disk.unlink(f"{folder}/{name}")
     if kept := {name for name in recorded if _text_of(home, f"{folder}/{name}") is not None}:
@@ -195,7 +190,7 @@ def uninstall(home: Home) -> None:
         home.disk.unlink(f"{folder}/{RECORD}")
     if (_text_of(home, f"{home.path}/VERSION") or b"").startswith(STAMP.encode()):
         home.disk.unlink(f"{home.path}/VERSION")
-    with suppress(OSError):  # the user keeps something in it
+    with suppress(OSError):  # the folder has the user's files in it
         home.disk.rmdir(folder)
 
 
@@ -203,29 +198,29 @@ def _install(home: Home, release: str, *, force: bool, steward: bool | None) -> 
     folder = f"{home.path}/bin"
     _make_bin(home, folder)
     recorded = _recorded(home, f"{folder}/{RECORD}")
-    stands = {name: _text_of(home, f"{folder}/{name}") for name in {*SCRIPTS, STEWARD, *recorded}}
+    contents = {name: _text_of(home, f"{folder}/{name}") for name in {*SCRIPTS, STEWARD, *recorded}}
     names = set(SCRIPTS)
-    if steward or (steward is None and STEWARD in recorded and _is_ours(stands[STEWARD])):
+    if steward or (steward is None and STEWARD in recorded and _is_ours(contents[STEWARD])):
         names.add(STEWARD)
-    if STEWARD in names and _is_foreign(stands[STEWARD]):
+    if STEWARD in names and _is_foreign(contents[STEWARD]):
         raise Refused(f"{folder} has another program named {STEWARD}, which is never overwritten; nothing was written")
-    stamp = _text_of(home, f"{home.path}/VERSION")
+    version_file = _text_of(home, f"{home.path}/VERSION")
     if not force:
-        foreign = sorted(name for name in SCRIPTS if _is_foreign(stands[name]))
-        if stamp is not None and not stamp.startswith(STAMP.encode()):
+        foreign = sorted(name for name in SCRIPTS if _is_foreign(contents[name]))
+        if version_file is not None and not version_file.startswith(STAMP.encode()):
             foreign.append("../VERSION")
         if foreign:
             listed = ", ".join(foreign[:3]) + (", ..." if len(foreign) > 3 else "")
             raise Refused(
                 f"{folder} has another program's scripts ({listed}); nothing was written; --force overwrites them"
             )
-    retired = [name for name in recorded if name not in names and _is_ours(stands[name])]
-    # What another install recorded and we do not ship stays recorded: its files stay too.
+    retired = [name for name in recorded if name not in names and _is_ours(contents[name])]
+    # Another client's entries that we do not ship stay in the manifest, since their files stay too.
     kept = [name for name in recorded if name not in retired]
     _put(home, f"{folder}/{RECORD}", _record({*recorded, *names}), 0o644)
     written = [name for name in sorted(names) if _put(home, f"{folder}/{name}", stub(name), SCRIPT_MODE)]
     for name in retired:
-        with suppress(FileNotFoundError):  # another install removed it
+        with suppress(FileNotFoundError):  # a concurrent install removed it
             home.disk.unlink(f"{folder}/{name}")
     _put(home, f"{folder}/{RECORD}", _record({*kept, *names}), 0o644)
     _put(home, f"{home.path}/VERSION", f"{STAMP}{release}\n".encode(), 0o644)
@@ -243,12 +238,12 @@ def _make_bin(home: Home, folder: str) -> None:
             ) from None
         if stat.S_IMODE(mode) != FOLDER_MODE:
             return
-        # An install that died left it as it was made.
+        # An interrupted install created the folder but did not set its mode.
     home.disk.chmod(folder, SCRIPT_MODE)
 
 
 def _recorded(home: Home, path: str) -> list[str]:
-    """Return the recorded names; a word that could lead out of `bin/` is none."""
+    """Return the script names in the manifest, skipping any that could point outside `bin/`."""
     text = (_text_of(home, path) or b"").decode("utf-8", "replace")
     names = [line.strip() for line in text.splitlines()]
     return [name for name in names if name and "/" not in name and name not in {".", "..", RECORD} and "\0" not in name]
@@ -259,7 +254,7 @@ def _record(names: set[str]) -> bytes:
 
 
 def _text_of(home: Home, path: str) -> bytes | None:
-    """Return how a file begins, None when nothing is there; what is no plain file begins with nothing."""
+    """Return the start of a file; None if it is missing, and b"" if it is not a regular file."""
     try:
         if not stat.S_ISREG(home.disk.stat(path).st_mode):
             return b""
@@ -281,13 +276,13 @@ def _is_foreign(text: bytes | None) -> bool:
 
 
 def _put(home: Home, path: str, data: bytes, mode: int) -> bool:
-    """Let the file hold `data` with that mode, whole or not at all; tell whether it had to be written."""
+    """Atomically write `data` unless the file already has it, and set the mode. Return whether it was written."""
     disk = home.disk
     if _text_of(home, path) == data:
         if stat.S_IMODE(disk.stat(path).st_mode) != mode:
             disk.chmod(path, mode)
         return False
     folder, name = os.path.split(path)
-    draft = f"{folder}/.{name}.{home.procs.pid()}.{home.procs.serial()}.tmp"
-    disk.replace(draft, path, data, mode)
+    temp_path = f"{folder}/.{name}.{home.procs.pid()}.{home.procs.serial()}.tmp"
+    disk.replace(temp_path, path, data, mode)
     return True

@@ -1,8 +1,9 @@
-"""The service file by which systemd or launchd runs this person's daemon: what is in it, and how one stands.
+"""Writes, removes and inspects the systemd or launchd service file that runs the user's daemon.
 
-The rows outlive the daemon, so the manager must stop nothing but the daemon itself and must not take one row's end for
-its own: `KillMode=process` and `OOMPolicy=continue`, and launchd's `AbandonProcessGroup`. A file that another hand
-wrote or changed is never written over or removed, and no manager is spoken to: a person is told the command.
+Rows outlive the daemon, so the service manager must stop only the daemon itself, and must not treat a row's death as
+the daemon's. Hence `KillMode=process` and `OOMPolicy=continue`, and launchd's `AbandonProcessGroup`. A file that
+someone else wrote or edited is never removed, and is overwritten only with `force`. The service manager is never
+called: the user is shown the command to run.
 """
 
 from __future__ import annotations
@@ -27,15 +28,15 @@ if TYPE_CHECKING:
 NAME = "sotd"
 LAUNCHD_LABEL = "sot-tui.sotd"
 WATCHDOG_SECS = 60
-"""Seconds in which the daemon has to say that it is alive; it does so twice in them."""
+"""systemd's watchdog timeout. The daemon pings it twice per period."""
 STOP_SECS = 30
-"""Seconds for its end; what is under way is given five, and its threads three."""
+"""Timeout for shutdown. Work in progress gets five seconds, and threads get three."""
 RESTART_SECS = 15
-"""Before it is started again: an engine that holds the lock is waited for ten seconds by each try."""
+"""Delay before a restart. Each attempt waits up to ten seconds for an engine that holds the lock."""
 SERVING = ("KillMode=process", "OOMPolicy=continue")
-"""What a unit has to say so that no row ends with the daemon, and the daemon with no row."""
+"""Unit settings that keep rows running when the daemon stops, and the daemon running when a row is killed."""
 LINGER = "/var/lib/systemd/linger"
-"""The folder in which systemd keeps whose services go on without a login; it is made with the first of them."""
+"""Where systemd records the users whose services survive logout. Created when the first user enables it."""
 _MARK = "written by sot-tui service; sha256 of what follows: "
 _READ_LIMIT = 1 << 16
 _HANDED_ON = (
@@ -61,44 +62,42 @@ _HANDED_ON = (
     "STEWARD_MODEL_ID",
     "STEWARD_MODEL_THINKING",
 )
-"""What a manager's own environment lacks, and a daemon and the agents in its rows need as the person has it."""
+"""Environment variables copied into the service file, because the service manager does not set them."""
 _PROXIES = ("http_proxy", "https_proxy", "all_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY")
-"""Passed on for pushes, unless they contain a login."""
+"""Proxy variables, copied for push notifications unless they contain credentials."""
 _SECRETS = ("STEWARD_NTFY_URL", "STEWARD_NTFY_TOKEN")
-"""What no service file ever holds; the variable with _FILE behind the name says where it lies."""
+"""Never written to a service file. The variable of the same name plus `_FILE` names a file with the value."""
 _TOPIC, _DISABLED = "STEWARD_NTFY_URL", "STEWARD_NTFY_DISABLED"
 
 
 class Manager(Enum):
-    """What runs a person's services here."""
-
     SYSTEMD = "systemd"
     LAUNCHD = "launchd"
 
 
 class Stand(Enum):
-    """How the service file stands; the value says it to a person."""
+    """The state of the service file. The values are shown to the user."""
 
     MISSING = "not installed"
     INSTALLED = "installed"
-    """As an install would write it now."""
+    """Identical to the file that `install` would write now."""
     OLDER = "out of date: it was installed from another path or environment"
-    """An install wrote it, and would write another one now."""
+    """Written by `install`, which would now write something different."""
     CHANGED = "installed, but edited by hand"
     FOREIGN = "not a file that sot-tui wrote"
 
 
 class Service(NamedTuple):
-    """The service file of one person on one box."""
+    """The path and expected contents of this user's service file."""
 
     manager: Manager
     path: str
     text: str
-    """What an install writes."""
+    """The contents that `install` writes."""
 
 
 class Sender(Enum):
-    """Whether the daemon that a service file starts can push; the value says it to a person."""
+    """Whether the service's daemon can send push notifications. The values are shown to the user."""
 
     NONE = "sends no phone notifications: no topic is configured"
     OFF = "sends no phone notifications: they are switched off"
@@ -108,56 +107,54 @@ class Sender(Enum):
 
 
 class Found(NamedTuple):
-    """A look at a service file."""
-
     stand: Stand
     text: str = ""
     enabled: bool = False
-    """Whether systemd starts it at each login; launchd does not tell by a file."""
+    """Whether systemd starts it at login. Always False for launchd, which has no file that shows this."""
 
 
 def daemon_command() -> str:
-    """Return the path of the daemon's command: beside this program, else on the search path; "" for none."""
+    """Return the path of `sotd`, next to this program or else on PATH; "" if it is not found."""
     beside = f"{program.folder()}/{NAME}"
     folders = os.environ.get("PATH", os.defpath).split(os.pathsep)
-    for found in (beside, *(f"{folder}/{NAME}" for folder in folders if folder.startswith("/"))):
-        if os.path.isfile(found) and os.access(found, os.X_OK):
-            return found
+    for candidate in (beside, *(f"{folder}/{NAME}" for folder in folders if folder.startswith("/"))):
+        if os.path.isfile(candidate) and os.access(candidate, os.X_OK):
+            return candidate
     return ""
 
 
 def service(environ: Mapping[str, str], command: str, platform: str = sys.platform) -> Service:
-    """Return the service file of this environment; raises Refused for one that cannot be written down."""
-    said = {name: environ[name] for name in _HANDED_ON if environ.get(name)}
-    said |= {name: environ[name] for name in _PROXIES if environ.get(name) and "@" not in environ[name]}
-    # A manager starts the daemon in another folder than a person names a file from.
-    said |= {name: os.path.abspath(said[name]) for name in map(_file_of, _SECRETS) if name in said}
-    for name, value in {**said, NAME: command}.items():
+    """Build the service file for this environment. Raises Refused if a value has an unprintable character."""
+    variables = {name: environ[name] for name in _HANDED_ON if environ.get(name)}
+    variables |= {name: environ[name] for name in _PROXIES if environ.get(name) and "@" not in environ[name]}
+    # The service manager starts the daemon in a different working directory.
+    variables |= {name: os.path.abspath(variables[name]) for name in map(_file_of, _SECRETS) if name in variables}
+    for name, value in {**variables, NAME: command}.items():
         if not value.isprintable():
             raise Refused(f"{name} contains an unprintable character, so no service file was written")
     if platform == "darwin":
         folder = f"{paths.home_folder(environ)}/Library/LaunchAgents"
         log = paths.daemon_log(environ)
-        return Service(Manager.LAUNCHD, f"{folder}/{LAUNCHD_LABEL}.plist", _plist(command, said, log))
+        return Service(Manager.LAUNCHD, f"{folder}/{LAUNCHD_LABEL}.plist", _plist(command, variables, log))
     base = environ.get("XDG_CONFIG_HOME", "")
     base = base if base.startswith("/") else f"{paths.home_folder(environ)}/.config"
-    return Service(Manager.SYSTEMD, f"{base.rstrip('/')}/systemd/user/{NAME}.service", _unit(command, said))
+    return Service(Manager.SYSTEMD, f"{base.rstrip('/')}/systemd/user/{NAME}.service", _unit(command, variables))
 
 
-def look(disk: Disk, one: Service) -> Found:
-    """Return how the file stands; raises Unreadable for what is there and cannot be read."""
+def look(disk: Disk, service_file: Service) -> Found:
+    """Compare the service file on disk with the expected one. Raises Unreadable if it cannot be read."""
     try:
-        text = _text(disk, one.path)
-        enabled = one.manager is Manager.SYSTEMD and _is_there(disk, _link(one))
+        text = _text(disk, service_file.path)
+        enabled = service_file.manager is Manager.SYSTEMD and _is_there(disk, _link(service_file))
     except OSError as error:
-        raise Unreadable(f"{one.path} could not be read: {error.strerror}") from error
-    return Found(_stand(text, one.text), text or "", enabled)
+        raise Unreadable(f"{service_file.path} could not be read: {error.strerror}") from error
+    return Found(_stand(text, service_file.text), text or "", enabled)
 
 
-def _stand(text: str | None, ours: str) -> Stand:
+def _stand(text: str | None, expected: str) -> Stand:
     if text is None:
         return Stand.MISSING
-    if text == ours:
+    if text == expected:
         return Stand.INSTALLED
     head, mark, rest = text.partition(_MARK)
     if not mark or head not in {_UNIT_HEAD, _PLIST_HEAD}:
@@ -181,118 +178,135 @@ def _is_there(disk: Disk, path: str) -> bool:
     return True
 
 
-def _link(one: Service) -> str:
-    """Return the link by which systemd starts it at each login."""
-    return f"{os.path.dirname(one.path)}/default.target.wants/{NAME}.service"
+def _link(service_file: Service) -> str:
+    """Return the path of the symlink that `systemctl enable` creates for the unit."""
+    return f"{os.path.dirname(service_file.path)}/default.target.wants/{NAME}.service"
 
 
-def install(home: Home, one: Service, *, force: bool = False) -> bool:
-    """Write the file, and tell whether it had to be; raises Refused over what another hand wrote."""
-    stand = look(home.disk, one).stand
-    if stand is Stand.INSTALLED:
+def install(home: Home, service_file: Service, *, force: bool = False) -> bool:
+    """Write the service file and return whether it changed.
+
+    Raises Refused if someone else wrote or edited it, unless `force` is set.
+    """
+    state = look(home.disk, service_file).stand
+    if state is Stand.INSTALLED:
         return False
-    if stand in {Stand.FOREIGN, Stand.CHANGED} and not force:
-        raise Refused(f"{one.path} is {stand.value}; nothing was written; --force overwrites it")
-    folder, name = os.path.split(one.path)
+    if state in {Stand.FOREIGN, Stand.CHANGED} and not force:
+        raise Refused(f"{service_file.path} is {state.value}; nothing was written; --force overwrites it")
+    folder, name = os.path.split(service_file.path)
     try:
         paths.make_folder(home.disk, folder)
-        draft = f"{folder}/.{name}.{home.procs.pid()}.{home.procs.serial()}.tmp"
-        home.disk.replace(draft, one.path, one.text.encode("utf-8", "surrogateescape"), FILE_MODE)
+        temp_path = f"{folder}/.{name}.{home.procs.pid()}.{home.procs.serial()}.tmp"
+        home.disk.replace(temp_path, service_file.path, service_file.text.encode("utf-8", "surrogateescape"), FILE_MODE)
     except OSError as error:
-        raise Unreadable(f"{one.path} could not be written: {error.strerror}") from error
+        raise Unreadable(f"{service_file.path} could not be written: {error.strerror}") from error
     return True
 
 
-def uninstall(home: Home, one: Service) -> bool:
-    """Remove exactly what an install wrote, and tell whether there was anything."""
-    found = look(home.disk, one)
-    if found.stand is Stand.MISSING:
+def uninstall(home: Home, service_file: Service) -> bool:
+    """Remove the service file and return whether it existed.
+
+    Raises Refused if someone else wrote or edited it, or if the service is still enabled.
+    """
+    status = look(home.disk, service_file)
+    if status.stand is Stand.MISSING:
         return False
-    if found.stand in {Stand.FOREIGN, Stand.CHANGED}:
-        raise Refused(f"{one.path} is {found.stand.value}, so it was kept; delete it yourself if you do not need it")
-    if found.enabled:
-        raise Refused(f"the service is still enabled; first run: {stop_command(one)}")
+    if status.stand in {Stand.FOREIGN, Stand.CHANGED}:
+        raise Refused(
+            f"{service_file.path} is {status.stand.value}, so it was kept; delete it yourself if you do not need it"
+        )
+    if status.enabled:
+        raise Refused(f"the service is still enabled; first run: {stop_command(service_file)}")
     try:
-        home.disk.unlink(one.path)
+        home.disk.unlink(service_file.path)
     except OSError as error:
-        raise Unreadable(f"{one.path} could not be removed: {error.strerror}") from error
+        raise Unreadable(f"{service_file.path} could not be removed: {error.strerror}") from error
     return True
 
 
-def start_command(one: Service) -> str:
-    """Return the command that has the manager take the file up, and start the daemon now and at each login."""
-    if one.manager is Manager.LAUNCHD:
-        return f"launchctl bootstrap gui/{os.getuid()} {shell_word(one.path)}"
+def start_command(service_file: Service) -> str:
+    """Return the shell command that loads the service file and starts the daemon, now and at each login."""
+    if service_file.manager is Manager.LAUNCHD:
+        return f"launchctl bootstrap gui/{os.getuid()} {shell_word(service_file.path)}"
     return f"systemctl --user daemon-reload && systemctl --user enable --now {NAME}.service"
 
 
-def stop_command(one: Service) -> str:
-    """Return the command that stops the daemon, and has the manager start it no more; its rows go on."""
-    if one.manager is Manager.LAUNCHD:
+def stop_command(service_file: Service) -> str:
+    """Return the shell command that stops and disables the service. Rows keep running."""
+    if service_file.manager is Manager.LAUNCHD:
         return f"launchctl bootout gui/{os.getuid()}/{LAUNCHD_LABEL}"
     return f"systemctl --user disable --now {NAME}.service"
 
 
-def forget_command(one: Service) -> str:
-    """Return the command that has the manager forget a file that was removed."""
-    return stop_command(one) if one.manager is Manager.LAUNCHD else "systemctl --user daemon-reload"
+def forget_command(service_file: Service) -> str:
+    """Return the shell command that unloads the service after its file was removed."""
+    return stop_command(service_file) if service_file.manager is Manager.LAUNCHD else "systemctl --user daemon-reload"
 
 
-def lacks(disk: Disk, one: Service, text: str) -> tuple[str, ...]:
-    """Return what a unit has to say for its rows, and does not; the last word counts, its drop-ins come last."""
-    if one.manager is Manager.LAUNCHD:
+def lacks(disk: Disk, service_file: Service, text: str) -> tuple[str, ...]:
+    """Return the settings that protect rows and that the service file lacks.
+
+    The last assignment of a key wins, and drop-in files come last.
+    """
+    if service_file.manager is Manager.LAUNCHD:
         return () if "<key>AbandonProcessGroup</key><true/>" in text.replace("\n", "") else ("AbandonProcessGroup",)
-    said = dict(_assignments(disk, one, text))
-    return tuple(wanted for wanted in SERVING if said.get(wanted.partition("=")[0]) != wanted.partition("=")[2])
+    assigned = dict(_assignments(disk, service_file, text))
+    return tuple(wanted for wanted in SERVING if assigned.get(wanted.partition("=")[0]) != wanted.partition("=")[2])
 
 
-def _assignments(disk: Disk, one: Service, text: str) -> list[tuple[str, str]]:
-    """Return what a unit says, in order; its drop-ins come last."""
+def _assignments(disk: Disk, service_file: Service, text: str) -> list[tuple[str, str]]:
+    """Return the (key, value) assignments of a systemd unit in order, followed by those of its drop-in files."""
     try:
-        drops = sorted(name for name in disk.listdir(f"{one.path}.d") if name.endswith(".conf"))
-        texts = [text, *(_text(disk, f"{one.path}.d/{name}") or "" for name in drops)]
+        drop_ins = sorted(name for name in disk.listdir(f"{service_file.path}.d") if name.endswith(".conf"))
+        texts = [text, *(_text(disk, f"{service_file.path}.d/{name}") or "" for name in drop_ins)]
     except FileNotFoundError:
         texts = [text]
     except OSError as error:
-        raise Unreadable(f"{one.path}.d could not be read: {error.strerror}") from error
+        raise Unreadable(f"{service_file.path}.d could not be read: {error.strerror}") from error
     pairs = (line.strip().partition("=") for line in "\n".join(texts).splitlines())
     return [(key.strip(), value.strip()) for key, _, value in pairs]
 
 
 def left_out(environ: Mapping[str, str]) -> tuple[str, ...]:
-    """Return the secrets that this environment holds by value alone, so that a service file cannot say them."""
+    """Return the secret variables that are set without a `_FILE` variant, and so cannot go into a service file."""
     return tuple(name for name in _SECRETS if environ.get(name) and not environ.get(_file_of(name)))
 
 
-def said_of(left: tuple[str, ...]) -> str:
-    """Return the line about secrets that were left out: what follows, and what is to be done."""
-    one = len(left) == 1
-    names, files = " and ".join(f"${name}" for name in left), " and ".join(map(_file_of, left))
-    no_file = f"{names} {'is' if one else 'are'} secret, so the service file leaves {'it' if one else 'them'} out"
-    so = "the daemon sends no notifications" if _TOPIC in left else "the daemon sends without it"
-    return f"{no_file} and {so}: put {'it' if one else 'each'} in a private file (0600), set {files} to the path"
+def said_of(secrets: tuple[str, ...]) -> str:
+    """Return a message that says which secrets the service file omits, the consequence, and the fix."""
+    is_single = len(secrets) == 1
+    names, files = " and ".join(f"${name}" for name in secrets), " and ".join(map(_file_of, secrets))
+    omission = (
+        f"{names} {'is' if is_single else 'are'} secret, so the service file leaves {'it' if is_single else 'them'} out"
+    )
+    consequence = "the daemon sends no notifications" if _TOPIC in secrets else "the daemon sends without it"
+    fix = f"put {'it' if is_single else 'each'} in a private file (0600), set {files} to the path"
+    return f"{omission} and {consequence}: {fix}"
 
 
-def sender(disk: Disk, one: Service, text: str) -> Sender:
-    """Return whether the daemon of a service file can push; what the manager itself hands on is not looked at."""
-    names, more = _variables(disk, one, text)
-    if typed_values.is_on(names.get(_DISABLED, "")):
+def sender(disk: Disk, service_file: Service, text: str) -> Sender:
+    """Return whether the service's daemon can send push notifications.
+
+    Variables inherited from the service manager itself are not considered.
+    """
+    variables, has_env_file = _variables(disk, service_file, text)
+    if typed_values.is_on(variables.get(_DISABLED, "")):
         return Sender.OFF
-    if names.get(_TOPIC):
+    if variables.get(_TOPIC):
         return Sender.HAS
-    path = names.get(_file_of(_TOPIC), "")
+    path = variables.get(_file_of(_TOPIC), "")
     if path:
-        # A specifier of systemd's own is not resolved here.
+        # A path that starts with a systemd specifier, such as %h, is not resolved here.
         return Sender.HAS if not path.startswith("/") or _holds_something(disk, path) else Sender.UNREADABLE
-    if _holds_something(disk, paths.topic_file({"HOME": paths.home_folder(os.environ), **names})):
+    if _holds_something(disk, paths.topic_file({"HOME": paths.home_folder(os.environ), **variables})):
         return Sender.HAS
-    return Sender.PERHAPS if more else Sender.NONE
+    return Sender.PERHAPS if has_env_file else Sender.NONE
 
 
-def _variables(disk: Disk, one: Service, text: str) -> tuple[Mapping[str, str], bool]:
-    """Return the variables that a service file sets, and whether it names a file with more of them."""
-    if one.manager is Manager.LAUNCHD:
-        import plistlib  # noqa: PLC0415  (macOS alone)
+def _variables(disk: Disk, service_file: Service, text: str) -> tuple[Mapping[str, str], bool]:
+    """Return the environment variables that a service file sets, and whether it also has an `EnvironmentFile`."""
+    if service_file.manager is Manager.LAUNCHD:
+        import plistlib  # noqa: PLC0415  (only needed on macOS)
         from xml.parsers.expat import ExpatError  # noqa: PLC0415
 
         try:
@@ -300,21 +314,21 @@ def _variables(disk: Disk, one: Service, text: str) -> tuple[Mapping[str, str], 
         except (ValueError, AttributeError, ExpatError, plistlib.InvalidFileException):
             return {}, False
         return {str(name): str(value) for name, value in said.items()} if isinstance(said, dict) else {}, False
-    import shlex  # noqa: PLC0415  (only this verb and the doctor need it)
+    import shlex  # noqa: PLC0415  (only `service` and `doctor` need it)
 
-    found: dict[str, str] = {}
-    more = False
-    for key, value in _assignments(disk, one, text):
-        # An empty one forgets what was said before it (systemd.exec(5)).
+    variables: dict[str, str] = {}
+    has_env_file = False
+    for key, value in _assignments(disk, service_file, text):
+        # An empty value resets the earlier ones (systemd.exec(5)).
         if key == "EnvironmentFile":
-            more = bool(value)
+            has_env_file = bool(value)
         elif key == "Environment" and not value:
-            found = {}
+            variables = {}
         elif key == "Environment":
-            with suppress(ValueError):  # systemd says what is wrong with it
+            with suppress(ValueError):  # systemd reports the syntax error itself
                 pairs = (word.partition("=") for word in shlex.split(value))
-                found |= {name: said.replace("%%", "%") for name, _, said in pairs}
-    return found, more
+                variables |= {name: said.replace("%%", "%") for name, _, said in pairs}
+    return variables, has_env_file
 
 
 def _holds_something(disk: Disk, path: str) -> bool:
@@ -329,8 +343,8 @@ def _file_of(name: str) -> str:
 
 
 def lingers(disk: Disk, folder: str = LINGER) -> bool | None:
-    """Tell whether this account's services go on after its last logout; None where that cannot be told."""
-    import pwd  # noqa: PLC0415  (hardly a command needs it)
+    """Return whether this user's systemd services keep running after logout; None if unknown."""
+    import pwd  # noqa: PLC0415  (few commands need it)
 
     try:
         disk.stat(os.path.dirname(folder))
@@ -338,8 +352,6 @@ def lingers(disk: Disk, folder: str = LINGER) -> bool | None:
     except (OSError, KeyError):
         return None
 
-
-# -- the texts --------------------------------------------------------------------------------------------------------
 
 _UNIT_HEAD = "# "
 _UNIT = """\
@@ -397,7 +409,7 @@ def _unit(command: str, environ: Mapping[str, str]) -> str:
 
 
 def _quoted(text: str) -> str:
-    """Return a text as one word of a unit (systemd.syntax(7)); a percent sign would name something there."""
+    """Quote a string as one word of a systemd unit (systemd.syntax(7)), escaping `%` specifiers too."""
     return '"' + text.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%") + '"'
 
 
@@ -419,6 +431,6 @@ def _escaped(text: str) -> str:
 
 
 def _digest(body: str) -> str:
-    from hashlib import sha256  # noqa: PLC0415  (only this verb needs it)
+    from hashlib import sha256  # noqa: PLC0415  (only service files need it)
 
     return sha256(body.encode("utf-8", "surrogateescape")).hexdigest()

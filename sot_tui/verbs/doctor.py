@@ -58,20 +58,25 @@ CHECKS = (
 
 
 def main(argv: list[str]) -> int:
-    """Print every finding; the exit code is 0, 1 (something is a fault) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    if given.stray:
-        return misused(USAGE, f"sot-tui doctor: {given.stray}")
-    findings = _findings(home_here()) + (_tried(home_here()) if given.has("--try") else [])
-    findings = [one._replace(step=program.as_typed(one.step, os.environ)) for one in findings]
-    if given.has("--json"):
+    """Run the checks and print the findings. Exit with 1 if any is a fault, and 2 on a usage error."""
+    args = options.read(argv, USAGE)
+    if args.stray:
+        return misused(USAGE, f"sot-tui doctor: {args.stray}")
+    findings = _findings(home_here()) + (_tried(home_here()) if args.has("--try") else [])
+    findings = [finding._replace(step=program.as_typed(finding.step, os.environ)) for finding in findings]
+    if args.has("--json"):
         say_json(
             {
                 "ok": not _count(findings, Level.FAULT),
                 "counts": {level.value: _count(findings, level) for level in Level},
                 "findings": [
-                    {"level": one.level.value, "what": one.what, "fact": one.fact, "step": one.step or None}
-                    for one in findings
+                    {
+                        "level": finding.level.value,
+                        "what": finding.what,
+                        "fact": finding.fact,
+                        "step": finding.step or None,
+                    }
+                    for finding in findings
                 ],
             }
         )
@@ -81,7 +86,7 @@ def main(argv: list[str]) -> int:
 
 
 def _count(findings: list[Finding], level: Level) -> int:
-    return sum(one.level is level for one in findings)
+    return sum(finding.level is level for finding in findings)
 
 
 def _findings(home: Home) -> list[Finding]:
@@ -90,7 +95,7 @@ def _findings(home: Home) -> list[Finding]:
 
 
 def _tried(home: Home) -> list[Finding]:
-    from sot_tui.setup import door_trial  # noqa: PLC0415  (only where it is asked for)
+    from sot_tui.setup import door_trial  # noqa: PLC0415  (only needed for --try)
 
     if not endpoints.of_this_box(home, os.environ).endpoint:
         return [Finding(Level.FAULT, "doors", "--try needs the daemon, which is not running", "sotd run")]

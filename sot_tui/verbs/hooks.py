@@ -1,7 +1,7 @@
-"""`sot-tui hooks`: put the hooks into the agents' settings, take them out, and look what stands there.
+"""`sot-tui hooks`: install, uninstall, diff or show the hooks in each agent's settings.
 
-The settings are the person's: what cannot be read strictly is left alone, what is written is told with the place of the
-old text, and an agent that has no folder here is passed over unless it was named.
+The settings belong to the user: a file that does not parse strictly is left alone, and each change is reported with the
+path of its backup. An agent without a config folder is skipped unless `--agent` names it.
 """
 
 from __future__ import annotations
@@ -64,47 +64,49 @@ _PASSES_ON = "  its status line reports usage, and still runs your own if you ha
 
 
 def main(argv: list[str]) -> int:
-    """Do one of the four; the exit code is 0, 1 (something failed, or is missing) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    values, words, wrong = given.values, given.words, given.wrong
-    as_json, notify = given.has("--json"), given.has("--notify")
+    """Run the subcommand for each agent. Exit with 1 if anything failed or is missing, and 2 on a usage error."""
+    args = options.read(argv, USAGE)
+    values, positional, error = args.values, args.words, args.wrong
+    as_json, notify = args.has("--json"), args.has("--notify")
     agents = [values["--agent"]] if "--agent" in values else list(HOOKED)
-    if wrong or len(words) != 1 or words[0] not in _DO or agents[0] not in HOOKED:
-        return misused(USAGE, f"sot-tui hooks: {wrong or 'expected install, uninstall, status or diff'}")
-    if as_json and words[0] != "status":
+    if error or len(positional) != 1 or positional[0] not in _DO or agents[0] not in HOOKED:
+        return misused(USAGE, f"sot-tui hooks: {error or 'expected install, uninstall, status or diff'}")
+    if as_json and positional[0] != "status":
         return misused(USAGE, "sot-tui hooks: --json works only with status")
-    if given.has("--sandbox") and words[0] != "install":
+    if args.has("--sandbox") and positional[0] != "install":
         return misused(USAGE, "sot-tui hooks: --sandbox works only with install")
-    usage = given.has("--usage")
-    do = partial(partial(_install, consents=True) if given.has("--sandbox") else _DO[words[0]], usage=usage)
+    usage = args.has("--usage")
+    subcommand = partial(partial(_install, consents=True) if args.has("--sandbox") else _DO[positional[0]], usage=usage)
     home = home_here()
-    if words[0] == "install":
+    if positional[0] == "install":
         refuse_cache(os.environ)
     known = [target for agent in agents for target in install_targets.of(HOOKED[agent], os.environ)]
-    here = [target for target in known if "--agent" in values or os.path.isdir(target.folder)]
-    notify = notify or (words[0] != "uninstall" and settings.target(home, os.environ) is not None)
+    targets = [target for target in known if "--agent" in values or os.path.isdir(target.folder)]
+    notify = notify or (positional[0] != "uninstall" and settings.target(home, os.environ) is not None)
     if as_json:
-        return _status_as_json(home, here, notify=notify, usage=usage)
-    if not here:
-        return failed(f"sot-tui hooks: no agent found: there is no {' and no '.join(one.folder for one in known)}")
-    return max(_each(home, target, do, notify=notify) for target in here)
+        return _status_as_json(home, targets, notify=notify, usage=usage)
+    if not targets:
+        return failed(
+            f"sot-tui hooks: no agent found: there is no {' and no '.join(target.folder for target in known)}"
+        )
+    return max(_each(home, target, subcommand, notify=notify) for target in targets)
 
 
-def _each(home: Home, target: Target, do: Callable[[Home, Target, bool], Exit], *, notify: bool) -> Exit:
-    """Do it for one agent; what is wrong with its settings keeps no other agent from its own."""
+def _each(home: Home, target: Target, subcommand: Callable[[Home, Target, bool], Exit], *, notify: bool) -> Exit:
+    """Run the subcommand for one account. An error is printed, and does not stop the other accounts."""
     try:
-        return do(home, target, notify)
+        return subcommand(home, target, notify)
     except SotError as error:
         return failed(f"{target.title}: {error.sentence}")
 
 
-def _installed(was: dict[str, Any], target: Target, *, notify: bool, usage: bool) -> dict[str, Any]:
-    after = hook_entries.installed(was, target.table.key, hook_settings.program(os.environ), notify=notify)
+def _installed(before: dict[str, Any], target: Target, *, notify: bool, usage: bool) -> dict[str, Any]:
+    after = hook_entries.installed(before, target.table.key, hook_settings.program(os.environ), notify=notify)
     return status_line.installed(after, os.environ) if usage and target.table.status_line else after
 
 
-def _lacks_usage(target: Target, there: dict[str, Any]) -> bool:
-    return bool(target.table.status_line) and not status_line.is_installed(there)
+def _lacks_usage(target: Target, current: dict[str, Any]) -> bool:
+    return bool(target.table.status_line) and not status_line.is_installed(current)
 
 
 def _install(home: Home, target: Target, notify: bool, *, usage: bool, consents: bool = False) -> Exit:
@@ -114,11 +116,11 @@ def _install(home: Home, target: Target, notify: bool, *, usage: bool, consents:
             paths.make_folder(home.disk, usage_folder(os.environ))
         except OSError as error:
             return failed(f"{target.title}: {usage_folder(os.environ)} could not be created: {error.strerror}")
-    done = hook_settings.change(home, path, partial(_installed, target=target, notify=notify, usage=usage))
+    outcome = hook_settings.change(home, path, partial(_installed, target=target, notify=notify, usage=usage))
     entries = hook_entries.wanted(hook_settings.read(home, path).settings, agent, notify=notify)
     count = len(entries)
-    if isinstance(done, Changed):
-        answer(f"{target.title}: {_count_hooks(count)} installed in {path}{_kept(done)}")
+    if isinstance(outcome, Changed):
+        answer(f"{target.title}: {_count_hooks(count)} installed in {path}{_kept(outcome)}")
         answer(f"  they run {program} on {', '.join(dict.fromkeys(entry.event for entry in entries))}")
         answer("  restart running agents to use them")
         if HOOKED[agent].after_install:
@@ -132,9 +134,9 @@ def _install(home: Home, target: Target, notify: bool, *, usage: bool, consents:
         _tell_of_pushes(home, agent, pushing)
     files = target.files(sandbox=consents)
     for name, file in files.items():
-        found = skills.install(home, file, name)
-        new = "was added" if found is Skill.MISSING else "was updated"
-        answer(f"  {_called(name)} {found.value if found in {Skill.OURS, Skill.FOREIGN} else new}: {file}")
+        state = skills.install(home, file, name)
+        action = "was added" if state is Skill.MISSING else "was updated"
+        answer(f"  {_called(name)} {state.value if state in {Skill.OURS, Skill.FOREIGN} else action}: {file}")
     if HOOKED[agent].sandbox_rules not in {"", *files}:
         answer(f"  its sandbox blocks the message commands; to allow them: {as_typed(SANDBOX_STEP, os.environ)}")
     _tell_if_off(home, target)
@@ -142,10 +144,10 @@ def _install(home: Home, target: Target, notify: bool, *, usage: bool, consents:
 
 
 def _tell_if_off(home: Home, target: Target) -> bool:
-    found = disabled_hooks.off(home, target.environ, target.table)
-    for one in found:
-        answer(f"  but {one.why}; next: {one.step}")
-    return bool(found)
+    blockers = disabled_hooks.off(home, target.environ, target.table)
+    for blocker in blockers:
+        answer(f"  but {blocker.why}; next: {blocker.step}")
+    return bool(blockers)
 
 
 def _called(name: str) -> str:
@@ -153,7 +155,7 @@ def _called(name: str) -> str:
 
 
 def _tell_of_pushes(home: Home, agent: str, pushing: int) -> None:
-    """Say what is between the hooks that push, of which so many stand, and a push."""
+    """Explain anything that stops the hooks from sending notifications. `pushing` counts the installed push hooks."""
     if not HOOKED[agent].push_hooks:
         answer("  its hooks cannot send phone notifications")
         return
@@ -166,9 +168,9 @@ def _tell_of_pushes(home: Home, agent: str, pushing: int) -> None:
 def _uninstall(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit:
     path, what = target.path, "notification hooks" if notify else "status line" if usage else "hooks"
 
-    def without(was: dict[str, Any]) -> dict[str, Any]:
-        was = status_line.uninstalled(was) if usage or not notify else was
-        return hook_entries.uninstalled(was, only_notify=notify) if notify or not usage else was
+    def without(before: dict[str, Any]) -> dict[str, Any]:
+        before = status_line.uninstalled(before) if usage or not notify else before
+        return hook_entries.uninstalled(before, only_notify=notify) if notify or not usage else before
 
     done = hook_settings.change(home, path, without, make=False)
     if isinstance(done, Changed):
@@ -188,66 +190,66 @@ def _uninstall(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit
 
 def _status(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit:
     agent, path, program = target.table.key, target.path, hook_settings.program(os.environ)
-    there = hook_settings.read(home, path).settings
-    missing = hook_entries.missing(there, agent, program, notify=notify)
-    count = len(hook_entries.required(there, agent, notify=notify))
+    current = hook_settings.read(home, path).settings
+    missing = hook_entries.missing(current, agent, program, notify=notify)
+    count = len(hook_entries.required(current, agent, notify=notify))
     answer(f"{target.title}: {count - len(missing)} of {_count_hooks(count)} installed in {path}")
     for entry in missing:
         answer(f"  missing: {entry.event}{f' ({entry.matcher})' if entry.matcher else ''}: {_said(entry)}")
-    absent = usage and _lacks_usage(target, there)
-    if absent or status_line.is_installed(there):
+    absent = usage and _lacks_usage(target, current)
+    if absent or status_line.is_installed(current):
         answer("  missing: the status line that reports usage" if absent else _PASSES_ON)
     for name, file in target.files().items():
-        found = skills.standing(home, file, name)
-        answer(f"  {_called(name)} {found.value}")
-        absent = absent or found in {Skill.MISSING, Skill.OTHER}
+        state = skills.standing(home, file, name)
+        answer(f"  {_called(name)} {state.value}")
+        absent = absent or state in {Skill.MISSING, Skill.OTHER}
     if _tell_if_off(home, target) or missing or absent:
         return Exit.FAILED
-    if not hook_entries.is_complete(there, agent, program, notify=notify):
+    if not hook_entries.is_complete(current, agent, program, notify=notify):
         answer("  it also has hooks from another sot-tui version or path; sot-tui hooks install removes them")
         return Exit.FAILED
     return Exit.OK
 
 
-def _status_as_json(home: Home, here: list[Target], *, notify: bool, usage: bool) -> Exit:
+def _status_as_json(home: Home, targets: list[Target], *, notify: bool, usage: bool) -> Exit:
     code = Exit.OK
-    found: list[dict[str, object]] = []
-    for target in here:
+    agents: list[dict[str, object]] = []
+    for target in targets:
         agent, path = target.table.key, target.path
-        shown: dict[str, object] = {"agent": agent, "file": path, "hooks": len(HOOKED[agent].hooks)}
+        status: dict[str, object] = {"agent": agent, "file": path, "hooks": len(HOOKED[agent].hooks)}
         try:
-            there = hook_settings.read(home, path).settings
-            missing = hook_entries.missing(there, agent, hook_settings.program(os.environ), notify=notify)
-            shown["hooks"] = len(hook_entries.required(there, agent, notify=notify))
-            shown["missing"] = [entry._asdict() for entry in missing]
-            shown["usage"] = status_line.is_installed(there)
-            code = Exit.FAILED if usage and _lacks_usage(target, there) else code
-            shown["skills"] = {
+            current = hook_settings.read(home, path).settings
+            missing = hook_entries.missing(current, agent, hook_settings.program(os.environ), notify=notify)
+            status["hooks"] = len(hook_entries.required(current, agent, notify=notify))
+            status["missing"] = [entry._asdict() for entry in missing]
+            status["usage"] = status_line.is_installed(current)
+            code = Exit.FAILED if usage and _lacks_usage(target, current) else code
+            status["skills"] = {
                 name: skills.standing(home, target.files()[name], name).name.lower() for name in skills.SKILLS
             }
         except SotError as error:
-            missing, shown["fault"] = list(HOOKED[agent].hooks), error.sentence
-        shown["off"] = [one.why for one in disabled_hooks.off(home, target.environ, target.table)]
-        found.append(shown)
-        code = Exit.FAILED if missing or shown["off"] else code
-    say_json({"agents": found})
+            missing, status["fault"] = list(HOOKED[agent].hooks), error.sentence
+        status["off"] = [blocker.why for blocker in disabled_hooks.off(home, target.environ, target.table)]
+        agents.append(status)
+        code = Exit.FAILED if missing or status["off"] else code
+    say_json({"agents": agents})
     return code
 
 
 def _diff(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit:
     agent, path = target.table.key, target.path
-    was = hook_settings.read(home, path)
-    after = _installed(was.settings, target, notify=notify, usage=usage)
-    if after == was.settings:
+    before = hook_settings.read(home, path)
+    after = _installed(before.settings, target, notify=notify, usage=usage)
+    if after == before.settings:
         return Exit.OK
-    say(_difference(path, was.data, hook_settings.text_of(after, was.data)))
-    is_older = hook_entries.is_older_install(was.settings, agent, own_command(os.environ), notify=notify)
-    is_complete = hook_entries.is_complete(was.settings, agent, hook_settings.program(os.environ), notify=notify)
+    say(_difference(path, before.data, hook_settings.text_of(after, before.data)))
+    is_older = hook_entries.is_older_install(before.settings, agent, own_command(os.environ), notify=notify)
+    is_complete = hook_entries.is_complete(before.settings, agent, hook_settings.program(os.environ), notify=notify)
     return Exit.OK if (is_older or is_complete) and not usage else Exit.FAILED
 
 
 def _difference(path: str, before: bytes | None, after: bytes) -> str:
-    from difflib import unified_diff  # noqa: PLC0415  (only what shows a difference needs it)
+    from difflib import unified_diff  # noqa: PLC0415  (only `diff` needs it)
 
     old, new = (data.decode("utf-8", "replace").splitlines(keepends=True) for data in (before or b"", after))
     lines = unified_diff(old, new, path, f"{path} (after install)")
@@ -266,8 +268,8 @@ def _said(entry: Entry) -> str:
     return entry.words if entry.verb == HOOK else f"{entry.verb} {entry.words}"
 
 
-def _kept(done: Changed) -> str:
-    return f" (backup: {done.backup})" if done.backup else ""
+def _kept(outcome: Changed) -> str:
+    return f" (backup: {outcome.backup})" if outcome.backup else ""
 
 
 def _count_hooks(count: int) -> str:

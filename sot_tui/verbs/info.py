@@ -1,7 +1,7 @@
-"""`sot-tui info`: where everything is, and which value each setting has.
+"""`sot-tui info`: print sot-tui's paths, settings and connections.
 
-Every path whether or not something is there, every key of the settings with where its value comes from, every variable
-that sets a time, the mount and the lock manager. It looks only: nothing is made, locked, stamped or written.
+It lists every path, whether or not it exists; every setting and duration variable, with the source of its value; and
+the comm home's file system and lock manager. Nothing is created, locked or written.
 """
 
 from __future__ import annotations
@@ -41,15 +41,15 @@ It changes nothing. To check for problems, run `sot-tui doctor`.
 
 
 def main(argv: list[str]) -> int:
-    """Print it all; the exit code is 0, or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    if given.stray:
-        return misused(USAGE, f"sot-tui info: {given.stray}")
+    """Print the information as text or JSON. Exit with 2 on a usage error."""
+    args = options.read(argv, USAGE)
+    if args.stray:
+        return misused(USAGE, f"sot-tui info: {args.stray}")
     home = home_here()
     settings = config.read(os.environ, home.disk)
     tell(*(f"note: {warning}" for warning in settings.warnings))
     facts = _facts(home, settings)
-    if given.has("--json"):
+    if args.has("--json"):
         say_json(facts)
     else:
         say("".join(visible(line) + "\n" for line in _lines(facts)))
@@ -57,11 +57,11 @@ def main(argv: list[str]) -> int:
 
 
 def _facts(home: Home, settings: Config) -> dict[str, Any]:
-    host, fault = probes.host_of(home)
+    host, error = probes.host_of(home)
     return {
         "versions": _versions(),
         "host": host or None,
-        "host_fault": fault or None,
+        "host_fault": error or None,
         "operator": (from_registry.operator(host, settings) or None) if host else None,
         "paths": _paths(home, settings),
         "settings": [
@@ -80,10 +80,10 @@ def _facts(home: Home, settings: Config) -> dict[str, Any]:
 
 
 def _versions() -> dict[str, Any]:
-    found: dict[str, Any] = {name: about.version(name, "") or None for name in ("sot-tui", "textual")}
-    found["python"] = ".".join(map(str, sys.version_info[:3]))
-    found["protocol"] = PROTOCOL_VERSION
-    return found
+    versions: dict[str, Any] = {name: about.version(name, "") or None for name in ("sot-tui", "textual")}
+    versions["python"] = ".".join(map(str, sys.version_info[:3]))
+    versions["protocol"] = PROTOCOL_VERSION
+    return versions
 
 
 def _paths(home: Home, settings: Config) -> list[dict[str, Any]]:
@@ -103,34 +103,34 @@ def _paths(home: Home, settings: Config) -> list[dict[str, Any]]:
         "events": paths.events_log(os.environ),
         "set aside": paths.set_aside_file(os.environ),
     }
-    found = []
+    entries = []
     for name, path in named.items():
         entry = probes.entry_at(home, path)
-        there = None if entry.fault else entry.mode is not None
-        found.append({"name": name, "path": path, "there": there})
-    return found
+        exists = None if entry.fault else entry.mode is not None
+        entries.append({"name": name, "path": path, "there": exists})
+    return entries
 
 
 def _variable(variable: probes.Variable) -> dict[str, Any]:
-    fault = probes.fault_of(variable)
+    error = probes.fault_of(variable)
     source = Source.ENVIRONMENT if os.environ.get(variable.name) else Source.DEFAULT
     return {
         "name": variable.name,
-        "value": None if fault else seconds_said(os.environ, variable.name, variable.default),
+        "value": None if error else seconds_said(os.environ, variable.name, variable.default),
         "source": source.value,
         "help": variable.help,
-        "fault": fault or None,
+        "fault": error or None,
     }
 
 
 def _topology(home: Home, host: str) -> dict[str, Any]:
-    found = topology.read(os.environ, home.disk)
-    listed = found if isinstance(found, topology.Topology) else None
+    machines = topology.read(os.environ, home.disk)
+    listed = machines if isinstance(machines, topology.Topology) else None
     return {
-        "role": daemon_checks.role(host, found) or None,
+        "role": daemon_checks.role(host, machines) or None,
         "hub": listed.hub if listed else None,
         "boxes": list(listed.boxes) if listed else [],
-        "fault": found.why if isinstance(found, topology.Unlisted) else None,
+        "fault": machines.why if isinstance(machines, topology.Unlisted) else None,
     }
 
 
@@ -146,46 +146,51 @@ def _endpoints(home: Home, host: str) -> dict[str, Any]:
 
 
 def _links(home: Home, host: str) -> dict[str, Any] | None:
-    found = probes.links_of(home, host)
-    if found is None:
+    probe = probes.links_of(home, host)
+    if probe is None:
         return None
-    stands = found.standing._asdict() if found.standing is not None else None
+    link_state = probe.standing._asdict() if probe.standing is not None else None
     return {
-        "to": found.concern.hub or None,
-        "from": list(found.concern.others),
-        "standing": stands,
-        "fault": found.fault or None,
+        "to": probe.concern.hub or None,
+        "from": list(probe.concern.others),
+        "standing": link_state,
+        "fault": probe.fault or None,
     }
 
 
 def _scripts(home: Home) -> dict[str, Any]:
-    found = scripts.standing(home, probes.release())
+    status = scripts.standing(home, probes.release())
     return {
-        "folder": found.folder,
-        "state": found.stand.value,
-        "version": found.version or None,
-        "names": list(found.names),
-        "fault": found.fault or None,
+        "folder": status.folder,
+        "state": status.stand.value,
+        "version": status.version or None,
+        "names": list(status.names),
+        "fault": status.fault or None,
     }
 
 
 def _notifier(home: Home, settings: Config) -> dict[str, Any]:
-    from sot_tui.notify.notifier_status import standing  # noqa: PLC0415  (what serves is heavy, and a usage error needs none)
+    from sot_tui.notify.notifier_status import standing  # noqa: PLC0415  (slow to import, and not needed for a usage error)
 
-    found = standing(home, os.environ, settings)
-    serves, last = found.server, found.last
+    status = standing(home, os.environ, settings)
+    server, last = status.server, status.last
     return {
-        "sender": found.sender,
-        "disabled": found.disabled,
-        "socket": found.socket,
-        "served_by": {"pid": serves.pid, "what": serves.what} if serves else None,
-        "quiet_hours": found.quiet_hours or None,
-        "quiet_now": found.quiet_now,
-        "held": found.held,
+        "sender": status.sender,
+        "disabled": status.disabled,
+        "socket": status.socket,
+        "served_by": {"pid": server.pid, "what": server.what} if server else None,
+        "quiet_hours": status.quiet_hours or None,
+        "quiet_now": status.quiet_now,
+        "held": status.held,
         "last": last._asdict() if last else None,
         "serving": [
-            {"pid": one.pid, "what": one.what, "sends": one.sends.value, "settings": one.settings or None}
-            for one in found.serving
+            {
+                "pid": process.pid,
+                "what": process.what,
+                "sends": process.sends.value,
+                "settings": process.settings or None,
+            }
+            for process in status.serving
         ],
     }
 
@@ -201,107 +206,116 @@ def _mount(home: Home) -> dict[str, Any]:
 
 
 def _lock_manager(home: Home) -> dict[str, Any]:
-    fault = None
+    read_error = None
     try:
         record = mounts.lock_record(home)
     except OSError as error:
-        record, fault = None, error.strerror or str(error)
+        record, read_error = None, error.strerror or str(error)
     return {
         "here": mounts.lock_identity(home),
         "recorded": record.manager if record else None,
         "writer": (record.writer or None) if record else None,
         "files_here": mounts.appends_here(home) is not None,
-        "fault": fault,
+        "fault": read_error,
     }
 
 
-# -- in words ---------------------------------------------------------------------------------------------------------
-
 _WIDE = 26
-"""Cells of the first column: the longest name of a variable, and two."""
+"""Width of the label column: the longest variable name plus two."""
 
 
 def _lines(facts: dict[str, Any]) -> list[str]:
     versions, mount, manager = facts["versions"], facts["mount"], facts["lock_manager"]
-    told = [f"{name} {version}" for name, version in versions.items() if name in {"python", "textual"} and version]
+    library_versions = [
+        f"{name} {version}" for name, version in versions.items() if name in {"python", "textual"} and version
+    ]
     lines = [
         _line("version", f"sot-tui {versions['sot-tui'] or '(not installed)'}, sot-comm protocol v{PROTOCOL_VERSION}"),
-        _line("", ", ".join(told)),
+        _line("", ", ".join(library_versions)),
         _line("machine", facts["host"] or f"none: {facts['host_fault']}"),
         _line("your address", f"@{facts['operator']}" if facts["operator"] else "none"),
         "",
     ]
     lines += [
-        _line(_PATH_LABELS.get(one["name"], one["name"]), one["path"] + _THERE[one["there"]]) for one in facts["paths"]
+        _line(_PATH_LABELS.get(item["name"], item["name"]), item["path"] + _THERE[item["there"]])
+        for item in facts["paths"]
     ]
     lines.append("")
-    lines += [_line(one["key"], f"{_value(one['value'])}  ({one['source']})") for one in facts["settings"]]
+    lines += [_line(item["key"], f"{_value(item['value'])}  ({item['source']})") for item in facts["settings"]]
     lines.append("")
-    for one in facts["variables"]:
-        said = one["fault"] or f"{one['value']:g} s  ({one['source']}; {one['help']})"
-        lines.append(_line(one["name"], said))
-    on = f"{mount['kind']}, {mount['source']} mounted on {mount['point']}" if mount["kind"] else "unknown"
+    for item in facts["variables"]:
+        description = item["fault"] or f"{item['value']:g} s  ({item['source']}; {item['help']})"
+        lines.append(_line(item["name"], description))
+    file_system = f"{mount['kind']}, {mount['source']} mounted on {mount['point']}" if mount["kind"] else "unknown"
     fresh = "reads are up to date" if mount["fresh_reads"] else "reads may be out of date"
     record = manager["recorded"] or (f"could not be read: {manager['fault']}" if manager["fault"] else "none")
-    files = "sending works without a daemon" if manager["files_here"] else "sending needs a running daemon"
-    boxes, ways, stubs = facts["topology"], facts["endpoints"], facts["scripts"]
-    role = daemon_checks.describe_role(boxes["role"] or "")
-    state = f"{stubs['state']}{': ' + stubs['fault'] if stubs['fault'] else ''}"
+    delivery = "sending works without a daemon" if manager["files_here"] else "sending needs a running daemon"
+    machines, routes, script_facts = facts["topology"], facts["endpoints"], facts["scripts"]
+    role = daemon_checks.describe_role(machines["role"] or "")
+    state = f"{script_facts['state']}{': ' + script_facts['fault'] if script_facts['fault'] else ''}"
     lines += [
         "",
-        _line("role", role or f"unknown: {boxes['fault'] or 'this machine is not listed'}"),
-        _line("daemon socket", ways["socket"] or "none"),
-        _line("daemon", ways["daemon"] or "not running"),
-        _line("hub", ways["relay"] or "none"),
-        *(_line("", note) for note in ways["notes"]),
+        _line("role", role or f"unknown: {machines['fault'] or 'this machine is not listed'}"),
+        _line("daemon socket", routes["socket"] or "none"),
+        _line("daemon", routes["daemon"] or "not running"),
+        _line("hub", routes["relay"] or "none"),
+        *(_line("", note) for note in routes["notes"]),
         *_link_lines(facts["links"]),
-        _line("scripts", f"{state}{', ' + stubs['version'] if stubs['version'] else ''}, in {stubs['folder']}"),
-        *(_line("", name) for name in stubs["names"] if stubs["state"] != scripts.Stand.MISSING.value),
+        _line(
+            "scripts",
+            f"{state}{', ' + script_facts['version'] if script_facts['version'] else ''}, in {script_facts['folder']}",
+        ),
+        *(_line("", name) for name in script_facts["names"] if script_facts["state"] != scripts.Stand.MISSING.value),
     ]
     lines += ["", *_notifier_lines(facts["notifier"])]
     lines += [
         "",
-        _line("file system", f"{on}; {fresh}"),
+        _line("file system", f"{file_system}; {fresh}"),
         _line("file locks here", manager["here"]),
         _line("file locks recorded", record + (f", by {manager['writer']}" if manager["writer"] else "")),
-        _line("", files),
+        _line("", delivery),
     ]
     return lines
 
 
-def _link_lines(found: dict[str, Any] | None) -> list[str]:
-    if found is None:
+def _link_lines(links: dict[str, Any] | None) -> list[str]:
+    if links is None:
         return []
-    stands, hub = found["standing"], found["to"]
-    if stands is None:
-        return [_line("link" if hub else "links", found["fault"] or "none: the daemon is not running")]
+    link_state, hub = links["standing"], links["to"]
+    if link_state is None:
+        return [_line("link" if hub else "links", links["fault"] or "none: the daemon is not running")]
     if not hub:
-        missing = f"; not linked: {', '.join(stands['missing'])}" if stands["missing"] else ""
-        return [_line("links", f"linked: {', '.join(stands['linked']) or 'none'}{missing}")]
-    age = age_text(stands["since_s"])
-    if stands["up"]:
-        return [_line("link", f"connected to {stands['hub']} for {age}")]
-    if not stands["hub"]:
+        missing = f"; not linked: {', '.join(link_state['missing'])}" if link_state["missing"] else ""
+        return [_line("links", f"linked: {', '.join(link_state['linked']) or 'none'}{missing}")]
+    age = age_text(link_state["since_s"])
+    if link_state["up"]:
+        return [_line("link", f"connected to {link_state['hub']} for {age}")]
+    if not link_state["hub"]:
         return [_line("link", f"none: the daemon started before {hub} was set as the hub")]
-    again = f"next try in {stands['next_try_s']} s" if stands["next_try_s"] else "trying now"
-    why = f"{stands['why']}; " if stands["why"] else ""
-    return [_line("link", f"disconnected from {stands['hub']} for {age}: {why}{again}")]
+    retry = f"next try in {link_state['next_try_s']} s" if link_state["next_try_s"] else "trying now"
+    why = f"{link_state['why']}; " if link_state["why"] else ""
+    return [_line("link", f"disconnected from {link_state['hub']} for {age}: {why}{retry}")]
 
 
-def _notifier_lines(found: dict[str, Any]) -> list[str]:
-    serves, last, held = found["served_by"], found["last"], found["held"]
-    sender = "switched off ($STEWARD_NTFY_DISABLED)" if found["disabled"] else "off: no topic is configured"
-    hours = f"{found['quiet_hours']}{', now' if found['quiet_now'] else ''}" if found["quiet_hours"] else "none"
-    kept = "the held notifications cannot be read" if held is None else f"{held} held back" if held else ""
+def _notifier_lines(notifier: dict[str, Any]) -> list[str]:
+    server, last, held = notifier["served_by"], notifier["last"], notifier["held"]
+    sender = "switched off ($STEWARD_NTFY_DISABLED)" if notifier["disabled"] else "off: no topic is configured"
+    hours = (
+        f"{notifier['quiet_hours']}{', now' if notifier['quiet_now'] else ''}" if notifier["quiet_hours"] else "none"
+    )
+    held_note = "the held notifications cannot be read" if held is None else f"{held} held back" if held else ""
     return [
-        _line("phone notifications", "on" if found["sender"] else sender),
-        _line("notification socket", found["socket"]),
-        _line("served by", f"the {serves['what']} (pid {serves['pid']})" if serves else "nothing"),
+        _line("phone notifications", "on" if notifier["sender"] else sender),
+        _line("notification socket", notifier["socket"]),
+        _line("served by", f"the {server['what']} (pid {server['pid']})" if server else "nothing"),
         *(
-            _line("" if at else "senders", f"the {one['what']} (pid {one['pid']}) {_SENDS[one['sends']]}{_reads(one)}")
-            for at, one in enumerate(found["serving"])
+            _line(
+                "" if index else "senders",
+                f"the {process['what']} (pid {process['pid']}) {_SENDS[process['sends']]}{_reads(process)}",
+            )
+            for index, process in enumerate(notifier["serving"])
         ),
-        _line("quiet hours", f"{hours}; {kept}" if kept else hours),
+        _line("quiet hours", f"{hours}; {held_note}" if held_note else hours),
         _line("last notification", f"{last['result']} at {last['at']} ({last['reason']})" if last else "none"),
     ]
 
@@ -312,11 +326,11 @@ _SENDS = {
     "elsewhere": "uses a different topic or token than this shell",
     "somewhere": "has a topic from its own environment",
 }
-"""What is said of a process that pushes, by how it stands to this environment."""
+"""Describes a running notification sender by how its topic compares with this shell's."""
 
 
-def _reads(one: dict[str, Any]) -> str:
-    return f"; its settings are {one['settings']}" if one["settings"] else ""
+def _reads(process: dict[str, Any]) -> str:
+    return f"; its settings are {process['settings']}" if process["settings"] else ""
 
 
 _THERE = {True: "", False: "  (does not exist)", None: "  (cannot be read)"}
@@ -335,8 +349,8 @@ _PATH_LABELS = {
 }
 
 
-def _line(name: str, said: str) -> str:
-    return f"{name:<{_WIDE}}{said}"
+def _line(name: str, value: str) -> str:
+    return f"{name:<{_WIDE}}{value}"
 
 
 def _value(value: object) -> str:

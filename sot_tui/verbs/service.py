@@ -1,6 +1,6 @@
-"""`sot-tui service`: the file by which systemd or launchd runs this person's daemon.
+"""`sot-tui service`: install, remove or show the systemd or launchd service file for the user's daemon.
 
-It writes and removes that one file and speaks to no manager: what is to be done next is printed as a command.
+It only writes and removes that file. The service manager is never called: the next command is printed for the user.
 """
 
 from __future__ import annotations
@@ -39,58 +39,62 @@ Agents keep running when the daemon stops. On Linux both end at your last logout
 
 
 def main(argv: list[str]) -> int:
-    """Do one of the three; the exit code is 0, 1 (refused, a fault, or not installed) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    if given.wrong:
-        return misused(USAGE, f"sot-tui service: {given.wrong}")
-    words, force = given.words, given.has("--force")
-    if len(words) != 1 or words[0] not in {"install", "uninstall", "status"} or (force and words[0] != "install"):
+    """Run the subcommand. Exit with 1 if it fails or `status` finds no current file, and 2 on a usage error."""
+    args = options.read(argv, USAGE)
+    if args.wrong:
+        return misused(USAGE, f"sot-tui service: {args.wrong}")
+    positional, force = args.words, args.has("--force")
+    if (
+        len(positional) != 1
+        or positional[0] not in {"install", "uninstall", "status"}
+        or (force and positional[0] != "install")
+    ):
         return misused(USAGE, "sot-tui service: expected install, uninstall or status")
     home, command = home_here(), services.daemon_command()
     if not command:
         return failed("sot-tui service: cannot find `sotd` next to this program or on your PATH")
     try:
-        one = services.service(os.environ, command)
-        if words[0] == "install":
-            return _install(home, one, force=force)
-        return _uninstall(home, one) if words[0] == "uninstall" else _status(home, one)
+        service_file = services.service(os.environ, command)
+        if positional[0] == "install":
+            return _install(home, service_file, force=force)
+        return _uninstall(home, service_file) if positional[0] == "uninstall" else _status(home, service_file)
     except SotError as error:
         return failed(f"sot-tui service: {error.sentence}")
 
 
-def _install(home: Home, one: Service, *, force: bool) -> Exit:
+def _install(home: Home, service_file: Service, *, force: bool) -> Exit:
     refuse_cache(os.environ)
-    written = services.install(home, one, force=force)
-    answer(f"wrote {one.path}" if written else f"{one.path} is up to date")
-    left = services.left_out(os.environ)
-    if left:
-        answer(f"  {services.said_of(left)}, and install again")
-    answer(f"  next: {services.start_command(one)}")
-    if one.manager is Manager.SYSTEMD and services.lingers(home.disk) is False:
+    written = services.install(home, service_file, force=force)
+    answer(f"wrote {service_file.path}" if written else f"{service_file.path} is up to date")
+    secrets = services.left_out(os.environ)
+    if secrets:
+        answer(f"  {services.said_of(secrets)}, and install again")
+    answer(f"  next: {services.start_command(service_file)}")
+    if service_file.manager is Manager.SYSTEMD and services.lingers(home.disk) is False:
         answer("  linger is off, so the daemon and its agents end at your last logout; next: loginctl enable-linger")
     return Exit.OK
 
 
-def _uninstall(home: Home, one: Service) -> Exit:
-    if services.uninstall(home, one):
-        answer(f"removed {one.path}")
-        answer(f"  next: {services.forget_command(one)}")
+def _uninstall(home: Home, service_file: Service) -> Exit:
+    if services.uninstall(home, service_file):
+        answer(f"removed {service_file.path}")
+        answer(f"  next: {services.forget_command(service_file)}")
     else:
-        answer(f"{one.path} does not exist; nothing was removed")
+        answer(f"{service_file.path} does not exist; nothing was removed")
     return Exit.OK
 
 
-def _status(home: Home, one: Service) -> Exit:
-    found = services.look(home.disk, one)
-    answer(f"{one.path}: {found.stand.value}{', enabled' if found.enabled else ''}")
-    if found.stand is not Stand.MISSING:
-        answer(f"  its daemon {services.sender(home.disk, one, found.text).value}")
-        left = services.left_out(os.environ)
-        if left:
-            answer(f"  {services.said_of(left)}")
-    said = daemon_lock.holder(home, os.environ)
-    if said.pid:
-        answer(f"  running now: {said.what or 'process'}, pid {said.pid}")
+def _status(home: Home, service_file: Service) -> Exit:
+    status = services.look(home.disk, service_file)
+    answer(f"{service_file.path}: {status.stand.value}{', enabled' if status.enabled else ''}")
+    if status.stand is not Stand.MISSING:
+        answer(f"  its daemon {services.sender(home.disk, service_file, status.text).value}")
+        secrets = services.left_out(os.environ)
+        if secrets:
+            answer(f"  {services.said_of(secrets)}")
+    holder = daemon_lock.holder(home, os.environ)
+    if holder.pid:
+        answer(f"  running now: {holder.what or 'process'}, pid {holder.pid}")
     else:
         answer("  the daemon is not running; the dashboard or `sotd run` starts it")
-    return Exit.OK if found.stand is Stand.INSTALLED else Exit.FAILED
+    return Exit.OK if status.stand is Stand.INSTALLED else Exit.FAILED

@@ -1,4 +1,4 @@
-"""The checks of `sot-tui doctor`. A `check…` function gathers its own facts, and its `of_…` functions judge them.
+"""The checks of `sot-tui doctor`. `check…` functions gather facts, and `assess_…` functions turn them into findings.
 
-Checks change nothing. What could not be read is a finding of its own, and never "ok".
+Checks change nothing. Anything that could not be read gets its own finding, and is never reported as "ok".
 """

@@ -1,7 +1,7 @@
-"""Checks that our folders can be used at all: after a command run with sudo, or in a read-only home.
+"""Detects folders that cannot be used at all: those left to root by a sudo command, and read-only ones.
 
-In both cases the other checks would suggest steps that cannot work, such as `chmod` on a file of root's. Their steps
-are replaced by the one that helps. `chown` is only suggested for something inside a folder of the person's own.
+In both cases the other checks would suggest fixes that cannot work, such as `chmod` on a file that root owns, so those
+are replaced by the one that does. `chown` is only suggested for paths inside a folder that the user owns.
 """
 
 from __future__ import annotations
@@ -25,39 +25,41 @@ _DEPTH = 3
 
 
 def corrected(findings: list[Finding], home: Home, environ: Mapping[str, str]) -> list[Finding]:
-    """Return the findings, led by any problem of access."""
+    """Put any ownership or read-only problem first, and give its fix to the findings that it causes."""
     others = [notifier.state_base(environ), notifier.socket_path(environ), endpoints.own_socket(home, environ)]
-    others += [f"{one.folder_in(environ)}/{one.hooks_file}" for one in SHIPPED.values() if one.hooks_file]
+    others += [f"{table.folder_in(environ)}/{table.hooks_file}" for table in SHIPPED.values() if table.hooks_file]
     folders = {
         "SOT_COMM_HOME": home.path,
         "XDG_STATE_HOME": paths.state_root(environ),
         "XDG_CONFIG_HOME": paths.config_folder(environ),
     }
-    taken = sorted({found for path in (*folders.values(), *others) for found in _left_by_root(path)})
-    if taken:
-        more = f" (and {len(taken) - 1} more)" if len(taken) > 1 else ""
-        fact = f"{taken[0]}{more} belongs to root, probably after a command that was run with sudo"
-        step = f"sudo chown -hR {os.geteuid()}:{os.getegid()} {' '.join(map(word, taken))}"
-        return _led_by(Finding(Level.FAULT, "owner", fact, step), findings, taken)
-    if stuck := {name: path for name, path in folders.items() if _is_read_only(path)}:
-        fact = f"cannot write to {', '.join(stuck.values())}; choose a writable place and set it in your shell profile"
-        place = f"/var/tmp/sot-{os.geteuid()}"  # noqa: S108  (mkdir fails if somebody else has made it)
-        moved = " ".join(f"{name}={place}/{name.split('_')[1].lower()}" for name in stuck)
-        level = Level.WARN if set(stuck) == {"XDG_CONFIG_HOME"} else Level.FAULT
-        cause = Finding(level, "read-only", fact, f"mkdir -m 700 {place} && export {moved}")
-        return _led_by(cause, findings, list(stuck.values()))
+    owned_by_root = sorted({root_owned for path in (*folders.values(), *others) for root_owned in _left_by_root(path)})
+    if owned_by_root:
+        more = f" (and {len(owned_by_root) - 1} more)" if len(owned_by_root) > 1 else ""
+        fact = f"{owned_by_root[0]}{more} belongs to root, probably after a command that was run with sudo"
+        step = f"sudo chown -hR {os.geteuid()}:{os.getegid()} {' '.join(map(word, owned_by_root))}"
+        return _led_by(Finding(Level.FAULT, "owner", fact, step), findings, owned_by_root)
+    if read_only := {name: path for name, path in folders.items() if _is_read_only(path)}:
+        fact = (
+            f"cannot write to {', '.join(read_only.values())}; choose a writable place and set it in your shell profile"
+        )
+        fallback = f"/var/tmp/sot-{os.geteuid()}"  # noqa: S108  (mkdir fails if somebody else has made it)
+        assignments = " ".join(f"{name}={fallback}/{name.split('_')[1].lower()}" for name in read_only)
+        level = Level.WARN if set(read_only) == {"XDG_CONFIG_HOME"} else Level.FAULT
+        cause = Finding(level, "read-only", fact, f"mkdir -m 700 {fallback} && export {assignments}")
+        return _led_by(cause, findings, list(read_only.values()))
     return findings
 
 
 def _led_by(cause: Finding, findings: list[Finding], blocked: Sequence[str]) -> list[Finding]:
-    def follows(one: Finding) -> bool:
-        return bool(one.step) and any(path in one.fact or word(path) in one.step for path in blocked)
+    def follows(finding: Finding) -> bool:
+        return bool(finding.step) and any(path in finding.fact or word(path) in finding.step for path in blocked)
 
-    return [cause, *(one._replace(step=cause.step) if follows(one) else one for one in findings)]
+    return [cause, *(finding._replace(step=cause.step) if follows(finding) else finding for finding in findings)]
 
 
 def _nearest(path: str) -> str:
-    """Return the path, or the closest folder above it that can be seen."""
+    """Return the path if it exists, else its nearest existing ancestor."""
     path = os.path.abspath(path)
     while not os.path.lexists(path):
         path = os.path.dirname(path)
@@ -65,22 +67,22 @@ def _nearest(path: str) -> str:
 
 
 def _left_by_root(path: str, depth: int = _DEPTH) -> Iterator[str]:
-    """Yield what root has closed to the person at, above or below a path."""
-    seen = _nearest(path)
+    """Yield the paths at, above or below `path` that root owns and the user cannot read."""
+    existing = _nearest(path)
     with suppress(OSError):
-        if os.lstat(seen).st_uid == 0 and os.geteuid() and not os.access(seen, os.R_OK):
-            if os.stat(os.path.dirname(seen)).st_uid == os.geteuid():
-                yield seen
+        if os.lstat(existing).st_uid == 0 and os.geteuid() and not os.access(existing, os.R_OK):
+            if os.stat(os.path.dirname(existing)).st_uid == os.geteuid():
+                yield existing
         elif depth and (depth == _DEPTH or not os.path.islink(path)):
             for name in os.listdir(path):
                 yield from _left_by_root(f"{path}/{name}", depth - 1)
 
 
 def _is_read_only(path: str) -> bool:
-    """Tell whether a folder cannot be created, or is on a read-only file system."""
-    seen = _nearest(path)
+    """Return whether a folder cannot be created, or is on a read-only file system."""
+    existing = _nearest(path)
     try:
-        on_read_only = bool(os.statvfs(seen).f_flag & os.ST_RDONLY)
+        on_read_only = bool(os.statvfs(existing).f_flag & os.ST_RDONLY)
     except OSError:
         return False  # the folder's own check reports this
-    return on_read_only or (not os.path.lexists(path) and os.path.isdir(seen) and not os.access(seen, os.W_OK))
+    return on_read_only or (not os.path.lexists(path) and os.path.isdir(existing) and not os.access(existing, os.W_OK))

@@ -1,4 +1,4 @@
-"""Checks of this box: its clock, name, settings, commands and scripts."""
+"""`doctor`'s checks of this machine: its clock, name, settings, commands and scripts."""
 
 from __future__ import annotations
 
@@ -26,10 +26,10 @@ if TYPE_CHECKING:
 
 
 class Seen(NamedTuple):
-    """The newest stamp there is."""
+    """A timestamp written by another process or machine, to compare with the local clock."""
 
     of: str
-    """Whose it is: `@handle on host`, or a file."""
+    """Where it comes from: `@handle on host`, or a file name."""
     at: float
 
 
@@ -45,32 +45,31 @@ def check_names(subject: Subject) -> list[Finding]:
 
 
 def check_stored_marks(subject: Subject) -> list[Finding]:
-    """Check the file of snoozed needs, and look for data under the machine's or the home's former names."""
+    """Check the snooze file, and look for data stored under an earlier name of the machine or the comm home."""
     unreadable = of_set_aside(paths.set_aside_file(os.environ), set_aside.read(subject.home, os.environ).fault)
     former = former_names.found(subject.home, os.environ, subject.host)
-    return [*unreadable, *(Finding(Level.WARN, former_names.WHAT, *one) for one in former)]
+    return [*unreadable, *(Finding(Level.WARN, former_names.WHAT, *problem) for problem in former)]
 
 
 def check_scripts(home: Home) -> Finding:
-    """Check the scripts in `bin/`."""
     return of_scripts(scripts.standing(home, probes.release()))
 
 
-def check_clock(home: Home, book: Registry | registry.Unread) -> Finding:
-    """Compare the clock with each handle's last stamp and with the registry's modification time."""
-    found: list[Seen] = []
-    if isinstance(book, Registry):
-        for handle in book.agents:
-            entry = book.entry(handle) or {}
+def check_clock(home: Home, snapshot: Registry | registry.Unread) -> Finding:
+    """Compare the local clock with each handle's `last_seen` and with the registry's modification time."""
+    timestamps: list[Seen] = []
+    if isinstance(snapshot, Registry):
+        for handle in snapshot.agents:
+            entry = snapshot.entry(handle) or {}
             at = seconds_of(entry.get("last_seen"))
             if at is not None:
                 host = entry.get("host")
-                found.append(
+                timestamps.append(
                     Seen(f"@{handle} on {host if isinstance(host, str) and host else 'an unknown machine'}", at)
                 )
-    with suppress(OSError):  # the registry's own finding says so
-        found.append(Seen("registry.json", home.disk.stat(home.registry).st_mtime))
-    return of_clock(home.clock.now(), found)
+    with suppress(OSError):  # the registry check reports this
+        timestamps.append(Seen("registry.json", home.disk.stat(home.registry).st_mtime))
+    return of_clock(home.clock.now(), timestamps)
 
 
 def check_settings(subject: Subject) -> list[Finding]:
@@ -79,9 +78,9 @@ def check_settings(subject: Subject) -> list[Finding]:
     there = probes.entry_at(home, settings.path).mode is not None
     findings = list(of_settings(settings.path, settings.warnings, there=there))
     for variable in probes.VARIABLES:
-        fault = probes.fault_of(variable)
-        if fault:
-            findings.append(of_variable(fault, variable.name))
+        error = probes.fault_of(variable)
+        if error:
+            findings.append(of_variable(error, variable.name))
     return findings
 
 
@@ -98,31 +97,31 @@ def check_installation(_subject: Subject) -> list[Finding]:
 
 
 def of_clock(now: float, newest: Sequence[Seen]) -> Finding:
-    """Judge this box's clock by the newest stamps of others and the file server's time on the registry.
+    """Report a timestamp in the future, which means that this clock is slow or another one is fast.
 
-    A stamp in the future shows that this clock is behind, or another one ahead. One that is ahead of all others cannot
-    be told from a quiet comm home.
+    A local clock that is ahead of all others cannot be detected: it looks like an idle comm home.
     """
     what = "clock"
-    ahead = max(newest, key=lambda seen: seen.at, default=None)
+    ahead = max(newest, key=lambda timestamp: timestamp.at, default=None)
     if ahead is None or ahead.at - now <= CLOCK_SLACK_SECS:
         return Finding(Level.OK, what, "no timestamp is in the future")
-    by = ahead.at - now
-    fact = f"the timestamp of {ahead.of} is {age_text(by)} in the future: this clock is slow, or that one is fast"
-    if by < LIVE_SECS:
+    ahead_secs = ahead.at - now
+    fact = (
+        f"the timestamp of {ahead.of} is {age_text(ahead_secs)} in the future: this clock is slow, or that one is fast"
+    )
+    if ahead_secs < LIVE_SECS:
         return Finding(Level.WARN, what, fact, "timedatectl status")
     return Finding(Level.FAULT, what, f"{fact}; running agents may look offline", "timedatectl status")
 
 
-def of_host(host: str, fault: str) -> Finding:
-    """Judge the name that this box goes by; `fault` says why it has none."""
-    if fault:
-        return Finding(Level.FAULT, "host", fault, "unset SOT_SELF_HOST" if "SOT_SELF_HOST=" in fault else "hostname")
+def of_host(host: str, error: str) -> Finding:
+    if error:
+        return Finding(Level.FAULT, "host", error, "unset SOT_SELF_HOST" if "SOT_SELF_HOST=" in error else "hostname")
     return Finding(Level.OK, "host", host)
 
 
 def of_operator(handle: str, wanted: str, path: str) -> Finding:
-    """Judge the person's own handle; an empty one cannot be taken."""
+    """Report the user's own handle. An empty `handle` means that the configured name is invalid."""
     if handle:
         return Finding(Level.OK, "operator", f"@{handle}")
     fact = (
@@ -132,7 +131,6 @@ def of_operator(handle: str, wanted: str, path: str) -> Finding:
 
 
 def of_settings(path: str, warnings: Sequence[str], *, there: bool) -> tuple[Finding, ...]:
-    """Judge the settings file: one finding for each warning."""
     if warnings:
         step = f"${{EDITOR:-vi}} {word(path)}"
         return tuple(Finding(Level.WARN, "settings", warning, step) for warning in warnings)
@@ -140,68 +138,70 @@ def of_settings(path: str, warnings: Sequence[str], *, there: bool) -> tuple[Fin
     return (Finding(Level.OK, "settings", fact, quiet=not there),)
 
 
-def of_variable(sentence: str, name: str) -> Finding:
-    """Judge a variable of the environment that makes no sense; whatever needs it fails."""
-    return Finding(Level.FAULT, "environment", sentence, f"unset {name}")
+def of_variable(message: str, name: str) -> Finding:
+    """Report an environment variable with an invalid value, which fails every command that reads it."""
+    return Finding(Level.FAULT, "environment", message, f"unset {name}")
 
 
-def of_state_root(path: str, mount: Mount | None, found: Entry) -> Finding:
-    """Judge the folder of what is kept on this box alone."""
+def of_state_root(path: str, mount: Mount | None, info: Entry) -> Finding:
     what = "state root"
-    if found.dangling:
-        return leads_nowhere(what, path, found.dangling)
-    if found.fault:
-        return Finding(Level.FAULT, what, f"{path} cannot be read: {found.fault}", f"ls -ld {word(path)}")
-    if found.mode is not None and not stat.S_ISDIR(found.mode):
+    if info.dangling:
+        return leads_nowhere(what, path, info.dangling)
+    if info.fault:
+        return Finding(Level.FAULT, what, f"{path} cannot be read: {info.fault}", f"ls -ld {word(path)}")
+    if info.mode is not None and not stat.S_ISDIR(info.mode):
         return Finding(Level.FAULT, what, f"{path} is not a folder", f"mv {word(path)} {word(path + '.aside')}")
     if mount is not None and mount.kind in NETWORK_KINDS:
         fact = f"{path} is on {mount.kind}, a network file system, but must not be shared with other machines"
         return Finding(Level.WARN, what, fact, "export XDG_STATE_HOME=/a/folder/on/a/local/disk")
-    return Finding(Level.OK, what, path if found.mode is not None else f"{path} (created when needed)")
+    return Finding(Level.OK, what, path if info.mode is not None else f"{path} (created when needed)")
 
 
-def of_set_aside(path: str, fault: str) -> tuple[Finding, ...]:
-    """Judge what the person set aside; a file that cannot be read hides no need, and only that is worth a line."""
-    if not fault:
+def of_set_aside(path: str, error: str) -> tuple[Finding, ...]:
+    """Warn if the snooze file cannot be read. Nothing is snoozed then, so no need is hidden."""
+    if not error:
         return ()
-    return (Finding(Level.WARN, "set aside", fault, f"mv {word(path)} {word(path + '.aside')}"),)
+    return (Finding(Level.WARN, "set aside", error, f"mv {word(path)} {word(path + '.aside')}"),)
 
 
-def of_command(name: str, found: str, own: str, link: str) -> Finding:
-    """Judge what the scripts in `bin/` run here, `found` under the `name`: without it none of them does anything.
+def of_command(name: str, resolved: str, own: str, link: str) -> Finding:
+    """Check that the scripts in `bin/` would run this program.
 
-    `own` is the path of this very command, `link` what has it found by its name.
+    They run `name`, which resolves to `resolved`. `own` is this program's path, and `link` is the shell command that
+    puts it on PATH.
     """
     what = "command"
-    if not found and name != NAME:
+    if not resolved and name != NAME:
         fact = f"{NAMED_BY} names {name}, which cannot be run, so the comm-*.sh scripts fail"
         return Finding(Level.WARN, what, fact, f"unset {NAMED_BY}")
-    if not found:
+    if not resolved:
         fact = f"{name} is not on your PATH, so agents in other terminals cannot run it"
         return Finding(Level.WARN, what, fact, link)
-    if os.path.realpath(found) != os.path.realpath(own):
-        fact = f"the comm-*.sh scripts run {found} instead of this program, {own}"
+    if os.path.realpath(resolved) != os.path.realpath(own):
+        fact = f"the comm-*.sh scripts run {resolved} instead of this program, {own}"
         return Finding(Level.WARN, what, fact, f"export {NAMED_BY}={word(own)}")
-    return Finding(Level.OK, what, f"{name} is {found}")
+    return Finding(Level.OK, what, f"{name} is {resolved}")
 
 
-def of_scripts(found: Standing) -> Finding:
-    """Judge the scripts in `bin/`: what a session is told to run has to be there."""
+def of_scripts(status: Standing) -> Finding:
+    """Report whether the `comm-*.sh` scripts, which agents are told to run, are installed and current."""
     what, install = "scripts", "sot-tui install"
-    some = f"{', '.join(found.names[:3])}{', …' if len(found.names) > 3 else ''}"
-    said = f"VERSION says {found.version!r}" if found.version else "there is no VERSION"
-    match found.stand:
+    listed = f"{', '.join(status.names[:3])}{', …' if len(status.names) > 3 else ''}"
+    version_note = f"VERSION says {status.version!r}" if status.version else "there is no VERSION"
+    match status.stand:
         case Stand.INSTALLED:
-            return Finding(Level.OK, what, f"all {len(SCRIPTS)} in {found.folder}, of {found.version}")
+            return Finding(Level.OK, what, f"all {len(SCRIPTS)} in {status.folder}, of {status.version}")
         case Stand.MISSING:
-            fact = f"none in {found.folder}, so agents in other terminals cannot run comm-poll.sh"
+            fact = f"none in {status.folder}, so agents in other terminals cannot run comm-poll.sh"
             return Finding(Level.WARN, what, fact, install)
         case Stand.INCOMPLETE:
-            return Finding(Level.WARN, what, f"missing from {found.folder}: {some}", install)
+            return Finding(Level.WARN, what, f"missing from {status.folder}: {listed}", install)
         case Stand.OTHER_VERSION:
-            return Finding(Level.WARN, what, f"those in {found.folder} are from another release: {said}", install)
+            return Finding(
+                Level.WARN, what, f"those in {status.folder} are from another release: {version_note}", install
+            )
         case Stand.FOREIGN:
-            fact = f"{found.folder} has another program's scripts ({some}); {said}; --force replaces them"
+            fact = f"{status.folder} has another program's scripts ({listed}); {version_note}; --force replaces them"
             return Finding(Level.WARN, what, fact, f"{install} --force")
         case Stand.UNREAD:
-            return Finding(Level.FAULT, what, f"{found.folder}: {found.fault}", f"ls -la {word(found.folder)}")
+            return Finding(Level.FAULT, what, f"{status.folder}: {status.fault}", f"ls -la {word(status.folder)}")

@@ -1,4 +1,4 @@
-"""Points to the crash log, if there is one."""
+"""`doctor`'s check for past dashboard crashes."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ RECENT_SECS = 7 * 86400
 
 
 def check(subject: Subject) -> list[Finding]:
-    """Say when the dashboard last crashed, and where the traceback is."""
+    """Report when the dashboard last crashed, and where the traceback is."""
     path = crash_log.path(os.environ)
     try:
         crashed_at = crash_log.last_crash(subject.home.disk, os.environ)

@@ -1,4 +1,4 @@
-"""What a check is given of the disk, what it finds, and how a path stands in its next step."""
+"""The input and result types of `doctor`'s checks, and shell quoting for the fixes that they suggest."""
 
 from __future__ import annotations
 
@@ -17,75 +17,73 @@ SETUP = "sot-tui setup"
 
 
 class Level(Enum):
-    """How much a finding asks for."""
+    """The severity of a finding."""
 
     OK = "ok"
     WARN = "warn"
-    """It works, or can, but something is less than it could be."""
+    """Things work, but something is degraded or not set up."""
     FAULT = "FAULT"
-    """Something does not work until a person does something."""
+    """Something is broken until the user fixes it."""
 
 
 class Finding(NamedTuple):
-    """What one look says."""
+    """One result of a `doctor` check."""
 
     level: Level
     what: str
-    """What was looked at."""
+    """The name of the thing checked. Scripts match on it in `--json`, so it must not change."""
     fact: str
-    """What was found. It may hold foreign text."""
+    """The result, as a message for the user. May contain untrusted text."""
     step: str = ""
-    """The next step, a command; empty when there is nothing to be done."""
+    """The command that fixes or diagnoses the problem; empty if there is nothing to do."""
     quiet: bool = False
     """Listed only in `--json`: the feature is not in use, or the finding adds nothing for the user."""
 
 
 class Subject(NamedTuple):
-    """What every check starts from."""
+    """The comm home, settings and host name that every check receives."""
 
     home: Home
     settings: Config
     host: str
     host_error: str
-    """Why the machine has no name, if so."""
+    """Why the host name could not be determined; empty if it could."""
 
 
 class Entry(NamedTuple):
-    """A file or folder, as a look found it."""
+    """The result of calling stat on a path."""
 
     fault: str = ""
-    """Why it could not be looked at; empty when it could, or when there is nothing."""
+    """Why stat failed; empty if it succeeded or the path does not exist."""
     mode: int | None = None
-    """Kind and permissions; None when there is nothing at the path, or when it could not be looked at."""
+    """The `st_mode`; None if the path does not exist or stat failed."""
     owner: int = -1
-    """The user it belongs to."""
+    """The owner's uid."""
     dangling: str = ""
-    """The link that leads nowhere, at the path or above it; empty when there is none."""
+    """The broken symlink at or above the path; empty if there is none."""
 
 
 class Room(NamedTuple):
-    """What is left on a file system for this user."""
+    """The space available to this user on a file system."""
 
     free_bytes: int
     free_files: int | None
-    """Inodes; None on one that does not count them."""
+    """Free inodes; None if the file system does not count them."""
 
 
 class Fault(NamedTuple):
-    """Why something at a path could not be read."""
-
     why: str
     errno: int = 0
 
 
 def word(text: str) -> str:
-    """Return a text as one word of a shell command that names it exactly and acts on no terminal."""
-    import shlex  # noqa: PLC0415  (a command that finds nothing to do needs no quoting)
+    """Quote a string as one shell word, escaping any characters that a terminal would interpret."""
+    import shlex  # noqa: PLC0415  (only needed when there is a fix to show)
 
     if text.isprintable() and visible(text, len(text)) == text:
         return shlex.quote(text)
-    signs = (f"\\x{byte:02x}" if byte < 0x20 or byte > 0x7E or byte in b"'\\" else chr(byte) for byte in _bytes(text))
-    return "$'" + "".join(signs) + "'"
+    escaped = (f"\\x{byte:02x}" if byte < 0x20 or byte > 0x7E or byte in b"'\\" else chr(byte) for byte in _bytes(text))
+    return "$'" + "".join(escaped) + "'"
 
 
 def _bytes(text: str) -> bytes:
@@ -93,6 +91,6 @@ def _bytes(text: str) -> bytes:
 
 
 def leads_nowhere(what: str, path: str, link: str) -> Finding:
-    """Judge a path behind a link; one that stands above it may lead to a disk that is not there just now."""
+    """Report a broken symlink. Removal is not suggested for one above `path`: its disk may just be unmounted."""
     step = f"rm {word(link)}" if link == path else f"ls -l {word(link)}"
     return Finding(Level.FAULT, what, f"{link} is a broken link", step)

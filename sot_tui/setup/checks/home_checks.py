@@ -1,4 +1,4 @@
-"""Checks of the comm home: its folder, its registry, its lock and its mail."""
+"""`doctor`'s checks of the comm home: its folder, registry, lock and inboxes."""
 
 from __future__ import annotations
 
@@ -33,55 +33,55 @@ if TYPE_CHECKING:
     from sot_tui.setup.checks.finding import Subject
 
 ROOM_BYTES = 1 << 20
-"""Free bytes below which a file system is nearly full: the registry of a big fleet, twice, and a day's mail."""
+"""Less free space than this is a warning. It fits two copies of a large registry and a day's messages."""
 
 _LOOK = "ls -ld"
 _BY_HAND = {LockIs.OLDER_VERSION: "rmdir", LockIs.UNPARSABLE: "rm"}
-"""What is done about a lock that no reclaim can clear, once its holder is known to be dead (FLD-10)."""
+"""The command that removes a lock which no reclaim can clear, once its holder is known to be dead (FLD-10)."""
 _NOT_ITS_KIND = frozenset({0, errno.ENXIO, errno.EISDIR, errno.EFBIG})
-"""What says that a thing was seen and is not what it should be; any other error says nothing about it."""
+"""Errors that prove a path has the wrong type or contents. Any other error says nothing about the file."""
 _MACHINE_ID = "sudo systemd-machine-id-setup"
 
 
 def check(subject: Subject) -> list[Finding]:
-    """Check the folder and, if it can be used, its contents."""
+    """Check the comm home's folder and, if it is usable, its contents."""
     home = subject.home
-    found = probes.entry_at(home, home.path)
-    is_folder = found.mode is not None and stat.S_ISDIR(found.mode)
-    findings = [of_home(home.path, found, os.geteuid(), anothers=is_folder and _is_anothers(home))]
-    if found.mode is not None and is_folder and found.mode & FOLDER_MODE == FOLDER_MODE:
-        if stat.S_IMODE(found.mode) == FOLDER_MODE:  # the fix for an open folder closes its contents too
+    info = probes.entry_at(home, home.path)
+    is_folder = info.mode is not None and stat.S_ISDIR(info.mode)
+    findings = [of_home(home.path, info, os.geteuid(), anothers=is_folder and _is_anothers(home))]
+    if info.mode is not None and is_folder and info.mode & FOLDER_MODE == FOLDER_MODE:
+        if stat.S_IMODE(info.mode) == FOLDER_MODE:  # the fix for an open folder also covers its contents
             findings.append(_modes(home))
         findings += _in_home(home, subject.host)
     return findings
 
 
 def check_state_root(subject: Subject) -> list[Finding]:
-    """Check the folder of this machine's own data, and the space left there."""
+    """Check the state root, which holds this machine's own data, and its free space."""
     home, root = subject.home, paths.state_root(os.environ)
     folder = box_checks.of_state_root(root, mounts.mount_under(home, root), probes.entry_at(home, root))
-    room = of_room(root, probes.room_at(home, root), "state root")
-    return [folder, room] if os.path.isdir(root) and room.level is not Level.OK else [folder]
+    space = of_room(root, probes.room_at(home, root), "state root")
+    return [folder, space] if os.path.isdir(root) and space.level is not Level.OK else [folder]
 
 
-def of_home(path: str, found: Entry, uid: int, *, anothers: bool = False) -> Finding:
-    """Judge the folder itself; only when it is OK, or WARN for being open, anything in it can be judged.
+def of_home(path: str, info: Entry, uid: int, *, anothers: bool = False) -> Finding:
+    """Report on the comm home's existence, type, owner and permissions.
 
-    `anothers` says that it is used for something else, so that nobody is to close it.
+    `anothers` means that the folder is used for something else, so `chmod` must not be suggested.
     """
     what, quoted = "comm home", word(path)
-    if found.dangling:
-        return leads_nowhere(what, path, found.dangling)
-    if found.fault:
-        return Finding(Level.FAULT, what, f"{path} cannot be read: {found.fault}", f"ls -ld {quoted}")
-    if found.mode is None:
+    if info.dangling:
+        return leads_nowhere(what, path, info.dangling)
+    if info.fault:
+        return Finding(Level.FAULT, what, f"{path} cannot be read: {info.fault}", f"ls -ld {quoted}")
+    if info.mode is None:
         return Finding(Level.WARN, what, f"{path} does not exist yet; it is created when needed", JOIN, quiet=True)
-    if not stat.S_ISDIR(found.mode):
+    if not stat.S_ISDIR(info.mode):
         return Finding(Level.FAULT, what, f"{path} is not a folder", f"mv {quoted} {word(path + '.aside')}")
-    if found.owner != uid:
-        fact = f"{path} belongs to another account (uid {found.owner})"
+    if info.owner != uid:
+        fact = f"{path} belongs to another account (uid {info.owner})"
         return Finding(Level.FAULT, what, fact, "unset SOT_COMM_HOME")
-    mode = stat.S_IMODE(found.mode)
+    mode = stat.S_IMODE(info.mode)
     if mode & FOLDER_MODE != FOLDER_MODE:
         return Finding(Level.FAULT, what, f"{path} is {mode:04o}, so you cannot use it", f"chmod 700 {quoted}")
     if mode != FOLDER_MODE and anothers:
@@ -94,133 +94,135 @@ def of_home(path: str, found: Entry, uid: int, *, anothers: bool = False) -> Fin
 
 
 def of_modes(home: Home, open_entries: Sequence[str]) -> Finding:
-    """Judge what lies in the comm home: behind a closed folder an open entry harms nobody, but it should not be."""
+    """Warn about entries in the comm home that others may access. The private parent folder still protects them."""
     if not open_entries:
         return Finding(Level.OK, "modes", "every entry is closed to others")
-    tops = sorted({name.partition("/")[0] for name in open_entries})
+    top_level = sorted({name.partition("/")[0] for name in open_entries})
     more = f" and {len(open_entries) - 1} more" if len(open_entries) > 1 else ""
     are = "are" if more else "is"
     fact = f"{open_entries[0]}{more} {are} open to others, although {home.path} is private"
-    paths = " ".join(word(f"{home.path}/{name}") for name in tops)
+    paths = " ".join(word(f"{home.path}/{name}") for name in top_level)
     return Finding(Level.WARN, "modes", fact, f"chmod -R go-rwx {paths}")
 
 
 def of_mount(path: str, mount: Mount | None, *, linux: bool) -> Finding:
-    """Judge the mount that the comm home lies on."""
+    """Report whether the comm home's file system is writable and has locks that work across machines."""
     if mount is None:
         if not linux:
             return Finding(Level.OK, "mount", "not reported by this system")
         return Finding(Level.WARN, "mount", f"cannot tell which file system {path} is on", "cat /proc/self/mountinfo")
-    told = f"{mount.kind}, {mount.source} mounted on {mount.point}"
+    description = f"{mount.kind}, {mount.source} mounted on {mount.point}"
     if "ro" in mount.options:
-        return Finding(Level.FAULT, "mount", f"{told}, read-only", f"findmnt --target {word(path)}")
+        return Finding(Level.FAULT, "mount", f"{description}, read-only", f"findmnt --target {word(path)}")
     if mount.kind in NFS_KINDS and not mounts.locks_at_server(mount):
-        why = next((one for one in mount.options if one.startswith("local_lock=")), "NFS before version 4")
+        why = next((option for option in mount.options if option.startswith("local_lock=")), "NFS before version 4")
         why = "NFS before version 4" if why == "local_lock=none" else why
-        fact = f"{told}: its locks do not work across machines ({why}), so other machines send through the hub"
+        fact = f"{description}: its locks do not work across machines ({why}), so other machines send through the hub"
         return Finding(Level.WARN, "mount", fact, f"findmnt --target {word(path)} -o OPTIONS")
-    return Finding(Level.OK, "mount", told)
+    return Finding(Level.OK, "mount", description)
 
 
-def of_room(path: str, room: Room | Fault, what: str = "room") -> Finding:
-    """Judge whether there is room for a line of mail: on a full file system nothing is filed and nobody joins."""
-    if isinstance(room, Fault):
-        return Finding(Level.WARN, what, f"cannot read the free space of {path}: {room.why}", f"df {word(path)}")
-    if room.free_files == 0:
+def of_room(path: str, space: Room | Fault, what: str = "room") -> Finding:
+    """Report the free space and inodes. On a full file system, sending and joining fail."""
+    if isinstance(space, Fault):
+        return Finding(Level.WARN, what, f"cannot read the free space of {path}: {space.why}", f"df {word(path)}")
+    if space.free_files == 0:
         return Finding(
             Level.FAULT, what, f"no file can be created in {path}: no inodes are left", f"df -i {word(path)}"
         )
-    if room.free_bytes == 0:
+    if space.free_bytes == 0:
         return Finding(Level.FAULT, what, f"the file system of {path} is full", f"df -h {word(path)}")
-    if room.free_bytes < ROOM_BYTES:
-        fact = f"only {room.free_bytes >> 10} KiB are left for {path}"
+    if space.free_bytes < ROOM_BYTES:
+        fact = f"only {space.free_bytes >> 10} KiB are left for {path}"
         return Finding(Level.WARN, what, fact, f"df -h {word(path)}")
-    return Finding(Level.OK, what, f"{room.free_bytes >> 20} MiB are left")
+    return Finding(Level.OK, what, f"{space.free_bytes >> 20} MiB are left")
 
 
 def of_proof(me: Record, mount: Mount | None, *, fresh: bool) -> Finding:
-    """Judge whether this box proves deaths in this comm home; where none is proved, a dead holder's lock stays."""
+    """Report whether this machine can prove that a lock holder has died. If not, stale locks are never cleared."""
     what = "proof of death"
     if me.proves:
         return Finding(Level.OK, what, "this machine can tell when a lock's holder has died, and clears the lock")
-    told = "this machine cannot tell when a lock's holder has died, so stale locks are not cleared"
+    problem = "this machine cannot tell when a lock's holder has died, so stale locks are not cleared"
     if not fresh:
         kind = mount.kind if mount else "this file system"
-        on = f"reads on {kind} may be out of date"
-        return Finding(Level.WARN, what, f"{told}: {on}", "export SOT_COMM_HOME=/a/folder/on/a/local/disk")
+        cause = f"reads on {kind} may be out of date"
+        return Finding(Level.WARN, what, f"{problem}: {cause}", "export SOT_COMM_HOME=/a/folder/on/a/local/disk")
     if me.machine == UNREAD:
-        return Finding(Level.WARN, what, f"{told}: this machine has no id", _MACHINE_ID)
-    return Finding(Level.WARN, what, f"{told}: /proc does not identify this process", "ls -l /proc/self")
+        return Finding(Level.WARN, what, f"{problem}: this machine has no id", _MACHINE_ID)
+    return Finding(Level.WARN, what, f"{problem}: /proc does not identify this process", "ls -l /proc/self")
 
 
-def of_registry(home: Home, found: Registry | Unread, *, dangling: str = "") -> Finding:
-    """Judge whether the registry reads as one; `dangling` names a link at its path that leads nowhere.
+def of_registry(home: Home, snapshot: Registry | Unread, *, dangling: str = "") -> Finding:
+    """Report whether the registry can be read. `dangling` is a broken symlink at its path.
 
-    It is moved aside only when it was seen to be no registry: one that merely could not be read may be whole.
+    Moving it away is suggested only if it is known to be invalid: a file that could not be read may be intact.
     """
-    if isinstance(found, Registry):
-        handles = len(found.agents)
+    if isinstance(snapshot, Registry):
+        handles = len(snapshot.agents)
         return Finding(Level.OK, "registry", f"readable, and lists {handles} agent{'' if handles == 1 else 's'}")
-    if found.missing and dangling:
+    if snapshot.missing and dangling:
         return leads_nowhere("registry", home.registry, dangling)
-    if found.missing:
+    if snapshot.missing:
         return Finding(Level.WARN, "registry", "does not exist yet; it is created when needed", JOIN, quiet=True)
-    fact = f"could not be read: {found.why}"
-    step = _way_to_read(home.registry, Fault(found.why, found.errno))
+    fact = f"could not be read: {snapshot.why}"
+    step = _way_to_read(home.registry, Fault(snapshot.why, snapshot.errno))
     if step.startswith("mv "):
         fact += "; if you move it away, the next command creates an empty one"
     return Finding(Level.FAULT, "registry", fact, step)
 
 
-def _way_to_read(path: str, fault: Fault) -> str:
-    """Return the next step with something that could not be read."""
-    if fault.errno in {errno.EACCES, errno.EPERM}:
+def _way_to_read(path: str, error: Fault) -> str:
+    """Return the shell command that fixes or diagnoses a read error."""
+    if error.errno in {errno.EACCES, errno.EPERM}:
         return f"chmod 600 {word(path)}"
-    if fault.errno in _NOT_ITS_KIND:
+    if error.errno in _NOT_ITS_KIND:
         return f"mv {word(path)} {word(path + '.aside')}"
     return f"ls -l {word(path)}"
 
 
 def of_version(version: object) -> Finding:
-    """Judge the protocol that the registry names."""
+    """Warn if the registry's protocol version differs from this client's."""
     if version == PROTOCOL_VERSION and not isinstance(version, bool):
         return Finding(Level.OK, "protocol", f"v{PROTOCOL_VERSION} here and in the registry")
-    said = "names no version" if version is None else f"names v{version}"
-    fact = f"the agent list {said}, but this program uses v{PROTOCOL_VERSION}: update all machines"
+    recorded = "names no version" if version is None else f"names v{version}"
+    fact = f"the agent list {recorded}, but this program uses v{PROTOCOL_VERSION}: update all machines"
     return Finding(Level.WARN, "protocol", fact, "sot-tui --version")
 
 
-def of_lock(path: str, look: LockLook, *, here: bool) -> Finding:
-    """Judge the registry lock at `path`; `here` says whether its holder is named as of this very machine."""
+def of_lock(path: str, inspection: LockLook, *, here: bool) -> Finding:
+    """Report the state of the registry lock. `here` is whether its holder is on this machine."""
     what = "registry lock"
-    if look.state is LockIs.FREE:
+    if inspection.state is LockIs.FREE:
         return Finding(Level.OK, what, "free")
-    age = age_text(look.age_s)
-    if look.record is None:
-        fact = f"{look.state.value} for {age}: {look.verdict}. {look.recovery}"
-        return Finding(Level.FAULT, what, fact, f"{_BY_HAND.get(look.state, _LOOK)} {word(path)}")
-    who = f"held for {age} by {look.record.name} pid {look.record.pid}"
-    if look.provable:
-        return Finding(Level.FAULT, what, f"{who}: {look.verdict}", CLEAR)
-    if look.age_s < WEDGED_SECS:
+    age = age_text(inspection.age_s)
+    if inspection.record is None:
+        fact = f"{inspection.state.value} for {age}: {inspection.verdict}. {inspection.recovery}"
+        return Finding(Level.FAULT, what, fact, f"{_BY_HAND.get(inspection.state, _LOOK)} {word(path)}")
+    who = f"held for {age} by {inspection.record.name} pid {inspection.record.pid}"
+    if inspection.provable:
+        return Finding(Level.FAULT, what, f"{who}: {inspection.verdict}", CLEAR)
+    if inspection.age_s < WEDGED_SECS:
         return Finding(Level.OK, what, f"{who}: a write is in progress")
-    step = f"ps -o pid,lstart,args -p {look.record.pid}" if here else f"ssh {word(look.record.name)} {CLEAR}"
-    return Finding(Level.WARN, what, f"{who}: {look.verdict}. {look.recovery}", step)
+    step = (
+        f"ps -o pid,lstart,args -p {inspection.record.pid}" if here else f"ssh {word(inspection.record.name)} {CLEAR}"
+    )
+    return Finding(Level.WARN, what, f"{who}: {inspection.verdict}. {inspection.recovery}", step)
 
 
-def is_of_here(look: LockLook, me: Record) -> bool:
-    """Tell whether a lock's holder is named as of this very machine, or might be by its name alone."""
-    if look.record is None:
+def is_of_here(inspection: LockLook, me: Record) -> bool:
+    """Return whether a lock's holder is on this machine, by machine id or, if that is unknown, by host name."""
+    if inspection.record is None:
         return False
-    if UNREAD in {look.record.machine, me.machine}:
-        return look.record.name == me.name
-    return look.record.machine == me.machine
+    if UNREAD in {inspection.record.machine, me.machine}:
+        return inspection.record.name == me.name
+    return inspection.record.machine == me.machine
 
 
 def of_filing(home: Home, own: str, record: LockRecord | str | None, *, hub: bool, linux: bool) -> Finding:
-    """Judge whether a session here files mail by itself.
+    """Report whether sessions on this machine can append to inboxes without a daemon.
 
-    `record` is what `inbox-lock-manager` says, None without one, or the reason why it could not be read.
+    `record` is the contents of `inbox-lock-manager`, None if it is missing, or the error message from reading it.
     """
     what = "filing mail"
     if own == NO_MANAGER:
@@ -244,48 +246,47 @@ def of_filing(home: Home, own: str, record: LockRecord | str | None, *, hub: boo
     return Finding(Level.OK, what, f"works without a daemon: {own}")
 
 
-def of_cursors(home: Home, odd: Sequence[str]) -> tuple[Finding, ...]:
-    """Judge the read cursors of the handles whose cursors say neither a count nor a moment."""
-    if not odd:
+def of_cursors(home: Home, handles: Sequence[str]) -> tuple[Finding, ...]:
+    """Warn about the first of the given handles, whose cursors are neither a line count nor a timestamp."""
+    if not handles:
         return ()
-    path = home.cursor(odd[0])
-    fact = f"{path} is damaged, so all messages to @{odd[0]} count as read"
+    path = home.cursor(handles[0])
+    fact = f"{path} is damaged, so all messages to @{handles[0]} count as read"
     return (Finding(Level.WARN, "cursors", fact, f"rm {word(path)}"),)
 
 
 def of_inboxes(home: Home, unread: Sequence[tuple[str, Fault]]) -> Finding:
-    """Judge whether the inbox of each handle that is joined can be read; one that cannot is not empty."""
+    """Report joined handles whose inbox cannot be read. An unreadable inbox must not pass for an empty one."""
     what = "inboxes"
     if not unread:
         return Finding(Level.OK, what, "all can be read")
-    handle, fault = unread[0]
+    handle, error = unread[0]
     more = f", and {len(unread) - 1} more" if len(unread) > 1 else ""
-    fact = f"the inbox of @{handle} could not be read: {fault.why}{more}"
-    return Finding(Level.FAULT, what, fact, _way_to_read(home.inbox(handle), fault))
+    fact = f"the inbox of @{handle} could not be read: {error.why}{more}"
+    return Finding(Level.FAULT, what, fact, _way_to_read(home.inbox(handle), error))
 
 
 def _in_home(home: Home, host: str) -> list[Finding]:
-    """Judge what lies in a comm home that can be used."""
     linux = sys.platform == "linux"
     mount, fresh = mounts.home_mount(home), mounts.proves_fresh_reads(home)
     me = own_record(home.procs, fresh_reads=fresh)
-    book, lock = registry.read(home), lock_look.look(home)
+    snapshot, lock = registry.read(home), lock_look.look(home)
     findings = [
         of_mount(home.path, mount, linux=linux),
         of_proof(me, mount, fresh=fresh),
         of_room(home.path, probes.room_at(home, home.path)),
-        of_registry(home, book, dangling=probes.entry_at(home, home.registry).dangling),
+        of_registry(home, snapshot, dangling=probes.entry_at(home, home.registry).dangling),
     ]
-    if isinstance(book, Registry):
-        findings.append(of_version(book.version))
+    if isinstance(snapshot, Registry):
+        findings.append(of_version(snapshot.version))
     findings.append(of_lock(home.lock, lock, here=is_of_here(lock, me)))
     hub = topology.names_hub(os.environ, host, home.disk) or mounts.is_on_own_disk(home)
     own, record = mounts.lock_identity(home), _lock_record(home)
     findings.append(of_filing(home, own, record, hub=hub, linux=linux))
-    if isinstance(book, Registry):
-        findings.append(of_inboxes(home, _unread(home, book)))
-        findings += of_cursors(home, _odd_cursors(home, book))
-    return [*findings, box_checks.check_scripts(home), box_checks.check_clock(home, book)]
+    if isinstance(snapshot, Registry):
+        findings.append(of_inboxes(home, _unread(home, snapshot)))
+        findings += of_cursors(home, _odd_cursors(home, snapshot))
+    return [*findings, box_checks.check_scripts(home), box_checks.check_clock(home, snapshot)]
 
 
 def _modes(home: Home) -> Finding:
@@ -303,17 +304,17 @@ def _lock_record(home: Home) -> LockRecord | str | None:
         return error.strerror or str(error)
 
 
-def _unread(home: Home, book: Registry) -> list[tuple[str, Fault]]:
-    """Return the joined handles whose inboxes cannot be opened, and why; a handle without any mail has none."""
-    found = []
-    for handle in filter(names.is_file_safe, book.agents):  # nobody files for another
+def _unread(home: Home, snapshot: Registry) -> list[tuple[str, Fault]]:
+    """Return each joined handle whose inbox cannot be opened, with the error. A missing inbox is fine."""
+    errors = []
+    for handle in filter(names.is_file_safe, snapshot.agents):  # other handles cannot have an inbox
         try:
             home.disk.close(home.disk.open(home.inbox(handle), os.O_RDONLY))
         except FileNotFoundError:
             continue
         except OSError as error:
-            found.append((handle, Fault(error.strerror or str(error), error.errno or 0)))
-    return found
+            errors.append((handle, Fault(error.strerror or str(error), error.errno or 0)))
+    return errors
 
 
 def _is_anothers(home: Home) -> bool:
@@ -323,15 +324,14 @@ def _is_anothers(home: Home) -> bool:
         return False
 
 
-def _odd_cursors(home: Home, book: Registry) -> list[str]:
-    """Return the joined handles whose read cursors say neither a count nor a moment."""
-    found = []
-    for handle in filter(names.is_file_safe, book.agents):
+def _odd_cursors(home: Home, snapshot: Registry) -> list[str]:
+    handles = []
+    for handle in filter(names.is_file_safe, snapshot.agents):
         try:
-            said = home.disk.read_up_to(home.cursor(handle), 1 << 16)
+            contents = home.disk.read_up_to(home.cursor(handle), 1 << 16)
         except OSError:
-            continue  # its mail shows again, and none is lost
-        word = said.replace(b"\0", b"").strip().partition(b" ")[0].decode("latin-1")
-        if cursor.is_moment(said) and not is_stamp_shape(word):
-            found.append(handle)
-    return found
+            continue  # its messages are shown again, so none is lost
+        first_word = contents.replace(b"\0", b"").strip().partition(b" ")[0].decode("latin-1")
+        if cursor.is_moment(contents) and not is_stamp_shape(first_word):
+            handles.append(handle)
+    return handles

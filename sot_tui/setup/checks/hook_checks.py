@@ -1,4 +1,7 @@
-"""Checks of an agent's hooks, and of the doors that they open, by its settings; `doctor --try` proves it."""
+"""`doctor`'s checks of each agent's hooks, and of how it can be answered and messaged.
+
+These only read the agent's settings. `doctor --try` tests a real session.
+"""
 
 from __future__ import annotations
 
@@ -23,18 +26,18 @@ if TYPE_CHECKING:
 
 
 class Hooks(NamedTuple):
-    """How an agent's settings stand to the hooks it is to run."""
+    """How many of sot-tui's hooks are installed in one agent's settings."""
 
     agent: str
     path: str
-    """Its settings file."""
+    """The agent's settings file."""
     here: bool
-    """Whether the agent has a folder here at all."""
+    """Whether the agent's config folder exists."""
     missing: int = 0
-    """How many of our entries do not stand there as an install would put them."""
+    """How many of our hook entries are missing or differ from what `install` would write."""
     total: int = 0
     fault: str = ""
-    """Why the settings say nothing."""
+    """Why the settings could not be read."""
 
 
 def check(subject: Subject) -> list[Finding]:
@@ -42,36 +45,43 @@ def check(subject: Subject) -> list[Finding]:
     home = subject.home
     findings = []
     for table in SHIPPED.values():
-        each = [(target, _hooks(home, target)) for target in install_targets.of(table, os.environ) if table.hooks]
-        judged = [_of_hooks(home, target, hooks) for target, hooks in each if hooks.here or table in IN_CONTRACT]
-        findings += [one for some in judged for one in some]
-        if each[0][1].here if each else program.on_path(table.program, os.environ):
+        accounts = [(target, _hooks(home, target)) for target in install_targets.of(table, os.environ) if table.hooks]
+        per_account = [
+            _of_hooks(home, target, hooks) for target, hooks in accounts if hooks.here or table in IN_CONTRACT
+        ]
+        findings += [finding for group in per_account for finding in group]
+        if accounts[0][1].here if accounts else program.on_path(table.program, os.environ):
             rules = os.path.isfile(f"{table.folder_in(os.environ)}/{table.sandbox_rules}")
-            run = not each or judged[0][0].level is Level.OK
-            findings.append(of_doors(table, hooks=run, rules=rules))
+            has_hooks = not accounts or per_account[0][0].level is Level.OK
+            findings.append(of_doors(table, hooks=has_hooks, rules=rules))
             findings += start_checks.check_start(home, table, os.environ)
-            findings += [one for target, hooks in each if hooks.here for one in start_checks.check_plugin(home, target)]
+            findings += [
+                finding
+                for target, hooks in accounts
+                if hooks.here
+                for finding in start_checks.check_plugin(home, target)
+            ]
     return findings + start_checks.check_sessions(home, os.environ)
 
 
-def of_hooks(found: Hooks) -> Finding:
-    """Judge whether an agent runs our hooks; a session without them says nothing of its state by itself."""
-    what = f"hooks of {found.agent}"
-    if not found.here:
+def of_hooks(status: Hooks) -> Finding:
+    """Report whether an agent's hooks are installed. Without them its sessions do not report their state."""
+    what = f"hooks of {status.agent}"
+    if not status.here:
         return Finding(
-            Level.OK, what, f"{found.agent} is not installed: there is no {os.path.dirname(found.path)}", quiet=True
+            Level.OK, what, f"{status.agent} is not installed: there is no {os.path.dirname(status.path)}", quiet=True
         )
-    if found.fault:
-        return Finding(Level.FAULT, what, found.fault, f"${{EDITOR:-vi}} {word(found.path)}")
-    if not found.missing:
-        return Finding(Level.OK, what, f"installed in {found.path}", quiet=True)
-    none = "not" if found.missing == found.total else f"only {found.total - found.missing} of {found.total}"
-    fact = f"{none} installed in {found.path}, so agents in other terminals may show no state"
+    if status.fault:
+        return Finding(Level.FAULT, what, status.fault, f"${{EDITOR:-vi}} {word(status.path)}")
+    if not status.missing:
+        return Finding(Level.OK, what, f"installed in {status.path}", quiet=True)
+    amount = "not" if status.missing == status.total else f"only {status.total - status.missing} of {status.total}"
+    fact = f"{amount} installed in {status.path}, so agents in other terminals may show no state"
     return Finding(Level.WARN, what, fact, SETUP)
 
 
 def of_doors(table: Table, *, hooks: bool, rules: bool) -> Finding:
-    """Judge the doors of an agent that is here; `hooks` says whether it runs ours."""
+    """Describe how an installed agent can be answered and messaged. `hooks` is whether it runs our hooks."""
     fact, step = table.doors if hooks else table.closed_doors, ""
     if table.sandbox_rules and not rules:
         fact, step = f"{fact}; its sandbox blocks the message commands", SANDBOX_STEP
@@ -79,14 +89,17 @@ def of_doors(table: Table, *, hooks: bool, rules: bool) -> Finding:
 
 
 def _of_hooks(home: Home, target: Target, hooks: Hooks) -> list[Finding]:
-    """Judge whether the hooks of one account run, and then the files that go with them."""
-    found = of_hooks(hooks)._replace(what=f"hooks of {target.name}")
+    """Check that one account's hooks are installed and enabled, and then its skills and other files."""
+    finding = of_hooks(hooks)._replace(what=f"hooks of {target.name}")
     if not hooks.here:
-        return [found]
-    off = [Finding(Level.WARN, found.what, *one) for one in disabled_hooks.off(home, target.environ, target.table)]
-    if found.level is not Level.OK:
-        return [found, *off]
-    findings, what = off or [found], f"files of {target.name}"
+        return [finding]
+    disabled = [
+        Finding(Level.WARN, finding.what, *blocker)
+        for blocker in disabled_hooks.off(home, target.environ, target.table)
+    ]
+    if finding.level is not Level.OK:
+        return [finding, *disabled]
+    findings, what = disabled or [finding], f"files of {target.name}"
     for name, path in target.files().items():
         try:
             is_stale = skills.standing(home, path, name) in {skills.Skill.MISSING, skills.Skill.OTHER}
@@ -99,16 +112,16 @@ def _of_hooks(home: Home, target: Target, hooks: Hooks) -> list[Finding]:
 
 
 def _hooks(home: Home, target: Target) -> Hooks:
-    """Return how an agent's settings stand to our hooks, by the table and the reader that an install goes by."""
+    """Count the hooks missing from an account's settings, by the same rules that `install` uses."""
     agent, path = target.table.key, target.path
-    found = Hooks(agent, path, probes.entry_at(home, target.folder).mode is not None, total=len(target.table.hooks))
-    if not found.here:
-        return found
+    status = Hooks(agent, path, probes.entry_at(home, target.folder).mode is not None, total=len(target.table.hooks))
+    if not status.here:
+        return status
     notify = notifier.target(home, os.environ) is not None
     try:
-        there = hook_settings.read(home, path).settings
-        missing = hook_entries.missing(there, agent, hook_settings.program(os.environ), notify=notify)
-        found = found._replace(total=len(hook_entries.required(there, agent, notify=notify)))
+        current = hook_settings.read(home, path).settings
+        missing = hook_entries.missing(current, agent, hook_settings.program(os.environ), notify=notify)
+        status = status._replace(total=len(hook_entries.required(current, agent, notify=notify)))
     except SotError as error:
-        return found._replace(fault=error.sentence)
-    return found._replace(missing=len(missing))
+        return status._replace(fault=error.sentence)
+    return status._replace(missing=len(missing))

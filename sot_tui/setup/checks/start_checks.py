@@ -1,4 +1,4 @@
-"""Checks of what agents get from their start command, and of Claude Code's plugin."""
+"""`doctor`'s checks of the options that agents are started with, and of Claude Code's plugin."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _FALLBACK = "prompts are typed, and only into agents started here"
 
 
 def check_start(home: Home, table: Table, environ: Mapping[str, str]) -> list[Finding]:
-    """Say what an agent gets when it is started here, or what it falls back to."""
+    """Report the hooks, skills and plugins that an agent gets when sot-tui starts it, or why it cannot get them."""
     what, summary = f"{table.name} started here", start_options.of(table).summary
     if why := plugin.why_no_module(home, table, environ):
         return [Finding(Level.WARN, what, f"{why}, so {_FALLBACK}", f"{table.program} update")]
@@ -30,13 +30,13 @@ def check_start(home: Home, table: Table, environ: Mapping[str, str]) -> list[Fi
 
 
 def check_sessions(home: Home, environ: Mapping[str, str]) -> list[Finding]:
-    """Name the running sessions in which the plugin's module is not connected."""
+    """Warn about running sessions whose plugin is not connected."""
     step = "restart that agent; if it runs in another terminal, first run sot-tui setup"
     return [Finding(Level.WARN, "prompts", problem, step) for problem in plugin_state.problems(home, environ)]
 
 
 def check_plugin(home: Home, target: Target) -> list[Finding]:
-    """Say whether an account's sessions in other terminals load the current plugin."""
+    """Report whether an account has the current plugin, which its sessions in other terminals load."""
     if not plugin.is_for(target.table):
         return []
     what, folder = f"plugin of {target.name}", f"{target.folder}/{plugin.INSTALL_FOLDER}"

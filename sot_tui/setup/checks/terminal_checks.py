@@ -1,4 +1,4 @@
-"""Checks of the person's terminal: colours, signs, clipboard and size."""
+"""`doctor`'s checks of the user's terminal: colours, symbols, clipboard and size."""
 
 from __future__ import annotations
 
@@ -15,97 +15,94 @@ if TYPE_CHECKING:
 
 _ASK_TMUX = ("tmux", "show-options", "-sv", "set-clipboard")
 SMALLEST, SMALL = (50, 16), (80, 24)
-"""Columns and lines below which the dashboard has no room, and from which it has all of it."""
+"""In (columns, lines): the dashboard's minimum size, and the size that its full layout needs."""
 
 
 class Terminal(NamedTuple):
-    """The terminal that the dashboard would draw on, by what the environment says."""
+    """The capabilities of the terminal that the dashboard would run in."""
 
     there: bool
-    """Whether one of the three streams is a terminal."""
+    """Whether stdin, stdout or stderr is a terminal."""
     term: str = ""
     true_colour: bool = False
     no_colour: bool = False
     utf8: bool = False
     size: tuple[int, int] | None = None
-    """Columns and lines; None when it could not be asked."""
+    """(columns, lines); None if the size could not be read."""
     clipboard: str = ""
-    """What the tmux around it says of `set-clipboard`; empty without one, or where it says nothing."""
+    """The `set-clipboard` option of the enclosing tmux; empty outside tmux or if it cannot be read."""
 
 
 def check(subject: Subject) -> list[Finding]:
-    """Check the terminal that this command runs in."""
     return list(of_terminal(_terminal(), ascii_signs=subject.settings.switch("ascii")))
 
 
-def of_terminal(seen: Terminal, *, ascii_signs: bool) -> tuple[Finding, ...]:
-    """Judge the terminal: that there is one, its colours, its signs, whether tmux lets a copy out, its size."""
-    if not seen.there:
+def of_terminal(terminal: Terminal, *, ascii_signs: bool) -> tuple[Finding, ...]:
+    if not terminal.there:
         return (Finding(Level.OK, "terminal", "none here, so colours, symbols and size were not checked", quiet=True),)
-    if seen.term in {"", "dumb", "unknown"}:
-        fact = f"TERM is {seen.term!r}, so nothing can be drawn"
+    if terminal.term in {"", "dumb", "unknown"}:
+        fact = f"TERM is {terminal.term!r}, so nothing can be drawn"
         return (Finding(Level.FAULT, "terminal", fact, "export TERM=xterm-256color"),)
     return (
-        Finding(Level.OK, "terminal", seen.term),
-        Finding(Level.OK, "colours", _colours(seen)),
-        _signs(seen, ascii_signs=ascii_signs),
-        *_clipboard(seen),
-        _size(seen),
+        Finding(Level.OK, "terminal", terminal.term),
+        Finding(Level.OK, "colours", _colours(terminal)),
+        _signs(terminal, ascii_signs=ascii_signs),
+        *_clipboard(terminal),
+        _size(terminal),
     )
 
 
-def _colours(seen: Terminal) -> str:
-    if seen.no_colour:
+def _colours(terminal: Terminal) -> str:
+    if terminal.no_colour:
         return "none, as NO_COLOR asks: each state also has a shape and a word"
-    if seen.true_colour:
+    if terminal.true_colour:
         return "16 million"
-    if "256" in seen.term:
+    if "256" in terminal.term:
         return "256"
     return "16: each state also has a shape and a word"
 
 
-def _signs(seen: Terminal, *, ascii_signs: bool) -> Finding:
+def _signs(terminal: Terminal, *, ascii_signs: bool) -> Finding:
     if ascii_signs:
         return Finding(Level.OK, "signs", "ASCII, as the settings ask")
-    if seen.utf8:
+    if terminal.utf8:
         return Finding(Level.OK, "signs", "UTF-8")
     fact = "the locale is not UTF-8, so symbols and lines may look wrong"
     return Finding(Level.WARN, "signs", fact, "export LC_ALL=C.UTF-8")
 
 
-def _clipboard(seen: Terminal) -> tuple[Finding, ...]:
-    if seen.clipboard in {"external", "off"}:
-        fact = f"tmux has set-clipboard {seen.clipboard}, so it drops what is copied in the dashboard"
+def _clipboard(terminal: Terminal) -> tuple[Finding, ...]:
+    if terminal.clipboard in {"external", "off"}:
+        fact = f"tmux has set-clipboard {terminal.clipboard}, so it drops what is copied in the dashboard"
         return (Finding(Level.WARN, "clipboard", fact, "tmux set -s set-clipboard on"),)
-    return (Finding(Level.OK, "clipboard", "tmux passes on what is copied"),) if seen.clipboard == "on" else ()
+    return (Finding(Level.OK, "clipboard", "tmux passes on what is copied"),) if terminal.clipboard == "on" else ()
 
 
-def _size(seen: Terminal) -> Finding:
-    if seen.size is None:
+def _size(terminal: Terminal) -> Finding:
+    if terminal.size is None:
         return Finding(Level.WARN, "size", "could not be read", "stty size")
-    told = f"{seen.size[0]}x{seen.size[1]}"
-    if seen.size[0] < SMALLEST[0] or seen.size[1] < SMALLEST[1]:
-        fact = f"{told} is too small: the dashboard needs {SMALLEST[0]}x{SMALLEST[1]}"
+    size = f"{terminal.size[0]}x{terminal.size[1]}"
+    if terminal.size[0] < SMALLEST[0] or terminal.size[1] < SMALLEST[1]:
+        fact = f"{size} is too small: the dashboard needs {SMALLEST[0]}x{SMALLEST[1]}"
         return Finding(Level.WARN, "size", fact, "stty size")
-    if seen.size[0] < SMALL[0] or seen.size[1] < SMALL[1]:
-        return Finding(Level.OK, "size", f"{told}: narrow layout; the full one needs {SMALL[0]}x{SMALL[1]}")
-    return Finding(Level.OK, "size", told)
+    if terminal.size[0] < SMALL[0] or terminal.size[1] < SMALL[1]:
+        return Finding(Level.OK, "size", f"{size}: narrow layout; the full one needs {SMALL[0]}x{SMALL[1]}")
+    return Finding(Level.OK, "size", size)
 
 
 def _terminal() -> Terminal:
-    """Return what the environment and the kernel say of the terminal."""
-    open_on = [descriptor for descriptor in (1, 2, 0) if os.isatty(descriptor)]
+    tty_fds = [descriptor for descriptor in (1, 2, 0) if os.isatty(descriptor)]
     term = os.environ.get("TERM", "")
     size: tuple[int, int] | None = None
-    if open_on:
+    if tty_fds:
         with suppress(OSError):
-            size = (*os.get_terminal_size(open_on[0]),)
+            size = (*os.get_terminal_size(tty_fds[0]),)
     return Terminal(
-        bool(open_on),
+        bool(tty_fds),
         term,
         true_colour=os.environ.get("COLORTERM", "") in {"truecolor", "24bit"} or term.endswith("-direct"),
         no_colour=bool(os.environ.get("NO_COLOR")),
         utf8=speaks_utf8(os.environ),
         size=size,
-        clipboard=runner.output_of(_ASK_TMUX, 2.0) if open_on and os.environ.get("TMUX") else "",
+        clipboard=runner.output_of(_ASK_TMUX, 2.0) if tty_fds and os.environ.get("TMUX") else "",
     )

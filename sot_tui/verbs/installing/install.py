@@ -1,6 +1,7 @@
-"""`sot-tui install`: put the script names into the comm home's `bin/` (LAY-02, UPG-02).
+"""`sot-tui install`: write the `comm-*.sh` scripts to the comm home's `bin/` (LAY-02, UPG-02).
 
-The wake line and the habits of sessions name `comm-poll.sh` and its like; each of them runs the verb of this client.
+The wake prompt tells agents to run `comm-poll.sh`, and agents use the other scripts out of habit. Each one runs the
+matching sot-tui verb.
 """
 
 from __future__ import annotations
@@ -28,37 +29,37 @@ you pass --no-steward, and never replaces another program of that name.
 
 
 def main(argv: list[str]) -> int:
-    """Install, and say what was written; the exit code is 0, 1 (another install stands there, or a fault) or 2."""
-    given = options.read(argv, USAGE)
-    if given.stray:
-        return misused(USAGE, f"sot-tui install: {given.stray}")
-    if {"--steward", "--no-steward"} <= given.values.keys():
+    """Install the scripts. Exit with 1 on an error or if another client's are in the way, and 2 on a usage error."""
+    args = options.read(argv, USAGE)
+    if args.stray:
+        return misused(USAGE, f"sot-tui install: {args.stray}")
+    if {"--steward", "--no-steward"} <= args.values.keys():
         return misused(USAGE, "sot-tui install: give --steward or --no-steward, not both")
-    steward = given.has("--steward") or (False if given.has("--no-steward") else None)
+    steward = args.has("--steward") or (False if args.has("--no-steward") else None)
     home = home_here()
     if steward and (other := _other_steward(f"{home.path}/bin")):
         tell(f"sot-tui install: {other} is another program of that name and would be hidden; nothing was written")
         return Exit.FAILED
     try:
-        done = scripts.install(home, probes.release(), force=given.has("--force"), steward=steward)
+        result = scripts.install(home, probes.release(), force=args.has("--force"), steward=steward)
     except SotError as error:
         return failed(f"sot-tui install: {error.sentence}")
-    if done.written:
-        answer(f"wrote {len(done.written)} of {done.total} scripts to {done.folder}")
+    if result.written:
+        answer(f"wrote {len(result.written)} of {result.total} scripts to {result.folder}")
     else:
-        answer(f"all {done.total} scripts are already in {done.folder}")
-    if done.removed:
-        answer(f"removed scripts that are no longer needed: {', '.join(done.removed)}")
-    if done.folder not in os.environ.get("PATH", "").split(os.pathsep):
-        tell(f'  so that agents find them, add it to PATH: export PATH="{done.folder}:$PATH"')
-    name, found = program.of_the_scripts(os.environ)
-    if not found:
+        answer(f"all {result.total} scripts are already in {result.folder}")
+    if result.removed:
+        answer(f"removed scripts that are no longer needed: {', '.join(result.removed)}")
+    if result.folder not in os.environ.get("PATH", "").split(os.pathsep):
+        tell(f'  so that agents find them, add it to PATH: export PATH="{result.folder}:$PATH"')
+    name, resolved = program.of_the_scripts(os.environ)
+    if not resolved:
         tell(f"  they run {name}, which is not on your PATH: {program.to_link(os.environ)}")
     return Exit.OK
 
 
 def _other_steward(folder: str) -> str:
-    """Return the `steward` that a shell would run here but for ours, which must not stand before it; empty for none."""
+    """Return the path of another `steward` on PATH, which ours must not shadow; "" if there is none."""
     path = os.environ.get("PATH", os.defpath).split(os.pathsep)
-    others = os.pathsep.join(each for each in path if os.path.realpath(each) != os.path.realpath(folder))
+    others = os.pathsep.join(entry for entry in path if os.path.realpath(entry) != os.path.realpath(folder))
     return program.on_path(scripts.STEWARD, {"PATH": others})

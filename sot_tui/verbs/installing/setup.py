@@ -38,11 +38,11 @@ Exits with 1 if you decline, or if an agent's files could not be read or changed
 
 
 def main(argv: list[str]) -> int:
-    """Preview, ask and apply; the exit code is 0, 1 (declined, or something failed) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    if given.stray or (given.has("--yes") and given.has("--dry-run")):
-        return misused(USAGE, f"sot-tui setup: {given.stray or 'give --yes or --dry-run, not both'}")
-    home, removes = home_here(), given.has("--remove")
+    """Preview, confirm and apply the setup. Exit with 1 if declined or anything failed, and 2 on a usage error."""
+    args = options.read(argv, USAGE)
+    if args.stray or (args.has("--yes") and args.has("--dry-run")):
+        return misused(USAGE, f"sot-tui setup: {args.stray or 'give --yes or --dry-run, not both'}")
+    home, removes = home_here(), args.has("--remove")
     if not removes:
         program.refuse_cache(os.environ)
         if not install_targets.present(os.environ):
@@ -51,9 +51,9 @@ def main(argv: list[str]) -> int:
     plan = other_terminals.plan(home, os.environ, remove=removes, notify=notify)
     say(_preview(plan))
     tell(*plan.problems)
-    if plan.is_empty or given.has("--dry-run"):
+    if plan.is_empty or args.has("--dry-run"):
         return Exit.FAILED if plan.problems else Exit.OK
-    if not given.has("--yes"):
+    if not args.has("--yes"):
         if not (os.isatty(0) and os.isatty(1)):
             return failed("sot-tui setup: nothing was changed; add --yes to go ahead without a terminal")
         say("Go ahead? [y/N] ")
