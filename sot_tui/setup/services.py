@@ -310,10 +310,10 @@ def _variables(disk: Disk, service_file: Service, text: str) -> tuple[Mapping[st
         from xml.parsers.expat import ExpatError  # noqa: PLC0415
 
         try:
-            said = plistlib.loads(text.encode("utf-8", "surrogateescape")).get("EnvironmentVariables", {})
+            table = plistlib.loads(text.encode("utf-8", "surrogateescape")).get("EnvironmentVariables", {})
         except (ValueError, AttributeError, ExpatError, plistlib.InvalidFileException):
             return {}, False
-        return {str(name): str(value) for name, value in said.items()} if isinstance(said, dict) else {}, False
+        return {str(name): str(value) for name, value in table.items()} if isinstance(table, dict) else {}, False
     import shlex  # noqa: PLC0415  (only `service` and `doctor` need it)
 
     variables: dict[str, str] = {}
@@ -327,7 +327,7 @@ def _variables(disk: Disk, service_file: Service, text: str) -> tuple[Mapping[st
         elif key == "Environment":
             with suppress(ValueError):  # systemd reports the syntax error itself
                 pairs = (word.partition("=") for word in shlex.split(value))
-                variables |= {name: said.replace("%%", "%") for name, _, said in pairs}
+                variables |= {name: setting.replace("%%", "%") for name, _, setting in pairs}
     return variables, has_env_file
 
 

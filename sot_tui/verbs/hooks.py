@@ -182,9 +182,9 @@ def _uninstall(home: Home, target: Target, notify: bool, *, usage: bool) -> Exit
     if notify or usage:
         return Exit.OK
     for name, file in target.files().items():
-        found = skills.uninstall(home, file, name)
-        if found is not Skill.MISSING:
-            answer(f"  {_called(name)} {found.value if found is Skill.FOREIGN else 'was removed'}: {file}")
+        state = skills.uninstall(home, file, name)
+        if state is not Skill.MISSING:
+            answer(f"  {_called(name)} {state.value if state is Skill.FOREIGN else 'was removed'}: {file}")
     return Exit.OK
 
 
