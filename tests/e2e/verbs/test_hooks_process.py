@@ -39,6 +39,7 @@ GOOD: dict[str, dict[str, Any]] = {
     "after-tool": {"tool_name": "Bash"},
     "tool-failed": {"tool_name": "Bash"},
     "watch": {"source": "startup"},
+    "form": {"hook_event_name": "Elicitation"},
     "bell": {},
 }
 
@@ -434,7 +435,7 @@ def test_notifiers_hooks_when_asked_for_or_a_topic_is_configured_then_they_stand
     assert agents.run("hooks", "status", "--notify")[1].count(b"  missing: ") == 3
     code, out, err = agents.run("hooks", "install", "--notify")
     assert (code, err) == (0, b"")
-    assert f"Claude Code: 14 hooks installed in {settings}".encode() in out
+    assert f"Claude Code: 15 hooks installed in {settings}".encode() in out
     assert b"for notifications, set STEWARD_NTFY_URL or STEWARD_NTFY_URL_FILE" in out
     assert b"its hooks cannot send phone notifications" in out
     eight = settings.read_bytes()
@@ -448,10 +449,10 @@ def test_notifiers_hooks_when_asked_for_or_a_topic_is_configured_then_they_stand
     assert agents.run("hooks", "status")[0] == 1
     shown = json.loads(agents.run("hooks", "status", "--json")[1])["agents"][0]
     assert (shown["hooks"], [(one["event"], one["verb"]) for one in shown["missing"]]) == (
-        14,
+        15,
         [("Stop", "hook"), ("Notification", "notify"), ("SessionEnd", "notify")],
     )
-    assert b"only 11 of 14 installed in" in agents.run("doctor")[1]
+    assert b"only 12 of 15 installed in" in agents.run("doctor")[1]
     code, out, _ = agents.run("hooks", "install")
     assert (code, b"for notifications, set" in out, settings.read_bytes()) == (0, False, eight)
     assert agents.run("hooks", "uninstall")[0] == 0
@@ -514,7 +515,7 @@ def test_newcomer_when_the_pages_three_commands_are_typed_then_a_push_comes_and_
         ran = subprocess.run(["sh", "-ec", script], env=env, cwd=agents.work, capture_output=True, check=False)
     assert (ran.returncode, ran.stderr) == (0, b"")
     assert ran.stdout.startswith(b"delivered: the server answered 200\nClaude Code: ")
-    assert b"\nClaude Code: 14 hooks installed in " in ran.stdout
+    assert b"\nClaude Code: 15 hooks installed in " in ran.stdout
     assert len(topic.got) == 1
 
 

@@ -286,7 +286,7 @@ def test_doctor_when_no_row_would_outlive_the_daemon_then_a_fault_with_the_very_
     assert said(stand=Stand.OLDER)[0][2] == "sot-tui service install"
     assert said(enabled=True, lingers=False)[1] == (
         Level.WARN,
-        "off, so the daemon, and what it started, ends with your last logout",
+        "linger is off, so the daemon and its agents end at your last logout",
         "loginctl enable-linger",
     )
     assert said(lingers=True)[1][0] is Level.OK
