@@ -571,9 +571,9 @@ async def test_record_when_it_is_damaged_then_nothing_is_started_and_it_is_told_
         assert now(rows).phase is Phase.UNREACHABLE
         await until(lambda: rows.said)  # type: ignore[attr-defined]
         await asyncio.sleep(2.5)  # one look and more
-        assert [line for line in rows.said if "run.json is damaged" in line] == rows.said  # type: ignore[attr-defined]
+        assert [line for line in rows.said if "run.json could not be read: it is damaged" in line] == rows.said  # type: ignore[attr-defined]
         assert len(rows.said) == 1  # type: ignore[attr-defined]
-        assert "run.json is damaged" in now(rows).activation_error
+        assert "run.json could not be read: it is damaged" in now(rows).activation_error
         assert capsules(row) == []
 
 
