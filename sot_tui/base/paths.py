@@ -61,6 +61,10 @@ def set_aside_file(environ: Mapping[str, str]) -> str:
     return f"{own_state(environ)}/aside.json"
 
 
+def away_file(environ: Mapping[str, str]) -> str:
+    return f"{own_state(environ)}/away"
+
+
 def wakes_file(environ: Mapping[str, str]) -> str:
     """Return the path of the file that records why rows are not being woken."""
     return f"{own_state(environ)}/wakes.json"

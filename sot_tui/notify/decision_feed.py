@@ -157,6 +157,7 @@ def _words(decision: Decided) -> tuple[str, bool]:
     harness, event, reason, title = (
         visible(field, _WORD_CHARS) for field in (decision.harness, decision.event, decision.reason, decision.title)
     )
+    reason = reason.replace("root completion", "turn finished")  # the protocol's term stays in the log
     subject = f"“{title}”" if title else f"{harness} {event}"
     match decision.came:
         case Came.UNPUSHED:
@@ -175,4 +176,4 @@ def _words(decision: Decided) -> tuple[str, bool]:
         case Came.OVER_LIMIT:
             return f"{subject} will come in a digest, to stay within the server's limit ({reason})", True
         case Came.SENT:
-            return f"{subject} was sent ({reason})", True
+            return f"{subject} was pushed ({reason})", True

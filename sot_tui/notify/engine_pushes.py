@@ -48,7 +48,7 @@ REASONS = {
     NEED: "a need that no hook tells of",
     FINISHED: "a finished turn that no hook tells of",
     ASKED: "a request that waits for you",
-    TAPPED: "what came of a button",
+    TAPPED: "the result of your tap",
     LIMITED: "held back by the server's limit",
     TEST: "asked for as a test",
 }

@@ -186,7 +186,7 @@ async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_sto
         decided("silent", "continuation")
         decided("send", "root completion", "Api\x1b[2J")
         decided("send", "root completion (send failed)", "Docs")
-        await until_said(one, "“Docs” was not delivered (root completion)")
+        await until_said(one, "“Docs” was not delivered (turn finished)")
         lines = [each for each in (await one.do(ReadEvents())).lines if each.what in {What.PUSH, What.UNPUSHED}]
         # At the moment of the decision, by which it is the same line in the log of every engine.
         moments = [decisions.moment(each["time"]) for each in log()[1:]]
@@ -195,8 +195,8 @@ async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_sto
         assert kept in open_files()
         assert [(each.what, each.good, each.text) for each in lines] == [
             (What.UNPUSHED, True, "claude-code Stop: no push (continuation)"),
-            (What.PUSH, True, "“Api␛[2J” was sent (root completion)"),
-            (What.PUSH, False, "“Docs” was not delivered (root completion)"),
+            (What.PUSH, True, "“Api␛[2J” was pushed (turn finished)"),
+            (What.PUSH, False, "“Docs” was not delivered (turn finished)"),
         ]
     assert kept not in open_files()
 
@@ -443,7 +443,7 @@ async def test_quiet_hours_when_the_settings_change_then_they_count_without_a_re
         assert topic.got == []
         set_up("")
         await until(lambda: topic.got, "the digest")
-        await until_said(one, "was sent (quiet hours are over)")
+        await until_said(one, "was pushed (quiet hours are over)")
     assert [each.headers["title"].partition(" · ")[0] for each in topic.got] == ["2 pushes held back in quiet hours"]
 
 
@@ -467,7 +467,7 @@ async def test_decisions_when_the_engine_only_looks_then_they_are_told_there_too
         assert one.fleet.stance is not Stance.HOST
         notice = Notice("T", "b", "info")
         assert decision_log.append_own(home, base, engine_pushes.MAIL, notice, Sent(delivered=True))
-        await until_said(one, "“T” was sent (mail to the operator)")
+        await until_said(one, "“T” was pushed (mail to the operator)")
 
 
 async def test_engine_when_it_hands_over_to_a_daemon_then_that_serves_and_tells_nothing_twice(

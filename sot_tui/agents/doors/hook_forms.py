@@ -117,7 +117,10 @@ def _edit_form(
 def _plan_form(event: Mapping[str, Any], tool_input: Mapping[str, Any], dialog: Dialog) -> Form:
     form = _permission(claude.TABLE.key, event, "the plan", {}, dialog)
     plan = as_text(tool_input.get("plan")).strip("\n")
-    lines = ("Ready to code?" if plan else "Exit plan mode?", *spelled({**tool_input, "plan": None}))
+    lines = (
+        "Ready to code?" if plan else "Exit plan mode?",
+        *spelled({**tool_input, "plan": None, "planFilePath": None}),
+    )
     if not plan:
         return form._replace(title="approve leaving plan mode", lines=lines)
     body = plan.split("\n")

@@ -18,7 +18,7 @@ BACK = "you are back: every agent shows its dialogs in its terminal"
 
 async def load(core: Core) -> None:
     """Load the stored away mode into the fleet."""
-    core.update(away=await core.run("desk", lambda: os.path.exists(_path(core))))
+    core.update(away=await core.run("desk", lambda: os.path.exists(paths.away_file(core.environ))))
 
 
 async def say(core: Core, *, away: bool) -> Outcome:
@@ -27,17 +27,13 @@ async def say(core: Core, *, away: bool) -> Outcome:
     def write() -> None:
         paths.make_own_state(core.home.disk, core.environ)
         with suppress(FileNotFoundError):
-            core.home.disk.unlink(_path(core))
+            core.home.disk.unlink(paths.away_file(core.environ))
         if away:
-            core.home.disk.put(_path(core), b"")
+            core.home.disk.put(paths.away_file(core.environ), b"")
 
     try:
         await core.run("desk", write)
     except OSError as error:
-        return Outcome(good=False, sentence=f"{_path(core)} could not be written: {error.strerror}")
+        return Outcome(good=False, sentence=f"{paths.away_file(core.environ)} could not be written: {error.strerror}")
     core.update(away=away)
     return Outcome(good=True, sentence=AWAY if away else BACK)
-
-
-def _path(core: Core) -> str:
-    return f"{paths.own_state(core.environ)}/away"

@@ -34,6 +34,7 @@ _STYLES = {role: Style(color=f"color({number})") for number, role in enumerate(_
 """The renderer needs real colours. These stand in for the theme's variables, so the result suits every theme."""
 _VARIABLES = {_STYLES[role].color: variable for role, variable in _COLOURS.items()}
 _FENCE = re.compile(r"^ *(?:```+|~~~+)([\w+#-]+) *$", re.MULTILINE)
+_ITEM_NUMBER = re.compile(r" +\d+ ")
 _LINK_DEFINITION = re.compile(r"^[\W\d]*\[[^\]]*\]:", re.MULTILINE)
 
 
@@ -42,11 +43,16 @@ def render(source: str, width: int) -> list[Content]:
     if _LINK_DEFINITION.search(source):
         return []
     lines = Renderer(Look(width + len(INDENT), 0, _STYLES), "").markdown(source)
-    rows = [Content.assemble(*((segment.text, _style(segment)) for segment in line)).rstrip() for line in lines]
+    rows = [Content.assemble(*((_text(segment), _style(segment)) for segment in line)).rstrip() for line in lines]
     languages = "".join(filter(_is_language, _FENCE.findall(source)))
     written = _characters("".join(map(show.paragraph, source.split("\n"))))
     hidden = written - _characters("".join(row.plain for row in rows)) - _characters(languages)
     return [] if hidden else rows
+
+
+def _text(segment: Segment) -> str:
+    """Give a list item's number its dot back, so that a step of the plan does not look like an answer."""
+    return f"{segment.text[1:-1]}. " if _ITEM_NUMBER.fullmatch(segment.text) else segment.text
 
 
 def _characters(text: str) -> Counter[str]:

@@ -44,6 +44,9 @@ def check(subject: Subject) -> list[Finding]:
     socket, ping_error = endpoints.own_socket(home, os.environ), probes.silence_of(home, host, local.endpoint)
     pid = daemon_lock.holder(home, os.environ).pid if ping_error and local.endpoint == f"unix:{socket}" else ""
     findings.append(of_daemon(local.endpoint, local.notes, ping_error, pid))
+    if not local.endpoint and os.path.exists(paths.away_file(os.environ)):
+        fact = "you are away, but no daemon runs, so no request reaches your phone with buttons"
+        findings.append(Finding(Level.WARN, "away", fact, "sotd run"))
     if not ping_error:
         findings += of_version(versions.running(home, os.environ, host, local.endpoint), about.version())
     if not os.environ.get("SOT_SELF_HOST"):

@@ -267,6 +267,12 @@ def test_a_plan_is_rendered():
     assert not set(shown) & set("#`*")
 
 
+def test_a_plans_numbered_steps_keep_their_dots_and_so_differ_from_answers():
+    shown = "\n".join(rendered(100, **PLAN | {"lines": (*PLAN["lines"], "", "# Then", "1. Deploy", "2. Announce")}))
+    assert "1. Deploy" in shown
+    assert "2. Announce" in shown
+
+
 @pytest.mark.parametrize(
     "source",
     [

@@ -1,0 +1,20 @@
+"""`doctor` warns when away mode has lost its daemon."""
+
+import json
+import os
+from pathlib import Path
+
+from sot_tui.base import paths
+from sot_tui.verbs import doctor
+
+
+def test_doctor_when_away_and_no_daemon_runs_then_it_warns(capfd):
+    def away_levels():
+        doctor.main(["--json"])
+        return [item["level"] for item in json.loads(capfd.readouterr().out)["findings"] if item["what"] == "away"]
+
+    assert away_levels() == []
+    marker = Path(paths.away_file(os.environ))
+    marker.parent.mkdir(parents=True)
+    marker.touch()
+    assert away_levels() == ["warn"]
