@@ -1,1 +1,1 @@
-"""sot-tui: the screen from which a person runs many coding-agent sessions."""
+"""sot-tui: a terminal dashboard for running many coding agents."""

@@ -1,7 +1,7 @@
-"""The door: from the words of the command line to the verb, or to the dashboard when there are none.
+"""The `sot-tui` entry point: runs a subcommand, or opens the dashboard if none is given.
 
-Nothing is imported before it is called: a verb is started by every hook of every session, and pays for what stands
-here. Every fault that a verb lets through ends here as one sentence and an exit code, never as a traceback.
+Imports are deferred, because every hook of every session starts a subcommand and pays for them. An uncaught error
+becomes a one-line message and an exit code, never a traceback.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ VERBS = {
     "completion": "print the Tab completion script for bash, zsh or fish",
     "man": "show the manual",
 }
-"""The verbs, each a module of the same name in `verbs/` unless it is one of `ELSEWHERE`, and what each is for."""
+"""Each subcommand and its summary. Its module is in `verbs/`, unless listed in `EXTERNAL_MODULES`."""
 _FOLDERS = {
     "ask": "questions",
     "wait": "questions",
@@ -69,7 +69,7 @@ _FOLDERS = {
     "setup": "installing",
     "install": "installing",
 }
-"""The folders below `verbs` of those whose names do not say it."""
+"""The subpackage of `verbs` for subcommands whose name does not include it."""
 ELSEWHERE = {
     "screen": "sot_tui.engine.screen_verb",
     "record": "sot_tui.engine.record_verb",
@@ -77,45 +77,45 @@ ELSEWHERE = {
     "completion": "sot_tui.manual.completion",
     "man": "sot_tui.manual.man",
 }
-"""The verbs that no session calls, and that load what no session's may."""
+"""Subcommands that agents never run. They are outside `verbs/` because they need imports forbidden there."""
 
 NEVER_UPGRADE = {"hook", "notify", "notifyd", "prompt-channel", "session-start", "session-metadata", "status"}
 NEVER_UPGRADE |= {"completion", "man", "doctor", "info", "service", "screen"}
-"""The verbs that leave an older daemon alone: those that hooks and shells run, and those that only inspect."""
+"""Subcommands that never upgrade an older daemon: those run by hooks and shells, and those that only inspect."""
 
 READ_ONLY = "--readonly"
-"""What opens a dashboard that only looks."""
+"""The option that opens a read-only dashboard."""
 INTERRUPTED = 130
-"""Exit code after Ctrl-C, as shells have it."""
+"""The conventional shell exit code after Ctrl-C."""
 PIPE_CLOSED = 141
-"""Exit code when the reader of the output went away, as shells have it."""
+"""The conventional shell exit code for a broken pipe."""
 
 _NO_WINDOWS = "sot-tui: Windows is not supported; it runs on Linux and macOS, and in WSL on this machine"
-"""What is said at start where nothing here can work: no flock, no hard links' rules, no process tree that is read."""
+"""Windows lacks what sot-tui relies on: flock, POSIX hard link semantics and a readable process tree."""
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the command and return its exit code; `argv` are its words.
+    """Run the command line and return its exit code.
 
-    By default they are those of the process, which a verb then ends at once: nothing is left to be written by then, and
-    taking the interpreter down in good order costs a fifth of a whole verb. For the same reason a verb collects no
-    garbage while it runs.
+    Without `argv` it uses `sys.argv`, and a subcommand ends with `os._exit`: all output is written by then, and a
+    normal interpreter shutdown costs a fifth of a subcommand's run time. Garbage collection is disabled for the same
+    reason.
     """
     if argv is not None:
         return _answered(argv)
-    words = [*_called_as(sys.argv[0]), *sys.argv[1:]]
-    if not words or words == [READ_ONLY]:
-        return _answered(words)  # the dashboard runs long, and ends its threads itself
+    args = [*_called_as(sys.argv[0]), *sys.argv[1:]]
+    if not args or args == [READ_ONLY]:
+        return _answered(args)  # the dashboard is long-running, and stops its own threads
     gc.disable()
-    code = _answered(words)
+    code = _answered(args)
     for stream in (sys.stdout, sys.stderr):
-        with suppress(AttributeError, OSError, ValueError):  # closed, or gone
+        with suppress(AttributeError, OSError, ValueError):  # closed or missing
             stream.flush()
     os._exit(code)
 
 
 def _called_as(program: str) -> list[str]:
-    """Return the verb that the name stands for under which this program was called: `comm-poll.sh` is `poll`."""
+    """Return the subcommand implied by the executable's name, such as `["poll"]` for `comm-poll.sh`."""
     if not os.path.basename(program).startswith("comm-"):
         return []
     from sot_tui.setup.scripts import verb_of
@@ -125,7 +125,7 @@ def _called_as(program: str) -> list[str]:
 
 
 def _answered(argv: list[str]) -> int:
-    """Run the command and turn whatever it lets through into a sentence and a code."""
+    """Run the command, and turn any exception into an error message and an exit code."""
     if os.name == "nt":
         print(_NO_WINDOWS, file=sys.stderr)
         return 1
@@ -134,23 +134,23 @@ def _answered(argv: list[str]) -> int:
         return _run(_as_utf8(argv))
     except KeyboardInterrupt:
         return INTERRUPTED
-    except Exception as error:  # noqa: BLE001  (the top of the process: a fault is one sentence, never a traceback)
+    except Exception as error:  # noqa: BLE001  (top level: print one line, never a traceback)
         return _fault(error)
 
 
-def _run(words: list[str]) -> int:
-    if not words or words == [READ_ONLY]:
-        return _dashboard(readonly=bool(words))
+def _run(args: list[str]) -> int:
+    if not args or args == [READ_ONLY]:
+        return _dashboard(readonly=bool(args))
     from sot_tui.verbs.shared.console import ask, say, tell
 
-    if words[0] == "help" and words[1:] and words[1] in VERBS:
-        words = [words[1], "--help"]
-    verb = words[0]
+    if args[0] == "help" and args[1:] and args[1] in VERBS:
+        args = [args[1], "--help"]
+    verb = args[0]
     if verb in VERBS:
-        # Called by name, so that nothing but the one verb is loaded.
+        # Import by name, so that only this subcommand is loaded.
         module = __import__(module_of(verb), fromlist=["main"])
-        text_after = module.text_after(words[1:]) if hasattr(module, "text_after") else None
-        if ask(words[1:], module.USAGE, text_after):
+        text_after = module.text_after(args[1:]) if hasattr(module, "text_after") else None
+        if ask(args[1:], module.USAGE, text_after):
             return 0
         if verb != "hook" and os.environ.get("CODEX_THREAD_ID"):
             from sot_tui.comm.home import home_here
@@ -158,9 +158,9 @@ def _run(words: list[str]) -> int:
 
             tell(*sandbox_notes(home_here(), os.environ, verb))
             before_verb(home_here(), os.environ, verb)
-        if verb not in NEVER_UPGRADE and (news := _upgrade_daemon()):
-            tell(f"sot-tui: {news}")
-        return int(module.main(words[1:]))
+        if verb not in NEVER_UPGRADE and (message := _upgrade_daemon()):
+            tell(f"sot-tui: {message}")
+        return int(module.main(args[1:]))
     if verb in {"-h", "--help", "help", "--help-all"}:
         from sot_tui.manual import overview
 
@@ -178,7 +178,7 @@ def _run(words: list[str]) -> int:
 
 
 def _upgrade_daemon() -> str | None:
-    """Replace an older daemon, and return what to say. The usual case costs one small read."""
+    """Replace an older daemon, and return a message for the user. The usual case costs one small read."""
     if os.environ.get("SOT_WORKSPACE_ID"):
         return None
     from sot_tui.base import about, paths
@@ -202,7 +202,6 @@ def _upgrade_daemon() -> str | None:
 
 
 def module_of(verb: str) -> str:
-    """Return the name of the module that is the verb."""
     verb = f"{_FOLDERS[verb]}.{verb}" if verb in _FOLDERS else verb
     return ELSEWHERE.get(verb, f"sot_tui.verbs.{verb.replace('worktree-', 'worktree.').replace('-', '_')}")
 
@@ -215,15 +214,15 @@ def _dashboard(*, readonly: bool) -> int:
         return 2
     import signal
 
-    # Until the dashboard takes its signals. A KeyboardInterrupt that falls into an import's callback would be dropped.
+    # Until the dashboard installs its own handlers. A KeyboardInterrupt raised in an import callback would be lost.
     signal.signal(signal.SIGINT, lambda *_: os._exit(INTERRUPTED))
-    gc.disable()  # until the first frame stands; what is loaded before it is no garbage
+    gc.disable()  # until the first frame is drawn; startup creates little garbage
     from sot_tui.base import crash_log, lean_imports
     from sot_tui.base.errors import Refused, SotError
     from sot_tui.setup.libraries import conflict
 
-    if why := conflict(pinned_only=True):
-        raise Refused(why)
+    if reason := conflict(pinned_only=True):
+        raise Refused(reason)
     try:
         lean_imports.for_dashboard()
         from sot_tui.screens.app import main as open_dashboard
@@ -255,41 +254,41 @@ def _fault(error: Exception) -> int:
         raise error
     from sot_tui.setup.libraries import conflict
 
-    why = conflict() or f"internal error: {type(error).__name__}: {error}"
-    tell(f"sot-tui: {why} (SOT_TRACEBACK=1 shows where)")
+    reason = conflict() or f"internal error: {type(error).__name__}: {error}"
+    tell(f"sot-tui: {reason} (SOT_TRACEBACK=1 shows where)")
     return 1
 
 
 def _reserve_standard_descriptors() -> None:
-    """Let no file that is opened later become stdin, stdout or stderr in the place of one that was closed.
+    """Open /dev/null on any closed standard descriptor, so that a file opened later cannot take its number.
 
-    Each is filled by something that cannot be written (stdin: that is empty), so that a closed stdout stays one.
+    It is opened read-only, so writing to a closed stdout still fails and a closed stdin is empty.
     """
     for descriptor in range(3):
         try:
             os.fstat(descriptor)
         except OSError:
-            # The lowest free descriptor is taken, which is this one, as those below it are filled.
+            # `os.open` uses the lowest free descriptor, which is this one.
             os.open(os.devnull, os.O_RDONLY)
             os.set_inheritable(descriptor, True)
 
 
-def _as_utf8(words: list[str]) -> list[str]:
-    """Return the words as the UTF-8 text that their bytes are; only other bytes are read by the locale."""
+def _as_utf8(args: list[str]) -> list[str]:
+    """Decode the arguments as UTF-8, falling back to the locale's encoding for invalid bytes."""
     if sys.getfilesystemencoding() == "utf-8":
-        return words
-    found = list(words)
-    for place, word in enumerate(words):
+        return args
+    decoded = list(args)
+    for index, arg in enumerate(args):
         with suppress(UnicodeError):
-            found[place] = os.fsencode(word).decode()
-    return found
+            decoded[index] = os.fsencode(arg).decode()
+    return decoded
 
 
-def _meant(word: str) -> str:
+def _meant(arg: str) -> str:
     from difflib import get_close_matches
 
-    close = get_close_matches(word, VERBS, n=1)
-    return f", perhaps '{close[0]}'" if close else ""
+    matches = get_close_matches(arg, VERBS, n=1)
+    return f", perhaps '{matches[0]}'" if matches else ""
 
 
 def _version() -> str:

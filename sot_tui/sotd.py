@@ -1,7 +1,7 @@
-"""The daemon's entry point, under the name by which clients look for it (docs/wire.md).
+"""The `sotd` entry point. Clients find the daemon by this name (docs/wire.md).
 
-Scripts start it for one line or one exchange, so the light commands load nothing but what they need; only `run` loads
-the engine. Standard output carries the answer alone, and what went wrong is one line on standard error.
+Scripts run it for single queries, so imports are deferred and only `run` loads the engine. Results go to stdout, and an
+error is one line on stderr.
 """
 
 from __future__ import annotations
@@ -98,30 +98,28 @@ Usage: sotd comm VERB [ARGS...]
 VERB is the script's name without comm- and .sh: sotd comm poll does what comm-poll.sh does.
 """,
 }
-"""The usage of each command."""
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the command and return its exit code; `argv` are its words.
+    """Run the command line and return its exit code.
 
-    By default they are those of the process, which a light command then ends at once, as the verbs do.
+    Without `argv` it uses `sys.argv`, and every command but `run` ends with `os._exit`, as in `cli.main`.
     """
     if argv is not None:
         return _answered(argv)
-    gc.disable()  # the daemon turns it on again, once it has loaded what it keeps
+    gc.disable()  # the daemon enables it again after its imports
     code = _answered(sys.argv[1:])
     if sys.argv[1:2] == ["run"]:
         return code
     for stream in (sys.stdout, sys.stderr):
-        with suppress(AttributeError, OSError, ValueError):  # closed, or gone
+        with suppress(AttributeError, OSError, ValueError):  # closed or missing
             stream.flush()
     os._exit(code)
 
 
-def _answered(words: list[str]) -> int:
-    """Run the command; whatever goes wrong is one line."""
+def _answered(args: list[str]) -> int:
     try:
-        return _run(words)
+        return _run(args)
     except KeyboardInterrupt:
         return 130
     except SotError as error:
@@ -137,106 +135,108 @@ def _answered(words: list[str]) -> int:
         return 1
 
 
-def _run(words: list[str]) -> int:
-    given = options.Given([], [], "")
-    if words and words[0] in _USAGES:
-        given = options.read(words[1:], _USAGES[words[0]], 0 if words[0] == "comm" else None)
-        if given.has("-h", "--help"):
-            say(_USAGES[words[0]])
+def _run(args: list[str]) -> int:
+    parsed = options.Given([], [], "")
+    if args and args[0] in _USAGES:
+        parsed = options.read(args[1:], _USAGES[args[0]], 0 if args[0] == "comm" else None)
+        if parsed.has("-h", "--help"):
+            say(_USAGES[args[0]])
             return 0
-        if given.wrong:
-            raise Misuse(given.wrong)
-        words = [words[0], *given.words]
-    return _command(words, given.values)
+        if parsed.wrong:
+            raise Misuse(parsed.wrong)
+        args = [args[0], *parsed.words]
+    return _command(args, parsed.values)
 
 
-def _command(words: list[str], values: dict[str, str]) -> int:
-    asked = {("topology", "relay-endpoint"): _relay_endpoint, ("--version",): _version}
-    if tuple(words) in asked and not values:
-        say(f"{asked[tuple(words)]()}\n")
+def _command(args: list[str], values: dict[str, str]) -> int:
+    queries = {("topology", "relay-endpoint"): _relay_endpoint, ("--version",): _version}
+    if tuple(args) in queries and not values:
+        say(f"{queries[tuple(args)]()}\n")
         return 0
-    match words:
-        case ["run", *more]:
-            return _daemon(more, values)
-        case ["comm", *more]:
-            return _comm(more)
-        case ["session-socket-path", *more] if len(more) <= 1:
-            say(endpoints.session_socket(home_here(), os.environ, (more or [endpoints.DEFAULT_LABEL])[0]) + "\n")
+    match args:
+        case ["run", *rest]:
+            return _daemon(rest, values)
+        case ["comm", *rest]:
+            return _comm(rest)
+        case ["session-socket-path", *rest] if len(rest) <= 1:
+            say(endpoints.session_socket(home_here(), os.environ, (rest or [endpoints.DEFAULT_LABEL])[0]) + "\n")
             return 0
         case ["stop" | "restart" | "moved", *_]:
-            return _upkeep(words)
-        case ["stdio-bridge", *more]:
-            return _bridge(more, values)
-        case ["topology", "plan", *more]:
-            return _plan(more, values)
+            return _upkeep(args)
+        case ["stdio-bridge", *rest]:
+            return _bridge(rest, values)
+        case ["topology", "plan", *rest]:
+            return _plan(rest, values)
         case [] | ["-h" | "--help" | "help"]:
             say(USAGE)
-            return 0 if words else 2
-    half = words[0] == "topology"
-    wrong = "topology is asked for relay-endpoint or for plan" if half else f"there is no command {' '.join(words)!r}"
-    raise Misuse(f"{wrong}; sotd --help lists them")
+            return 0 if args else 2
+    is_topology = args[0] == "topology"
+    message = (
+        "topology is asked for relay-endpoint or for plan" if is_topology else f"there is no command {' '.join(args)!r}"
+    )
+    raise Misuse(f"{message}; sotd --help lists them")
 
 
-def _comm(words: list[str]) -> int:
+def _comm(args: list[str]) -> int:
     from sot_tui import cli  # noqa: PLC0415  (no other command needs them)
     from sot_tui.setup.scripts import SCRIPTS  # noqa: PLC0415
 
     verbs = {script.removeprefix("comm-").removesuffix(".sh"): verb for script, verb in SCRIPTS.items()}
-    if not words or words[0] not in verbs:
-        wrong = f"comm has no command {words[0]!r}" if words else "comm needs a command"
-        raise Misuse(f"{wrong}; use one of {', '.join(verbs)}")
-    return cli.main([verbs[words[0]], *words[1:]])
+    if not args or args[0] not in verbs:
+        message = f"comm has no command {args[0]!r}" if args else "comm needs a command"
+        raise Misuse(f"{message}; use one of {', '.join(verbs)}")
+    return cli.main([verbs[args[0]], *args[1:]])
 
 
-def _daemon(left: list[str], values: dict[str, str]) -> int:
+def _daemon(extra: list[str], values: dict[str, str]) -> int:
     socket = typed_values.path(values.get("--socket", ""), os.environ)
-    if left or (socket and not socket.startswith("/")):
-        raise Misuse(f"unexpected word {left[0]}" if left else "the path of a socket is absolute")
-    from sot_tui.engine import daemon  # noqa: PLC0415  (the light commands load none of it)
+    if extra or (socket and not socket.startswith("/")):
+        raise Misuse(f"unexpected word {extra[0]}" if extra else "the path of a socket is absolute")
+    from sot_tui.engine import daemon  # noqa: PLC0415  (slow to import)
 
     return daemon.main(home_here(), socket, while_rows="--while-rows" in values, replace="--replace" in values)
 
 
-def _upkeep(words: list[str]) -> int:
-    from sot_tui.engine.upkeep import moving, restart  # noqa: PLC0415  (the light commands load none of it)
+def _upkeep(args: list[str]) -> int:
+    from sot_tui.engine.upkeep import moving, restart  # noqa: PLC0415  (slow to import)
 
-    match words:
+    match args:
         case ["stop"]:
             say(f"{restart.stop(home_here(), os.environ)}\n")
         case ["restart"]:
             say(f"{restart.restart(home_here(), os.environ)}\n")
-        case ["moved", *folders] if len(folders) in {1, 2} and all(one[:1] not in {"", "-"} for one in folders):
+        case ["moved", *folders] if len(folders) in {1, 2} and all(folder[:1] not in {"", "-"} for folder in folders):
             say(f"{moving.moved(home_here(), os.environ, *folders)}\n")
         case _:
-            takes = "OLD [NEW], two folders" if words[0] == "moved" else "no arguments"
-            raise Misuse(f"{words[0]} takes {takes}")
+            takes = "OLD [NEW], two folders" if args[0] == "moved" else "no arguments"
+            raise Misuse(f"{args[0]} takes {takes}")
     return 0
 
 
-def _bridge(left: list[str], values: dict[str, str]) -> int:
-    if left or len(values) > 1:
+def _bridge(extra: list[str], values: dict[str, str]) -> int:
+    if extra or len(values) > 1:
         raise Misuse("stdio-bridge takes one of --endpoint and --host")
     path = _bridge_path(values)
     from sot_tui.wire import bridge  # noqa: PLC0415  (no other command needs it)
 
-    why = bridge.run(home_here(), path)
-    if why:
-        tell(why)
-    return 1 if why else 0
+    error = bridge.run(home_here(), path)
+    if error:
+        tell(error)
+    return 1 if error else 0
 
 
 def _bridge_path(values: dict[str, str]) -> str:
-    """Return the socket that is meant; raises Misuse for what this command cannot bridge to."""
+    """Return the socket path to bridge to. Raises Misuse if the host or endpoint is invalid or not local."""
     if "--host" in values:
         host = values["--host"]
         if not topology.PLAIN_NAME.fullmatch(host):
             raise Misuse(f"{host!r} is not a valid machine name")
         return topology.link_socket(topology.runtime_base(), host)
     if "--endpoint" in values:
-        where = endpoints.parsed(values["--endpoint"])
-        if not isinstance(where, endpoints.Local):
+        endpoint = endpoints.parsed(values["--endpoint"])
+        if not isinstance(endpoint, endpoints.Local):
             raise Misuse(f"cannot bridge to {values['--endpoint']}: only to a unix: socket on this machine")
-        return where.path
+        return endpoint.path
     path = endpoints.own_socket(home_here(), os.environ)
     if not path:
         raise Misuse(f"SOT_SOCKET is no absolute path: {os.environ.get('SOT_SOCKET', '')!r}")
@@ -244,31 +244,31 @@ def _bridge_path(values: dict[str, str]) -> str:
 
 
 def _relay_endpoint() -> str:
-    """Return where this box reaches its hub; raises Unlisted's reason as a refusal."""
+    """Return this machine's endpoint for the hub. Raises SotError if the topology does not provide one."""
     home = home_here()
-    way = endpoints.way_to_hub(home, os.environ, names.declared_host(os.environ, home.procs))
-    if isinstance(way, topology.Unlisted):
-        raise SotError(way.why)
-    return way or f"unix:{endpoints.own_socket(home, os.environ)}"
+    route = endpoints.way_to_hub(home, os.environ, names.declared_host(os.environ, home.procs))
+    if isinstance(route, topology.Unlisted):
+        raise SotError(route.why)
+    return route or f"unix:{endpoints.own_socket(home, os.environ)}"
 
 
-def _plan(left: list[str], values: dict[str, str]) -> int:
+def _plan(extra: list[str], values: dict[str, str]) -> int:
     host = values.get("--self", "")
-    if left or not host:
+    if extra or not host:
         raise Misuse("topology plan needs --self MACHINE")
     home = home_here()
-    found = topology.read(os.environ, home.disk)
-    if isinstance(found, topology.Unlisted):
-        raise SotError(found.why)
-    if found is None:
+    hosts = topology.read(os.environ, home.disk)
+    if isinstance(hosts, topology.Unlisted):
+        raise SotError(hosts.why)
+    if hosts is None:
         raise SotError("there is no hosts.toml, so no plan")
-    own = f"unix:{endpoints.own_socket(home, os.environ)}"
-    say("".join(f"{line}\n" for line in topology.plan(found, host, topology.runtime_base(), own)))
+    own_endpoint = f"unix:{endpoints.own_socket(home, os.environ)}"
+    say("".join(f"{line}\n" for line in topology.plan(hosts, host, topology.runtime_base(), own_endpoint)))
     return 0
 
 
 def _version() -> str:
-    from sot_tui.base.about import version  # noqa: PLC0415  (only asked for by name)
+    from sot_tui.base.about import version  # noqa: PLC0415  (only needed for --version)
     from sot_tui.wire.client import PROTOCOL  # noqa: PLC0415  (as above)
 
     return f"sotd {version()} (sot-tui), protocol {PROTOCOL}"

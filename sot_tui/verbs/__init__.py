@@ -1,1 +1,1 @@
-"""The commands a session types, one file per verb, each a light process."""
+"""The subcommands of `sot-tui`, one module each. They must start quickly, so they import little."""

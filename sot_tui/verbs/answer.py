@@ -1,6 +1,6 @@
-"""`sot-tui answer`: answer a question to this session, or what `sot-tui needs` lists.
+"""`sot-tui answer`: answer a question sent to this session, or a request listed by `sot-tui needs`.
 
-Whether this process may answer for the person is the engine's to say.
+The engine decides whether this process may answer on the user's behalf.
 """
 
 from __future__ import annotations
@@ -41,42 +41,42 @@ The exit code is 1 if the answer was not used, for example because the ID is unk
 
 
 def main(argv: list[str]) -> int:
-    """Answer; the exit code is 0, 1 (not given) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    text, words = given.values.get("--text", ""), " ".join(given.words[1:])
-    if given.wrong or not given.words or not (text + words).strip() or (words and given.values):
-        return misused(USAGE, f"sot-tui answer: {given.wrong or 'give an id, and either a number, words or --text'}")
-    home, name = home_here(), given.words[0].strip().lower()
-    here = identity.who_am_i(home, os.environ, identity.working_folder())
-    is_session = not identity.sender_fault(here) and not operators.has(home, here.name)
-    if is_session and (asked := questions.put_to(home, here.name).get(name)):
-        reply = asked.meaning(words) if words else questions.Reply(questions.ANSWER, text)
-        answer(visible(replying.send(home, os.environ, here.project.repo, asked, reply)))
-        registry.touch(home, here.name)
+    """Submit the answer. Exit codes: 0, 1 (answer not used), 2 (usage)."""
+    args = options.read(argv, USAGE)
+    text, words = args.values.get("--text", ""), " ".join(args.words[1:])
+    if args.wrong or not args.words or not (text + words).strip() or (words and args.values):
+        return misused(USAGE, f"sot-tui answer: {args.wrong or 'give an id, and either a number, words or --text'}")
+    home, request_id = home_here(), args.words[0].strip().lower()
+    caller = identity.who_am_i(home, os.environ, identity.working_folder())
+    is_session = not identity.sender_fault(caller) and not operators.has(home, caller.name)
+    if is_session and (question := questions.put_to(home, caller.name).get(request_id)):
+        reply = question.meaning(words) if words else questions.Reply(questions.ANSWER, text)
+        answer(visible(replying.send(home, os.environ, caller.project.repo, question, reply)))
+        registry.touch(home, caller.name)
         return Exit.OK
     try:
-        return _for_person(home, name, words, text)
+        return _for_person(home, request_id, words, text)
     except Refused as refused:
         if is_session and refused.sentence.startswith((NO_ENGINE, "only a person")):
-            mine = f"@{here.name} was asked no question with the id {name[:40]}"
-            raise Refused(f"{mine}; if it is from sot-tui needs: {refused.sentence}") from refused
+            no_question = f"@{caller.name} was asked no question with the id {request_id[:40]}"
+            raise Refused(f"{no_question}; if it is from sot-tui needs: {refused.sentence}") from refused
         raise
 
 
-def _for_person(home: Home, name: str, words: str, text: str) -> int:
+def _for_person(home: Home, need_id: str, words: str, text: str) -> int:
     engine = OwnEngine(home, os.environ)
     by_number = re.fullmatch(r" *(0|[1-9][0-9]{0,3})( *, *[0-9]{1,4})* *", words)
     numbers = [int(word) for word in words.split(",")] if by_number else []
-    if numbers == [NO_NUMBER] and any(_is_open_question(need, name) for need in engine.needs()["needs"]):
-        numbers, text = [], words  # "How many retries?"
+    if numbers == [NO_NUMBER] and any(_is_open_question(need, need_id) for need in engine.needs()["needs"]):
+        numbers, text = [], words  # the 0 is a literal answer, as to "How many retries?"
     elif words and not numbers:
-        # Words deny a permission, which is not what `answer ID yes` means.
-        if any((need["id"], need["kind"]) == (name, "permission") for need in engine.needs()["needs"]):
+        # Free text denies a permission, which is not what `answer ID yes` means.
+        if any((need["id"], need["kind"]) == (need_id, "permission") for need in engine.needs()["needs"]):
             return misused(USAGE, "sot-tui answer: a permission takes a number, or --text to deny it with a reason")
         text = words
-    answer(visible(engine.do("answer_need", id=name, numbers=numbers, text=text)["sentence"]))
+    answer(visible(engine.do("answer_need", id=need_id, numbers=numbers, text=text)["sentence"]))
     return Exit.OK
 
 
-def _is_open_question(need: dict[str, Any], name: str) -> bool:
-    return (need["id"], need["kind"], need["answers"]) == (name, "question", []) and bool(need["words"])
+def _is_open_question(need: dict[str, Any], need_id: str) -> bool:
+    return (need["id"], need["kind"], need["answers"]) == (need_id, "question", []) and bool(need["words"])

@@ -1,4 +1,7 @@
-"""`sot-tui away`: let the hooks that hide their agent's dialog wait for an answer from the list, or no longer."""
+"""`sot-tui away`: turn away mode on or off.
+
+In away mode, hooks that hide their agent's own dialog wait for an answer from the dashboard.
+"""
 
 from __future__ import annotations
 
@@ -24,10 +27,10 @@ To answer from your phone, also run sot-tui notify answers on.
 
 
 def main(argv: list[str]) -> int:
-    """Say it; the exit code is 0, 1 (failed) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    away = typed_values.truth(" ".join(given.words)) if given.words else True
-    if given.wrong or away is None:
-        return misused(USAGE, f"sot-tui away: {given.wrong or 'say on or off'}")
+    """Set away mode. Exit codes: 0, 1 (failed), 2 (usage)."""
+    args = options.read(argv, USAGE)
+    away = typed_values.truth(" ".join(args.words)) if args.words else True
+    if args.wrong or away is None:
+        return misused(USAGE, f"sot-tui away: {args.wrong or 'say on or off'}")
     answer(OwnEngine(home_here(), os.environ).do("set_away", away=away)["sentence"])
     return Exit.OK

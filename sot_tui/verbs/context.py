@@ -1,4 +1,4 @@
-"""`sot-tui context`: who this process is to the others, one `KEY=value` on a line (HLD-05)."""
+"""`sot-tui context`: print this session's name, project and file paths as `KEY=value` lines (HLD-05)."""
 
 from __future__ import annotations
 
@@ -21,38 +21,38 @@ Usage: sot-tui context [--rebind] [--json]
 
 
 def main(argv: list[str]) -> int:
-    """Print the identity; the exit code is 0, or 1 for a process that has none and may not have one."""
-    given = options.read(argv, USAGE)
-    if given.stray:
-        return misused(USAGE, f"comm-context.sh: {given.stray}")
+    """Print the session's identity. Exits with 1 if this process is refused an identity."""
+    args = options.read(argv, USAGE)
+    if args.stray:
+        return misused(USAGE, f"comm-context.sh: {args.stray}")
     home = home_here()
-    here = who_am_i(home, rebind=given.has("--rebind"))
-    if here.refusal:
-        return failed(f"comm-context: {here.refusal}")
-    lines = {
-        "HOST": here.host,
-        "HANDLE_HOST": here.handle_host,
-        "WORKSPACE_ID": here.workspace_id,
-        "ROW_ID": here.row,
-        "REPO": here.project.repo,
-        "PROJECT_ROOT": here.project.root,
-        "NAME": here.name,
-        "NAME_HELD_BY": here.held_by,
-        "SELF_FILE": here.self_file.path,
+    caller = who_am_i(home, rebind=args.has("--rebind"))
+    if caller.refusal:
+        return failed(f"comm-context: {caller.refusal}")
+    fields = {
+        "HOST": caller.host,
+        "HANDLE_HOST": caller.handle_host,
+        "WORKSPACE_ID": caller.workspace_id,
+        "ROW_ID": caller.row,
+        "REPO": caller.project.repo,
+        "PROJECT_ROOT": caller.project.root,
+        "NAME": caller.name,
+        "NAME_HELD_BY": caller.held_by,
+        "SELF_FILE": caller.self_file.path,
         "COMM_HOME": home.path,
         "REGISTRY": home.registry,
         "INBOX_DIR": home.inboxes,
         "READ_DIR": home.cursors,
     }
-    if given.has("--json"):
-        say_json({key.lower(): value or None for key, value in lines.items()})
+    if args.has("--json"):
+        say_json({key.lower(): value or None for key, value in fields.items()})
         return Exit.OK
     only_when_set = {"ROW_ID", "NAME_HELD_BY"}
-    # People and scripts `eval` these lines, and a folder may have any name.
+    # Quote the values: users and scripts `eval` these lines, and a folder may have any name.
     say(
         "".join(
             f"{key}={value and shlex.quote(value)}\n"
-            for key, value in lines.items()
+            for key, value in fields.items()
             if value or key not in only_when_set
         )
     )

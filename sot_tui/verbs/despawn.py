@@ -1,4 +1,4 @@
-"""`sot-tui despawn`: the whole end of a row: its run, its place with the daemon, its entry (docs/wire.md)."""
+"""`sot-tui despawn`: stop a row's agent, and remove the row from the daemon and the registry (docs/wire.md)."""
 
 from __future__ import annotations
 
@@ -25,24 +25,24 @@ Its messages and the project's files are kept. To remove an agent that sot-tui d
 
 
 def main(argv: list[str]) -> int:
-    """Despawn; the exit code is 0, 1 (failed) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    values, words, wrong = given.values, given.words, given.wrong
-    if wrong or len(words) != 1 or words[0] in {"", "@"}:
-        return misused(USAGE, f"comm-despawn.sh: {wrong or 'one handle or row'}")
+    """Stop and remove the row. Exit codes: 0, 1 (failed), 2 (usage)."""
+    args = options.read(argv, USAGE)
+    values, operands, error = args.values, args.words, args.wrong
+    if error or len(operands) != 1 or operands[0] in {"", "@"}:
+        return misused(USAGE, f"comm-despawn.sh: {error or 'one handle or row'}")
     home = home_here()
     endpoint = values.get("--endpoint", "")
-    listed_row = str if endpoint else partial(_listed_row, home, typed_values.handle(words[0]))
-    return told(spawning.despawn(home, os.environ, who_am_i(home), words[0], endpoint, listed_row=listed_row))
+    listed_row = str if endpoint else partial(_listed_row, home, typed_values.handle(operands[0]))
+    return told(spawning.despawn(home, os.environ, who_am_i(home), operands[0], endpoint, listed_row=listed_row))
 
 
 def _listed_row(home: Home, name: str) -> str:
-    """Return the id of the row that is listed under exactly this name: ending one is no place for a guess."""
-    from sot_tui.fleet import labels, look, state as rules  # noqa: PLC0415  (only a name needs the fleet)
+    """Return the id of the row with this display name, or "". Only an exact match is safe for stopping an agent."""
+    from sot_tui.fleet import labels, look, state as rules  # noqa: PLC0415  (only needed to look up a name)
 
-    book = registry.read(home)
-    if isinstance(book, registry.Unread):
+    snapshot = registry.read(home)
+    if isinstance(snapshot, registry.Unread):
         return ""
-    fleet = look.states(home, os.environ, config.read(os.environ, home.disk), book)
+    fleet = look.states(home, os.environ, config.read(os.environ, home.disk), snapshot)
     rows = (rules.row_of(fleet, agent) for agent in rules.lines(fleet) if labels.name_of(fleet, agent) == name)
     return next((row.id for row in rows if row), "")

@@ -1,4 +1,4 @@
-"""`sot-tui explain`: why a handle is shown as it is, which fact says so, from where and since when."""
+"""`sot-tui explain`: show the evidence for an agent's status, with its source and age."""
 
 from __future__ import annotations
 
@@ -27,38 +27,38 @@ Usage: sot-tui explain @HANDLE [--json]
 
 
 def main(argv: list[str]) -> int:
-    """Print the reasons; the exit code is 0, 1 (no such handle, or an unreadable registry) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    if given.wrong or len(given.words) != 1:
-        return misused(USAGE, f"sot-tui explain: {given.wrong or 'name one agent'}")
+    """Print the evidence. Exit codes: 0, 1 (unknown agent or unreadable registry), 2 (usage)."""
+    args = options.read(argv, USAGE)
+    if args.wrong or len(args.words) != 1:
+        return misused(USAGE, f"sot-tui explain: {args.wrong or 'name one agent'}")
     home = home_here()
     fleet = fleet_look.read(home)
     if fleet is None:
         return Exit.FAILED
     try:
-        one = agent_folder.named(home, fleet, given.words[0], first=True)
+        agent = agent_folder.named(home, fleet, args.words[0], first=True)
     except Refused as refused:
         return failed(f"FAILED: {refused.sentence}; nothing was explained")
     now = home.clock.now()
-    if given.has("--json"):
-        add_git(home, [said := as_json.agent_object(fleet, one, now, fleet_look.marks(home))])
-        say_json({**said, "reasons": _reasons(fleet, one, now)})
+    if args.has("--json"):
+        add_git(home, [document := as_json.agent_object(fleet, agent, now, fleet_look.marks(home))])
+        say_json({**document, "reasons": _reasons(fleet, agent, now)})
     else:
-        say(_told(fleet, one, now))
+        say(_told(fleet, agent, now))
     return Exit.OK
 
 
-def _reasons(fleet: Fleet, one: Agent, now: float) -> list[dict[str, str]]:
-    return [{"label": reason.label, "text": reason.text} for reason in explanation.explain(fleet, one, now)]
+def _reasons(fleet: Fleet, agent: Agent, now: float) -> list[dict[str, str]]:
+    return [{"label": reason.label, "text": reason.text} for reason in explanation.explain(fleet, agent, now)]
 
 
-def _told(fleet: Fleet, one: Agent, now: float) -> str:
-    """Return the line of the nav, and below it each reason on a line of its own."""
-    shown = rules.derive(fleet, one, now)
-    age = "" if shown.since is None else age_text(now - shown.since)
-    name = labels.name_of(fleet, one) if one.label else f"@{one.handle}"
-    lines = ["  ".join(part for part in (name, shown.word, shown.summary, age) if part)]
-    reasons = [(explanation.display_label(label), text) for label, text in explanation.explain(fleet, one, now)]
+def _told(fleet: Fleet, agent: Agent, now: float) -> str:
+    """Format the agent's status line, followed by one line for each reason."""
+    status = rules.derive(fleet, agent, now)
+    age = "" if status.since is None else age_text(now - status.since)
+    name = labels.name_of(fleet, agent) if agent.label else f"@{agent.handle}"
+    lines = ["  ".join(part for part in (name, status.word, status.summary, age) if part)]
+    reasons = [(explanation.display_label(label), text) for label, text in explanation.explain(fleet, agent, now)]
     width = max(len(label) for label, _ in reasons)
     lines += [f"  {label:<{width}}  {text}" for label, text in reasons]
     return "".join(visible(line) + "\n" for line in lines)

@@ -1,9 +1,9 @@
-"""`sot-tui hook EVENT`: what an agent runs at its events, with one JSON object on stdin.
+"""`sot-tui hook EVENT`: the command that agents run on their events, with one JSON object on stdin.
 
 A hook does nothing unless its session has joined (WRK-16), and leaves the comm home untouched if its process is denied
-an identity (SUB-12). Whatever is wrong, the agent's turn goes on: the exit code is 0, nothing stands on stdout but what
-the agent's protocol asks for, and a fault is one line on stderr. Only `ask` and `watch` work without a join, and only a
-bell with mail behind it exits with 2.
+an identity (SUB-12). Errors never stop the agent's turn: the exit code is 0, stdout has only the output that the agent
+expects, and the error is one line on stderr. Only `ask` and `watch` work without a join. Only `bell` exits with 2, when
+there is new mail.
 """
 
 from __future__ import annotations
@@ -77,53 +77,50 @@ _TOLD_AS = {
     "watch": ("SessionStart", "CwdChanged"),
     "bell": ("FileChanged",),
 }
-"""The events, and what the agents call each; an input that says it is another one is not acted on."""
+"""The agents' own names for each event. Input that names a different event is ignored."""
 
 _NOTIFY = "--notify"
 _STOPS = frozenset({"stop", "stop-gently"})
 
 _WAKE = 2
-"""The exit code by which a hook begins a turn."""
+"""The exit code that makes the agent start a turn."""
 
 
 class _Call(NamedTuple):
-    """One call of a hook."""
-
     event: str
     agent: str
     input: Input
     session: str
-    """The session's key."""
 
 
 def main(argv: list[str]) -> int:
-    """Act on an event; the exit code is 0, or 1 for words that name no event (2 would hold the agent up)."""
+    """Handle an event. Bad arguments exit with 1, because 2 would block the agent."""
     if _is_off() and _NOTIFY not in argv:
         return Exit.OK
-    given = options.read(argv, USAGE)
-    values, words, wrong = given.values, given.words, given.wrong
+    args = options.read(argv, USAGE)
+    values, operands, error = args.values, args.words, args.wrong
     agent = values.get("--agent", catalog.DEFAULT.key)
-    if wrong or len(words) != 1 or words[0] not in _TOLD_AS or agent not in catalog.HOOKED:
-        return failed(f"sot-tui hook: {wrong or 'no such event'}; sot-tui hook --help lists them")
-    if given.has(_NOTIFY) and not (words[0] in _STOPS and catalog.HOOKED[agent].push_hooks):
+    if error or len(operands) != 1 or operands[0] not in _TOLD_AS or agent not in catalog.HOOKED:
+        return failed(f"sot-tui hook: {error or 'no such event'}; sot-tui hook --help lists them")
+    if args.has(_NOTIFY) and not (operands[0] in _STOPS and catalog.HOOKED[agent].push_hooks):
         return failed("sot-tui hook: only Claude Code's stop is notified of; sot-tui hook --help says more")
-    goes_on = _guarded(words[0], lambda: _act(words[0], agent, notify=given.has(_NOTIFY)))
-    return _WAKE if goes_on and words[0] == "bell" else Exit.OK
+    continues = _guarded(operands[0], lambda: _act(operands[0], agent, notify=args.has(_NOTIFY)))
+    return _WAKE if continues and operands[0] == "bell" else Exit.OK
 
 
 def _is_off() -> bool:
     return typed_values.truth(os.environ.get("SOT_COMM_HOOKS")) is False
 
 
-def _guarded(event: str, act: Callable[[], bool]) -> bool:
-    """Do it, and say in one line what went wrong: the agent's turn goes on."""
+def _guarded(event: str, action: Callable[[], bool]) -> bool:
+    """Run `action`. If it raises, print one line to stderr and return False, so the agent's turn continues."""
     try:
-        return act()
+        return action()
     except Unheard:
-        pass  # the agent does not listen any more
+        pass  # the agent has closed our stdout
     except SotError as error:
         tell(f"sot-tui hook {event}: {error.sentence}")
-    except Exception as error:  # noqa: BLE001  (the agent's turn goes on, whatever is wrong with this program)
+    except Exception as error:  # noqa: BLE001  (a bug here must not stop the agent's turn)
         tell(f"sot-tui hook {event}: {type(error).__name__}: {error}")
     return False
 
@@ -134,26 +131,26 @@ def _act(event: str, agent: str, *, notify: bool) -> bool:
     if not notify and _is_superseded(home, event, agent):
         return False
     held = not _is_off() and _guarded(event, lambda: _does_hold(home, event, agent, data))
-    # A turn that goes on for new mail is not over: what is pushed is its end, once.
+    # Push only when the turn really ends, not when it continues for new mail.
     if notify and not held and isinstance(data, bytes):
-        from sot_tui.verbs.notify import push  # noqa: PLC0415  (each hook loads what it needs)
+        from sot_tui.verbs.notify import push  # noqa: PLC0415  (each event imports only what it needs)
 
         push(data, "claude-code")
     return held
 
 
 def _is_superseded(home: Home, event: str, agent: str) -> bool:
-    """Tell whether this hook came with a row's start command, and an installed one now does its job."""
+    """Return whether this hook came from a row's start command, and an installed hook now replaces it."""
     if "SOT_WORKSPACE_ID" not in os.environ or not (event == "stop-gently" or "CLAUDE_PLUGIN_ROOT" in os.environ):
         return False
-    from sot_tui.hooks import installed_hooks  # noqa: PLC0415  (each hook loads what it needs)
+    from sot_tui.hooks import installed_hooks  # noqa: PLC0415  (each event imports only what it needs)
 
     return installed_hooks.supersede(home, catalog.HOOKED[agent], os.environ, event)
 
 
 def _is_set_up(agent: str) -> bool:
-    """Tell whether the user has run `setup` for this agent's account."""
-    from sot_tui.hooks import plugin  # noqa: PLC0415  (each hook loads what it needs)
+    """Return whether the user has run `sot-tui setup` for this agent's account."""
+    from sot_tui.hooks import plugin  # noqa: PLC0415  (each event imports only what it needs)
 
     return plugin.is_installed(catalog.HOOKED[agent].folder_in(os.environ))
 
@@ -161,7 +158,7 @@ def _is_set_up(agent: str) -> bool:
 def _allow_poll(agent: str, event: Input) -> None:
     if "poll" not in (event.below("tool_input").text("command") or event.below("toolArgs").text("command")):
         return
-    from sot_tui.hooks import poll_permission  # noqa: PLC0415  (each hook loads what it needs)
+    from sot_tui.hooks import poll_permission  # noqa: PLC0415  (each event imports only what it needs)
 
     if (os.environ.get("SOT_WORKSPACE_ID") or _is_set_up(agent)) and (
         answer := poll_permission.decision(event, os.environ)
@@ -169,50 +166,53 @@ def _allow_poll(agent: str, event: Input) -> None:
         _say_json(answer)
 
 
-def _join_or_leave(home: Home, event: str, agent: str, given: Input) -> bool:
-    """Give a session in a plain terminal an address of its own, or take it back."""
-    from sot_tui.session import terminal_join  # noqa: PLC0415  (each hook loads what it needs)
+def _join_or_leave(home: Home, event: str, agent: str, payload: Input) -> bool:
+    """Register a session in a plain terminal when it starts, and unregister it when it ends."""
+    from sot_tui.session import terminal_join  # noqa: PLC0415  (each event imports only what it needs)
 
-    if event == "session-end" and given.text("reason") not in {"clear", "resume"}:
+    if event == "session-end" and payload.text("reason") not in {"clear", "resume"}:
         terminal_join.leave(home, os.environ, _project_folder(os.environ))
     elif event == "session-start" and _is_set_up(agent):
-        if given.text("source") not in {"clear", "compact"}:  # it may have left on purpose
+        if payload.text("source") not in {"clear", "compact"}:  # it may have left on purpose
             tell(*terminal_join.join(home, os.environ, _project_folder(os.environ)))
         terminal_join.extend_path(home, os.environ)
     return False
 
 
 def _does_hold(home: Home, event: str, agent: str, data: bytes | Unfit) -> bool:
-    """Act on what the agent says, and tell whether its turn is held, or one is to begin."""
-    found = data if isinstance(data, Unfit) else hook_input.read(data)
-    if isinstance(found, Unfit):
-        tell(f"sot-tui hook {event}: its input is not the agent's: {found.why}; nothing was done")
+    """Handle the hook's input. Return whether the agent must continue its turn or start a new one."""
+    payload = data if isinstance(data, Unfit) else hook_input.read(data)
+    if isinstance(payload, Unfit):
+        tell(f"sot-tui hook {event}: its input is not the agent's: {payload.why}; nothing was done")
         return False
-    told_as = found.text("hook_event_name")
-    if told_as and told_as not in _TOLD_AS[event]:
+    event_name = payload.text("hook_event_name")
+    if event_name and event_name not in _TOLD_AS[event]:
         return False
-    if event == "prompt" and not found.has_text("prompt"):
+    if event == "prompt" and not payload.has_text("prompt"):
         tell("sot-tui hook prompt: there is no prompt in its input; nothing was done")
         return False
     if event in {"subagent", "allow-poll"}:
-        _deny(found)
-        _allow_poll(agent, found)
+        _deny(payload)
+        _allow_poll(agent, payload)
         return False
     if event in {"session-start", "session-end"} and not os.environ.get("SOT_WORKSPACE_ID"):
-        _guarded(event, lambda: _join_or_leave(home, event, agent, found))
+        _guarded(event, lambda: _join_or_leave(home, event, agent, payload))
     if event == "session-end":
         return False
     if agent == codex.TABLE.key:
-        from sot_tui.session import codex_thread  # noqa: PLC0415  (each hook loads what it needs)
+        from sot_tui.session import codex_thread  # noqa: PLC0415  (each event imports only what it needs)
 
-        codex_thread.own_environment(home, os.environ, found.session)
+        codex_thread.own_environment(home, os.environ, payload.session)
     _guarded(event, lambda: _join_late(home, event))
-    call = _Call(event, agent, found, scratch.session_key(os.environ, found.text("session_id")))
+    call = _Call(event, agent, payload, scratch.session_key(os.environ, payload.text("session_id")))
     return _by_protocol(home, call) if event == "heartbeat" else _at_doors(home, call)
 
 
 def _join_late(home: Home, event: str) -> bool:
-    """In a row whose join has failed, try once more; not beside the start hook, nor in an interrupt's three seconds."""
+    """Retry a row's failed join once.
+
+    Skipped for events that run alongside the start hook, and for `interrupt`, which has only three seconds.
+    """
     row = os.environ.get("SOT_WORKSPACE_ID", "")
     if row and event not in {"session-start", "watch", "interrupt"} and scratch.exists(home, scratch.join_owed(row)):
         from sot_tui.session import greeting  # noqa: PLC0415  (as above)
@@ -223,28 +223,28 @@ def _join_late(home: Home, event: str) -> bool:
 
 
 def _at_doors(home: Home, call: _Call) -> bool:
-    """Do what the doors add to an event, around what the protocol asks for."""
+    """Handle an event's permission requests and mail notices, in addition to the protocol's status updates."""
     from sot_tui.agents.doors import bell_files  # noqa: PLC0415  (as above)
     from sot_tui.wire import hook_to_engine  # noqa: PLC0415  (as above)
 
-    given, state = call.input, hook_to_engine.state_of(home.procs.pid(), os.environ)
-    bell, is_main = bell_files.of(home, state, given.session), not given.text("agent_id")
+    payload, state = call.input, hook_to_engine.state_of(home.procs.pid(), os.environ)
+    bell, is_main = bell_files.of(home, state, payload.session), not payload.text("agent_id")
     if is_main and call.event in {"prompt", "after-tool"}:
         bell.mark(bell_files.TURN)
     match call.event:
         case "watch" if bell.path:
             from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
 
-            _say_json(mail_notice.watch(home, state, given))
+            _say_json(mail_notice.watch(home, state, payload))
         case "bell":
-            rang = given.text("file_path") == bell.path and bell.hangs
-            return rang and not bell.has(bell_files.TURN) and _tell_of_mail(home, call)
+            signalled = payload.text("file_path") == bell.path and bell.hangs
+            return signalled and not bell.has(bell_files.TURN) and _tell_of_mail(home, call)
         case "ask" | "form":
             _ask(home, call, state, bell)
         case "mail":
             _tell_of_mail(home, call)
         case "after-tool" | "tool-failed":
-            bell.unmark(given.tool_mark(os.environ))
+            bell.unmark(payload.tool_mark(os.environ))
             _by_protocol(home, call._replace(event="heartbeat"))
             _tell_of_mail(home, call)
         case _:
@@ -271,13 +271,13 @@ def _tell_of_mail(home: Home, call: _Call) -> bool:
     from sot_tui.comm.registry import Unread  # noqa: PLC0415  (as above)
     from sot_tui.session import identity  # noqa: PLC0415  (as above)
 
-    here = identity.who_am_i(home, os.environ, _project_folder(os.environ))
-    if not here.name or isinstance(here.book, Unread):  # a poll would fail, and the mail would count as told
+    caller = identity.who_am_i(home, os.environ, _project_folder(os.environ))
+    if not caller.name or isinstance(caller.book, Unread):  # a poll would fail, yet the mail would count as announced
         return False
     from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
     from sot_tui.session.announced_mail import NOTICE  # noqa: PLC0415  (as above)
 
-    if not mail_notice.is_due(home, here.name, call.input):
+    if not mail_notice.is_due(home, caller.name, call.input):
         return False
     if call.event == "bell":
         tell(NOTICE)
@@ -287,12 +287,12 @@ def _tell_of_mail(home: Home, call: _Call) -> bool:
 
 
 def _by_protocol(home: Home, call: _Call) -> bool:
-    """Keep the session's facts; tell whether its turn is held."""
-    event, found = call.event, call.input
+    """Update the session's status as the protocol requires. Return whether its turn must continue."""
+    event, payload = call.event, call.input
     if not os.path.isdir(home.path) and not (event == "session-start" and os.environ.get("SOT_WORKSPACE_ID")):
-        return False  # nobody has joined on this box, and a hook is not what makes a comm home
-    if event == "heartbeat" and found.text("tool_name") != ASK_TOOL:
-        from sot_tui.hooks import heartbeat  # noqa: PLC0415  (each hook loads what it needs)
+        return False  # nobody has joined on this machine, and a hook must not create the comm home
+    if event == "heartbeat" and payload.text("tool_name") != ASK_TOOL:
+        from sot_tui.hooks import heartbeat  # noqa: PLC0415  (each event imports only what it needs)
 
         if not heartbeat.is_due(home, call.session):
             return False
@@ -300,60 +300,60 @@ def _by_protocol(home: Home, call: _Call) -> bool:
 
 
 def _for_session(home: Home, call: _Call) -> bool:
-    """Act for the session, if it has an identity and may have one; tell whether its turn is held."""
+    """Handle the event unless the session is refused an identity. Return whether its turn must continue."""
     from sot_tui.session import identity  # noqa: PLC0415  (as above)
 
-    here = identity.who_am_i(home, os.environ, _project_folder(os.environ))
-    if here.refusal:
+    caller = identity.who_am_i(home, os.environ, _project_folder(os.environ))
+    if caller.refusal:
         return False
-    if here.name and here.self_file.shared and (call.event, call.agent) != ("stop", catalog.DEFAULT.key):
+    if caller.name and caller.self_file.shared and (call.event, call.agent) != ("stop", catalog.DEFAULT.key):
         from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
 
-        if handle_links.is_anothers(home, os.environ, here.name):
-            here = here._replace(name="")  # this session has not joined, and its turns are not that agent's
+        if handle_links.is_anothers(home, os.environ, caller.name):
+            caller = caller._replace(name="")  # this session has not joined; the name belongs to another agent
     if call.event == "session-start":
-        _greet(home, here, call)
-        _note_session(home, here, call)
+        _greet(home, caller, call)
+        _note_session(home, caller, call)
         return False
     from sot_tui.comm.registry import Unread  # noqa: PLC0415  (as above)
 
-    if here.name and isinstance(here.book, Unread):
-        tell(f"sot-tui hook {call.event}: the registry could not be read ({here.book.why}); nothing was done")
-        return call.event in _STOPS and _end_turn(home, here, call)
+    if caller.name and isinstance(caller.book, Unread):
+        tell(f"sot-tui hook {call.event}: the registry could not be read ({caller.book.why}); nothing was done")
+        return call.event in _STOPS and _end_turn(home, caller, call)
     if call.event != "heartbeat":
-        _note_session(home, here, call)
+        _note_session(home, caller, call)
     if call.event in _STOPS:
-        return _end_turn(home, here, call)
-    if fault := _stamp(home, here, call):
-        tell(fault)
+        return _end_turn(home, caller, call)
+    if error := _stamp(home, caller, call):
+        tell(error)
     return False
 
 
-def _stamp(home: Home, here: Context, call: _Call) -> str:
-    """Stamp what an event says; return what stderr is told."""
+def _stamp(home: Home, caller: Context, call: _Call) -> str:
+    """Record the event in the registry. Return an error message for stderr, or ""."""
     from sot_tui.hooks import hook_events  # noqa: PLC0415  (as above)
 
     tool, is_main = call.input.text("tool_name"), not call.input.text("agent_id")
     match call.event:
         case "prompt":
-            return hook_events.begin_turn(home, here, call.input.text("prompt"), call.session)
+            return hook_events.begin_turn(home, caller, call.input.text("prompt"), call.session)
         case "blocked" if tool in {"", ASK_TOOL}:
-            return hook_events.ask(home, here, call.input)
+            return hook_events.ask(home, caller, call.input)
         case "permission" if tool != ASK_TOOL:
-            return hook_events.show_dialog(home, here, call.input, call.session)
+            return hook_events.show_dialog(home, caller, call.input, call.session)
         case "interrupt" if is_main:
-            return hook_events.interrupt(home, here)
+            return hook_events.interrupt(home, caller)
         case "failure" if is_main:
-            return hook_events.fail(home, here, call.input)
+            return hook_events.fail(home, caller, call.input)
         case "heartbeat" if tool == ASK_TOOL:
-            return hook_events.answer(home, here, call.input)
+            return hook_events.answer(home, caller, call.input)
         case "heartbeat":
-            hook_events.beat(home, here, call.session, resumes=is_main)
+            hook_events.beat(home, caller, call.session, resumes=is_main)
     return ""
 
 
-def _note_session(home: Home, here: Context, call: _Call) -> None:
-    """Note which conversation this is, for its handle and its row, and what a dialog of it asks."""
+def _note_session(home: Home, caller: Context, call: _Call) -> None:
+    """Record the conversation id for the session's handle and row, and the text of any open question."""
     from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
 
     session, asked = call.input.text("session_id"), None
@@ -366,34 +366,36 @@ def _note_session(home: Home, here: Context, call: _Call) -> None:
             asked = ""
     if call.input.text("agent_id"):
         session = ""
-    if here.name:
-        handle_links.note(home, os.environ, here.name, session, asked)
-    if here.row:
+    if caller.name:
+        handle_links.note(home, os.environ, caller.name, session, asked)
+    if caller.row:
         from sot_tui.agents import conversations  # noqa: PLC0415  (as above)
 
         folder = os.path.abspath(catalog.table_of(call.agent).folder_in(os.environ))
-        conversations.follow(home, paths.row_folder(os.environ, here.row), call.agent, session, folder)
+        conversations.follow(home, paths.row_folder(os.environ, caller.row), call.agent, session, folder)
 
 
 def _project_folder(environ: Mapping[str, str]) -> str:
-    """Return the folder the session was started in, which the agent may have left since: it is whose the session is."""
+    """Return the session's starting folder, which determines its identity even after a `cd`."""
     from sot_tui.session import identity  # noqa: PLC0415  (as above)
 
-    said = environ.get("CLAUDE_PROJECT_DIR", "")
-    return said if said.startswith("/") and os.path.isdir(said) else identity.working_folder()
+    folder = environ.get("CLAUDE_PROJECT_DIR", "")
+    return folder if folder.startswith("/") and os.path.isdir(folder) else identity.working_folder()
 
 
-def _end_turn(home: Home, here: Context, call: _Call) -> bool:
+def _end_turn(home: Home, caller: Context, call: _Call) -> bool:
     from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
     from sot_tui.comm.registry import Unread  # noqa: PLC0415  (as above)
     from sot_tui.hooks import turn_end  # noqa: PLC0415  (as above)
     from sot_tui.session import stamping, turns  # noqa: PLC0415  (as above)
 
-    is_blind = bool(here.name) and isinstance(here.book, Unread)
-    if stamping.entry_of(here) is None and not is_blind:
-        turns.end(home, here.self_file)
+    registry_unreadable = bool(caller.name) and isinstance(caller.book, Unread)
+    if stamping.entry_of(caller) is None and not registry_unreadable:
+        turns.end(home, caller.self_file)
         return False
-    is_installed = call.event == "stop-gently" or call.agent != catalog.DEFAULT.key  # plain `stop` is the contract's
+    is_installed = (
+        call.event == "stop-gently" or call.agent != catalog.DEFAULT.key
+    )  # plain `stop` is the protocol's hook
     end = turn_end.TurnEnd(
         call.session,
         call.input.is_true("stop_hook_active"),
@@ -401,9 +403,9 @@ def _end_turn(home: Home, here: Context, call: _Call) -> bool:
         call.input.text("last_assistant_message"),
         turn_end.cap_said(os.environ),
         _is_told_later(home, call),
-        is_installed and handle_links.is_anothers(home, os.environ, here.name),
+        is_installed and handle_links.is_anothers(home, os.environ, caller.name),
     )
-    outcome = (turn_end.check_blind if is_blind else turn_end.check)(home, here, end)
+    outcome = (turn_end.check_blind if registry_unreadable else turn_end.check)(home, caller, end)
     tell(*outcome.notes)
     if isinstance(outcome, turn_end.Hold):
         try:
@@ -416,7 +418,7 @@ def _end_turn(home: Home, here: Context, call: _Call) -> bool:
 
 
 def _is_told_later(home: Home, call: _Call) -> bool:
-    """Tell whether the engine queues the notice: Codex shows every held turn as "Blocked by hook"."""
+    """Return whether the engine will queue the mail notice. Codex shows every held turn as "Blocked by hook"."""
     from sot_tui.wire import hook_to_engine  # noqa: PLC0415  (as above)
 
     is_codex = (call.event, call.agent) == ("stop-gently", codex.TABLE.key)
@@ -424,34 +426,36 @@ def _is_told_later(home: Home, call: _Call) -> bool:
 
 
 def _holding(call: _Call, reason: str) -> dict[str, object]:
-    """Return the answer that makes a turn go on. A Claude Code that lists no background tasks is too old for a note."""
+    """Return the hook output that makes a turn continue.
+
+    A Claude Code that sends no `background_tasks` field is too old to support `additionalContext` here.
+    """
     if call.event == "stop-gently" and "background_tasks" in call.input.fields:
         return {"hookSpecificOutput": {"hookEventName": "Stop", "additionalContext": reason}}
     return {"decision": "block", "reason": reason}
 
 
 def _deny(event: Input) -> None:
-    """Deny a subagent's command that uses mail; it has no need of a comm home or an identity."""
+    """Deny a subagent's command if it uses mail. Works without a comm home or an identity."""
     from sot_tui.hooks import subagent  # noqa: PLC0415  (as above)
 
-    why = subagent.denial(event)
-    if why:
-        decision = {"permissionDecision": "deny", "permissionDecisionReason": why}
+    reason = subagent.denial(event)
+    if reason:
+        decision = {"permissionDecision": "deny", "permissionDecisionReason": reason}
         _say_json({"hookSpecificOutput": {"hookEventName": "PreToolUse", **decision}})
 
 
-def _greet(home: Home, here: Context, call: _Call) -> None:
-    """Tell a session that starts who it is; a row joins, and so does a session that was joined before it was started.
+def _greet(home: Home, caller: Context, call: _Call) -> None:
+    """Print a starting session's identity. Rows, and sessions that had joined before, also join here.
 
-    After a compaction or a clear the session is the same, and its handle with it (CAS-02).
+    After a compaction or a clear, the session keeps its handle (CAS-02).
     """
     from sot_tui.session import greeting  # noqa: PLC0415  (as above)
 
-    text = greeting.greet(home, here, os.environ, _project_folder(os.environ), call.input.text("source"))
+    text = greeting.greet(home, caller, os.environ, _project_folder(os.environ), call.input.text("source"))
     if text:
         say(text)
 
 
 def _say_json(value: dict[str, object]) -> None:
-    """Write one JSON object on a line, as the agents read it."""
     say(compact(value) + "\n")

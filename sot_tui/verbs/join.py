@@ -1,4 +1,4 @@
-"""`sot-tui join`: take a handle for this project (VRB-02 to VRB-05)."""
+"""`sot-tui join`: register this session under a handle, so it can exchange messages (VRB-02 to VRB-05)."""
 
 from __future__ import annotations
 
@@ -28,24 +28,24 @@ Scripts without a terminal share one. To give a script its own: export SOT_COMM_
 
 
 def main(argv: list[str]) -> int:
-    """Join, and say as whom; the exit code is 0, 1 (failed), 2 (usage) or 3 (the slot is another project's)."""
-    given = options.read(argv, USAGE)
-    values, words, wrong = given.values, given.words, given.wrong
-    if wrong or len(words) > 1:
-        return misused(USAGE, f"comm-join.sh: {wrong or 'one handle only'}")
-    name = values.get("--name", words[0] if words else "")
-    if not name.strip() and ("--name" in values or words):
+    """Join and print the handle. Exit codes: 0, 1 (failed), 2 (usage), 3 (another project's identity file)."""
+    args = options.read(argv, USAGE)
+    values, operands, error = args.values, args.words, args.wrong
+    if error or len(operands) > 1:
+        return misused(USAGE, f"comm-join.sh: {error or 'one handle only'}")
+    name = values.get("--name", operands[0] if operands else "")
+    if not name.strip() and ("--name" in values or operands):
         return misused(USAGE, "comm-join.sh: a handle cannot be empty")
     expertise = values.get("--expertise", os.environ.get("SOT_COMM_EXPERTISE", ""))
     home, cwd = home_here(), identity.working_folder()
     with own_identity.for_join(home, os.environ, cwd, name) as environ:
-        wish = joining.Wish(
+        request = joining.Wish(
             name or environ.get("SOT_COMM_NAME", ""),
             joining.expertise_in(expertise),
-            given.has("--repin"),
+            args.has("--repin"),
             watched=_is_watched(),
         )
-        outcome = joining.join(home, environ, cwd, wish)
+        outcome = joining.join(home, environ, cwd, request)
     if isinstance(outcome, joining.NotJoined):
         tell(*outcome.notes)
         return outcome.code
@@ -56,7 +56,7 @@ def main(argv: list[str]) -> int:
 
 
 def _is_watched() -> bool:
-    """Tell whether stderr goes to a terminal, or into one text with stdout."""
+    """Return whether stderr is a terminal or is merged with stdout."""
     try:
         return os.isatty(2) or os.path.sameopenfile(1, 2)
     except OSError:

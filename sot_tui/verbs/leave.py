@@ -1,4 +1,4 @@
-"""`sot-tui leave`: give this session's handle back, or remove an orphan's entry (VRB-12, VRB-13)."""
+"""`sot-tui leave`: unregister this session, or remove a dead session's registry entry (VRB-12, VRB-13)."""
 
 from __future__ import annotations
 
@@ -20,19 +20,19 @@ Usage: sot-tui leave [--name HANDLE]
 
 
 def main(argv: list[str]) -> int:
-    """Leave; the exit code is 0, 1 (nothing was removed) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    values, words, wrong = given.values, given.words, given.wrong
-    if wrong or words or (values and not typed_values.handle(values["--name"])):
-        return misused(USAGE, f"comm-leave.sh: {wrong or 'a handle is given with --name'}")
+    """Remove the registry entry. Exit codes: 0, 1 (nothing removed), 2 (usage)."""
+    args = options.read(argv, USAGE)
+    values, operands, error = args.values, args.words, args.wrong
+    if error or operands or (values and not typed_values.handle(values["--name"])):
+        return misused(USAGE, f"comm-leave.sh: {error or 'a handle is given with --name'}")
     home = home_here()
-    here = who_am_i(home)
-    if here.refusal:
-        return failed(f"comm-leave.sh: {here.refusal}")
-    if not values and own_identity.is_borrowed(home, os.environ, here):
-        here = here._replace(name="")
-    handle = handle_spelling.listed(home, here.book, values.get("--name", here.name))
-    outcome = joining.leave(home, here) if handle == here.name else joining.remove(home, here, handle)
+    caller = who_am_i(home)
+    if caller.refusal:
+        return failed(f"comm-leave.sh: {caller.refusal}")
+    if not values and own_identity.is_borrowed(home, os.environ, caller):
+        caller = caller._replace(name="")
+    handle = handle_spelling.listed(home, caller.book, values.get("--name", caller.name))
+    outcome = joining.leave(home, caller) if handle == caller.name else joining.remove(home, caller, handle)
     tell(*outcome.notes)
     if isinstance(outcome, joining.NotLeft):
         return failed(outcome.sentence)

@@ -1,4 +1,4 @@
-"""`sot-tui list`: every handle of the registry, live or stale, what it does, and which one is this session's."""
+"""`sot-tui list`: list every registered agent, live or stale, with its status, and mark this session."""
 
 from __future__ import annotations
 
@@ -36,89 +36,89 @@ Usage: sot-tui list [--json]
 
 
 def main(argv: list[str]) -> int:
-    """Print the address book; the exit code is 0, or 1 when the registry could not be read."""
-    given = options.read(argv, USAGE)
-    if given.stray:
-        return misused(USAGE, f"comm-list.sh: {given.stray}")
+    """Print the agents. Exits with 1 if the registry cannot be read."""
+    args = options.read(argv, USAGE)
+    if args.stray:
+        return misused(USAGE, f"comm-list.sh: {args.stray}")
     home = home_here()
-    # The address book is everybody's; without an identity only the mark on the own entry is missing.
-    here = identity.who_am_i(home, os.environ, identity.working_folder())
-    book = registry.read(home) if isinstance(here.book, Unread) else here.book
-    if isinstance(book, Unread):
+    # Anyone may list agents. Without an identity, only the "<- me" mark is missing.
+    caller = identity.who_am_i(home, os.environ, identity.working_folder())
+    snapshot = registry.read(home) if isinstance(caller.book, Unread) else caller.book
+    if isinstance(snapshot, Unread):
         return failed("FAILED: the registry could not be read; nothing was listed")
-    if given.has("--json"):
-        return _as_json(home, here.name)
-    say(_listing(home, book, here.name))
+    if args.has("--json"):
+        return _as_json(home, caller.name)
+    say(_listing(home, snapshot, caller.name))
     return Exit.OK
 
 
 def _as_json(home: Home, me: str) -> Exit:
-    """Print the whole fleet as the nav has it, in its order."""
-    from sot_tui.fleet import as_json  # noqa: PLC0415  (the listing in words needs none of it)
+    """Print all agents as JSON, in the dashboard's order."""
+    from sot_tui.fleet import as_json  # noqa: PLC0415  (the text listing does not need it)
     from sot_tui.verbs.worktree.changes import add_git  # noqa: PLC0415  (as above)
 
-    seen = fleet_look.read(home)
-    if seen is None:
+    fleet = fleet_look.read(home)
+    if fleet is None:
         return Exit.FAILED
-    said = as_json.fleet_object(seen, home.clock.now(), fleet_look.marks(home))
-    add_git(home, said["agents"] + said["sessions"])
-    say_json({"me": me or None, **said})
+    document = as_json.fleet_object(fleet, home.clock.now(), fleet_look.marks(home))
+    add_git(home, document["agents"] + document["sessions"])
+    say_json({"me": me or None, **document})
     return Exit.OK
 
 
-def _listing(home: Home, book: Registry, me: str) -> str:
-    fleet, now = look.states(home, os.environ, config.read(os.environ, home.disk), book), home.clock.now()
-    tell(*(f"note: {fault.sentence}" for fault in fleet.faults))
+def _listing(home: Home, snapshot: Registry, me: str) -> str:
+    fleet, now = look.states(home, os.environ, config.read(os.environ, home.disk), snapshot), home.clock.now()
+    tell(*(f"note: {error.sentence}" for error in fleet.faults))
     marks = fleet_look.marks(home)
     lines = [f"sot-comm agents  ({home.registry}):"]
-    for handle in book.agents:
-        entry = book.entry(handle) or {}
+    for handle in snapshot.agents:
+        entry = snapshot.entry(handle) or {}
         lines.append(_entry_line(handle, entry, now) + ("  <- me" if handle == me else ""))
         lines.append(_state_line(fleet, fleet.agents[handle], now))
         lines += _label_lines(labels.label_of(fleet, fleet.agents[handle], marks))
-    if not book.agents:
+    if not snapshot.agents:
         lines.append("  (none)")
-    others = [one for one in rules.lines(fleet) if one.label]
+    others = [agent for agent in rules.lines(fleet) if agent.label]
     if others:
         lines.append("on this machine, not joined (they get no mail):")
-    for one in others:
-        label = labels.label_of(fleet, one, marks)
-        lines += [f"  {visible(label.name):<19} {visible(one.root)}", _state_line(fleet, one, now)]
+    for agent in others:
+        label = labels.label_of(fleet, agent, marks)
+        lines += [f"  {visible(label.name):<19} {visible(agent.root)}", _state_line(fleet, agent, now)]
         lines += _label_lines(label)
     return "\n".join(map(printable_line, lines)) + "\n\n"
 
 
 def _label_lines(label: labels.Label) -> list[str]:
-    """Return a line for title and place, if there is either; the protocol fixes the two lines above it."""
+    """Return an extra line for the agent's title and location, if any. The protocol fixes the other two lines."""
     runs = f"  ({label.runs})" if label.runs else ""
     return [visible(f"    {label.heading}{runs}")] if label.title or label.place else []
 
 
 def _entry_line(handle: str, entry: dict[str, Any], now: float) -> str:
     expertise = entry.get("expertise")
-    known = "/".join(str(item) for item in expertise) if isinstance(expertise, list) else ""
+    topics = "/".join(str(item) for item in expertise) if isinstance(expertise, list) else ""
     return (
-        f"  @{handle:<18} {text_at(entry, 'host'):<12} {text_at(entry, 'repo'):<14} {_live(entry, now):<12} [{known}]"
+        f"  @{handle:<18} {text_at(entry, 'host'):<12} {text_at(entry, 'repo'):<14} {_live(entry, now):<12} [{topics}]"
     )
 
 
 def _live(entry: dict[str, Any], now: float) -> str:
     if registry.is_live(entry, now):
         return "live"
-    seen = seconds_of(entry.get("last_seen"))
-    return "stale" if seen is None else f"stale {max(0, int(now - seen))}s"
+    last_seen = seconds_of(entry.get("last_seen"))
+    return "stale" if last_seen is None else f"stale {max(0, int(now - last_seen))}s"
 
 
-def _state_line(fleet: Fleet, one: Agent, now: float) -> str:
-    """Return what a line does; of a stale one what it did last, for the line above says that it is stale."""
-    if one.handle == fleet.operator:
+def _state_line(fleet: Fleet, agent: Agent, now: float) -> str:
+    """Format an agent's status line. A stale agent shows its last status, as the line above marks it stale."""
+    if agent.handle == fleet.operator:
         return f"    [{State.YOU.value}]"
-    found = rules.verdict(fleet, one, now)
-    if found.state is State.SILENT and not rules.is_here(fleet, one):
-        return "    [idle]"  # what no facts derive to, and what other clients print for it
-    words = found.summary if found.fact or found.source == REGISTRY else visible(found.summary)
-    parts = [f"    [{found.state.value}]", *([" " + words] if words else [])]
-    return "".join(parts) + ("" if found.since is None else f" · {_ago(now - found.since)}")
+    verdict = rules.verdict(fleet, agent, now)
+    if verdict.state is State.SILENT and not rules.is_here(fleet, agent):
+        return "    [idle]"  # the default without evidence, and what other clients print
+    summary = verdict.summary if verdict.fact or verdict.source == REGISTRY else visible(verdict.summary)
+    parts = [f"    [{verdict.state.value}]", *([" " + summary] if summary else [])]
+    return "".join(parts) + ("" if verdict.since is None else f" · {_ago(now - verdict.since)}")
 
 
 def _ago(seconds: float) -> str:

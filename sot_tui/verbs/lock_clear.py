@@ -1,6 +1,6 @@
-"""`sot-tui lock-clear`: clear the registry lock of a holder that this box proves dead (FLD-12).
+"""`sot-tui lock-clear`: clear the registry lock if this machine can prove that its holder is dead (FLD-12).
 
-It takes the reclaim path, never a bare removal, and never clears a holder that may be alive.
+It uses the protocol's reclaim steps instead of deleting the lock, and never clears a holder that may be alive.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ Usage: sot-tui lock-clear
 
 
 def main(argv: list[str]) -> int:
-    """Clear the lock; the exit code is 0 (cleared, or free already) or 1."""
-    given = options.read(argv, USAGE)
-    if given.stray:
-        return misused(USAGE, f"comm-registry-lock-clear.sh: {given.stray}")
+    """Clear the lock. Exit codes: 0 (cleared or already free), 1 (not cleared)."""
+    args = options.read(argv, USAGE)
+    if args.stray:
+        return misused(USAGE, f"comm-registry-lock-clear.sh: {args.stray}")
     outcome = registry_lock.clear(home_here())
     if isinstance(outcome, registry_lock.NotCleared):
         return failed(outcome.sentence)

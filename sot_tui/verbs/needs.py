@@ -1,4 +1,4 @@
-"""`sot-tui needs`: what waits for the person, whole, each with an id and its answers."""
+"""`sot-tui needs`: list the requests waiting for the user, with their ids, full text and choices."""
 
 from __future__ import annotations
 
@@ -30,37 +30,37 @@ Answer a request with sot-tui answer ID NUMBER. If it cannot be answered from he
 
 
 def main(argv: list[str]) -> int:
-    """List them; the exit code is 0, 1 (they are not known) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    if given.stray:
-        return misused(USAGE, f"sot-tui needs: {given.stray}")
+    """Print the requests. Exit codes: 0, 1 (could not be read), 2 (usage)."""
+    args = options.read(argv, USAGE)
+    if args.stray:
+        return misused(USAGE, f"sot-tui needs: {args.stray}")
     home = home_here()
     engine = OwnEngine(home, os.environ)
     if engine.endpoint:
-        found = engine.needs()
+        listing = engine.needs()
     elif not os.path.lexists(home.path):
         return failed(f"sot-tui needs: {NO_ENGINE}")
     else:
         fleet = fleet_look.read(home)
         if fleet is None:
             return Exit.FAILED
-        found = {"away": None, "needs": needs.listed(fleet, {}, home.clock.now())}
-    if given.has("--json"):
-        say_json(found)
+        listing = {"away": None, "needs": needs.listed(fleet, {}, home.clock.now())}
+    if args.has("--json"):
+        say_json(listing)
     else:
-        told = ("".join(f"{visible(line, len(line))}\n" for line in _lines(need)) for need in found["needs"])
-        say("\n".join(told) or "nobody needs you\n")
-    if not engine.endpoint and any(need["where"] for need in found["needs"]):
+        blocks = ("".join(f"{visible(line, len(line))}\n" for line in _lines(need)) for need in listing["needs"])
+        say("\n".join(blocks) or "nobody needs you\n")
+    if not engine.endpoint and any(need["where"] for need in listing["needs"]):
         tell(f"note: nothing can be answered, as {NO_ENGINE}")
     return Exit.OK
 
 
 def _lines(need: dict[str, Any]) -> Iterator[str]:
-    who = f"@{need['handle']}" if need["handle"] else need["name"]
-    who += f" ({need['agent']} in {need['folder']})" if need["agent"] and need["folder"] else ""
-    yield f"{need['id']}  {who}{f', sub-agent {name}' if (name := need['subagent']) else ''}: {need['kind']}"
+    sender = f"@{need['handle']}" if need["handle"] else need["name"]
+    sender += f" ({need['agent']} in {need['folder']})" if need["agent"] and need["folder"] else ""
+    yield f"{need['id']}  {sender}{f', sub-agent {name}' if (name := need['subagent']) else ''}: {need['kind']}"
     yield from (f"  > {line}".expandtabs(4) for line in need["text"].split("\n"))
-    yield from (f"  {one['number']}  {one['label']}" for one in need["answers"])
+    yield from (f"  {choice['number']}  {choice['label']}" for choice in need["answers"])
     if need["several"]:
         yield "  1,2  Several of them"
     if need["words"]:

@@ -1,8 +1,7 @@
-"""`sot-tui notify`: what an agent's hook runs to tell a person who is away (NFY-01, NAK-09).
+"""`sot-tui notify`: send a push notification from an agent's hook (NFY-01, NAK-09).
 
-The hook's words come on stdin and become one prepared event; the daemon gets it within its 250 ms, and whenever it does
-not take responsibility this process delivers the same event by itself, once. A hook is never made to fail: all but a
-misused command line ends in 0.
+The hook's input on stdin becomes one event. The daemon has 250 ms to accept it; otherwise this process delivers it,
+once. The hook must never fail, so the exit code is 0 except for usage errors.
 """
 
 from __future__ import annotations
@@ -39,18 +38,16 @@ $STEWARD_NTFY_TOKEN or $STEWARD_NTFY_TOKEN_FILE. STEWARD_NTFY_DISABLED=true turn
 """
 
 TOTAL_SECS = 80
-"""The whole of a hook; the agents end theirs after 90 seconds."""
+"""Time limit for the whole hook. Agents kill their hooks after 90 seconds."""
 STDIN_BYTES = 16 * 1024 * 1024
-"""A hook says far less; what comes after is not read."""
+"""Far more than any real hook input. The rest is not read."""
 
 _NAME = "steward notify"
-"""Under which name the sentences are known."""
+"""The prefix of error messages."""
 _NOBODY = f"{_NAME}: no ntfy URL configured, skipping"
 
 
 class Options:
-    """The words of the command line."""
-
     def __init__(self, harness: str = "") -> None:
         self.harness = harness
         self.base = ""
@@ -59,7 +56,7 @@ class Options:
 
 
 def main(argv: list[str]) -> int:
-    """Deliver what stdin says; the exit code is 0, or 2 for words that were not understood."""
+    """Send a push for the hook input on stdin. Exit codes: 0, 2 (usage)."""
     if argv == ["test"]:
         return _test(home_here())
     if argv[:1] == ["answers"]:
@@ -74,7 +71,7 @@ def main(argv: list[str]) -> int:
 
 
 def push(data: bytes, harness: str) -> None:
-    """Deliver what a hook says that another verb has read."""
+    """Send a push for hook input that another subcommand has already read."""
     _notify(Options(harness), data)
 
 
@@ -91,28 +88,28 @@ def _notify(options: Options, data: bytes | None = None) -> None:
 
 
 def options_of(argv: list[str], usage: str) -> Options | str:
-    """Return the options, or the sentence that says what was not understood; one dash is as good as two."""
+    """Parse the arguments, or return an error message. Options may start with one dash or two."""
     known = command_line.declared(usage)
-    words: list[str] = []
-    for word in argv:
-        name, equals, value = (f"-{word}" if f"-{word}".partition("=")[0] in known else word).partition("=")
+    normalized: list[str] = []
+    for arg in argv:
+        name, equals, value = (f"-{arg}" if f"-{arg}".partition("=")[0] in known else arg).partition("=")
         if name != "--dry-run" or not equals:
-            words.append(name + equals + value)
+            normalized.append(name + equals + value)
         elif (dry_run := typed_values.truth(value)) is None:
             return "--dry-run is true or false"
         else:
-            words = [*words, name] if dry_run else [other for other in words if other != name]
-    given = command_line.read(words, usage)
-    if given.wrong:
-        return given.wrong
-    options = Options(given.values.get("--harness", ""))
-    options.base = typed_values.path(given.values.get("--state-base", ""), os.environ)
-    options.dry_run, options.others = given.has("--dry-run"), given.words
+            normalized = [*normalized, name] if dry_run else [other for other in normalized if other != name]
+    args = command_line.read(normalized, usage)
+    if args.wrong:
+        return args.wrong
+    options = Options(args.values.get("--harness", ""))
+    options.base = typed_values.path(args.values.get("--state-base", ""), os.environ)
+    options.dry_run, options.others = args.has("--dry-run"), args.words
     return options
 
 
 def _run(home: Home, options: Options, target: Target | None, data: bytes | None) -> None:
-    from sot_tui.notify.socket_lines import Frame  # noqa: PLC0415  (nothing is sent when nobody is configured)
+    from sot_tui.notify.socket_lines import Frame  # noqa: PLC0415  (not needed when pushes are not configured)
 
     try:
         harness = hook.known_harness(options.harness)
@@ -124,14 +121,14 @@ def _run(home: Home, options: Options, target: Target | None, data: bytes | None
         event = hook.prepare(home, payload)
         frame = Frame(event, settings.workspace(os.environ), options.dry_run)
         if not events.is_metadata(frame.workspace, events.ID_BYTES):
-            frame = frame._replace(workspace="")  # a window's name is anybody's text, and no reason to lose a push
+            frame = frame._replace(workspace="")  # a window name is untrusted; a bad one must not lose the push
     except events.InvalidEvent:
         tell(f"{_NAME}: invalid event")
         return
     if _is_put_off(home, options, payload, event):
         return
     if not options.dry_run:
-        from sot_tui.notify.client import hand_over  # noqa: PLC0415  (a rehearsal asks no daemon)
+        from sot_tui.notify.client import hand_over  # noqa: PLC0415  (a dry run does not contact the daemon)
 
         if hand_over(frame, settings.socket_path(os.environ), home.clock):
             return
@@ -142,23 +139,26 @@ def _run(home: Home, options: Options, target: Target | None, data: bytes | None
 
 
 def _is_served_row() -> bool:
-    """Tell whether a daemon may push for this row: a row is not given the topic, which is a secret."""
+    """Return whether a daemon may push for this row. Rows are not given the ntfy topic, which is a secret."""
     is_off = settings.is_disabled(os.environ)
     return "SOT_WORKSPACE_ID" in os.environ and not is_off and os.path.exists(settings.socket_path(os.environ))
 
 
 def _is_put_off(home: Home, options: Options, payload: hook.Payload, event: events.Event) -> bool:
-    """Tell whether a turn's end is no end yet, and log that. No frame can say so, so none is sent."""
+    """Return whether background work continues after the turn, and log that.
+
+    The daemon's message format cannot express this, so the caller sends nothing.
+    """
     base = options.base or settings.state_base(os.environ)
-    seen = f"{base}/background/{payload.session_id}"
+    seen_path = f"{base}/background/{payload.session_id}"
     if event.kind == events.CLEANUP:
         with suppress(OSError):
-            home.disk.unlink(seen)
+            home.disk.unlink(seen_path)
     if event.kind != events.COMPLETION or not payload.background:
         return False
     from sot_tui.notify import background_work, decide, decision_log  # noqa: PLC0415  (most turns leave nothing running)
 
-    if not background_work.goes_on(home, seen, payload):
+    if not background_work.goes_on(home, seen_path, payload):
         return False
     decision_log.append(
         home, base, event, decision_log.Entry(decide.SILENT, background_work.REASON, dry_run=options.dry_run)
@@ -167,28 +167,28 @@ def _is_put_off(home: Home, options: Options, payload: hook.Payload, event: even
 
 
 def _deliver_here(home: Home, options: Options, target: Target | None, frame: Frame) -> None:
-    """Bring the event to its end in this process, without a model and without labels."""
-    # What sends is only loaded where the daemon did not take the event.
+    """Deliver the event from this process, without a model summary or session labels."""
+    # Imported only when the daemon did not take the event.
     from sot_tui.notify.delivery import Channel, deliver  # noqa: PLC0415
 
     host, base = settings.host(home), options.base or settings.state_base(os.environ)
     if target is None:
         deliver(Channel(home, base, host, None, say, tell), frame)
         return
-    from sot_tui.notify import quiet_queue  # noqa: PLC0415  (a rehearsal holds nothing back)
+    from sot_tui.notify import quiet_queue  # noqa: PLC0415  (a dry run ignores quiet hours)
     from sot_tui.notify.sender import Sender  # noqa: PLC0415
 
     send = Sender.sharing(home, base, target, host).send
     gate = quiet_queue.gate_of(home, os.environ, base)
     deliver(Channel(home, base, host, lambda notice: gate.send(send, notice), say, tell), frame)
-    with suppress(OSError):  # what cannot be read now is told by whoever can
+    with suppress(OSError):  # a later process will send the digest if it is unreadable now
         gate.release(host, send)
 
 
 def _test(home: Home) -> int:
-    """Send one push that a person asked for, and say what came of it."""
+    """Send a test push and print the result."""
     target = settings.target(home, os.environ)
-    tell(*(f"sot-tui notify: {doubt}" for doubt in settings.doubts(home, os.environ)))
+    tell(*(f"sot-tui notify: {warning}" for warning in settings.doubts(home, os.environ)))
     if settings.is_disabled(os.environ):
         tell("sot-tui notify: pushes are turned off; unset STEWARD_NTFY_DISABLED to turn them on")
         return Exit.FAILED
@@ -211,18 +211,18 @@ def _test(home: Home) -> int:
 
 def _stdin() -> bytes:
     parts: list[bytes] = []
-    left = STDIN_BYTES
+    remaining = STDIN_BYTES
     try:
-        while left > 0 and (part := os.read(0, min(left, 1 << 20))):
+        while remaining > 0 and (part := os.read(0, min(remaining, 1 << 20))):
             parts.append(part)
-            left -= len(part)
+            remaining -= len(part)
     except OSError as error:
         raise hook.Unusable("stdin could not be read") from error
     return b"".join(parts)
 
 
 def _bound() -> None:
-    """End this process, as if all were well, when it takes too long: a hook that hangs holds its agent up."""
+    """Exit with 0 after `TOTAL_SECS`, because a hanging hook blocks its agent."""
     import signal  # noqa: PLC0415  (only a hook that delivers needs it)
 
     signal.signal(signal.SIGALRM, lambda *_: os._exit(Exit.OK))

@@ -1,7 +1,7 @@
-"""`sot-tui notifyd`: take events from hooks, and push each once (NFY-01, NCL-03).
+"""`sot-tui notifyd`: receive events from hooks and send one push for each (NFY-01, NCL-03).
 
-It serves until it is told to stop, then brings what it accepted to its end, within a bound. Without a topic to send to
-it does not start: an event that is accepted and goes nowhere would be worse than none.
+On a stop signal it finishes the accepted events, within a time limit. It refuses to start without an ntfy topic,
+because it would accept events and then lose them.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ the service manager. $STEWARD_HELPER_BIN can name a program that summarises each
 
 
 def main(argv: list[str]) -> int:
-    """Serve; the exit code is 0 when told to stop, 1 for what could not be served, 2 for words not understood."""
+    """Run the notification server. Exit codes: 0 (stopped by a signal), 1 (failed), 2 (usage)."""
     options = options_of(argv, USAGE)
     if isinstance(options, str) or options.others:
         return misused(USAGE, f"sot-tui notifyd: {options if isinstance(options, str) else 'unknown argument'}")
@@ -50,8 +50,8 @@ def main(argv: list[str]) -> int:
 
 
 def _has_buttons(home: Home, target: Target | None, session: str) -> bool:
-    """Tell whether the engine says that it pushes this session's dialog to the same topic."""
-    from sot_tui.notify.phone import switch  # noqa: PLC0415  (only what serves needs these)
+    """Return whether the engine already pushes this session's dialog, with buttons, to the same topic."""
+    from sot_tui.notify.phone import switch  # noqa: PLC0415  (only needed once the server runs)
     from sot_tui.wire.own_engine import OwnEngine  # noqa: PLC0415
 
     try:
@@ -62,7 +62,7 @@ def _has_buttons(home: Home, target: Target | None, session: str) -> bool:
 
 
 def _serve(home: Home, base: str, target: Target | None) -> int:
-    import signal  # noqa: PLC0415  (only what serves needs these)
+    import signal  # noqa: PLC0415  (only needed once the server runs)
     from threading import Event as Flag, Thread  # noqa: PLC0415
 
     from sot_tui.notify import delivery, quiet_queue, running_senders as records, server  # noqa: PLC0415
@@ -73,35 +73,35 @@ def _serve(home: Home, base: str, target: Target | None) -> int:
     send = None if target is None else Sender.sharing(home, base, target, host).send
     gate = quiet_queue.gate_of(home, os.environ, base)
     served = delivery.served(
-        home, os.environ, base, host, send and (lambda it: gate.send(send, it)), say=say, warn=tell
+        home, os.environ, base, host, send and (lambda notice: gate.send(send, notice)), say=say, warn=tell
     )
     channel = served.channel._replace(has_buttons=lambda event: _has_buttons(home, target, event.session_id))
-    serving = server.Server(channel, tell, cancel=served.cancel)
-    serving.stop_at(signal.SIGTERM, signal.SIGINT)
+    push_server = server.Server(channel, tell, cancel=served.cancel)
+    push_server.stop_at(signal.SIGTERM, signal.SIGINT)
     try:
         listening = server.listen(home, os.environ, settings.socket_path(os.environ))
     except server.CannotListen as error:
         return failed(f"steward notifyd: {error.sentence}")
     records.note_notifyd(home, os.environ, base, target)
-    over = Flag()
+    stopped = Flag()
     if send is not None:
-        Thread(target=_release, args=(gate, host, send, over), daemon=True, name="digest").start()
+        Thread(target=_release, args=(gate, host, send, stopped), daemon=True, name="digest").start()
     try:
-        fault = serving.serve(listening.listener)
+        failure = push_server.serve(listening.listener)
     finally:
-        over.set()
+        stopped.set()
         server.close(home, listening)
-    if fault:
-        return failed(f"steward notifyd: {fault}")
+    if failure:
+        return failed(f"steward notifyd: {failure}")
     return Exit.OK
 
 
-def _release(gate: Gate, host: str, send: Callable[[Notice], Sent], over: Event) -> None:
-    """Send the digest of what quiet hours held back, each time they are over, until this daemon is."""
+def _release(gate: Gate, host: str, send: Callable[[Notice], Sent], stopped: Event) -> None:
+    """Send a digest of held notifications whenever quiet hours end, until `stopped` is set."""
     from sot_tui.notify import engine_pushes, quiet_queue  # noqa: PLC0415  (as above)
 
-    pause, refused = 0.0, 0
-    while not over.wait(pause):
+    pause, failures = 0.0, 0
+    while not stopped.wait(pause):
         pause = quiet_queue.RELEASE_SECS
         try:
             released = gate.release(host, send)
@@ -109,6 +109,6 @@ def _release(gate: Gate, host: str, send: Callable[[Notice], Sent], over: Event)
             tell("steward notifyd: what quiet hours held back could not be read")
             continue
         if released is None or released.delivered:
-            refused = 0
+            failures = 0
         else:
-            pause, refused = engine_pushes.pause(refused), refused + 1
+            pause, failures = engine_pushes.pause(failures), failures + 1

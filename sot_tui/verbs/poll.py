@@ -1,8 +1,8 @@
-"""`sot-tui poll`: print the mail not yet shown, then move the cursor (VRB-10, FRM-03).
+"""`sot-tui poll`: print unread messages, then advance the read cursor (VRB-10, FRM-03).
 
-The batch is read once under the shared lock; it is shown after the lock is let go, and the cursor is written from the
-bytes that were read, and only when all of them were shown. Agents cut long output, so an agent gets one page at a
-time, and the cursor moves only behind that page.
+The batch is read once under the shared lock and printed after the lock is released. The cursor is computed from the
+bytes read, and written only if all were printed. Agents truncate long output, so an agent gets one page at a time, and
+the cursor advances only past that page.
 """
 
 from __future__ import annotations
@@ -37,32 +37,32 @@ Exit code 75 means that a message is being delivered right now; run it again.
 
 
 def main(argv: list[str]) -> int:
-    """Show new mail; the exit code is 0, 1 (nothing was read) or 75 (the inbox is being written, try again)."""
-    given = options.read(argv, USAGE)
-    if given.stray:
-        return misused(USAGE, f"comm-poll: {given.stray}")
+    """Print new messages. Exit codes: 0, 1 (nothing read), 75 (inbox being written; try again)."""
+    args = options.read(argv, USAGE)
+    if args.stray:
+        return misused(USAGE, f"comm-poll: {args.stray}")
     home = home_here()
-    here = who_am_i(home)
-    if here.refusal:
-        return failed(f"comm-poll: {here.refusal}")
-    if not here.name:
+    caller = who_am_i(home)
+    if caller.refusal:
+        return failed(f"comm-poll: {caller.refusal}")
+    if not caller.name:
         tell("comm-poll: this session is not joined, so it has no inbox; nothing was read. Join first: sot-tui join")
         return Exit.FAILED
-    if isinstance(here.book, Unread):
+    if isinstance(caller.book, Unread):
         return failed("FAILED: the registry could not be read; nothing was read")
-    batch = inbox.read_batch(home, here.name)
+    batch = inbox.read_batch(home, caller.name)
     if isinstance(batch, inbox.Busy):
         answer(batch.sentence)
         return Exit.BUSY
     if isinstance(batch, inbox.Failed):
-        return failed(inbox.read_failed(here.name, batch))
-    code = _show(home, here.name, batch, pages=not given.has("--all"))
-    registry.touch(home, here.name)
+        return failed(inbox.read_failed(caller.name, batch))
+    code = _show(home, caller.name, batch, pages=not args.has("--all"))
+    registry.touch(home, caller.name)
     return code
 
 
 def _show(home: Home, handle: str, batch: inbox.Batch, *, pages: bool) -> Exit:
-    """Show a batch; the cursor moves only behind what stdout has taken whole."""
+    """Print the messages, and advance the read cursor only past those that were fully written to stdout."""
     if batch.note:
         tell(batch.note)
     if batch.warning:
@@ -73,12 +73,12 @@ def _show(home: Home, handle: str, batch: inbox.Batch, *, pages: bool) -> Exit:
     entries = [
         printable_entry(shown.decode()).encode() if (shown := frames.shown(line)) else b"" for line in batch.lines
     ]
-    room = poll_pages.PAGE_BYTES - sum(len(frames.utf8(line)) + 1 for line in (batch.note, batch.warning) if line)
-    if pages and not poll_pages.fits(b"".join(entries), room) and _is_run_by_agent(home):
-        return _show_page(home, handle, batch, entries, room)
+    max_bytes = poll_pages.PAGE_BYTES - sum(len(frames.utf8(line)) + 1 for line in (batch.note, batch.warning) if line)
+    if pages and not poll_pages.fits(b"".join(entries), max_bytes) and _is_run_by_agent(home):
+        return _show_page(home, handle, batch, entries, max_bytes)
     say(b"".join(entries))
     if operators.has(home, handle):
-        from sot_tui.fleet import unopened_mail  # noqa: PLC0415  (no session needs it)
+        from sot_tui.fleet import unopened_mail  # noqa: PLC0415  (only needed for the user's own inbox)
 
         try:
             unopened_mail.keep(home, paths.own_state(os.environ), handle, batch)
@@ -93,10 +93,10 @@ def _is_run_by_agent(home: Home) -> bool:
     return paged_poll.is_run_by_agent(home, os.environ)
 
 
-def _show_page(home: Home, handle: str, batch: inbox.Batch, entries: list[bytes], room: int) -> Exit:
+def _show_page(home: Home, handle: str, batch: inbox.Batch, entries: list[bytes], max_bytes: int) -> Exit:
     from sot_tui.session import paged_poll  # noqa: PLC0415  (as above)
 
-    page = paged_poll.next_page(home, os.environ, handle, batch.start, entries, room)
+    page = paged_poll.next_page(home, os.environ, handle, batch.start, entries, max_bytes)
     say(page.text)
     if not paged_poll.remember(home, os.environ, handle, batch.start, entries, page):
         return failed(

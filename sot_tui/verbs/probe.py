@@ -1,4 +1,4 @@
-"""`sot-tui probe`: a row with a bare shell to try something in, rooted at `probe/<handle>/` (LAY-17)."""
+"""`sot-tui probe`: start a plain shell for experiments in the scratch folder `probe/<handle>/` (LAY-17)."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ Using the same NAME again reuses the shell. To see it, select it in the dashboar
 
 
 def main(argv: list[str]) -> int:
-    """Probe, and say which row it is; the exit code is 0, 1 (failed) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    values, words, wrong = given.values, given.words, given.wrong
-    if wrong or not words or not words[0]:
-        return misused(USAGE, f"comm-probe.sh: {wrong or 'a probe has a name'}")
+    """Start the shell and print its row. Exit codes: 0, 1 (failed), 2 (usage)."""
+    args = options.read(argv, USAGE)
+    values, operands, error = args.values, args.words, args.wrong
+    if error or not operands or not operands[0]:
+        return misused(USAGE, f"comm-probe.sh: {error or 'a probe has a name'}")
     home = home_here()
-    line = " ".join(words[1:])
-    code = told(probing.probe(home, os.environ, who_am_i(home), words[0], line, values.get("--endpoint", "")))
+    line = " ".join(operands[1:])
+    code = told(probing.probe(home, os.environ, who_am_i(home), operands[0], line, values.get("--endpoint", "")))
     if code is Exit.OK:
         tell("  to see it: Enter on its line in the dashboard, sot-tui")
     return code

@@ -32,11 +32,11 @@ _FILE_BYTES = 1 << 20
 
 
 def main(argv: list[str]) -> int:
-    """Send or queue the prompt; the exit code is 0, 1 (refused) or 2 (usage)."""
-    given = options.read(argv, USAGE, text_after=1)
-    text, path, resumes = " ".join(given.words[1:]), given.values.get("--file", ""), given.has("--resume")
-    if given.wrong or not given.words or [bool(text.strip()), bool(path), resumes].count(True) != 1:
-        return misused(USAGE, f"sot-tui prompt: {given.wrong or 'give an agent, and either a text or --file'}")
+    """Send or queue the prompt. Exit codes: 0, 1 (refused), 2 (usage)."""
+    args = options.read(argv, USAGE, text_after=1)
+    text, path, resumes = " ".join(args.words[1:]), args.values.get("--file", ""), args.has("--resume")
+    if args.wrong or not args.words or [bool(text.strip()), bool(path), resumes].count(True) != 1:
+        return misused(USAGE, f"sot-tui prompt: {args.wrong or 'give an agent, and either a text or --file'}")
     home = home_here()
     engine = OwnEngine(home, os.environ)
     if not engine.endpoint:
@@ -45,7 +45,7 @@ def main(argv: list[str]) -> int:
     if fleet is None:
         return Exit.FAILED
     try:
-        to = glance.identity(fleet, agent_folder.named(home, fleet, given.words[0]))
+        to = glance.identity(fleet, agent_folder.named(home, fleet, args.words[0]))
         if resumes:
             outcome = engine.do("pause_queue", to=to, paused=False)
         else:
@@ -53,7 +53,7 @@ def main(argv: list[str]) -> int:
             outcome = engine.do("send_prompt", to=to, text=text.encode("utf-8", "replace").decode())
     except Refused as refused:
         return failed(f"sot-tui prompt: {visible(refused.sentence)}")
-    if given.has("--json") and not resumes:
+    if args.has("--json") and not resumes:
         say_json({"id": outcome["id"], "delivered": outcome["delivered"], "text": outcome["sentence"]})
     else:
         answer(visible(outcome["sentence"]))

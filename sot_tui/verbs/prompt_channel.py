@@ -1,7 +1,7 @@
-"""`sot-tui prompt-channel`: relays lines between Claude Code's plugin and the engine, for as long as the session runs.
+"""`sot-tui prompt-channel`: relay lines between Claude Code's plugin and the engine while the session runs.
 
-Whoever listens at the engine's socket could prompt the agent in the user's name. The plugin cannot ask the kernel who
-that is, so this process does, with the same proof as a hook that waits for an answer.
+Any process listening on the engine's socket could prompt the agent as the user. The plugin cannot ask the kernel for
+the peer's identity, so this process does, with the same check as a hook that waits for an answer.
 """
 
 from __future__ import annotations
@@ -36,11 +36,11 @@ _CHUNK = 1 << 16
 
 
 def main(argv: list[str]) -> int:
-    """Relay until the plugin closes its end; the exit code is 0, or 2 (usage)."""
+    """Relay until the plugin closes stdin. Exit codes: 0, 2 (usage)."""
     if stray := options.read(argv, USAGE).stray:
         return misused(USAGE, f"sot-tui prompt-channel: {stray}")
     preload.load(__name__)
-    gc.enable()  # commands run without it, as most end at once
+    gc.enable()  # subcommands start with it disabled, as most exit at once
     home, plugin = home_here(), _Plugin()
     state = hook_to_engine.state_of(home.procs.pid(), os.environ)
     with suppress(EOFError):
@@ -55,15 +55,15 @@ def main(argv: list[str]) -> int:
 
 
 class _Plugin:
-    """The plugin's end. Only whole lines pass, so that a lost connection leaves no half message on either side."""
+    """Reads the plugin's messages from stdin, in whole lines so that a disconnect never splits a message."""
 
     def __init__(self) -> None:
         self.state = b""
-        """Its newest report, which each new engine gets first."""
+        """The plugin's latest state report, sent first on each new engine connection."""
         self._partial = b""
 
     def read(self) -> bytes:
-        """Return the lines that have arrived; raises EOFError when the session has ended."""
+        """Return the complete lines received. Raises EOFError when the session has ended."""
         data = os.read(_STDIN, _CHUNK)
         if not data:
             raise EOFError

@@ -1,7 +1,7 @@
-"""`sot-tui relay send`: a message by way of the hub (RT2-01), or a notice to every screen.
+"""`sot-tui relay send`: send a message through the hub (RT2-01), or a notice to every dashboard.
 
-A handle that this box's registry names is filed here, as `send` does; either verb reaches either kind of peer. A notice
-is not mail: it is published once to whoever is connected, and nothing is kept (RES-10).
+A handle in this machine's registry is delivered locally, as with `send`; both verbs reach local and remote agents. A
+notice is not mail: it is published once to the connected clients and is not stored (RES-10).
 """
 
 from __future__ import annotations
@@ -34,49 +34,49 @@ _SHORT = 'usage: comm-relay.sh send @to "msg" | --all "msg"'
 
 
 def main(argv: list[str]) -> int:
-    """Send by way of the hub; the exit code is 0, 1 (failed) or 2 (usage)."""
-    given = options.read(argv, USAGE, text_after(argv))
-    if given.wrong or (given.has("--all") and text_after(argv) > 1):
-        return misused(USAGE, f"comm-relay.sh: {given.wrong or 'give one recipient, or --all'}")
-    if given.words[:1] != ["send"] or given.has("--all"):
-        return _with_daemon(given.words[:1] == ["send"], " ".join(given.words[1:]))
-    target, words = recipient(given.words[1:]), given.words[2:]
+    """Send the message or notice. Exit codes: 0, 1 (failed), 2 (usage)."""
+    args = options.read(argv, USAGE, text_after(argv))
+    if args.wrong or (args.has("--all") and text_after(argv) > 1):
+        return misused(USAGE, f"comm-relay.sh: {args.wrong or 'give one recipient, or --all'}")
+    if args.words[:1] != ["send"] or args.has("--all"):
+        return _with_daemon(args.words[:1] == ["send"], " ".join(args.words[1:]))
+    target, parts = recipient(args.words[1:]), args.words[2:]
     if not target:
         return failed(f"{_SHORT}  (no recipient)")
-    if not any(words):
+    if not any(parts):
         return failed(f"{_SHORT}  (empty message)")
-    return deliver(target, " ".join(words))
+    return deliver(target, " ".join(parts))
 
 
 def text_after(argv: list[str]) -> int:
-    """Return how many words come before the message: `send`, and the recipient unless it goes to all."""
+    """Return how many arguments precede the message: `send`, and the recipient unless `--all` is given."""
     return 1 if "--all" in argv[:2] else 2
 
 
-def _with_daemon(known: bool, text: str) -> Exit:
-    """Publish a notice; like the shell scripts, look for the daemon before checking the text."""
+def _with_daemon(is_send: bool, text: str) -> Exit:
+    """Publish a notice. Like the shell scripts, look for the daemon before validating the text."""
     home = home_here()
     host = names.declared_host(os.environ, home.procs)
-    found = endpoints.of_the_hub(home, os.environ, host)
-    tell(*found.notes)
-    if not found.endpoint:
+    hub = endpoints.of_the_hub(home, os.environ, host)
+    tell(*hub.notes)
+    if not hub.endpoint:
         return failed(f"ERROR: {routes.NO_DAEMON}")
-    if not (known and text):
-        return failed(f"{_SHORT}  (empty message)" if known else _SHORT)
-    return _publish(home, host, found.endpoint, text)
+    if not (is_send and text):
+        return failed(f"{_SHORT}  (empty message)" if is_send else _SHORT)
+    return _publish(home, host, hub.endpoint, text)
 
 
 def _publish(home: Home, host: str, endpoint: str, text: str) -> Exit:
-    here = who_am_i(home)
-    if here.refusal:
-        return failed(f"ERROR: {here.refusal}")
-    request = {"from": here.name, "to": "", "text": text}
-    asker = wire.caller(os.environ, host, here.name, home.path)
-    said = wire.ask(home.clock, endpoint, asker, "agent.send", request, wire.window(os.environ))
-    why = wire.why_not_ok(said)
-    if isinstance(said, wire.NoAnswer) or why:
-        return failed(f"ERROR: {why}")
-    receivers = said.payload.get("receivers")
-    seen = [str(name) for name in receivers] if isinstance(receivers, list) else []
-    answer(f"sent -> {', '.join(seen) or 'nobody is connected'}")
+    caller = who_am_i(home)
+    if caller.refusal:
+        return failed(f"ERROR: {caller.refusal}")
+    request = {"from": caller.name, "to": "", "text": text}
+    client = wire.caller(os.environ, host, caller.name, home.path)
+    reply = wire.ask(home.clock, endpoint, client, "agent.send", request, wire.window(os.environ))
+    error = wire.why_not_ok(reply)
+    if isinstance(reply, wire.NoAnswer) or error:
+        return failed(f"ERROR: {error}")
+    receivers = reply.payload.get("receivers")
+    receiver_names = [str(name) for name in receivers] if isinstance(receivers, list) else []
+    answer(f"sent -> {', '.join(receiver_names) or 'nobody is connected'}")
     return Exit.OK

@@ -1,4 +1,4 @@
-"""`sot-tui self-audit`: check that each row's identity slot names the same project as its key (VRB-06)."""
+"""`sot-tui self-audit`: find identity files that name a different project than their row does (VRB-06)."""
 
 from __future__ import annotations
 
@@ -28,15 +28,15 @@ _HINT = (
 
 
 def main(argv: list[str]) -> int:
-    """Print what differs and the counts; the exit code is 0, 1 (a slot differs) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    if given.stray:
-        wrong = given.wrong or f"unknown argument '{given.words[0]}'"
-        tell(f"comm-self-audit.sh: {wrong} (see --help)")
+    """Print mismatches and totals. Exit codes: 0, 1 (a mismatch was found), 2 (usage)."""
+    args = options.read(argv, USAGE)
+    if args.stray:
+        error = args.wrong or f"unknown argument '{args.words[0]}'"
+        tell(f"comm-self-audit.sh: {error} (see --help)")
         return Exit.USAGE
     slots = audit(home_here())
     count = {finding: sum(slot.finding is finding for slot in slots) for finding in Finding}
-    if given.has("--json"):
+    if args.has("--json"):
         say_json(
             {
                 "counts": {finding.value: number for finding, number in count.items()},
@@ -52,13 +52,13 @@ def main(argv: list[str]) -> int:
             }
         )
         return Exit.FAILED if count[Finding.DIFFERS] else Exit.OK
-    shown = [line for slot in slots if (line := _line(slot)) and (given.options or slot.finding is Finding.DIFFERS)]
+    lines = [line for slot in slots if (line := _line(slot)) and (args.options or slot.finding is Finding.DIFFERS)]
     benign = count[Finding.SUFFIXED] + count[Finding.BY_PATH]
-    shown.append(
+    lines.append(
         f"comm-self-audit: {count[Finding.AGREES]} agree, {benign} benign, {count[Finding.DIFFERS]} differ, "
         f"{count[Finding.NO_REPO]} without a repo= line, {count[Finding.NOT_KEYED]} not workspace-keyed"
     )
-    say("\n".join(shown) + "\n")
+    say("\n".join(lines) + "\n")
     if not count[Finding.DIFFERS]:
         return Exit.OK
     return failed(_HINT)

@@ -1,4 +1,4 @@
-"""`sot-tui send`: one message to a handle, or to all (VRB-07, DEL-11, RES-01, RES-02)."""
+"""`sot-tui send`: send a message to one agent or to all (VRB-07, DEL-11, RES-01, RES-02)."""
 
 from __future__ import annotations
 
@@ -32,83 +32,90 @@ Only the first word is the recipient, so a message can start with @.
 ALL = "--broadcast"
 
 BODY_LIMIT = 64 << 20
-"""Bytes of a body; a device that never ends is told from a file by it, and a reader has to hold a line whole."""
+"""Maximum message size in bytes. It stops reads from endless devices, and readers hold a whole line in memory."""
 
 
 def main(argv: list[str]) -> int:
-    """Send, and say `filed -> @h` or `FAILED -> @h: <reason>`; the exit code is 0, 1 (failed) or 2 (usage)."""
-    given = options.read(argv, USAGE, text_after(argv))
-    if given.wrong:
-        return misused(USAGE, f"comm-send: {given.wrong}")
-    if given.has(ALL) and (text_after(argv) or given.has("--file")):
+    """Send, and print `filed -> @h` or `FAILED -> @h: <reason>`. Exit codes: 0, 1 (failed), 2 (usage)."""
+    args = options.read(argv, USAGE, text_after(argv))
+    if args.wrong:
+        return misused(USAGE, f"comm-send: {args.wrong}")
+    if args.has(ALL) and (text_after(argv) or args.has("--file")):
         return misused(USAGE, "comm-send: one target, and a file for a handle only")
-    if given.has(ALL):
-        return deliver(ALL, " ".join(given.words))
-    target, words = recipient(given.words), given.words[1:]
+    if args.has(ALL):
+        return deliver(ALL, " ".join(args.words))
+    target, operands = recipient(args.words), args.words[1:]
     if not target:
         return failed("no target; use @name or --broadcast")
-    if not given.has("--file"):
-        return deliver(target, " ".join(words))
-    if words or len(given.options) > 1:
+    if not args.has("--file"):
+        return deliver(target, " ".join(operands))
+    if operands or len(args.options) > 1:
         return misused(USAGE, "comm-send: --file takes one path, and no further words")
-    return _send_file(target, typed_values.path(given.values["--file"], os.environ))
+    return _send_file(target, typed_values.path(args.values["--file"], os.environ))
 
 
 def text_after(argv: list[str]) -> int:
-    """Return how many words come before the message: the recipient, unless it goes to all."""
+    """Return how many arguments precede the message: 1 for the recipient, or 0 for a broadcast."""
     return 0 if argv[:1] == [ALL] else 1
 
 
-def recipient(words: list[str]) -> str:
-    """Return the first word as `@handle`, or nothing. Without its `@` it has to be a listed one: it may be text."""
-    first = words[0].strip() if words else ""
+def recipient(operands: list[str]) -> str:
+    """Return the first argument as `@handle`, or "".
+
+    Without an `@` it could be message text, so it must then be a registered handle.
+    """
+    first = operands[0].strip() if operands else ""
     if not first or first.startswith("@"):
         return first
-    book = registry.read(home_here())
-    return f"@{first}" if isinstance(book, Registry) and typed_values.handle(first, book.agents) in book.agents else ""
+    snapshot = registry.read(home_here())
+    return (
+        f"@{first}"
+        if isinstance(snapshot, Registry) and typed_values.handle(first, snapshot.agents) in snapshot.agents
+        else ""
+    )
 
 
 def deliver(target: str, body: str) -> int:
     """Send `body` to `@handle` or `--broadcast` from this session's own handle."""
     home = home_here()
-    here = who_am_i(home)
-    fault = here.refusal or identity.sender_fault(here)
-    if fault or isinstance(here.book, Unread):
-        return failed(f"FAILED -> {target}: {fault}")
+    caller = who_am_i(home)
+    error = caller.refusal or identity.sender_fault(caller)
+    if error or isinstance(caller.book, Unread):
+        return failed(f"FAILED -> {target}: {error}")
     if not body:
         return failed(f"FAILED -> {target}: the message is empty")
     if not body.isascii() and body.encode("utf-8", "replace").decode() != body:
         tell("note: the message has bytes that are not UTF-8; each is sent as U+FFFD")
-    sent = _broadcast(home, here, here.book, body) if target == ALL else _directed(home, here, target, body)
+    sent = _broadcast(home, caller, caller.book, body) if target == ALL else _directed(home, caller, target, body)
     if sent or target == ALL:
-        registry.touch(home, here.name)
+        registry.touch(home, caller.name)
     return Exit.OK if sent else Exit.FAILED
 
 
-def _directed(home: Home, here: Context, target: str, body: str) -> bool:
-    exact, listed = typed_values.handle(target), handle_spelling.listed(home, here.book, target)
-    is_local = listed.lower().endswith(f"-{names.host_piece(here.handle_host).lower()}")
+def _directed(home: Home, caller: Context, target: str, body: str) -> bool:
+    exact, listed = typed_values.handle(target), handle_spelling.listed(home, caller.book, target)
+    is_local = listed.lower().endswith(f"-{names.host_piece(caller.handle_host).lower()}")
     if exact == listed or is_local or not os.path.lexists(paths.topology_file(os.environ)):
-        return _file(home, here, listed, body)
-    sent = _file(home, here, exact, body)  # another machine may have exactly this spelling
+        return _file(home, caller, listed, body)
+    sent = _file(home, caller, exact, body)  # another machine may have exactly this spelling
     if not sent:
         tell(f"note: did you mean @{listed}?")
     return sent
 
 
-def _broadcast(home: Home, here: Context, book: Registry, body: str) -> bool:
-    others = sorted(handle for handle in book.agents if handle != here.name)
-    filed = sum(_file(home, here, handle, body, broadcast=True) for handle in others)
-    whole = filed == len(others)
-    answer(f"Broadcast to {filed} agent(s)." if whole else f"Broadcast to {filed} of {len(others)} agent(s).")
-    return whole
+def _broadcast(home: Home, caller: Context, snapshot: Registry, body: str) -> bool:
+    others = sorted(handle for handle in snapshot.agents if handle != caller.name)
+    filed = sum(_file(home, caller, handle, body, broadcast=True) for handle in others)
+    all_sent = filed == len(others)
+    answer(f"Broadcast to {filed} agent(s)." if all_sent else f"Broadcast to {filed} of {len(others)} agent(s).")
+    return all_sent
 
 
-def _file(home: Home, here: Context, handle: str, body: str, *, broadcast: bool = False) -> bool:
+def _file(home: Home, caller: Context, handle: str, body: str, *, broadcast: bool = False) -> bool:
     if not names.is_file_safe(handle):
         tell(f"FAILED -> @{handle}: {names.not_a_handle(handle)}")
         return False
-    outcome = routes.send(home, here.name, here.project.repo, handle, body, broadcast=broadcast)
+    outcome = routes.send(home, caller.name, caller.project.repo, handle, body, broadcast=broadcast)
     if outcome.note:
         tell(*outcome.note.split("\n"))
     if isinstance(outcome, routes.Failed):

@@ -1,7 +1,7 @@
-"""`sot-tui session-metadata`: say which name a session was given with its pushes.
+"""`sot-tui session-metadata`: print the title used in a session's push notifications.
 
-For programs that show sessions: one JSON line, whatever is asked. It only looks: nothing is made, touched or read from
-stdin, and what cannot be read safely is told as unavailable, never as missing.
+The output is always one JSON line, for other programs. It writes no files and does not read stdin. A record that cannot
+be read safely is reported as unavailable, never as missing.
 """
 
 from __future__ import annotations
@@ -29,12 +29,12 @@ _VERSION = 1
 
 
 def main(argv: list[str]) -> int:
-    """Print the line; the exit code is 0, 1 (it could not be printed) or 2 (the request is none)."""
-    asked = _asked(argv)
-    if asked is None:
+    """Print the metadata as JSON. Exit codes: 0, 1 (could not print), 2 (invalid request)."""
+    request = _asked(argv)
+    if request is None:
         _print({"version": _VERSION, "status": "invalid_request"})
         return Exit.USAGE
-    harness, session, base = asked
+    harness, session, base = request
     try:
         record = labels.look(home_here(), base or settings.state_base(os.environ), harness, session)
         status = "missing" if record is None else "known"
@@ -48,7 +48,7 @@ def main(argv: list[str]) -> int:
             "session_id": session,
             "label": record.label if record else "",
             "completion_id": record.latest_completion_id if record else "",
-            # As text: a reader whose numbers are doubles would round them.
+            # As strings, because a JSON parser that uses doubles would round them.
             "source_generation": str(record.source_generation if record else 0),
             "label_generation": str(record.last_successful_refresh_exchange if record else 0),
         }
@@ -57,10 +57,10 @@ def main(argv: list[str]) -> int:
 
 
 def _asked(argv: list[str]) -> tuple[str, str, str] | None:
-    """Return harness, session and state folder, each named once; None for anything else."""
-    given = options.read(argv, USAGE)
-    values = given.values
-    if given.stray or len(values) < len(given.options):
+    """Return (harness, session id, state folder), or None if an option is invalid or repeated."""
+    args = options.read(argv, USAGE)
+    values = args.values
+    if args.stray or len(values) < len(args.options):
         return None
     harness, session = values.get("--harness", ""), values.get("--session-id", "")
     if harness not in hook.HARNESSES or not events.is_identifier(session) or "\0" in values.get("--state-base", ""):

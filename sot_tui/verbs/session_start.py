@@ -1,4 +1,4 @@
-"""`sot-tui session-start`: join as a session that starts, and say who it is (CAS-02, CAS-03)."""
+"""`sot-tui session-start`: join at the start of a session, and print its handle (CAS-02, CAS-03)."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ another name; an earlier line says how to get it back. FAIL means that it did no
 
 
 def main(argv: list[str]) -> int:
-    """Start; the exit code is 0 whatever came of it, as nothing must keep a session from starting, or 2 (usage)."""
+    """Join. Exits with 0 even on failure, so that the session still starts, or with 2 on a usage error."""
     if options.read(argv, USAGE).stray:
         tell("usage: comm-session-start.sh")
         return Exit.USAGE

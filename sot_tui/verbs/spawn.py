@@ -1,4 +1,4 @@
-"""`sot-tui spawn`: ask the daemon to start a row for a project (NAM-13 to NAM-17, docs/wire.md)."""
+"""`sot-tui spawn`: ask the daemon to start an agent in a project (NAM-13 to NAM-17, docs/wire.md)."""
 
 from __future__ import annotations
 
@@ -32,41 +32,43 @@ The command waits up to 90 seconds for the agent to start; set $SOT_COMM_SPAWN_C
 
 
 def main(argv: list[str]) -> int:
-    """Spawn, and say which row came of it; the exit code is 0, 1 (failed) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    values, wrong = given.values, given.wrong
-    words, extra = split_arguments(argv, given)
-    said = {option.removeprefix("--"): value for option, value in values.items()}
-    if wrong or len(words) > 1:
-        return misused(USAGE, f"comm-spawn.sh: {wrong or 'one folder only'}")
-    if not catalog.is_known(said.get("agent", catalog.DEFAULT.key), os.environ):
-        return misused(USAGE, f"comm-spawn.sh: no such agent: {said['agent']}")
-    if "name" in said and not names.is_file_safe(typed_values.handle(said["name"])):
-        return misused(USAGE, f"comm-spawn.sh: {names.not_a_handle(said['name'])}")
-    if extra and said.get("agent") == catalog.SHELL.key:
+    """Start the agent and print its row. Exit codes: 0, 1 (failed), 2 (usage)."""
+    args = options.read(argv, USAGE)
+    values, error = args.values, args.wrong
+    operands, agent_args = split_arguments(argv, args)
+    fields = {option.removeprefix("--"): value for option, value in values.items()}
+    if error or len(operands) > 1:
+        return misused(USAGE, f"comm-spawn.sh: {error or 'one folder only'}")
+    if not catalog.is_known(fields.get("agent", catalog.DEFAULT.key), os.environ):
+        return misused(USAGE, f"comm-spawn.sh: no such agent: {fields['agent']}")
+    if "name" in fields and not names.is_file_safe(typed_values.handle(fields["name"])):
+        return misused(USAGE, f"comm-spawn.sh: {names.not_a_handle(fields['name'])}")
+    if agent_args and fields.get("agent") == catalog.SHELL.key:
         return misused(USAGE, "comm-spawn.sh: a shell takes no arguments")
-    said["name"] = typed_values.handle(said.get("name", ""))
+    fields["name"] = typed_values.handle(fields.get("name", ""))
     home = home_here()
-    wish = spawning.Wish(typed_values.path(words[0], os.environ) if words else "", arguments=extra, **said)
-    return told(spawning.spawn(home, os.environ, who_am_i(home), wish))
+    request = spawning.Wish(
+        typed_values.path(operands[0], os.environ) if operands else "", arguments=agent_args, **fields
+    )
+    return told(spawning.spawn(home, os.environ, who_am_i(home), request))
 
 
-def split_arguments(argv: list[str], given: options.Given) -> tuple[list[str], tuple[str, ...] | None]:
-    """Return the command's own words, and the agent's arguments: those after `--`, or None without it.
+def split_arguments(argv: list[str], args: options.Given) -> tuple[list[str], tuple[str, ...] | None]:
+    """Return this command's positional arguments, and the agent's arguments after `--` (None without `--`).
 
-    `-- WORD` alone has always named the folder, and still does unless WORD is an option.
+    For compatibility, a lone `-- WORD` names the folder, unless WORD is an option.
     """
-    if "--" not in argv or given.values.get("--task") == "--":
-        return given.words, None
-    extra = argv[argv.index("--") + 1 :]
-    own = given.words[: len(given.words) - len(extra)]
-    if not own and len(extra) == 1 and (not extra[0].startswith("-") or os.path.isdir(extra[0])):
-        return given.words, None
-    return own, tuple(extra)
+    if "--" not in argv or args.values.get("--task") == "--":
+        return args.words, None
+    agent_args = argv[argv.index("--") + 1 :]
+    own_args = args.words[: len(args.words) - len(agent_args)]
+    if not own_args and len(agent_args) == 1 and (not agent_args[0].startswith("-") or os.path.isdir(agent_args[0])):
+        return args.words, None
+    return own_args, tuple(agent_args)
 
 
 def told(outcome: spawning.Done | spawning.Failed) -> Exit:
-    """Say what came of it; what went wrong is narration, what was done is the answer."""
+    """Print the result to stdout and any errors to stderr, and return the exit code."""
     tell(*outcome.notes)
     if isinstance(outcome, spawning.Failed):
         if outcome.started:
@@ -79,6 +81,6 @@ def told(outcome: spawning.Done | spawning.Failed) -> Exit:
 
 
 def print_lost_task(task: str) -> None:
-    """Print a task that nobody got, so that its text is not lost."""
+    """Print a task that was not delivered, so that its text is not lost."""
     if task.strip():
         tell("The task was:", *task.split("\n"))

@@ -1,6 +1,6 @@
-"""`sot-tui status`: what this session does, or what happened to it (WRK-05).
+"""`sot-tui status`: record this session's status, or an event from its hooks (WRK-05).
 
-Until a session joins, its events are ignored and its declarations fail (WRK-16, WRK-17). A daemon speaks for a row
+Until a session joins, its events are ignored and its status updates fail (WRK-16, WRK-17). A daemon reports for a row
 through `$SOT_COMM_ROW_HANDLE`: the caller must be a child of `sotd`, and the verb `dialog` or `resumed` (WRK-12).
 """
 
@@ -41,25 +41,25 @@ Hooks also send the events prompt, stop, dialog, resumed and join. $COMM_STATUS_
 or anything else for a program.
 """
 ASKED_BY = "SOT_COMM_ASKQ_ID"
-"""The variable by which the scripts' hook says which tool call asked the question that `blocked` tells of."""
+"""The variable in which the scripts' hook passes the id of the tool call that asked a `blocked` question."""
 _VERBS = "|".join(verb.value for verb in Verb)
 
 
 def main(argv: list[str]) -> int:
-    """Write the facts of a verb; the exit code is 0, 1 (stamp discarded) or 2 (usage)."""
-    _, words, wrong = options.read(argv, USAGE, text_after(argv))
-    if wrong:
-        tell(f"comm-status.sh: {wrong}")
+    """Write the status to the registry. Exit codes: 0, 1 (update discarded), 2 (usage)."""
+    _, operands, error = options.read(argv, USAGE, text_after(argv))
+    if error:
+        tell(f"comm-status.sh: {error}")
         return Exit.USAGE
-    if not words:
+    if not operands:
         tell(f'usage: comm-status.sh <{_VERBS}> ["text"]')
         return Exit.USAGE
     try:
-        verb = Verb(words[0])
+        verb = Verb(operands[0])
     except ValueError:
-        tell(f"comm-status.sh: invalid verb '{words[0]}' (want {_VERBS})")
+        tell(f"comm-status.sh: invalid verb '{operands[0]}' (want {_VERBS})")
         return Exit.USAGE
-    text = " ".join(words[1:]) if words[1:] else None
+    text = " ".join(operands[1:]) if operands[1:] else None
     if text and len(text) > facts.TEXT_LIMIT and verb not in EVENTS:
         tell(f"note: a status holds {facts.TEXT_LIMIT} characters; the rest was cut")
     home = home_here()
@@ -68,40 +68,42 @@ def main(argv: list[str]) -> int:
 
 
 def text_after(_argv: list[str]) -> int:
-    """Return how many words come before the text: the verb."""
+    """Return how many arguments precede the status text: one, the verb."""
     return 1
 
 
 def _for_session(home: Home, verb: Verb, text: str | None) -> Exit:
-    here = identity.who_am_i(home, os.environ, identity.working_folder())
-    event = verb in EVENTS
-    if not event:
-        tell(*here.notes)
-    if here.refusal:
-        return _discarded(verb, here.refusal)
-    _keep_turn(home, here, verb)
-    if not here.name:
+    caller = identity.who_am_i(home, os.environ, identity.working_folder())
+    is_event = verb in EVENTS
+    if not is_event:
+        tell(*caller.notes)
+    if caller.refusal:
+        return _discarded(verb, caller.refusal)
+    _keep_turn(home, caller, verb)
+    if not caller.name:
         return _discarded(verb, "no registry row for this session; stamp discarded")
-    if isinstance(here.book, Unread):
+    if isinstance(caller.book, Unread):
         return failed("FAILED: the registry could not be read; stamp discarded")
-    asked_by = os.environ.get(ASKED_BY, "")
-    handle_links.note(home, os.environ, here.name, asked=(asked_by and text) or "" if verb is Verb.BLOCKED else None)
-    if verb is Verb.BLOCKED and asked_by:
-        scratch.write(home, scratch.asking(asked_by))  # by it the heartbeat after the answer knows its question
-    return _write(home, here.name, here.row, verb, text)
+    tool_call_id = os.environ.get(ASKED_BY, "")
+    handle_links.note(
+        home, os.environ, caller.name, asked=(tool_call_id and text) or "" if verb is Verb.BLOCKED else None
+    )
+    if verb is Verb.BLOCKED and tool_call_id:
+        scratch.write(home, scratch.asking(tool_call_id))  # lets the heartbeat after the answer find its question
+    return _write(home, caller.name, caller.row, verb, text)
 
 
-def _keep_turn(home: Home, here: Context, verb: Verb) -> None:
-    """Note where a turn starts and ends, also in a session that is no agent yet and joins before the turn is over."""
+def _keep_turn(home: Home, caller: Context, verb: Verb) -> None:
+    """Record a turn's start or end, even before the session has joined, since it may join mid-turn."""
     if verb is Verb.PROMPT:
         by_user = os.environ.get("COMM_STATUS_ORIGIN", "") == facts.USER
-        turns.begin(home, here.self_file, scratch.session_key(os.environ), facts.USER if by_user else facts.MACHINE)
+        turns.begin(home, caller.self_file, scratch.session_key(os.environ), facts.USER if by_user else facts.MACHINE)
     elif verb is Verb.STOP:
-        turns.end(home, here.self_file)
+        turns.end(home, caller.self_file)
 
 
 def _for_row(home: Home, handle: str, verb: Verb, text: str | None) -> Exit:
-    """Write what a daemon saw on a row's screen."""
+    """Record a dialog event that a daemon detected on a row's screen."""
     if verb not in ROW_EVENTS:
         tell(f"comm-status.sh: SOT_COMM_ROW_HANDLE takes only dialog and resumed, not {verb.value}")
         return Exit.USAGE
@@ -115,15 +117,15 @@ def _for_row(home: Home, handle: str, verb: Verb, text: str | None) -> Exit:
 
 
 def _write(home: Home, handle: str, row: str | None, verb: Verb, text: str | None) -> Exit:
-    """Write the facts under the lock; `row` is the row this process is proved to run in, None for a daemon's word."""
+    """Write the status under the registry lock. `row` is the caller's verified row, or None for a daemon."""
     origin = os.environ.get("COMM_STATUS_ORIGIN", "")
-    stamped = stamping.say(home, handle, row, [Said(verb, text, origin)], Wait.RULED)
-    if isinstance(stamped, NotWritten):
-        return failed(stamped.sentence)
-    return _discarded(verb, stamped.why) if isinstance(stamped, Discarded) else Exit.OK
+    result = stamping.say(home, handle, row, [Said(verb, text, origin)], Wait.RULED)
+    if isinstance(result, NotWritten):
+        return failed(result.sentence)
+    return _discarded(verb, result.why) if isinstance(result, Discarded) else Exit.OK
 
 
-def _discarded(verb: Verb, why: str) -> Exit:
+def _discarded(verb: Verb, reason: str) -> Exit:
     if verb in EVENTS:
         return Exit.OK
-    return failed(f"comm-status.sh: {why}")
+    return failed(f"comm-status.sh: {reason}")

@@ -1,4 +1,4 @@
-"""`sot-tui find`: the conversations in which some words were said, each printed as soon as it is found."""
+"""`sot-tui find`: search past conversations, and print the results as they are found."""
 
 from __future__ import annotations
 
@@ -30,35 +30,35 @@ Searches what was said in all conversations of Claude Code and Codex on this mac
 To read, resume or fork one, press h in the dashboard.
 """
 _AT_ONCE = 100
-"""Hits that are printed one by one; further ones come in batches of as many."""
+"""The first this many results are printed one by one, and the rest in batches of this size."""
 
 
 def main(argv: list[str]) -> int:
-    """Print the hits; the exit code is 0 (also for none), 1 (the index was not written) or 2 (usage)."""
+    """Run the search. Exit codes: 0 (even with no results), 1 (index not written), 2 (usage)."""
     gc.enable()  # this runs longer than other verbs
     gc.set_threshold(100_000)
-    given, archive = options.read(argv, USAGE), Archive(home_here(), os.environ)
+    args, archive = options.read(argv, USAGE), Archive(home_here(), os.environ)
     if argv == ["--index"]:
         say(f"{index.update(archive):,} files are indexed in {index.path_of(os.environ)}\n")
         return Exit.OK
-    words, limit = search.words_in(" ".join(given.words)), given.values.get("--limit", "9" * 9)
-    wrong = (
-        "--index takes no other arguments" if given.has("--index") else "" if words else "say which words to look for"
+    terms, limit = search.words_in(" ".join(args.words)), args.values.get("--limit", "9" * 9)
+    error = (
+        "--index takes no other arguments" if args.has("--index") else "" if terms else "say which words to look for"
     )
     if not (limit.isdecimal() and len(limit) <= 9 and int(limit)):
-        wrong = "--limit needs a number from 1 to 999999999"
-    if wrong := given.wrong or wrong:
-        return misused(USAGE, f"sot-tui find: {wrong}")
-    as_json, count, held = given.has("--json"), 0, ""
-    for count, hit in enumerate(islice(search.hits(archive, words, may_index=True), int(limit)), 1):
+        error = "--limit needs a number from 1 to 999999999"
+    if error := args.wrong or error:
+        return misused(USAGE, f"sot-tui find: {error}")
+    as_json, count, buffer = args.has("--json"), 0, ""
+    for count, hit in enumerate(islice(search.hits(archive, terms, may_index=True), int(limit)), 1):
         if as_json:
-            held += ('{"hits": [\n  ' if count == 1 else " ,") + jsonline.encode(_as_object(hit), indent=None)
+            buffer += ('{"hits": [\n  ' if count == 1 else " ,") + jsonline.encode(_as_object(hit), indent=None)
         else:
-            held += _as_text(hit)
+            buffer += _as_text(hit)
         if count < _AT_ONCE or not count % _AT_ONCE:
-            say(held)
-            held = ""
-    say(held)
+            say(buffer)
+            buffer = ""
+    say(buffer)
     if as_json:
         skipped = [{"file": path, "why": why} for path, why in archive.skipped.items()]
         say('{"hits": [' * (not count) + f'], "skipped": {jsonline.encode(skipped).rstrip()}}}\n')

@@ -1,4 +1,4 @@
-"""`sot-tui finished`: what the agents did today and this week, by project."""
+"""`sot-tui finished`: list the turns that agents finished today and this week, by project."""
 
 from __future__ import annotations
 
@@ -31,17 +31,17 @@ In the dashboard, press W.
 
 
 def main(argv: list[str]) -> int:
-    """Print it; the exit code is 0 or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    if given.stray:
-        return misused(USAGE, f"sot-tui finished: {given.stray}")
+    """Print the finished turns. Exit codes: 0, 2 (usage)."""
+    args = options.read(argv, USAGE)
+    if args.stray:
+        return misused(USAGE, f"sot-tui finished: {args.stray}")
     archive = Archive(home_here(), os.environ)
-    groups = finished.groups(archive, only_today=given.has("--today"))
-    if given.has("--json"):
+    groups = finished.groups(archive, only_today=args.has("--today"))
+    if args.has("--json"):
         say_json({"turns": [_as_object(group, turn) for group in groups for turn in group.turns]})
     else:
-        told = ("".join(f"{visible(line)}\n" for line in _lines(group)) for group in groups)
-        say("\n".join(told) or f"nothing was finished {'today' if given.has('--today') else 'this week'}\n")
+        blocks = ("".join(f"{visible(line)}\n" for line in _lines(group)) for group in groups)
+        say("\n".join(blocks) or f"nothing was finished {'today' if args.has('--today') else 'this week'}\n")
     if note := archive.note():
         tell(note)
     return Exit.OK

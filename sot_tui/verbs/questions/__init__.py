@@ -1,1 +1,1 @@
-"""The verbs that ask, and that wait for an answer."""
+"""The `ask` and `wait` subcommands."""

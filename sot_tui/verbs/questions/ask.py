@@ -34,39 +34,39 @@ NOBODY = (
 
 
 def main(argv: list[str]) -> int:
-    """Ask; the exit code is 0, 1 (not sent) or 2 (usage), or that of the wait."""
-    given = options.read(argv, USAGE)
-    target, text = recipient(given.words), " ".join(given.words[1:]).strip()
-    choices = tuple(" ".join(value.split()) for name, value in given.options if name == "--choice")
-    if wrong := given.wrong or _wrong(given, target, text, choices):
-        return misused(USAGE, f"sot-tui ask: {wrong}")
-    home, seconds = home_here(), wait.timeout_of(given)
-    here = who_am_i(home)
-    if (fault := identity.sender_fault(here)) or isinstance(here.book, registry.Unread):
-        return failed(f"FAILED -> {target}: {fault}")
-    to, person = wait.addressed(home, here.book, target)
-    if to == here.name:
+    """Send the question. Exit codes: 0, 1 (not sent), 2 (usage), or with `--wait` those of `sot-tui wait`."""
+    args = options.read(argv, USAGE)
+    target, text = recipient(args.words), " ".join(args.words[1:]).strip()
+    choices = tuple(" ".join(value.split()) for name, value in args.options if name == "--choice")
+    if error := args.wrong or _wrong(args, target, text, choices):
+        return misused(USAGE, f"sot-tui ask: {error}")
+    home, seconds = home_here(), wait.timeout_of(args)
+    caller = who_am_i(home)
+    if (refusal := identity.sender_fault(caller)) or isinstance(caller.book, registry.Unread):
+        return failed(f"FAILED -> {target}: {refusal}")
+    to, user = wait.addressed(home, caller.book, target)
+    if to == caller.name:
         return failed(f"FAILED -> @{to}: a session cannot ask itself")
-    is_agents = wait.means_person(target) and not operators.has(home, to)
-    if is_agents or (to == person and not _is_there(home, here.book, person)):
+    no_user_inbox = wait.means_person(target) and not operators.has(home, to)
+    if no_user_inbox or (to == user and not _is_there(home, caller.book, user)):
         return failed(f"FAILED -> @{to}: {NOBODY}")
-    asked = questions.Question(os.urandom(4).hex(), here.name, to, text, choices)
-    registry.touch(home, here.name)  # first: the answer may come at once, and needs a live name
-    sent = routes.send(home, here.name, here.project.repo, to, asked.body)
+    question = questions.Question(os.urandom(4).hex(), caller.name, to, text, choices)
+    registry.touch(home, caller.name)  # before sending: the answer may come at once, and needs a live handle
+    sent = routes.send(home, caller.name, caller.project.repo, to, question.body)
     tell(*sent.note.splitlines())
     if isinstance(sent, routes.Failed):
         return failed(sent.sentence, advise=True)
-    if given.has("--wait"):
-        tell(f"asked @{to} (question {asked.id}); waiting for up to {seconds:g} s")
-        return wait.Wait(home, to, asked, here.name).report(seconds, as_json=given.has("--json"))
-    if given.has("--json"):
-        say_json({"id": asked.id, "from": here.name, "to": to, "choices": choices})
+    if args.has("--wait"):
+        tell(f"asked @{to} (question {question.id}); waiting for up to {seconds:g} s")
+        return wait.Wait(home, to, question, caller.name).report(seconds, as_json=args.has("--json"))
+    if args.has("--json"):
+        say_json({"id": question.id, "from": caller.name, "to": to, "choices": choices})
     else:
-        answer(asked.id)
+        answer(question.id)
     return Exit.OK
 
 
-def _wrong(given: options.Given, target: str, text: str, choices: tuple[str, ...]) -> str:
+def _wrong(args: options.Given, target: str, text: str, choices: tuple[str, ...]) -> str:
     if not (target and text):
         return "give @HANDLE and a question"
     if len(text) > questions.TEXT_CHARS:
@@ -75,13 +75,16 @@ def _wrong(given: options.Given, target: str, text: str, choices: tuple[str, ...
         return f"give up to {questions.MOST_CHOICES} choices, all different"
     if not all(0 < len(choice) <= questions.CHOICE_CHARS for choice in choices):
         return f"a choice has 1 to {questions.CHOICE_CHARS} characters"
-    return "--timeout needs --wait" if given.has("--timeout") and not given.has("--wait") else ""
+    return "--timeout needs --wait" if args.has("--timeout") and not args.has("--wait") else ""
 
 
-def _is_there(home: Home, book: registry.Registry, person: str) -> bool:
-    """Tell whether a question would reach the person: their name stays live for minutes after the last window."""
-    is_live, engine = registry.is_live(book.entry(person), home.clock.now()), OwnEngine(home, os.environ)
-    if is_live and operators.has(home, person):
-        with suppress(Refused):  # an older or busy daemon: the name is all there is to go by
-            return bool(engine.endpoint and ((by := engine.ask("tui.person"))["window"] or by["phone"]))
+def _is_there(home: Home, snapshot: registry.Registry, user: str) -> bool:
+    """Return whether a question would reach the user.
+
+    The registry is not enough: the user's handle stays live for minutes after the last dashboard closes.
+    """
+    is_live, engine = registry.is_live(snapshot.entry(user), home.clock.now()), OwnEngine(home, os.environ)
+    if is_live and operators.has(home, user):
+        with suppress(Refused):  # an older or busy daemon: fall back to the registry
+            return bool(engine.endpoint and ((presence := engine.ask("tui.person"))["window"] or presence["phone"]))
     return is_live

@@ -1,7 +1,7 @@
-"""`sot-tui wait`: wait for an answer or the end of a turn, by the evidence that the list goes by.
+"""`sot-tui wait`: wait for an answer or the end of a turn, using the same evidence as the dashboard.
 
-It always ends, wakes nobody and moves no cursor. Its one write keeps the asker's own name live, because an answer
-cannot be delivered to a stale one.
+It always has a timeout, wakes no agent and moves no cursor. Its only write keeps the asker's handle live, because an
+answer cannot be delivered to a stale handle.
 """
 
 from __future__ import annotations
@@ -41,41 +41,39 @@ INBOX_SECS, STATE_SECS, STAMP_SECS = 0.1, 1.0, 60.0
 
 
 class End(NamedTuple):
-    """How a wait ends."""
-
     outcome: str
     text: str
     choice: int | None = None
 
 
 def main(argv: list[str]) -> int:
-    """Wait; the exit code is one of `CODES`, or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    if given.wrong or len(given.words) != 1 or (given.has("--done") and given.has("--reply")):
-        return misused(USAGE, f"sot-tui wait: {given.wrong or 'give one @HANDLE, and either --done or --reply ID'}")
-    home, seconds = home_here(), timeout_of(given)
-    book = registry.read(home)
-    if isinstance(book, registry.Unread):
-        raise Refused(f"the registry could not be read: {book.why}")
-    if not given.has("--reply") and (listed := _wait_for_listed(home, book, given.words[0])):
-        return listed.report(seconds, as_json=given.has("--json"))
-    (handle, _), asked, own = addressed(home, book, given.words[0]), None, ""
-    if given.has("--reply"):
-        name, own = given.values["--reply"].strip().lower(), who_am_i(home).name
-        asked = questions.put_to(home, handle).get(name)
-        is_far = own and handle not in book.agents and os.path.lexists(paths.topology_file(os.environ))
-        if not asked and not (is_far and re.fullmatch(questions.ID, name)):
+    """Wait and print the outcome. The exit code is one of `EXIT_CODES`, or 2 (usage)."""
+    args = options.read(argv, USAGE)
+    if args.wrong or len(args.words) != 1 or (args.has("--done") and args.has("--reply")):
+        return misused(USAGE, f"sot-tui wait: {args.wrong or 'give one @HANDLE, and either --done or --reply ID'}")
+    home, seconds = home_here(), timeout_of(args)
+    snapshot = registry.read(home)
+    if isinstance(snapshot, registry.Unread):
+        raise Refused(f"the registry could not be read: {snapshot.why}")
+    if not args.has("--reply") and (listed := _wait_for_listed(home, snapshot, args.words[0])):
+        return listed.report(seconds, as_json=args.has("--json"))
+    (handle, _), question, own_handle = addressed(home, snapshot, args.words[0]), None, ""
+    if args.has("--reply"):
+        name, own_handle = args.values["--reply"].strip().lower(), who_am_i(home).name
+        question = questions.put_to(home, handle).get(name)
+        is_remote = own_handle and handle not in snapshot.agents and os.path.lexists(paths.topology_file(os.environ))
+        if not question and not (is_remote and re.fullmatch(questions.ID, name)):
             raise Refused(f"@{handle} was asked no question with the id {name[:40]}")
-        asked = asked or questions.Question(name, own, handle, "", ())
-    return Wait(home, handle, asked, own).report(seconds, as_json=given.has("--json"))
+        question = question or questions.Question(name, own_handle, handle, "", ())
+    return Wait(home, handle, question, own_handle).report(seconds, as_json=args.has("--json"))
 
 
-def _wait_for_listed(home: Home, book: registry.Registry, word: str) -> Wait | None:
-    """Return a wait for the agent that is listed under a name; None if that is an address, or nobody's."""
-    name = handle_spelling.listed(home, book, word)
-    if name in book.agents or means_person(word):
+def _wait_for_listed(home: Home, snapshot: registry.Registry, target: str) -> Wait | None:
+    """Return a waiter for the agent with this display name, or None if the name is a handle or unknown."""
+    name = handle_spelling.listed(home, snapshot, target)
+    if name in snapshot.agents or means_person(target):
         return None
-    fleet = look.states(home, os.environ, config.read(os.environ, home.disk), book)
+    fleet = look.states(home, os.environ, config.read(os.environ, home.disk), snapshot)
     if not agent_folder.candidates(home, fleet, name):
         return None
     agent = agent_folder.named(home, fleet, name)
@@ -85,116 +83,126 @@ def _wait_for_listed(home: Home, book: registry.Registry, word: str) -> Wait | N
     return UnjoinedWait(home, name, agent.handle, session.id if session else "")
 
 
-def timeout_of(given: options.Given) -> float:
-    """Return the seconds to wait; raises Misuse."""
-    said = given.values.get("--timeout", "600").strip()
-    if not re.fullmatch(r"[0-9]{1,9}|[0-9]{0,9}\.[0-9]+", said):
-        raise Misuse(f"--timeout takes a number of seconds, not '{said[:40]}'")
-    return float(said)
+def timeout_of(args: options.Given) -> float:
+    """Return `--timeout` in seconds. Raises Misuse if it is not a number."""
+    text = args.values.get("--timeout", "600").strip()
+    if not re.fullmatch(r"[0-9]{1,9}|[0-9]{0,9}\.[0-9]+", text):
+        raise Misuse(f"--timeout takes a number of seconds, not '{text[:40]}'")
+    return float(text)
 
 
-def addressed(home: Home, book: registry.Registry, word: str) -> tuple[str, str]:
-    """Return the handle that a word means, and the person's, for which `@operator` is short; raises Refused."""
-    person = from_registry.operator(names.declared_host(os.environ, home.procs), config.read(os.environ, home.disk))
-    handle = person if person and means_person(word) else handle_spelling.listed(home, book, word)
+def addressed(home: Home, snapshot: registry.Registry, target: str) -> tuple[str, str]:
+    """Return the recipient's handle and the user's handle. Raises Refused for an invalid handle.
+
+    `@operator` is short for the user's handle.
+    """
+    user = from_registry.operator(names.declared_host(os.environ, home.procs), config.read(os.environ, home.disk))
+    handle = user if user and means_person(target) else handle_spelling.listed(home, snapshot, target)
     if not names.is_file_safe(handle):
         raise Refused(names.not_a_handle(handle))
-    return handle, person
+    return handle, user
 
 
-def means_person(word: str) -> bool:
-    """Tell whether a word is `@operator`, which no agent takes over by its name."""
-    return typed_values.handle(word).lower() == "operator"
+def means_person(name: str) -> bool:
+    """Return whether `name` is `@operator`, which always means the user, even if an agent has that name."""
+    return typed_values.handle(name).lower() == "operator"
 
 
 class Wait:
-    """One wait for a handle: for its reply to `asked`, or else for the end of its turn. `own` is who waits."""
+    """Waits for an agent to answer a question or, without a question, to finish its turn.
 
-    def __init__(self, home: Home, handle: str, asked: questions.Question | None, own: str) -> None:
-        self._home, self._handle, self._asked, self._own = home, handle, asked, own
+    `own_handle` is the handle of the waiting session.
+    """
+
+    def __init__(self, home: Home, handle: str, question: questions.Question | None, own_handle: str) -> None:
+        self._home, self._handle, self._asked, self._own = home, handle, question, own_handle
         self._settings = config.read(os.environ, home.disk)
         self._state = "not known"
 
     def report(self, seconds: float, *, as_json: bool) -> int:
-        """Wait, print how it ended, and return the exit code."""
-        gc.enable()  # verbs run without it, as most end at once
-        end, name = self._end(seconds), self._asked.id if self._asked else None
+        """Wait, print the outcome, and return the exit code."""
+        gc.enable()  # subcommands start with it disabled, as most exit at once
+        result, question_id = self._end(seconds), self._asked.id if self._asked else None
         if as_json:
-            say_json({"handle": self._address(), "id": name, **end._asdict()})
-        elif end.outcome == "answered":
-            answer(end.text)
+            say_json({"handle": self._address(), "id": question_id, **result._asdict()})
+        elif result.outcome == "answered":
+            answer(result.text)
         else:
-            said = ": ".join(filter(None, (f"@{self._handle}", end.outcome, visible(end.text))))
-            answer(said + (f" (question {name} is still open)" if name else ""))
-        return CODES[end.outcome]
+            message = ": ".join(filter(None, (f"@{self._handle}", result.outcome, visible(result.text))))
+            answer(message + (f" (question {question_id} is still open)" if question_id else ""))
+        return CODES[result.outcome]
 
     def _address(self) -> str | None:
         return self._handle
 
     def _end(self, seconds: float) -> End:
-        home, asked, began = self._home, self._asked, self._home.clock.monotonic()
-        look_at = stamp_at = 0.0
-        seen = None
+        home, question, started = self._home, self._asked, self._home.clock.monotonic()
+        next_check = next_touch = 0.0
+        last_version = None
         while True:
-            waited, end = home.clock.monotonic() - began, None
-            if waited >= min(look_at, seconds):
-                end, look_at = self._by_state(), waited + STATE_SECS
-            # After the state: an agent that answers and then ends has answered.
-            if asked and (stamp := inbox.mailbox_stamp(home, asked.asker)) != seen:
-                seen, reply = stamp, questions.reply_to(home, asked)
+            waited, result = home.clock.monotonic() - started, None
+            if waited >= min(next_check, seconds):
+                result, next_check = self._by_state(), waited + STATE_SECS
+            # Check the inbox after the state, so an agent that answers and then exits counts as answered.
+            if question and (version := inbox.mailbox_stamp(home, question.asker)) != last_version:
+                last_version, reply = version, questions.reply_to(home, question)
                 if reply:
                     return End("answered" if reply.kind == questions.ANSWER else "unanswered", reply.text, reply.choice)
-            if end or waited >= seconds:
-                return end or End("timeout", f"waited {seconds:g} s; status: {self._state}")
-            if asked and asked.asker == self._own and waited >= stamp_at:
-                stamp_at = waited + min(STAMP_SECS, registry.live_secs() / 3)
+            if result or waited >= seconds:
+                return result or End("timeout", f"waited {seconds:g} s; status: {self._state}")
+            if question and question.asker == self._own and waited >= next_touch:
+                next_touch = waited + min(STAMP_SECS, registry.live_secs() / 3)
                 registry.touch(home, self._own)
             home.clock.sleep(min(INBOX_SECS, seconds - waited))
 
     def _by_state(self) -> End | None:
-        book = registry.read(self._home)
-        if isinstance(book, registry.Unread):
+        snapshot = registry.read(self._home)
+        if isinstance(snapshot, registry.Unread):
             self._state = "not known, as the registry cannot be read"
             return None
-        return self._look(book)
+        return self._look(snapshot)
 
-    def _look(self, book: registry.Registry) -> End | None:
+    def _look(self, snapshot: registry.Registry) -> End | None:
         home = self._home
-        if self._handle not in book.agents:
-            is_far = self._asked and not home.disk.exists(home.inbox(self._handle))
-            return None if is_far else End("ended", "it is not in the list")
-        unread = look.mail(home, self._handle, locked=False).unread  # first: whoever has read it since is at work
-        fleet = look.states(home, os.environ, self._settings, book)
-        one = fleet.agents[self._handle]
-        is_woken = unread and (notice_policy.is_typed(fleet, one) or one.handle in notice_policy.reachable(fleet))
-        return self._after_queue(fleet, one, turn_is_due=bool(is_woken))
+        if self._handle not in snapshot.agents:
+            is_remote = self._asked and not home.disk.exists(home.inbox(self._handle))
+            return None if is_remote else End("ended", "it is not in the list")
+        unread = look.mail(
+            home, self._handle, locked=False
+        ).unread  # read first: an agent that has read its mail since is working
+        fleet = look.states(home, os.environ, self._settings, snapshot)
+        agent = fleet.agents[self._handle]
+        is_woken = unread and (notice_policy.is_typed(fleet, agent) or agent.handle in notice_policy.reachable(fleet))
+        return self._after_queue(fleet, agent, turn_is_due=bool(is_woken))
 
-    def _after_queue(self, fleet: Fleet, one: Agent, *, turn_is_due: bool) -> End | None:
-        queue = prompts.queue_of(fleet, one)
-        end = self._weighed(fleet, one, turn_is_due=turn_is_due)
+    def _after_queue(self, fleet: Fleet, agent: Agent, *, turn_is_due: bool) -> End | None:
+        queue = prompts.queue_of(fleet, agent)
+        end = self._weighed(fleet, agent, turn_is_due=turn_is_due)
         return None if end and end.outcome == "done" and queue.prompts and not queue.paused else end
 
-    def _weighed(self, fleet: Fleet, one: Agent, *, turn_is_due: bool) -> End | None:
+    def _weighed(self, fleet: Fleet, agent: Agent, *, turn_is_due: bool) -> End | None:
         now = self._home.clock.now()
-        shown, known = rules.derive(fleet, one, now), rules.evidence_of(fleet, one)
-        self._state = ": ".join(filter(None, (shown.word, "it has unread messages" if turn_is_due else shown.summary)))
-        if shown.state is State.YOU:
+        status, evidence = rules.derive(fleet, agent, now), rules.evidence_of(fleet, agent)
+        self._state = ": ".join(
+            filter(None, (status.word, "it has unread messages" if turn_is_due else status.summary))
+        )
+        if status.state is State.YOU:
             self._state = "no answer yet"
-            return None if rules.is_live(fleet, one, now) else End("ended", "nobody is there")
-        if shown.state in {State.ENDED, State.STALE}:
-            return End("ended", shown.summary)
-        if shown.state in {State.DONE, State.IDLE} and not (self._asked or turn_is_due):
-            return End("done", shown.summary)
-        if known.link.gone and not known.spoken.state:  # the list still shows what its last turn left
+            return None if rules.is_live(fleet, agent, now) else End("ended", "nobody is there")
+        if status.state in {State.ENDED, State.STALE}:
+            return End("ended", status.summary)
+        if status.state in {State.DONE, State.IDLE} and not (self._asked or turn_is_due):
+            return End("done", status.summary)
+        if evidence.link.gone and not evidence.spoken.state:  # the dashboard still shows the result of its last turn
             return End("ended", "its session has ended")
-        if turn_is_due and not (known.spoken.asks or known.screen.asks):
+        if turn_is_due and not (evidence.spoken.asks or evidence.screen.asks):
             return None
-        outcome = {State.BLOCKED: "blocked", State.ERROR: "failed", State.INTERRUPTED: "failed"}.get(shown.state)
-        return End(outcome, shown.summary) if outcome else None
+        outcome = {State.BLOCKED: "blocked", State.ERROR: "failed", State.INTERRUPTED: "failed"}.get(status.state)
+        return End(outcome, status.summary) if outcome else None
 
 
 class UnjoinedWait(Wait):
-    """A wait for an agent without an address. It follows the agent if that joins meanwhile."""
+    """Waits for an agent that has no handle, and keeps tracking it if it joins meanwhile."""
 
     def __init__(self, home: Home, name: str, key: str, session_id: str) -> None:
         super().__init__(home, name, None, "")
@@ -203,8 +211,8 @@ class UnjoinedWait(Wait):
     def _address(self) -> str | None:
         return None
 
-    def _look(self, book: registry.Registry) -> End | None:
-        fleet = look.states(self._home, os.environ, self._settings, book)
+    def _look(self, snapshot: registry.Registry) -> End | None:
+        fleet = look.states(self._home, os.environ, self._settings, snapshot)
         keys = (self._key, *(key for key, session in fleet.sessions.items() if session.id == self._session_id))
         agent = next(filter(None, (rules.line_of(fleet, key) for key in keys)), None)
         return self._after_queue(fleet, agent, turn_is_due=False) if agent else End("ended", "it is not in the list")

@@ -1,1 +1,1 @@
-"""What several verbs share."""
+"""Helpers shared by several subcommands."""

@@ -1,4 +1,4 @@
-"""The agent that a word of the command line names, and the folder that it works in."""
+"""Resolves an agent name from the command line to the agent and its working folder."""
 
 from __future__ import annotations
 
@@ -19,39 +19,39 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Agent, Fleet
 
 
-def named(home: Home, fleet: Fleet, word: str, *, first: bool = False) -> Agent:
-    """Return the agent that a word names; raises Refused. With `first`, the first of several will do."""
-    name = typed_values.handle(word)
+def named(home: Home, fleet: Fleet, query: str, *, first: bool = False) -> Agent:
+    """Return the agent with this name. Raises Refused if it is unknown or, unless `first` is set, ambiguous."""
+    name = typed_values.handle(query)
     if name in fleet.agents:
         return fleet.agents[name]
-    found = candidates(home, fleet, name)
-    if len(found) > 1 and not first:
-        listed = ", ".join(sorted(labels.name_of(fleet, agent) for agent in found))
+    matches = candidates(home, fleet, name)
+    if len(matches) > 1 and not first:
+        listed = ", ".join(sorted(labels.name_of(fleet, agent) for agent in matches))
         raise Refused(f"several agents are called {name}; give one of these names: {listed}")
-    if found:
-        return found[0]
-    from difflib import get_close_matches  # noqa: PLC0415  (only a slip of the keys needs it)
+    if matches:
+        return matches[0]
+    from difflib import get_close_matches  # noqa: PLC0415  (only needed after a typo)
 
     known = [*fleet.agents, *labels.all_names(fleet).values()]
-    close = "".join(f", perhaps @{near} is meant" for near in get_close_matches(name, known, n=1))
-    raise Refused(f"the registry lists no @{name}{close}")
+    suggestion = "".join(f", perhaps @{near} is meant" for near in get_close_matches(name, known, n=1))
+    raise Refused(f"the registry lists no @{name}{suggestion}")
 
 
 def candidates(home: Home, fleet: Fleet, name: str) -> list[Agent]:
-    """Return the agents that fit a name best: by address, listed name, id, the user's own name for it, or project.
+    """Return the best matches for a name, trying handle, display name, id, nickname, then project.
 
-    Letter case counts only where it decides. Raises Misuse if the name could be several addresses.
+    Case is ignored unless there is an exact match. Raises Misuse if the name could be several handles.
     """
     marks = fleet_look.marks(home)
     aliases = {agent: _aliases(fleet, agent, marks) for agent in rules.lines(fleet)} if name else {}
     for spelled in (name, typed_values.handle(name, fleet.agents)):
-        if found := _best_matches(aliases, spelled.__eq__):
-            return found
+        if matches := _best_matches(aliases, spelled.__eq__):
+            return matches
     return _best_matches(aliases, lambda alias: alias.casefold() == name.casefold())
 
 
 def _aliases(fleet: Fleet, agent: Agent, marks: Marks) -> tuple[tuple[str, ...], ...]:
-    """Return what an agent may be called, the strongest first."""
+    """Return the agent's alternative names, in groups ordered by matching priority."""
     session = rules.session_of(fleet, agent)
     return (
         (agent.handle,),
@@ -62,19 +62,19 @@ def _aliases(fleet: Fleet, agent: Agent, marks: Marks) -> tuple[tuple[str, ...],
     )
 
 
-def _best_matches(aliases: Mapping[Agent, tuple[tuple[str, ...], ...]], fits: Callable[[str], bool]) -> list[Agent]:
+def _best_matches(aliases: Mapping[Agent, tuple[tuple[str, ...], ...]], is_match: Callable[[str], bool]) -> list[Agent]:
     for tier in zip(*aliases.values(), strict=True):
-        if found := [agent for agent, names in zip(aliases, tier, strict=True) if any(map(fits, names))]:
-            return found
+        if matches := [agent for agent, names in zip(aliases, tier, strict=True) if any(map(is_match, names))]:
+            return matches
     return []
 
 
-def folder(fleet: Fleet, one: Agent) -> str:
-    """Return an agent's folder on this machine, whether it runs or not; raises Refused."""
-    if not one.root:
-        raise Refused(f"{rules.named(one)} has no folder")
-    if not rules.is_here(fleet, one):
-        if not os.path.isdir(one.root):
-            raise Refused(f"the folder of {rules.named(one)} is on {one.host}; run the command there")
-        tell(f"note: {rules.named(one)} runs on {one.host}; this is {one.root} as this machine has it")
-    return one.root
+def folder(fleet: Fleet, agent: Agent) -> str:
+    """Return the agent's folder, even if it is not running. Raises Refused if this machine does not have it."""
+    if not agent.root:
+        raise Refused(f"{rules.named(agent)} has no folder")
+    if not rules.is_here(fleet, agent):
+        if not os.path.isdir(agent.root):
+            raise Refused(f"the folder of {rules.named(agent)} is on {agent.host}; run the command there")
+        tell(f"note: {rules.named(agent)} runs on {agent.host}; this is {agent.root} as this machine has it")
+    return agent.root

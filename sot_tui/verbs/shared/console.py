@@ -1,8 +1,8 @@
-"""What the verbs share: how they speak, what they are asked, and the comm home and identity they act by.
+"""Output, error reporting and caller identification for the subcommands.
 
-stdout is data and stderr is narration (RES-01, RES-02). Both are written straight to their descriptors; a pipe gets the
-bytes as they are, a terminal gets foreign text made visible. A verb decides nothing that a rule decides: it prints the
-sentence that the rule gave.
+stdout carries data and stderr diagnostics (RES-01, RES-02). Both are written straight to their descriptors. A pipe gets
+the bytes unchanged; on a terminal, control characters in untrusted text are escaped. Subcommands make no policy
+decisions: they print the messages that lower layers return.
 """
 
 from __future__ import annotations
@@ -21,26 +21,26 @@ if TYPE_CHECKING:
 
 OUT, ERR = 1, 2
 _BREAK = "\u240a"
-"""What stands for a line break inside a sentence."""
+"""Replaces a line break inside a one-line message."""
 _STEPS = {
     "cannot take the inbox lock itself": "Open the dashboard (sot-tui) or start `sotd run`, then try again.",
     "Join first: comm-join.sh": "Run `sot-tui join NAME` here. For several plain terminals, see `sot-tui join --help`.",
 }
-"""Plain advice for sentences whose words the protocol fixes."""
+"""Advice to add to error messages whose wording the protocol fixes."""
 
 
 def say(text: str | bytes) -> None:
-    """Write data to stdout; raises Unheard when it cannot all be written."""
-    told = text if isinstance(text, str) else text.decode("utf-8", "surrogateescape")
+    """Raises Unheard if the text cannot be written in full."""
+    decoded = text if isinstance(text, str) else text.decode("utf-8", "surrogateescape")
     try:
-        _write(OUT, printable(told))
+        _write(OUT, printable(decoded))
     except OSError as error:
-        gone = isinstance(error, BrokenPipeError)
-        raise Unheard(f"the output could not be written: {error.strerror}", quiet=gone) from error
+        pipe_closed = isinstance(error, BrokenPipeError)
+        raise Unheard(f"the output could not be written: {error.strerror}", quiet=pipe_closed) from error
 
 
 def answer(line: str) -> None:
-    """Write the line that says how an action ended; the action stands whether or not anybody reads it."""
+    """Print an action's result to stdout. Write errors are ignored, because the action has already happened."""
     try:
         say(line + "\n")
     except Unheard:
@@ -48,16 +48,16 @@ def answer(line: str) -> None:
 
 
 def say_json(value: object) -> None:
-    """Write a value to stdout as one strict JSON document; raises Unheard when it cannot all be written."""
-    from sot_tui.base.jsonline import encode  # noqa: PLC0415  (only what was asked for as JSON needs it)
+    """Print a value as one strict JSON document. Raises Unheard if it cannot be written in full."""
+    from sot_tui.base.jsonline import encode  # noqa: PLC0415  (only needed for --json)
 
     say(encode(value))
 
 
 def tell(*lines: str) -> None:
-    """Write lines to stderr; where there is none, nobody wants to know.
+    """Print lines to stderr, ignoring write errors.
 
-    Each stays one line whatever foreign text is in it, so that none can be taken for another sentence of this program.
+    Embedded line breaks are replaced, so untrusted text cannot pose as another message from this program.
     """
     try:
         for line in lines:
@@ -67,44 +67,44 @@ def tell(*lines: str) -> None:
 
 
 def ask(argv: list[str], usage: str, text_after: int | None = None) -> bool:
-    """Print `usage` when the words ask for it."""
-    given = options.read(argv, usage, text_after)
-    if given.has("-h", "--help") and not (given.wrong and text_after is not None):  # exit 0 could pass for "sent"
+    """Print `usage` and return True if the arguments include `-h` or `--help`."""
+    args = options.read(argv, usage, text_after)
+    if args.has("-h", "--help") and not (args.wrong and text_after is not None):  # exit 0 could pass for "sent"
         say(usage)
         return True
     return False
 
 
-def failed(why: str, *, advise: bool = False) -> Exit:
-    """Say why it was not done; with `advise`, or at a terminal, also the next step."""
-    tell(why, *(step for words, step in _STEPS.items() if words in why and (advise or os.isatty(ERR))))
+def failed(message: str, *, advise: bool = False) -> Exit:
+    """Print an error and return the failure exit code. With `advise`, or on a terminal, also print advice."""
+    tell(message, *(advice for phrase, advice in _STEPS.items() if phrase in message and (advise or os.isatty(ERR))))
     return Exit.FAILED
 
 
-def misused(usage: str, why: str) -> Exit:
-    """Say what is wrong with the words, and which words would do."""
-    tell(why, *usage.rstrip("\n").split("\n"))
+def misused(usage: str, message: str) -> Exit:
+    """Print an error and the usage text, and return the usage exit code."""
+    tell(message, *usage.rstrip("\n").split("\n"))
     return Exit.USAGE
 
 
 def who_am_i(home: Home, *, rebind: bool = False) -> Context:
-    """Return this process's identity, having said what was found out on the way."""
-    here = identity.who_am_i(home, os.environ, identity.working_folder(), rebind=rebind)
-    tell(*here.notes)
-    refusal = operators.refusal(home, here.name, home.procs.pid())
-    return here._replace(name="", refusal=refusal) if refusal else here
+    """Return this process's identity, and print any warnings about it to stderr."""
+    caller = identity.who_am_i(home, os.environ, identity.working_folder(), rebind=rebind)
+    tell(*caller.notes)
+    refusal = operators.refusal(home, caller.name, home.procs.pid())
+    return caller._replace(name="", refusal=refusal) if refusal else caller
 
 
 def _write(descriptor: int, text: str) -> None:
-    left = memoryview(_bytes_of(text))
-    while left:
-        left = left[os.write(descriptor, left) :]
+    remaining = memoryview(_bytes_of(text))
+    while remaining:
+        remaining = remaining[os.write(descriptor, remaining) :]
 
 
 def _bytes_of(text: str) -> bytes:
-    """Return the bytes a text was read from; what stands for no byte (half a pair from JSON) is replaced."""
+    """Encode as UTF-8, restoring surrogate-escaped bytes. Other lone surrogates become U+FFFD."""
     try:
         return text.encode("utf-8", "surrogateescape")
     except UnicodeEncodeError:
-        halves = dict.fromkeys((*range(0xD800, 0xDC80), *range(0xDD00, 0xE000)), 0xFFFD)
-        return text.translate(halves).encode("utf-8", "surrogateescape")
+        surrogates = dict.fromkeys((*range(0xD800, 0xDC80), *range(0xDD00, 0xE000)), 0xFFFD)
+        return text.translate(surrogates).encode("utf-8", "surrogateescape")

@@ -1,4 +1,4 @@
-"""The fleet as a verb reads it, once; `fleet.as_json` says how `--json` names its parts."""
+"""Reads a one-off snapshot of all agents for a subcommand. `fleet.as_json` defines its `--json` form."""
 
 from __future__ import annotations
 
@@ -19,17 +19,17 @@ if TYPE_CHECKING:
 
 
 def read(home: Home) -> Fleet | None:
-    """Return the fleet, having said what is wrong with the settings; None when there is none, which is said too."""
+    """Return the fleet, or None if the registry is unreadable. Prints warnings and errors to stderr."""
     settings = config.read(os.environ, home.disk)
     tell(*(f"note: {warning}" for warning in settings.warnings))
-    seen = look.fleet(home, os.environ, settings)
-    if isinstance(seen, Unread):
+    fleet = look.fleet(home, os.environ, settings)
+    if isinstance(fleet, Unread):
         tell(UNLISTED)
         return None
-    tell(*(f"note: {fault.sentence}" for fault in seen.faults))
-    return seen
+    tell(*(f"note: {error.sentence}" for error in fleet.faults))
+    return fleet
 
 
 def marks(home: Home) -> Marks:
-    """Return the user's own names for the lines."""
+    """Return the names that the user has given to agents."""
     return MarksFile(home, os.environ).read()

@@ -1,1 +1,1 @@
-"""The verbs `worktree-…`."""
+"""The git subcommands: `changes`, `merge` and `worktree-*`."""

@@ -1,4 +1,4 @@
-"""`sot-tui changes`: what an agent has changed since its base. It does not count as a look of the person's."""
+"""`sot-tui changes`: show an agent's changes since its base branch, without marking them as reviewed."""
 
 from __future__ import annotations
 
@@ -32,48 +32,48 @@ _GITHUB_S, _LIST_S, _THREADS = 5, 10, 4
 
 
 def main(argv: list[str]) -> int:
-    """Print the changes; the exit code is 0, 1 (no such agent, no repository, git failed) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    if given.wrong or len(given.words) != 1:
-        return misused(USAGE, f"sot-tui changes: {given.wrong or 'name one agent'}")
+    """Print the changes. Exit codes: 0, 1 (unknown agent, no repository, or git failed), 2 (usage)."""
+    args = options.read(argv, USAGE)
+    if args.wrong or len(args.words) != 1:
+        return misused(USAGE, f"sot-tui changes: {args.wrong or 'name one agent'}")
     home = home_here()
     fleet = fleet_look.read(home)
     if fleet is None:
         return Exit.FAILED
     try:
-        folder = agent_folder.folder(fleet, agent_folder.named(home, fleet, given.words[0]))
+        folder = agent_folder.folder(fleet, agent_folder.named(home, fleet, args.words[0]))
     except Refused as refused:
         return failed(f"FAILED: {refused.sentence}")
     facts = changes.read(folder)
-    answer = Pulls(home, os.environ).ask(facts.where, _GITHUB_S).get(facts.where.common) if facts.where.base else None
-    if given.has("--json"):
-        say_json(summary.as_json(facts, answer))
+    pulls = Pulls(home, os.environ).ask(facts.where, _GITHUB_S).get(facts.where.common) if facts.where.base else None
+    if args.has("--json"):
+        say_json(summary.as_json(facts, pulls))
     elif facts.files is not None:
         now = home.clock.now()
-        lines = [" · ".join(summary.words(facts, None, now)), summary.pull(facts, answer, now, whole=True)]
-        for one in facts.files:
-            (added, removed), about = summary.size(one.added, one.removed), summary.about(one)
-            lines.append(f"{added:>7} {removed:>6}  {one.path}{about and f'  ({about})'}")
+        lines = [" · ".join(summary.words(facts, None, now)), summary.pull(facts, pulls, now, whole=True)]
+        for file in facts.files:
+            (added, removed), about = summary.size(file.added, file.removed), summary.about(file)
+            lines.append(f"{added:>7} {removed:>6}  {file.path}{about and f'  ({about})'}")
         say("".join(f"{visible(line)}\n" for line in lines if line))
     return failed(f"FAILED: {folder}: {facts.notes[-1]}") if facts.files is None else Exit.OK
 
 
 def add_git(home: Home, agents: list[dict[str, Any]]) -> None:
-    """Give each agent of a `--json` its key `git`, within one time limit for all, and without asking GitHub."""
+    """Add a `git` key to each agent's JSON object, within one overall timeout and without contacting GitHub."""
     import threading  # noqa: PLC0415  (few verbs need it)
 
-    folders = iter({one["root"] for one in agents if one["here"] and one["root"]})
-    until, answers, found = time.monotonic() + _LIST_S, Pulls(home, os.environ).known(), {}
+    folders = iter({agent["root"] for agent in agents if agent["here"] and agent["root"]})
+    deadline, pulls, by_folder = time.monotonic() + _LIST_S, Pulls(home, os.environ).known(), {}
 
     def read() -> None:
         for folder in folders:
-            facts = changes.read(folder, until - time.monotonic())
-            found[folder] = summary.as_json(facts, answers.get(facts.where.common))
+            facts = changes.read(folder, deadline - time.monotonic())
+            by_folder[folder] = summary.as_json(facts, pulls.get(facts.where.common))
 
     threads = [threading.Thread(target=read, daemon=True) for _ in range(_THREADS)]
     for thread in threads:
         thread.start()
     for thread in threads:
-        thread.join(until + 1 - time.monotonic())  # a dead mount never answers
-    for one in agents:
-        one["git"] = found.get(one["root"]) if one["here"] else None
+        thread.join(deadline + 1 - time.monotonic())  # a dead mount would block forever
+    for agent in agents:
+        agent["git"] = by_folder.get(agent["root"]) if agent["here"] else None

@@ -1,7 +1,7 @@
-"""`sot-tui worktree-clean`: remove the worktrees that `worktree-new` made and whose work is in their base.
+"""`sot-tui worktree-clean`: remove merged worktrees that `worktree-new` created.
 
-Nothing of a person's is ever removed: what holds a change, an untracked file or a commit of its own stays, and so does
-what could not be looked at. Git is never told to force anything, so what comes up meanwhile stays as well.
+The user's work is never removed: a worktree is kept if it has changes, untracked files or unmerged commits, or cannot
+be inspected. Git is never run with `--force`, so changes made in the meantime are safe too.
 """
 
 from __future__ import annotations
@@ -39,57 +39,60 @@ _SAYS = "comm-worktree-clean.sh:"
 
 
 def main(argv: list[str]) -> int:
-    """Remove them, and say why others stay; the exit code is 0, 1 (one that was named stays, or a fault) or 2."""
-    given = options.read(argv, USAGE)
-    if given.wrong:
-        return misused(USAGE, f"{_SAYS} {given.wrong}")
-    wanted = given.words
-    odd = next((word for word in wanted if not worktrees.is_shortname(word)), "")
-    if odd:
-        return misused(USAGE, f"{_SAYS} {odd} is neither an option nor a short name")
+    """Remove merged worktrees, and print why others are kept.
+
+    Exit codes: 0, 1 (an error, or a named worktree was kept), 2 (usage).
+    """
+    args = options.read(argv, USAGE)
+    if args.wrong:
+        return misused(USAGE, f"{_SAYS} {args.wrong}")
+    wanted = args.words
+    invalid = next((word for word in wanted if not worktrees.is_shortname(word)), "")
+    if invalid:
+        return misused(USAGE, f"{_SAYS} {invalid} is neither an option nor a short name")
     home = home_here()
-    here = who_am_i(home)
-    if here.refusal:
-        return failed(f"{_SAYS} {here.refusal}")
-    book = registry.read(home)
-    if isinstance(book, Unread):
+    caller = who_am_i(home)
+    if caller.refusal:
+        return failed(f"{_SAYS} {caller.refusal}")
+    snapshot = registry.read(home)
+    if isinstance(snapshot, Unread):
         return failed("FAILED: the registry could not be read; nothing was removed")
     cwd = identity.working_folder()
     try:
         repo = git.repository(cwd)
     except SotError as error:
         return failed(f"{_SAYS} {error.sentence}")
-    states = [remove_worktree.state_of(repo, tree, book, home.clock.now()) for tree in repo.linked]
+    states = [remove_worktree.state_of(repo, tree, snapshot, home.clock.now()) for tree in repo.linked]
     code = Exit.OK
     for missing in sorted(set(wanted) - {state.shortname for state in states}):
         tell(f"{_SAYS} there is no worktree {missing}")
         code = Exit.FAILED
-    there = {state.tree.path: state for state in states}
+    remaining = {state.tree.path: state for state in states}
     for state in worktrees.bases_last(states):
         if wanted and state.shortname not in wanted:
             continue
-        why = worktrees.why_kept(state, cwd, named=bool(wanted), ignored=given.has("--ignored"))
-        why = why or worktrees.based_on(state, there.values()) or remove_worktree.unseen(state.tree.path)
-        why = why or _removed(repo, state, dry=given.has("--dry-run"))
-        if why:
-            answer(f"kept {state.tree.path}: {why}")
+        reason = worktrees.why_kept(state, cwd, named=bool(wanted), ignored=args.has("--ignored"))
+        reason = reason or worktrees.based_on(state, remaining.values()) or remove_worktree.unseen(state.tree.path)
+        reason = reason or _removed(repo, state, dry=args.has("--dry-run"))
+        if reason:
+            answer(f"kept {state.tree.path}: {reason}")
             code = Exit.FAILED if wanted else code
         else:
-            del there[state.tree.path]
+            del remaining[state.tree.path]
     return code
 
 
 def _removed(repo: Repository, state: State, *, dry: bool) -> str:
-    """Remove a worktree and its branch, or only say so; return why it stays when git refused."""
+    """Remove a worktree and its branch, unless this is a dry run. Return git's error, or "" on success."""
     tree = state.tree
     if dry:
         answer(f"would remove {tree.path} and {tree.branch}")
         return ""
     try:
-        why = remove_worktree.remove(repo, tree)
+        reason = remove_worktree.remove(repo, tree)
     except SotError as error:
         return error.sentence
-    answer(f"removed {tree.path}" + (f"; {tree.branch} stays: {why}" if why else f" and {tree.branch}"))
+    answer(f"removed {tree.path}" + (f"; {tree.branch} stays: {reason}" if reason else f" and {tree.branch}"))
     for handle in state.handles:
         answer(f"  @{handle} is still listed: sot-tui leave --name {handle}")
     if os.path.lexists(tree.path):

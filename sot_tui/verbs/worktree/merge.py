@@ -1,4 +1,7 @@
-"""`sot-tui merge`: what `M` does in the dashboard. It needs no daemon unless there is an agent to end."""
+"""`sot-tui merge`: merge an agent's branch and clean up, like `M` in the dashboard.
+
+It needs a daemon only to stop a running agent.
+"""
 
 from __future__ import annotations
 
@@ -51,54 +54,54 @@ _SAYS = "sot-tui merge:"
 
 
 def main(argv: list[str]) -> int:
-    """Show the plan and carry it out; the exit code is 0, 1 (not merged) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    methods = [one for one in plans.METHODS if given.has(f"--{one}")]
-    if given.wrong or len(given.words) != 1 or not typed_values.handle(given.words[0]):
-        return misused(USAGE, f"{_SAYS} {given.wrong or 'name one agent'}")
+    """Print the merge plan and run it. Exit codes: 0, 1 (not merged), 2 (usage)."""
+    args = options.read(argv, USAGE)
+    methods = [method for method in plans.METHODS if args.has(f"--{method}")]
+    if args.wrong or len(args.words) != 1 or not typed_values.handle(args.words[0]):
+        return misused(USAGE, f"{_SAYS} {args.wrong or 'name one agent'}")
     if methods[1:]:
         return misused(USAGE, f"{_SAYS} choose one of --merge, --squash and --pr")
-    if given.values.get("--into") == "":
+    if args.values.get("--into") == "":
         return misused(USAGE, f"{_SAYS} --into needs a value")
     home = home_here()
-    here = who_am_i(home)
+    caller = who_am_i(home)
     try:
-        return failed(f"{_SAYS} {here.refusal}") if here.refusal else _merge(home, here, given, "".join(methods))
+        return failed(f"{_SAYS} {caller.refusal}") if caller.refusal else _merge(home, caller, args, "".join(methods))
     except SotError as error:
         return failed(f"{_SAYS} {error.sentence}")
 
 
-def _merge(home: Home, here: Context, given: options.Given, method: str) -> int:
+def _merge(home: Home, caller: Context, args: options.Given, method: str) -> int:
     def everybody() -> list[Occupant]:
         return occupants.of(_fleet(home), home.clock.now(), {})
 
     def end(row: str) -> None:
-        if isinstance(ended := spawning.despawn(home, os.environ, here, row), spawning.Failed):
+        if isinstance(ended := spawning.despawn(home, os.environ, caller, row), spawning.Failed):
             raise Refused(ended.sentence)
 
     fleet = _fleet(home)
-    agent = agent_folder.named(home, fleet, given.words[0])
-    plan = plans.make(home, agent_folder.folder(fleet, agent), everybody(), given.values.get("--into", ""))
-    if any(one.row == here.row for one in plan.rows):
+    agent = agent_folder.named(home, fleet, args.words[0])
+    plan = plans.make(home, agent_folder.folder(fleet, agent), everybody(), args.values.get("--into", ""))
+    if any(occupant.row == caller.row for occupant in plan.rows):
         plan = plan._replace(stays="this command runs in its terminal")
-    method, message = method or plan.method, given.values.get("--message", "").strip()
-    wish = plans.Wish(method, not given.has("--keep"), not given.has("--no-check"), message)
-    facts = (f"  {label:<10} {text}" for label, text in wording.lines(plan, wish))
-    say("".join(f"{visible(line, len(line) + 1)}\n" for line in (wording.title(plan, wish), *facts)))
-    why = wording.obstacle(plan, wish)
-    if given.has("--dry-run"):
-        return failed(f"{_SAYS} {why}") if why else Exit.OK
-    if not (why or given.has("--yes")) and (plan.subjects or wording.removes(plan, wish)) and not _agreed():
+    method, message = method or plan.method, args.values.get("--message", "").strip()
+    request = plans.Wish(method, not args.has("--keep"), not args.has("--no-check"), message)
+    facts = (f"  {label:<10} {text}" for label, text in wording.lines(plan, request))
+    say("".join(f"{visible(line, len(line) + 1)}\n" for line in (wording.title(plan, request), *facts)))
+    obstacle = wording.obstacle(plan, request)
+    if args.has("--dry-run"):
+        return failed(f"{_SAYS} {obstacle}") if obstacle else Exit.OK
+    if not (obstacle or args.has("--yes")) and (plan.subjects or wording.removes(plan, request)) and not _agreed():
         raise Refused("Cancelled. Nothing was merged")
     with Relay() as relay:
-        done = steps.carry_out(steps.Asker(home, everybody, end, relay.heard), plan, wish)
-    if done.good:
-        answer(visible(done.sentence))
+        result = steps.carry_out(steps.Asker(home, everybody, end, relay.heard), plan, request)
+    if result.good:
+        answer(visible(result.sentence))
         return Exit.OK
-    hint = "; --ask-agent asks the agent to deal with that" if done.task and not given.has("--ask-agent") else ""
-    code = failed(f"{_SAYS} {done.sentence}{hint}")
-    if done.task and not hint and not (takes_prompts(fleet, agent) and _prompt(home, agent.handle, done.task)):
-        _send(home, here, agent.handle, done.task)
+    hint = "; --ask-agent asks the agent to deal with that" if result.task and not args.has("--ask-agent") else ""
+    code = failed(f"{_SAYS} {result.sentence}{hint}")
+    if result.task and not hint and not (takes_prompts(fleet, agent) and _prompt(home, agent.handle, result.task)):
+        _send(home, caller, agent.handle, result.task)
     return code
 
 
@@ -110,7 +113,7 @@ def _agreed() -> bool:
 
 
 def _prompt(home: Home, handle: str, task: str) -> bool:
-    """Give the task as the user's prompt. Return False if no engine runs or the caller is not the user."""
+    """Send the task as a prompt from the user. Return False if no engine runs or the caller is not the user."""
     engine = OwnEngine(home, os.environ)
     if not engine.endpoint or person.why_not(home, os.environ, home.procs.pid()):
         return False
@@ -118,9 +121,9 @@ def _prompt(home: Home, handle: str, task: str) -> bool:
     return True
 
 
-def _send(home: Home, here: Context, handle: str, task: str) -> None:
-    """Send mail as this session, if it has joined and is another one; else as the person."""
-    if here.name and here.name != handle:
+def _send(home: Home, caller: Context, handle: str, task: str) -> None:
+    """Send the task as a message from this session, or from the user if it is unjoined or is the recipient."""
+    if caller.name and caller.name != handle:
         send.deliver(f"@{handle}", task)
         return
     try:
@@ -132,10 +135,10 @@ def _send(home: Home, here: Context, handle: str, task: str) -> None:
 
 
 def _fleet(home: Home) -> Fleet:
-    book = registry.read(home)
-    if isinstance(book, registry.Unread):
+    snapshot = registry.read(home)
+    if isinstance(snapshot, registry.Unread):
         raise Refused("The registry could not be read, so it is not known who is working")
-    fleet = look.states(home, os.environ, config.read(os.environ, home.disk), book)
-    if any(fault.duty == "rows" for fault in fleet.faults):
+    fleet = look.states(home, os.environ, config.read(os.environ, home.disk), snapshot)
+    if any(error.duty == "rows" for error in fleet.faults):
         raise Refused("The daemon does not answer, so it is not known who is working")
     return fleet

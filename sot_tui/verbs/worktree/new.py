@@ -1,7 +1,8 @@
-"""`sot-tui worktree-new`: a second working folder of this repository, for a second session (NAM-08).
+"""`sot-tui worktree-new`: create a git worktree for another agent (NAM-08).
 
-Its branch is `wt/<name>`, its folder `worktrees/<repo>-wt-<name>` beside the repository. A process that is denied an
-identity is stopped before git changes anything. Nothing that is there already is ever written over or taken up.
+Its branch is `wt/<name>`, and its folder is `worktrees/<repo>-wt-<name>` beside the repository. A process that is
+denied an identity is stopped before git changes anything. Existing folders and branches are never overwritten or
+reused.
 """
 
 from __future__ import annotations
@@ -46,49 +47,53 @@ _NO_ROW = "--no-row"
 
 
 def main(argv: list[str]) -> int:
-    """Make the worktree, and say where it lies; the exit code is 0, 1 (nothing was made) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    values, wrong = given.values, given.wrong
-    words, extra = split_arguments(argv, given)
+    """Create the worktree and print its path. Exit codes: 0, 1 (failed), 2 (usage)."""
+    args = options.read(argv, USAGE)
+    values, usage_error = args.values, args.wrong
+    operands, agent_args = split_arguments(argv, args)
     agent, task = values.get("--agent", catalog.DEFAULT.key), values.get("--task", "")
-    if wrong or len(words) != 1:
-        wrong = wrong or "say one short name"
-    elif not worktrees.is_shortname(words[0]):
-        wrong = "a short name has letters, digits, '.', '_' and '-', 40 at most"
+    if usage_error or len(operands) != 1:
+        usage_error = usage_error or "say one short name"
+    elif not worktrees.is_shortname(operands[0]):
+        usage_error = "a short name has letters, digits, '.', '_' and '-', 40 at most"
     elif not catalog.is_known(agent, os.environ):
-        wrong = f"no such agent: {agent}"
-    elif extra and (given.has(_NO_ROW) or agent == catalog.SHELL.key):
-        wrong = "no agent is started, so nothing takes the arguments after --"
-    if wrong:
-        return misused(USAGE, f"{_SAYS} {wrong}")
+        usage_error = f"no such agent: {agent}"
+    elif agent_args and (args.has(_NO_ROW) or agent == catalog.SHELL.key):
+        usage_error = "no agent is started, so nothing takes the arguments after --"
+    if usage_error:
+        return misused(USAGE, f"{_SAYS} {usage_error}")
     home = home_here()
-    here = who_am_i(home)
-    if here.refusal:
-        return failed(f"{_SAYS} {here.refusal}")
+    caller = who_am_i(home)
+    if caller.refusal:
+        return failed(f"{_SAYS} {caller.refusal}")
     try:
-        path, base, faults = new_worktree.add(identity.working_folder(), words[0], values.get("--base", ""))
+        path, base, warnings = new_worktree.add(identity.working_folder(), operands[0], values.get("--base", ""))
     except SotError as error:
         return failed(f"{_SAYS} {error.sentence}")
-    tell(*(f"{_SAYS} {fault}" for fault in faults))
-    answer(f"made {path} on {worktrees.branch(words[0])}, from {base}")
-    may_start = here.name or here.row.endswith(rows.SIDE_SHELL) or task.strip() or extra
-    if not given.has(_NO_ROW) and may_start and endpoints.of_this_box(home, os.environ).endpoint:
-        return _row(home, here, spawning.Wish(path, agent=agent, task=task, arguments=extra))
-    if why := _set_up(path):
-        return failed(f"{_SAYS} {why}")
-    book, project = registry.read(home), identity.make_project(os.path.realpath(path))
-    free = "" if isinstance(book, registry.Unread) else Holders(home, os.environ, project).free(book, here.handle_host)
-    handle = free or names.derived(project.folder, here.handle_host, 1)
+    tell(*(f"{_SAYS} {warning}" for warning in warnings))
+    answer(f"made {path} on {worktrees.branch(operands[0])}, from {base}")
+    may_start = caller.name or caller.row.endswith(rows.SIDE_SHELL) or task.strip() or agent_args
+    if not args.has(_NO_ROW) and may_start and endpoints.of_this_box(home, os.environ).endpoint:
+        return _row(home, caller, spawning.Wish(path, agent=agent, task=task, arguments=agent_args))
+    if reason := _set_up(path):
+        return failed(f"{_SAYS} {reason}")
+    snapshot, project = registry.read(home), identity.make_project(os.path.realpath(path))
+    free = (
+        ""
+        if isinstance(snapshot, registry.Unread)
+        else Holders(home, os.environ, project).free(snapshot, caller.handle_host)
+    )
+    handle = free or names.derived(project.folder, caller.handle_host, 1)
     answer(f"  its session is @{handle}: start an agent there, and it joins by itself")
-    if task.strip() or extra:
-        tell(f"{_SAYS} no agent was started: {'--no-row was given' if given.has(_NO_ROW) else rows.NO_DAEMON}")
+    if task.strip() or agent_args:
+        tell(f"{_SAYS} no agent was started: {'--no-row was given' if args.has(_NO_ROW) else rows.NO_DAEMON}")
         print_lost_task(task)
-        return Exit.OK if given.has(_NO_ROW) else Exit.FAILED
+        return Exit.OK if args.has(_NO_ROW) else Exit.FAILED
     return Exit.OK
 
 
 def _set_up(path: str) -> str:
-    """Run the project's set-up here, as no row's terminal will; return why it failed."""
+    """Run the project's setup command when no agent is started to do so. Return an error message, or ""."""
     command, note = projects.due_set_up(path)
     if command and (not os.isatty(0) or projects.agreed(command, note)):
         tell(f"Setting up: {command}")
@@ -99,10 +104,10 @@ def _set_up(path: str) -> str:
     return ""
 
 
-def _row(home: Home, here: Context, wish: spawning.Wish) -> Exit:
-    """Ask the daemon for a row in the worktree; one that does not come leaves the worktree as it is."""
-    outcome = spawning.spawn(home, os.environ, here, wish)
+def _row(home: Home, caller: Context, request: spawning.Wish) -> Exit:
+    """Ask the daemon to start an agent in the worktree. If that fails, the worktree is kept."""
+    outcome = spawning.spawn(home, os.environ, caller, request)
     code = told(outcome)
     if isinstance(outcome, spawning.Failed) and not outcome.started:
-        tell(f"{_SAYS} the worktree was kept; to try again, run: sot-tui spawn {wish.folder}")
+        tell(f"{_SAYS} the worktree was kept; to try again, run: sot-tui spawn {request.folder}")
     return code

@@ -1,6 +1,6 @@
-"""`sot-tui worktree-status`: every worktree of this repository, what is in it that its base has not, and who is there.
+"""`sot-tui worktree-status`: list this repository's worktrees with their unmerged work and their agents.
 
-It only looks: nothing is locked, stamped, fetched or written, so it needs no identity.
+It locks, fetches and writes nothing, so it needs no identity.
 """
 
 from __future__ import annotations
@@ -31,22 +31,22 @@ _SAYS = "comm-worktree-status.sh:"
 
 
 def main(argv: list[str]) -> int:
-    """Print the worktrees; the exit code is 0, or 1 when there is no repository or something could not be read."""
-    given = options.read(argv, USAGE)
-    if given.stray:
-        return misused(USAGE, f"{_SAYS} {given.stray}")
+    """Print the worktrees. Exits with 1 if there is no repository or something could not be read."""
+    args = options.read(argv, USAGE)
+    if args.stray:
+        return misused(USAGE, f"{_SAYS} {args.stray}")
     cwd = identity.working_folder()
     try:
         repo = git.repository(cwd)
     except SotError as error:
         return failed(f"{_SAYS} {error.sentence}")
     home = home_here()
-    book = registry.read(home)
-    known = None if isinstance(book, Unread) else book
-    states = [remove_worktree.state_of(repo, tree, known, home.clock.now()) for tree in repo.linked]
-    if given.has("--json"):
-        shown = [_as_json(state, cwd) for state in states]
-        say_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": shown})
+    snapshot = registry.read(home)
+    readable = None if isinstance(snapshot, Unread) else snapshot
+    states = [remove_worktree.state_of(repo, tree, readable, home.clock.now()) for tree in repo.linked]
+    if args.has("--json"):
+        entries = [_as_json(state, cwd) for state in states]
+        say_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": entries})
     else:
         say("".join(_lines(state) for state in states) or f"{repo.main.path} has no other worktrees\n")
     return Exit.FAILED if any(state.fault for state in states) else Exit.OK
@@ -54,26 +54,26 @@ def main(argv: list[str]) -> int:
 
 def _lines(state: State) -> str:
     tree = state.tree
-    where = f"{tree.path}  {tree.branch or 'no branch'}"
-    who = "".join(f"  @{handle}{'' if handle in state.live else ' (stale)'}" for handle in state.handles)
-    return f"{where}{who}\n    {', '.join(_facts(state))}\n"
+    location = f"{tree.path}  {tree.branch or 'no branch'}"
+    agents = "".join(f"  @{handle}{'' if handle in state.live else ' (stale)'}" for handle in state.handles)
+    return f"{location}{agents}\n    {', '.join(_facts(state))}\n"
 
 
 def _facts(state: State) -> list[str]:
-    found = []
+    parts = []
     if state.changes is not None:
         changed, untracked, ignored = state.changes
-        found += [] if changed or untracked else ["clean"]
-        found += [f"{changed} changed"] * bool(changed) + [f"{untracked} untracked"] * bool(untracked)
-        found += [f"{ignored} ignored"] * bool(ignored)
+        parts += [] if changed or untracked else ["clean"]
+        parts += [f"{changed} changed"] * bool(changed) + [f"{untracked} untracked"] * bool(untracked)
+        parts += [f"{ignored} ignored"] * bool(ignored)
     if state.ahead is not None and state.behind is not None:
-        found += [f"{state.ahead} ahead of {state.base}"] if state.ahead else [f"merged into {state.base}"]
-        found += ["squashed"] if state.unsaved == 0 else []
-        found += [f"{state.behind} behind"] if state.behind else []
-    found += [f"{state.busy} is in progress"] if state.busy else []
-    found += ["locked"] if state.tree.locked else []
-    found += [] if state.mark else ["not made by worktree-new"]
-    return found + ([f"not known: {state.fault}"] if state.fault else [])
+        parts += [f"{state.ahead} ahead of {state.base}"] if state.ahead else [f"merged into {state.base}"]
+        parts += ["squashed"] if state.unsaved == 0 else []
+        parts += [f"{state.behind} behind"] if state.behind else []
+    parts += [f"{state.busy} is in progress"] if state.busy else []
+    parts += ["locked"] if state.tree.locked else []
+    parts += [] if state.mark else ["not made by worktree-new"]
+    return parts + ([f"not known: {state.fault}"] if state.fault else [])
 
 
 def _as_json(state: State, cwd: str) -> dict[str, Any]:

@@ -1,8 +1,7 @@
-"""`sot-tui worktree-sync`: remind the sessions of worktrees that are behind their base, or bring the own one up to it.
+"""`sot-tui worktree-sync`: remind agents whose worktree is behind its base, or merge the base into this one.
 
-If the registry is unreadable, the failure line ends in `nobody was reminded` (WRI-19). A reminder is mail, so only a
-session with a verified handle sends one. A merge is only made into a worktree in which no change is, and one that
-conflicts is taken back at once.
+If the registry is unreadable, the failure line ends in `nobody was reminded` (WRI-19). A reminder is a message, so the
+sender needs a verified handle. A merge requires a clean worktree, and is aborted at once if it conflicts.
 """
 
 from __future__ import annotations
@@ -38,42 +37,42 @@ _UNREAD = "FAILED: the registry could not be read; nobody was reminded"
 
 
 def main(argv: list[str]) -> int:
-    """Remind, or merge; the exit code is 0, 1 (not all of it was done) or 2 (usage)."""
-    given = options.read(argv, USAGE)
-    if given.stray:
-        return misused(USAGE, f"{_SAYS} {given.stray}")
+    """Send reminders, or merge. Exit codes: 0, 1 (partly or wholly failed), 2 (usage)."""
+    args = options.read(argv, USAGE)
+    if args.stray:
+        return misused(USAGE, f"{_SAYS} {args.stray}")
     home = home_here()
-    here = who_am_i(home)
-    if here.refusal:
-        return failed(f"{_SAYS} {here.refusal}")
+    caller = who_am_i(home)
+    if caller.refusal:
+        return failed(f"{_SAYS} {caller.refusal}")
     try:
-        return _merge(home, here) if given.has("--merge") else _remind(home, here)
+        return _merge(home, caller) if args.has("--merge") else _remind(home, caller)
     except SotError as error:
         return failed(f"{_SAYS} {error.sentence}")
 
 
-def _remind(home: Home, here: Context) -> Exit:
-    book = registry.read(home)
-    if isinstance(book, Unread):
+def _remind(home: Home, caller: Context) -> Exit:
+    snapshot = registry.read(home)
+    if isinstance(snapshot, Unread):
         return failed(_UNREAD)
-    fault = identity.sender_fault(here)
-    if fault:
-        return failed(f"FAILED: {fault}; nobody was reminded")
+    error = identity.sender_fault(caller)
+    if error:
+        return failed(f"FAILED: {error}; nobody was reminded")
     repo = git.repository(identity.working_folder())
     code, reminded = Exit.OK, 0
     for tree in repo.linked:
-        state = git.state_of(repo, tree, book, home.clock.now())
+        state = git.state_of(repo, tree, snapshot, home.clock.now())
         if state.behind is None:
             tell(f"{_SAYS} {tree.path} could not be read: {state.fault}")
             code = Exit.FAILED
             continue
         for handle in state.handles if state.behind else ():
-            if handle == here.name:
+            if handle == caller.name:
                 continue
             if handle not in state.live:
                 answer(f"  @{handle} is not live, and {state.behind} behind {state.base}")
                 continue
-            outcome = routes.send(home, here.name, here.project.repo, handle, _words(state))
+            outcome = routes.send(home, caller.name, caller.project.repo, handle, _words(state))
             if isinstance(outcome, routes.Failed):
                 tell(outcome.sentence)
                 code = Exit.FAILED
@@ -81,7 +80,7 @@ def _remind(home: Home, here: Context) -> Exit:
             answer(f"  filed -> @{handle}")
             reminded += 1
     answer(f"Reminded {reminded} session(s).")
-    registry.touch(home, here.name)
+    registry.touch(home, caller.name)
     return code
 
 
@@ -92,24 +91,24 @@ def _words(state: State) -> str:
     )
 
 
-def _merge(home: Home, here: Context) -> Exit:
-    """Merge the base into the worktree that this process stands in."""
+def _merge(home: Home, caller: Context) -> Exit:
+    """Merge the base branch into the current worktree."""
     repo = git.repository(identity.working_folder())
-    folder = os.path.realpath(here.project.folder)
-    tree = next((each for each in repo.linked if os.path.realpath(each.path) == folder), None)
+    folder = os.path.realpath(caller.project.folder)
+    tree = next((linked for linked in repo.linked if os.path.realpath(linked.path) == folder), None)
     if tree is None:
         return failed(f"{_SAYS} this is not a worktree; nothing was merged")
-    book = registry.read(home)
-    state = git.state_of(repo, tree, None if isinstance(book, Unread) else book, home.clock.now())
-    why = _unmergeable(state)
-    if why:
-        return failed(f"{_SAYS} {why}; nothing was merged")
+    snapshot = registry.read(home)
+    state = git.state_of(repo, tree, None if isinstance(snapshot, Unread) else snapshot, home.clock.now())
+    reason = _unmergeable(state)
+    if reason:
+        return failed(f"{_SAYS} {reason}; nothing was merged")
     if not state.behind:
         answer(f"{tree.branch} is up to date with {state.base}")
         return Exit.OK
-    covered = git.covered(tree.path, state.base)
-    if covered:
-        return failed(f"{_SAYS} {state.base} would overwrite {covered} (not committed); nothing was merged")
+    overwritten = git.covered(tree.path, state.base)
+    if overwritten:
+        return failed(f"{_SAYS} {state.base} would overwrite {overwritten} (not committed); nothing was merged")
     merged = git.run(
         tree.path, "-c", "merge.autoStash=false", "merge", "--no-edit", "--quiet", git.as_ref(state.base),
         bound=git.WRITE_S,
@@ -118,9 +117,9 @@ def _merge(home: Home, here: Context) -> Exit:
         answer(f"merged {state.base} into {tree.branch}: {state.behind} commit(s)")
         return Exit.OK
     if _is_merging(tree.path):
-        back = git.run(tree.path, "merge", "--abort", bound=git.WRITE_S)
-        if not back.ok:
-            tell(f"{_SAYS} the merge conflicts and could not be undone: {back.why}; it is open in {tree.path}")
+        aborted = git.run(tree.path, "merge", "--abort", bound=git.WRITE_S)
+        if not aborted.ok:
+            tell(f"{_SAYS} the merge conflicts and could not be undone: {aborted.why}; it is open in {tree.path}")
             return Exit.FAILED
         return failed(f"{_SAYS} {state.base} conflicts with {tree.branch}, so the merge was undone; merge it by hand")
     return failed(f"{_SAYS} {merged.why}")
