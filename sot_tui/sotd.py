@@ -1,4 +1,4 @@
-"""The `sotd` entry point. Clients find the daemon by this name (docs/wire.md).
+"""The `sotd` entry point. Clients find the daemon by this name (docs/reference/socket.md).
 
 Scripts run it for single queries, so imports are deferred and only `run` loads the engine. Results go to stdout, and an
 error is one line on stderr.

@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 PREDECESSOR_SECS = 10.0
 """How long to wait for an engine that still holds the lock; its shutdown takes no longer."""
 PREDECESSOR_POLL_SECS = 0.25
-"""The pause between two attempts to take the lock (docs/wire.md)."""
+"""The pause between two attempts to take the lock (docs/reference/socket.md)."""
 NEEDLESS_SECS = 60.0
 """A daemon started with `--while-rows` exits after this long without a row or a window."""
 LOCK_SECS = 5.0

@@ -142,7 +142,7 @@ class Hosting:
 
 
 def label(environ: Mapping[str, str]) -> str:
-    """Return the daemon label that this environment selects (docs/wire.md)."""
+    """Return the daemon label that this environment selects (docs/reference/socket.md)."""
     return environ.get("SOT_BACKEND_LABEL") or endpoints.DEFAULT_LABEL
 
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 TICK_SECS = 2.0
-"""How often to check which rows are running (docs/wire.md)."""
+"""How often to check which rows are running (docs/reference/socket.md)."""
 PASS_SECS = 60.0
 """How often `last_seen` is updated while the set of handles stays the same (LIV-04)."""
 FAILED = (

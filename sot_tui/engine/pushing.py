@@ -1,9 +1,9 @@
 """Push notifications inside the engine: serves the hooks' socket, pushes engine events, and ends quiet hours.
 
-A hook whose event is accepted relies on the daemon to deliver it (docs/notifier.md), so the socket is opened only if a
-sender is configured, and never beside a `notifyd`. `notify.engine_pushes` decides which engine events to push. They are
-sent as finished notifications, never as frames, and each is recorded on disk before it is sent. All pushes share one
-sender, so a topic's rate limit applies to all of them. Blocking work runs in threads.
+A hook whose event is accepted relies on the daemon to deliver it (docs/reference/notifier.md), so the socket is opened
+only if a sender is configured, and never beside a `notifyd`. `notify.engine_pushes` decides which engine events to
+push. They are sent as finished notifications, never as frames, and each is recorded on disk before it is sent. All
+pushes share one sender, so a topic's rate limit applies to all of them. Blocking work runs in threads.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Serializes the fleet for `--json` output and daemon responses (docs/json.md).
+"""Serializes the fleet for `--json` output and daemon responses (docs/reference/json.md).
 
 States and needs come from `fleet.state`, as they do for the dashboard. Keys are never omitted: an unknown value is
 null, and so is a count that failed (never 0).

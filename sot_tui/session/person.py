@@ -1,6 +1,6 @@
 """Checks that a process acts for the user. Only the user may answer an agent, since that lets it run a command.
 
-This blocks what agents do in their normal work. docs/security.md describes what cannot be prevented within one OS
+This blocks what agents do in their normal work. docs/guide/security.md describes what cannot be prevented within one OS
 account.
 """
 

@@ -1,4 +1,4 @@
-"""A client for the daemon's requests that list, create and destroy rows (docs/wire.md).
+"""A client for the daemon's requests that list, create and destroy rows (docs/reference/socket.md).
 
 Each function sends one request. Refusals are reported in the daemon's words. If a request that changes something gets
 no answer, its outcome is reported as unknown. Authorization is up to the caller.

@@ -12,7 +12,7 @@ from sot_tui.verbs.shared.console import failed, misused, say, say_json, who_am_
 USAGE = """\
 Examples:
   sot-tui context           show this session's name, project and files
-  sot-tui context --json    the same as JSON (docs/json.md)
+  sot-tui context --json    the same as JSON (docs/reference/json.md)
 
 Usage: sot-tui context [--rebind] [--json]
 

@@ -1,4 +1,7 @@
-"""`sot-tui despawn`: stop a row's agent, and remove the row from the daemon and the registry (docs/wire.md)."""
+"""`sot-tui despawn`: stop a row's agent, and remove the row from the daemon and the registry.
+
+See docs/reference/socket.md.
+"""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 USAGE = """\
 Examples:
   sot-tui doctor                check the setup, and show how to fix each problem
-  sot-tui doctor --json         every check as JSON, unused features too (docs/json.md)
+  sot-tui doctor --json         every check as JSON, unused features too (docs/reference/json.md)
   sot-tui doctor --try          also test answers and messages with real Claude Code and Codex sessions (uses tokens)
 
 Usage: sot-tui doctor [--json] [--try]

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 USAGE = """\
 Examples:
   sot-tui info                  show every path and setting, and where each value comes from
-  sot-tui info --json           the same as JSON (docs/json.md)
+  sot-tui info --json           the same as JSON (docs/reference/json.md)
 
 Usage: sot-tui info [--json]
 

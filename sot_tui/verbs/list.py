@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 USAGE = """\
 Examples:
   sot-tui list           list the agents and what they are doing
-  sot-tui list --json    everything the dashboard shows, as JSON (docs/json.md)
+  sot-tui list --json    everything the dashboard shows, as JSON (docs/reference/json.md)
 
 Usage: sot-tui list [--json]
 """

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 USAGE = """\
 Examples:
   sot-tui needs           list what is waiting for you, answerable requests first
-  sot-tui needs --json    the same as JSON (docs/json.md)
+  sot-tui needs --json    the same as JSON (docs/reference/json.md)
 
 Usage: sot-tui needs [--json]
 

@@ -33,7 +33,7 @@ Examples:
 Usage: sot-tui notifyd [--dry-run] [--state-base FOLDER]
 
 Set the topic as for `sot-tui notify`. It listens on $XDG_RUNTIME_DIR/steward/notifyd.sock, or on a socket passed in by
-the service manager. $STEWARD_HELPER_BIN can name a program that summarises each finished turn (docs/notify.md).
+the service manager. $STEWARD_HELPER_BIN names a program that summarises each finished turn (docs/internals/phone.md).
 """
 
 

@@ -16,7 +16,7 @@ USAGE = """\
 Examples:
   sot-tui self-audit           list agents whose identity file names the wrong project
   sot-tui self-audit -v        list the correct ones too
-  sot-tui self-audit --json    every identity file, as JSON (docs/json.md)
+  sot-tui self-audit --json    every identity file, as JSON (docs/reference/json.md)
 
 Usage: sot-tui self-audit [-v | --verbose] [--json]
 """

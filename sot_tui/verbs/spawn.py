@@ -1,4 +1,4 @@
-"""`sot-tui spawn`: ask the daemon to start an agent in a project (NAM-13 to NAM-17, docs/wire.md)."""
+"""`sot-tui spawn`: ask the daemon to start an agent in a project (NAM-13 to NAM-17, docs/reference/socket.md)."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ Examples:
 Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--name HANDLE]
                      [--account NAME] [--endpoint ENDPOINT] [-- ARGS...]
 
-AGENT is claude, codex, gemini, copilot, opencode, pi, none (a shell), or one of your own (docs/agents.md).
+AGENT is claude, codex, gemini, copilot, opencode, pi, none (a shell), or one of your own (docs/guide/agents.md).
 The agent works in FOLDER, which may be a package in a monorepo, and gets this terminal's environment.
 It is named after its project. To run a second agent in the same project, use `sot-tui worktree-new`.
 An agent that has ended in FOLDER is replaced. The task is your first prompt; from an agent, it is sent as a message.

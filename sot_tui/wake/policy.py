@@ -3,8 +3,8 @@
 WAK-01 to WAK-12 require a Claude row with a free prompt, 1.5 s without a change above the input box's lower border, and
 no `stop_at` under a minute old. That is necessary but not sufficient: a streaming turn can show a free prompt for 19 s.
 So evidence of work is an additional veto, chosen by measuring false positives and negatives on every recording
-(docs/wake.md). A veto only makes the wake stricter, and evidence that can linger in an idle row expires. No I/O: the
-caller passes in the time and the screen.
+(docs/internals/terminals.md). A veto only makes the wake stricter, and evidence that can linger in an idle row expires.
+No I/O: the caller passes in the time and the screen.
 """
 
 from __future__ import annotations

@@ -2,9 +2,9 @@
 
 WAK-02: the cursor is at the start of the input line, which is marked by the prompt glyph and a no-break space and lies
 between the input box's two horizontal rules. Dim text is not a draft; any other text is one, wherever the cursor is.
-Anything not clearly free is refused with a reason (docs/wake.md lists the ambiguous cases, all decided that way). One
-frame does not prove that the agent is idle, since a streaming turn can look the same for seconds, so `policy` checks
-more. No I/O.
+Anything not clearly free is refused with a reason (docs/internals/terminals.md lists the ambiguous cases, all decided
+that way). One frame does not prove that the agent is idle, since a streaming turn can look the same for seconds, so
+`policy` checks more. No I/O.
 """
 
 from __future__ import annotations

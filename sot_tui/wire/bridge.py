@@ -1,4 +1,4 @@
-"""Connects standard input and output to a local daemon's socket (docs/wire.md).
+"""Connects standard input and output to a local daemon's socket (docs/reference/socket.md).
 
 Scripts use this bridge, as do other machines over ssh. Standard output carries only the daemon's bytes, unbuffered. The
 bridge closes as soon as either side ends. Nothing is sent until the listener is known to run as the same user. Both

@@ -1,4 +1,4 @@
-"""Sends one request to a daemon and reads its response (docs/wire.md).
+"""Sends one request to a daemon and reads its response (docs/reference/socket.md).
 
 A frame is one line of compact JSON of at most 1 MiB, with fields in the order `v,id,kind,op,payload`. The hello and the
 request are sent together, both with id 1. The first response with the request's op is the answer; transport errors
@@ -28,11 +28,14 @@ if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
 
 PROTOCOL = 3
-"""The protocol version, on which both sides must agree (docs/wire.md)."""
+"""The protocol version, on which both sides must agree (docs/reference/socket.md)."""
 FRAME_LIMIT = 1 << 20
-"""The maximum frame size in bytes, without the newline (docs/wire.md)."""
+"""The maximum frame size in bytes, without the newline (docs/reference/socket.md)."""
 WINDOW_SECS = 10.0
-"""The default response timeout. `$SOT_SEND_TIMEOUT`, or else `$SEND_TIMEOUT`, overrides it (docs/wire.md)."""
+"""The default response timeout. `$SOT_SEND_TIMEOUT`, or else `$SEND_TIMEOUT`, overrides it.
+
+See docs/reference/socket.md.
+"""
 NOT_LISTENING = "no daemon is listening (`sotd run` starts one)"
 
 _CHUNK = 1 << 16

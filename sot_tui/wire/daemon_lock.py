@@ -1,4 +1,4 @@
-"""The lock that allows only one engine per state directory (docs/wire.md).
+"""The lock that allows only one engine per state directory (docs/reference/socket.md).
 
 It is a kernel lock rather than a pid file, so it is released however the process ends. The file also records the holder
 and its version, which stay readable even if that engine is broken. Kernel locks are unreliable on network mounts, so

@@ -1,9 +1,9 @@
 """Finds the endpoints of the local daemon and the hub.
 
-An endpoint (docs/wire.md) is kept as a string and parsed only to connect. Endpoints come from environment variables,
-the daemon's socket directory and the topology; no subprocess is run. An unsupported endpoint produces one warning and
-is never used. If the user gave it explicitly, no other is used instead. A failed hub lookup never falls back to the
-local daemon.
+An endpoint (docs/reference/socket.md) is kept as a string and parsed only to connect. Endpoints come from environment
+variables, the daemon's socket directory and the topology; no subprocess is run. An unsupported endpoint produces one
+warning and is never used. If the user gave it explicitly, no other is used instead. A failed hub lookup never falls
+back to the local daemon.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import Home
 
 DEFAULT_LABEL = "sot"
-"""The label of a daemon that was started without one (docs/wire.md)."""
+"""The label of a daemon that was started without one (docs/reference/socket.md)."""
 PATH_LIMIT = 103 if sys.platform == "darwin" else 107
 """The maximum length of a socket path in bytes, without the trailing NUL (sockaddr_un)."""
 

@@ -1,4 +1,4 @@
-"""Connects a waiting hook to the engine that may answer its request (docs/doors.md).
+"""Connects a waiting hook to the engine that may answer its request (docs/internals/agent-integration.md).
 
 The listener on this socket can grant permissions. So no sot-tui variable can redirect the socket, and nothing is sent
 until the kernel confirms that the listener runs as the same user and holds the daemon lock. On macOS the kernel does

@@ -21,11 +21,11 @@ if TYPE_CHECKING:
 PASSED_ON_SECS = 1.0
 """Extra time, on top of the lock wait, allowed for a forwarded or offered message (RES-08)."""
 FIRST_PAUSE_SECS, LONGEST_PAUSE_SECS = 1.0, 30.0
-"""The initial and maximum backoff before reconnecting a lost link (docs/wire.md)."""
+"""The initial and maximum backoff before reconnecting a lost link (docs/reference/socket.md)."""
 LASTED_SECS = 60.0
-"""A connection that lasted this long resets the backoff (docs/wire.md)."""
+"""A connection that lasted this long resets the backoff (docs/reference/socket.md)."""
 NOT_HERE = "not_here"
-"""The error code from a machine that does not know a handle (docs/wire.md)."""
+"""The error code from a machine that does not know a handle (docs/reference/socket.md)."""
 WHY_LIMIT = 300
 """The maximum number of characters of untrusted text in a link status."""
 WORDS_LIMIT = 8192
@@ -92,7 +92,10 @@ def combined(to: str, answers: Iterable[Ok | Refusal | Silent], timeout: float, 
 
 
 def to_hub(hosts: Topology | Unlisted | None, host: str) -> Remote | None:
-    """Return the ssh endpoint of the link from `host` to its hub, or None if it needs no link (docs/wire.md)."""
+    """Return the ssh endpoint of the link from `host` to its hub, or None if it needs no link.
+
+    See docs/reference/socket.md.
+    """
     if not isinstance(hosts, topology.Topology):
         return None
     route = topology.way_to_hub(hosts, host, topology.runtime_base())

@@ -1,9 +1,9 @@
 """Reads `hosts.toml`, which lists the machines and names the hub, and derives routes between them.
 
-Any error invalidates the whole file (docs/wire.md). Unlike a missing file, an invalid one leaves the machine with no
-hub and no route to one (RT1-13). An unknown key in a machine's section is only a warning. Values other than strings,
-booleans and integers are rejected, as in every implementation of the protocol. This module writes nothing and contacts
-no machine.
+Any error invalidates the whole file (docs/reference/socket.md). Unlike a missing file, an invalid one leaves the
+machine with no hub and no route to one (RT1-13). An unknown key in a machine's section is only a warning. Values other
+than strings, booleans and integers are rejected, as in every implementation of the protocol. This module writes nothing
+and contacts no machine.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from typing import Any
 
 PLAIN_NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,252}", re.ASCII)
-"""The syntax of machine names and ssh targets (docs/wire.md). No host name is longer."""
+"""The syntax of machine names and ssh targets (docs/reference/socket.md). No host name is longer."""
 
 _SECTIONS = frozenset({"host", "monitor"})
 _SWITCHES = ("daemon", "frontend")
@@ -78,7 +78,7 @@ def way_to_hub(hosts: Topology, host: str, runtime_dir: str) -> str | Unlisted:
 
 
 def plan(hosts: Topology, host: str, runtime_dir: str, local_endpoint: str) -> tuple[str, ...]:
-    """Return the lines that list a machine's routes to the hub and the other machines (docs/wire.md).
+    """Return the lines that list a machine's routes to the hub and the other machines (docs/reference/socket.md).
 
     A linked machine reaches others through the hub, and the hub reaches it through that link's socket. Raises Refused
     if `host` is not listed.
@@ -92,7 +92,7 @@ def plan(hosts: Topology, host: str, runtime_dir: str, local_endpoint: str) -> t
 
 
 def way_to(hosts: Topology, host: str, name: str, runtime_dir: str) -> str | Unlisted:
-    """Return the endpoint through which `host` reaches the daemon on machine `name` (docs/wire.md)."""
+    """Return the endpoint through which `host` reaches the daemon on machine `name` (docs/reference/socket.md)."""
     route = way_to_hub(hosts, host, runtime_dir)
     machine = hosts.boxes.get(name)
     if isinstance(route, Unlisted) or machine is None:
@@ -109,7 +109,7 @@ def way_to(hosts: Topology, host: str, name: str, runtime_dir: str) -> str | Unl
 
 
 def link_socket(runtime_dir: str, host: str) -> str:
-    """Return the path of the socket on the hub that leads to the linked machine `host` (docs/wire.md)."""
+    """Return the path of the socket on the hub that leads to the linked machine `host` (docs/reference/socket.md)."""
     return f"{runtime_dir}/sot-host-{host}.sock"
 
 

@@ -18,7 +18,7 @@ class RowDone(Result):
     row: str = ""
     """The id of the new row."""
     code: str = ""
-    """The protocol's error code for a refusal (docs/wire.md)."""
+    """The protocol's error code for a refusal (docs/reference/socket.md)."""
     worktree: str = ""
     """The folder inside the new worktree. The worktree is kept even if the row was refused."""
 

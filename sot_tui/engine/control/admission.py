@@ -1,9 +1,9 @@
 """The handshake of the control socket: validates a connection's first frame, and admits or rejects it.
 
-The first frame must be a hello (docs/wire.md). The checks run in this order: it parses, its protocol version matches,
-it names its host and account, and it uses the comm home that this daemon serves. The kernel has already verified the
-account, so the account named in the hello decides nothing (decision 0041). A rejected connection gets exactly one error
-and nothing else. This module does no I/O, and keeps no state between hellos.
+The first frame must be a hello (docs/reference/socket.md). The checks run in this order: it parses, its protocol
+version matches, it names its host and account, and it uses the comm home that this daemon serves. The kernel has
+already verified the account, so the account named in the hello decides nothing (decision 0041). A rejected connection
+gets exactly one error and nothing else. This module does no I/O, and keeps no state between hellos.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ TEXT_LIMIT = 1024
 
 
 class Role(StrEnum):
-    """The kind of client at the other end of a connection (docs/wire.md)."""
+    """The kind of client at the other end of a connection (docs/reference/socket.md)."""
 
     CLI = "cli"
     AGENT = "agent"

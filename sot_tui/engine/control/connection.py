@@ -1,9 +1,9 @@
 """One connection to the control socket: reads and writes frames, with bounded buffers.
 
-A malformed or oversized line ends the connection, since nothing after it can be trusted (docs/wire.md). Raw bytes that
-follow a frame are read and discarded. A peer that does not read a frame in time is dropped. A response waits until the
-previous one was read, so only events can pile up, and their total size is limited. Both ends use this class: a daemon
-for its clients, and a machine for its link to the hub.
+A malformed or oversized line ends the connection, since nothing after it can be trusted (docs/reference/socket.md). Raw
+bytes that follow a frame are read and discarded. A peer that does not read a frame in time is dropped. A response waits
+until the previous one was read, so only events can pile up, and their total size is limited. Both ends use this class:
+a daemon for its clients, and a machine for its link to the hub.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.wire.client import Frame
 
 WRITE_SECS = 10.0
-"""How long a peer may take to read one frame (docs/wire.md)."""
+"""How long a peer may take to read one frame (docs/reference/socket.md)."""
 EVENTS_BYTES = 4 << 20
 """The most bytes of events that may be queued for a peer before it is dropped."""
 PENDING_LIMIT = 64

@@ -1,9 +1,9 @@
 """Creates, probes and removes the control socket's file.
 
-The daemon starts only if this account owns the socket's folders and no other account can enter them (docs/wire.md). A
-socket that accepts a connection belongs to a live daemon and is never replaced. One that refuses connections is stale,
-and only the holder of the state root's lock removes it. The socket has mode 0600 from its creation. All functions that
-are not async block.
+The daemon starts only if this account owns the socket's folders and no other account can enter them
+(docs/reference/socket.md). A socket that accepts a connection belongs to a live daemon and is never replaced. One that
+refuses connections is stale, and only the holder of the state root's lock removes it. The socket has mode 0600 from its
+creation. All functions that are not async block.
 """
 
 from __future__ import annotations
@@ -124,7 +124,7 @@ async def accept(listener: socket.socket) -> socket.socket:
 
 
 def taken(path: str) -> str:
-    """Return the error message for a socket that another daemon is listening on (docs/wire.md)."""
+    """Return the error message for a socket that another daemon is listening on (docs/reference/socket.md)."""
     return (
         f"another daemon is already listening on {path}; refusing to start on its socket (stop that daemon first, or "
         "pass a different --socket)"

@@ -1,10 +1,10 @@
 """The control socket server: accepts clients, runs their requests, and broadcasts events.
 
-A connection from another account is closed unread, and nothing is served before a hello (docs/wire.md). Each request
-runs in its own task, so a slow one delays no other, and its response carries the same op and id. Events go to every
-connection; a slow reader is dropped and does not affect the others. Links from other machines connect here too, and
-messages for those machines go out over them (`engine.mail.hub`). The socket is never taken from a live daemon. At
-shutdown, running requests get a limited time to finish.
+A connection from another account is closed unread, and nothing is served before a hello (docs/reference/socket.md).
+Each request runs in its own task, so a slow one delays no other, and its response carries the same op and id. Events go
+to every connection; a slow reader is dropped and does not affect the others. Links from other machines connect here
+too, and messages for those machines go out over them (`engine.mail.hub`). The socket is never taken from a live daemon.
+At shutdown, running requests get a limited time to finish.
 """
 
 from __future__ import annotations
@@ -50,11 +50,11 @@ if TYPE_CHECKING:
     from sot_tui.wire.client import Frame
 
 HELLO_SECS = 10.0
-"""How long a new connection has to send its hello (docs/wire.md)."""
+"""How long a new connection has to send its hello (docs/reference/socket.md)."""
 SILENCE_SECS = 90.0
-"""A frontend or link that has sent pings is dropped after this much silence (docs/wire.md)."""
+"""A frontend or link that has sent pings is dropped after this much silence (docs/reference/socket.md)."""
 POLL_SECS = 1.5
-"""How often the registry is polled for changes to broadcast to clients (docs/wire.md)."""
+"""How often the registry is polled for changes to broadcast to clients (docs/reference/socket.md)."""
 PATH_SECS = 5.0
 """How often the server checks that its socket file still exists."""
 CONNECTIONS_LIMIT = 512
@@ -78,11 +78,11 @@ TELL_AGAIN_SECS = 60.0
 """The minimum interval between two identical log lines about a rejected client."""
 
 _HANDED_OFF = frozenset({"proxy.connect", "lane.connect", "fe.lease"})
-"""The ops that a `handoff` connection may request (docs/wire.md). None of them is implemented here."""
+"""The ops that a `handoff` connection may request (docs/reference/socket.md). None of them is implemented here."""
 _STAYING = frozenset({Role.FE, Role.BRIDGE, Role.LINK})
 """Roles with long-lived connections, whose disconnection is recorded. Scripts connect only briefly."""
 _WIRE_ACTIONS = frozenset({"created", "destroyed", "agent_joined", "run_ended"})
-"""The row changes that are broadcast to clients (docs/wire.md)."""
+"""The row changes that are broadcast to clients (docs/reference/socket.md)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -514,7 +514,7 @@ class Server:
         return detector, topology_hash(self._home, self.site.environ)
 
     async def _poll(self, baseline: tuple[_RegistryLook, str]) -> None:
-        """Poll the registry and hosts.toml, and broadcast an event when either changes (docs/wire.md).
+        """Poll the registry and hosts.toml, and broadcast an event when either changes (docs/reference/socket.md).
 
         Polling pauses while no client is connected. The next client learns of any change within one interval.
         """
@@ -556,7 +556,7 @@ class _RegistryLook:
 
 
 _SHOWN = ("state", "summary", "status_at", "host")
-"""The keys of a registry entry that other clients display (docs/wire.md)."""
+"""The keys of a registry entry that other clients display (docs/reference/socket.md)."""
 
 
 def _first(group: BaseExceptionGroup[SotError]) -> BaseException:

@@ -1,7 +1,9 @@
-"""The socket on which hooks wait for answers and Claude Code's plugin waits for prompts (docs/doors.md).
+"""The socket on which hooks wait for answers and Claude Code's plugin waits for prompts.
 
 A request is accepted only from a descendant of the agent whose session it names, and is answered only on its own
 connection. Clients of this socket cannot answer requests or send prompts.
+
+See docs/internals/agent-integration.md.
 """
 
 from __future__ import annotations

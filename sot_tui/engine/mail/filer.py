@@ -1,4 +1,6 @@
-"""Implements `comm.file`, which appends a client's message to an inbox. Checks follow the order in docs/wire.md.
+"""Implements `comm.file`, which appends a client's message to an inbox.
+
+Checks follow the order in docs/reference/socket.md.
 
 The lock record is reread for each filing, and we append only if its first line names our lock manager, which bare
 `none` never does (RT1-22). Otherwise a hub refuses and explains how to recover, while a guest forwards the message to
@@ -36,7 +38,7 @@ if TYPE_CHECKING:
     """Offers a message to every machine linked to this hub, and returns their combined result (RT2-03)."""
 
 REPO = "daemon"
-"""The project name written in messages that a daemon files (docs/wire.md)."""
+"""The project name written in messages that a daemon files (docs/reference/socket.md)."""
 LATE_SECS = 2.5
 """No append starts after this delay: adding the lock wait, the sender would time out before the response."""
 LATE_PASSED_ON_SECS = PASSED_ON_SECS
@@ -194,7 +196,7 @@ class Filer:
         return [refused or outcome for refused in late]
 
     def _route(self, request: Request) -> NotFiled | _Elsewhere | _Hub | _Here:
-        """Choose the route (docs/wire.md, Filing)."""
+        """Choose the route (docs/reference/socket.md, Filing)."""
         home = self._home
         unroutable = self._nowhere(request)
         if unroutable is not None:

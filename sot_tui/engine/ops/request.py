@@ -1,8 +1,8 @@
 """The types that control socket ops work with: the request, the context and the reply.
 
-A refusal is a payload with `error` and `code`; each op has its own keys for success (docs/wire.md). An invalid payload
-raises `BadPayload`, which the server answers as a `handler_error`. Unknown keys are ignored. No op does disk I/O on the
-event loop.
+A refusal is a payload with `error` and `code`; each op has its own keys for success (docs/reference/socket.md). An
+invalid payload raises `BadPayload`, which the server answers as a `handler_error`. Unknown keys are ignored. No op does
+disk I/O on the event loop.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ class Rows(Protocol):
         """Return the row with this id or slug."""
 
     def handle_of(self, row: Row) -> str:
-        """Return a row's handle (docs/wire.md)."""
+        """Return a row's handle (docs/reference/socket.md)."""
 
     def holder_of(self, handle: str) -> str:
         """Return the id of the row that holds a handle, or "" if none does."""

@@ -1,7 +1,8 @@
 """Control socket ops that list, create, remove, view, read and type into rows, and assign their handles.
 
-The row supervisor decides what is allowed; this module turns its results into replies (docs/wire.md). Two inputs for
-one row are typed one after the other, never interleaved. When an agent session acts on a row, the log names it.
+The row supervisor decides what is allowed; this module turns its results into replies (docs/reference/socket.md). Two
+inputs for one row are typed one after the other, never interleaved. When an agent session acts on a row, the log names
+it.
 """
 
 from __future__ import annotations
@@ -29,14 +30,17 @@ if TYPE_CHECKING:
     from sot_tui.comm.registry import Registry
 
 ORIGIN_BYTES = 128
-"""The maximum size of the `origin` field, which says who typed the input (docs/wire.md)."""
+"""The maximum size of the `origin` field, which says who typed the input (docs/reference/socket.md)."""
 READY_SECS = 5.0
-"""How long a resumed row has to become ready for input (docs/wire.md)."""
+"""How long a resumed row has to become ready for input (docs/reference/socket.md)."""
 READY_POLL_SECS = 0.05
 
 
 async def join(context: Control, request: Asked) -> Reply:
-    """Assign a handle to a row. For a process outside any row, only check that no row holds it (docs/wire.md)."""
+    """Assign a handle to a row. For a process outside any row, only check that no row holds it.
+
+    See docs/reference/socket.md.
+    """
     row, handle = request.text("workspace_id", ""), request.text("handle")
     if row:
         if denied := await unless_own_name(context, request, handle):
@@ -58,14 +62,14 @@ async def join(context: Control, request: Asked) -> Reply:
 
 
 async def listed(context: Control, _request: Asked) -> Reply:
-    """Return every row except side shells, with the state from its registry entry (docs/wire.md)."""
+    """Return every row except side shells, with the state from its registry entry (docs/reference/socket.md)."""
     read_result = await context.in_thread(lambda: registry.read(context.home))
     parsed = None if isinstance(read_result, registry.Unread) else read_result
     return Reply({"workspaces": [_object(context, row, parsed) for row in context.rows.listed() if not row.beside]})
 
 
 async def create(context: Control, request: Asked) -> Reply:
-    """Create a row and start its agent (docs/wire.md)."""
+    """Create a row and start its agent (docs/reference/socket.md)."""
     wanted = Wanted(
         label=request.text("label"),
         root=request.text("project_root"),
@@ -110,7 +114,7 @@ def _arguments(request: Asked) -> tuple[str, ...]:
 
 
 async def destroy(context: Control, request: Asked) -> Reply:
-    """Stop a row's process, verify that it has ended, and remove the row (docs/wire.md)."""
+    """Stop a row's process, verify that it has ended, and remove the row (docs/reference/socket.md)."""
     key = request.text("workspace_id")
     row = context.rows.find(key)
     if row is None:
@@ -125,7 +129,10 @@ async def destroy(context: Control, request: Asked) -> Reply:
 
 
 async def activate(context: Control, request: Asked) -> Reply:
-    """Handle the user viewing a row. Its `done` flag is cleared only if the request sets `read` (docs/wire.md)."""
+    """Handle the user viewing a row. Its `done` flag is cleared only if the request sets `read`.
+
+    See docs/reference/socket.md.
+    """
     key, read = request.text("workspace_id", ""), request.switch("read")
     row = context.rows.find(key) if key else None
     if row is None:
@@ -143,7 +150,7 @@ class Typing:
         self._turns: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def __call__(self, context: Control, request: Asked) -> Reply:
-        """Type bytes into a row, followed by Enter if requested (docs/wire.md)."""
+        """Type bytes into a row, followed by Enter if requested (docs/reference/socket.md)."""
         key, enter = request.text("workspace_id"), request.switch("enter")
         row = context.rows.find(key)
         if row is None:
@@ -189,7 +196,7 @@ class Typing:
 
 
 async def screen(context: Control, request: Asked) -> Reply:
-    """Return the text and cursor position of a row's terminal (docs/wire.md)."""
+    """Return the text and cursor position of a row's terminal (docs/reference/socket.md)."""
     snapshot = await context.rows.screen(request.text("workspace_id"))
     if isinstance(snapshot, Refused):
         return refusal(snapshot)
@@ -202,7 +209,7 @@ async def screen(context: Control, request: Asked) -> Reply:
 
 
 def changed(action: str, row: Row) -> dict[str, object]:
-    """Return the payload of a `workspace.changed` event (docs/wire.md)."""
+    """Return the payload of a `workspace.changed` event (docs/reference/socket.md)."""
     return {"action": action, "slug": row.slug, "workspace_id": row.id}
 
 

@@ -1,4 +1,4 @@
-"""Maps each control socket op name to its handler (docs/wire.md). Any other op gets `unknown op: <op>`."""
+"""Maps each control socket op name to its handler (docs/reference/socket.md). Any other op gets `unknown op: <op>`."""
 
 from __future__ import annotations
 

@@ -1,8 +1,10 @@
-"""The `tui.` ops of the control socket: reading the fleet, and running a command by its wire name (docs/wire.md).
+"""The `tui.` ops of the control socket: reading the fleet, and running a command by its wire name.
 
 Any process may read the fleet. Commands run only for the user's own processes: one below an agent or a row's capsule,
 or whose ancestors cannot all be read, is refused (SUB-03, SUB-07). Our own windows get values as ASCII JSON text, in
 parts if it is long, so that a value of any content and length arrives unchanged.
+
+See docs/reference/socket.md.
 """
 
 from __future__ import annotations

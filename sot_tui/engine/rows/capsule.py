@@ -37,7 +37,7 @@ from sot_tui.engine.rows.orphans import end_orphan
 from sot_tui.engine.rows.run_folder import Record, Voyage
 
 REFUSED, HELD = 69, 70
-"""Exit codes (docs/wire.md)."""
+"""Exit codes (docs/reference/socket.md)."""
 HELD_TRIES, HELD_PAUSE_SECS = 10, 0.05
 """Attempts to take the row's lock, and the pause between them. A process that probes the lock holds it briefly."""
 

@@ -1,4 +1,4 @@
-"""Starts, adopts, monitors, restarts and stops the capsule process of each row (docs/wire.md).
+"""Starts, adopts, monitors, restarts and stops the capsule process of each row (docs/reference/socket.md).
 
 Capsules outlive the engine, so each is polled over its socket every two seconds, and immediately when the socket
 closes. A run has ended when its record on disk says so. A capsule that disappears without that record has crashed, and

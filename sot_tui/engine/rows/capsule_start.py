@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 START_SECS = 15.0
 """Timeout for a capsule to report whether it started."""
 HELD_STATUS = 70
-"""Exit status of a capsule whose row is locked by another capsule (docs/wire.md)."""
+"""Exit status of a capsule whose row is locked by another capsule (docs/reference/socket.md)."""
 COLUMNS, LINES = 120, 40
 """The default terminal size, used until a viewer resizes the row."""
 _SAID_LIMIT = 500

@@ -39,7 +39,7 @@ PASTE_PAUSE_SECS = 0.01
 
 _OUTGOING_LIMIT = 1 << 22
 STILL_SECS = 0.3
-"""How long the screen must be unchanged before Enter is sent after typed text (docs/wire.md)."""
+"""How long the screen must be unchanged before Enter is sent after typed text (docs/reference/socket.md)."""
 STILL_LIMIT_SECS = 3.0
 """Maximum wait for the screen to stop changing."""
 

@@ -1,8 +1,8 @@
 """The capsule's socket server: accepts clients of the same user and buffers their requests and responses.
 
-As on the control socket (docs/wire.md), a connection from another user is closed unread, and a client that stops
-reading is dropped after ten seconds. A client's next request is not read until its previous response has been sent, so
-each client buffers at most one response and none can block the agent's output. Requests are handled in
+As on the control socket (docs/reference/socket.md), a connection from another user is closed unread, and a client that
+stops reading is dropped after ten seconds. A client's next request is not read until its previous response has been
+sent, so each client buffers at most one response and none can block the agent's output. Requests are handled in
 `capsule_requests`.
 """
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 VIEWERS_LIMIT = 32
 """Maximum number of clients. A further one is refused, unless another process holds too many connections."""
 STALL_SECS = 10.0
-"""A client that reads nothing for this long is dropped (docs/wire.md)."""
+"""A client that reads nothing for this long is dropped (docs/reference/socket.md)."""
 FAREWELL_SECS = 1.0
 """Timeout for sending the final event at shutdown."""
 

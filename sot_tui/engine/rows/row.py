@@ -1,4 +1,4 @@
-"""Value types for a row, which is one agent running in one project folder (docs/wire.md).
+"""Value types for a row, which is one agent running in one project folder (docs/reference/socket.md).
 
 A row's configuration is stored in its file, while its phase is the last observed state. This module does no I/O.
 """
@@ -38,9 +38,9 @@ class Phase(Enum):
 RUNS = frozenset({Phase.STARTING, Phase.READY})
 """The phases in which the daemon keeps a row's handle live (LIV-04)."""
 LATCHED = frozenset({Phase.TERMINAL, Phase.ENDED})
-"""The phases in which a row holds no handle (docs/wire.md)."""
+"""The phases in which a row holds no handle (docs/reference/socket.md)."""
 BOOT_AT_ONCE = 4
-"""The number of rows adopted or resumed concurrently at daemon startup (docs/wire.md)."""
+"""The number of rows adopted or resumed concurrently at daemon startup (docs/reference/socket.md)."""
 
 
 @frozen
@@ -96,7 +96,7 @@ class Row:
 
     @property
     def session_name(self) -> str:
-        """The name that older clients show (docs/wire.md)."""
+        """The name that older clients show (docs/reference/socket.md)."""
         return f"sot-be-{self.slug}"
 
 
@@ -121,7 +121,7 @@ class Refused:
 
 @frozen
 class Wanted:
-    """The parameters for creating a row (docs/wire.md)."""
+    """The parameters for creating a row (docs/reference/socket.md)."""
 
     label: str
     root: str

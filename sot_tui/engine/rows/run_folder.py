@@ -1,8 +1,8 @@
 """The files of one run of a row: its record, its terminal recording and its last screen.
 
-`drawer.voyage` holds the id of the row's current run, and each run is stored in `voyages/<uuid>/` (docs/wire.md).
-`run.json` is written durably, because a capsule exits only once its end is recorded there. The recording is best effort
-and never blocks the agent. It contains output and resizes, never input.
+`drawer.voyage` holds the id of the row's current run, and each run is stored in `voyages/<uuid>/`
+(docs/reference/socket.md). `run.json` is written durably, because a capsule exits only once its end is recorded there.
+The recording is best effort and never blocks the agent. It contains output and resizes, never input.
 
 A run keeps at most the newest 16 MiB of its recording, and a row keeps five runs. Pruning removes only the files that
 this module creates.

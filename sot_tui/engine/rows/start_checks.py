@@ -1,4 +1,4 @@
-"""Validates a new row, checking the reasons for refusal in the order that docs/wire.md lists.
+"""Validates a new row, checking the reasons for refusal in the order that docs/reference/socket.md lists.
 
 All checks run before anything changes, so a refusal leaves no file, folder or process behind. They read the disk, so
 call them in a thread.
@@ -189,7 +189,10 @@ def _cannot_run(home: Home, environ: Mapping[str, str], engine_info: launch.Plac
 
 
 def _new_id(home: Home, environ: Mapping[str, str], slug: str, taken: set[str], ending: str = "") -> str:
-    """Return an id of the form `ws-<slug>-<hex>` that no row on this machine has ever had (docs/wire.md)."""
+    """Return an id of the form `ws-<slug>-<hex>` that no row on this machine has ever had.
+
+    See docs/reference/socket.md.
+    """
     number = home.procs.pid() ^ int(home.clock.now())
     while True:
         row_id = f"ws-{slug[:_SLUG_IN_ID]}-{number:x}{ending}"

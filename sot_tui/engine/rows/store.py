@@ -1,4 +1,4 @@
-"""Loads and saves row files: `<config folder>/workspaces-<declared host>/<slug>.toml` (docs/wire.md).
+"""Loads and saves row files: `<config folder>/workspaces-<declared host>/<slug>.toml` (docs/reference/socket.md).
 
 Files are replaced atomically and durably. TOML tables written by other programs are preserved. An unreadable or invalid
 file is reported and never overwritten, and its row does not run. The files mirror the engine's state, and are read only
@@ -140,7 +140,7 @@ def parse(text: str, slug: str) -> Row:
 
 
 def text_of(row: Row, other_tables: str = "") -> str:
-    """Format a row as TOML, with the keys in the order of docs/wire.md, followed by other programs' tables."""
+    """Format a row as TOML: the keys in the order of docs/reference/socket.md, then other programs' tables."""
     keys: list[tuple[str, str | bool | int]] = [
         ("workspace_id", row.id),
         ("slug", row.slug),

@@ -1,4 +1,4 @@
-"""Creates, finds, types into, resumes, stops and removes this machine's rows (docs/wire.md).
+"""Creates, finds, types into, resumes, stops and removes this machine's rows (docs/reference/socket.md).
 
 `capsule_manager` handles each row's process. Every change to a row is made under that row's lock. The registry lock is
 only taken inside a row's lock, never the other way round.
@@ -33,11 +33,11 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.terminal_values import Snapshot
 
 OBSERVE_SECS = 2.0
-"""Interval between polls of a row's capsule (docs/wire.md)."""
+"""Interval between polls of a row's capsule (docs/reference/socket.md)."""
 STEADY_SECS = 6.0
 """The longer poll interval for a healthy, connected capsule. An exit or crash closes the socket immediately."""
 CRASH_PAUSES = (1.0, 3.0, 7.0, 15.0, 30.0)
-"""Seconds before each successive restart of a crashed capsule (docs/wire.md)."""
+"""Seconds before each successive restart of a crashed capsule (docs/reference/socket.md)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +46,7 @@ class Typed:
 
     count: int
     enter: str
-    """`sent`, `not_sent` or `unknown` (docs/wire.md)."""
+    """`sent`, `not_sent` or `unknown` (docs/reference/socket.md)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,7 +115,10 @@ class Rows(CapsuleCare):
             await self._let_go(managed)
 
     def listen(self, callback: Callable[[str, Row], None]) -> Callable[[], None]:
-        """Register a callback that gets each row action (docs/wire.md) and its row. Return an unsubscribe function."""
+        """Register a callback that gets each row action and its row. Return an unsubscribe function.
+
+        See docs/reference/socket.md.
+        """
         self._listeners.append(callback)
         return lambda: self._listeners.remove(callback)
 
@@ -148,7 +151,7 @@ class Rows(CapsuleCare):
         return "" if any(other.agent_handle == name for other in others) else name
 
     def holder_of(self, handle: str) -> str:
-        """Return the id of the row that holds a handle, or "" (docs/wire.md).
+        """Return the id of the row that holds a handle, or "" (docs/reference/socket.md).
 
         A loaded row that has not been polled yet counts as a holder, because its session may still be running.
         """
@@ -158,7 +161,7 @@ class Rows(CapsuleCare):
         return ""
 
     async def live_handles(self) -> tuple[str, ...]:
-        """Return the handles of the running rows, after rereading their self files (docs/wire.md)."""
+        """Return the handles of the running rows, after rereading their self files (docs/reference/socket.md)."""
         await self._read_slots()
         running = [managed.row for managed in self._rows.values() if managed.row.phase in RUNS]
         return tuple(sorted({handle for row in running if (handle := self.handle_of(row))}))
@@ -166,7 +169,7 @@ class Rows(CapsuleCare):
     # -- creating and stopping -----------------------------------------------------------------------------------------
 
     async def create(self, spec: Wanted) -> Row | Refused:
-        """Create a row and start its agent. A refusal changes nothing (docs/wire.md)."""
+        """Create a row and start its agent. A refusal changes nothing (docs/reference/socket.md)."""
         environ = await self._environment(spec.asker)
         async with self._makes:
             present = self.listed()
@@ -202,7 +205,7 @@ class Rows(CapsuleCare):
         return result if isinstance(result, Refused) else None
 
     async def destroy(self, key: str, *, only_if_ended: bool = False) -> Gone | Refused:
-        """Stop a row's run, verify that it has ended, and remove the row (docs/wire.md)."""
+        """Stop a row's run, verify that it has ended, and remove the row (docs/reference/socket.md)."""
         if (managed := self._kept(key)) is None:
             return _unknown(key)
         async with managed.lock:
@@ -313,7 +316,7 @@ class Rows(CapsuleCare):
     # -- requests from sessions and screens ----------------------------------------------------------------------------
 
     async def declare(self, row_id: str, handle: str) -> Refused | None:
-        """Assign a handle to a row, and remove it from any other row (docs/wire.md)."""
+        """Assign a handle to a row, and remove it from any other row (docs/reference/socket.md)."""
         if not names.is_file_safe(handle):
             return Refused("bad_handle", f'invalid handle: "{handle}"')
         managed = self._rows.get(row_id)
@@ -336,7 +339,10 @@ class Rows(CapsuleCare):
         return None
 
     async def viewed(self, key: str) -> str:
-        """Clear the `done` state of a row that the user is viewing (docs/wire.md). Return its id, or "" if unknown."""
+        """Clear the `done` state of a row that the user is viewing. Return its id, or "" if unknown.
+
+        See docs/reference/socket.md.
+        """
         if (managed := self._kept(key)) is None:
             return ""
         handle, host = self.handle_of(managed.row), self.here.host
@@ -348,7 +354,10 @@ class Rows(CapsuleCare):
         return managed.row.id
 
     async def type(self, key: str, data: bytes, *, enter: bool) -> Typed | Refused:
-        """Type bytes into a row. With `enter`, press Enter once the screen has stopped changing (docs/wire.md)."""
+        """Type bytes into a row. With `enter`, press Enter once the screen has stopped changing.
+
+        See docs/reference/socket.md.
+        """
         if (managed := self._kept(key)) is None:
             return _unknown(key)
         if managed.row.phase is not Phase.READY or managed.lane is None:

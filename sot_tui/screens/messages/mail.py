@@ -1,9 +1,9 @@
 """The inbox screen: all messages to one handle, with a reading pane.
 
 The operator's own inbox is polled: the whole batch is listed, and then the cursor is written from the batch's own bytes
-(docs/protocol.md). Viewing any other inbox does not move its cursor, and the title says so. The list has an entry for
-every inbox line from the start, but only the newest are loaded. Older ones load when they scroll into view, so an inbox
-of 100,000 messages opens as fast as one of ten.
+(docs/reference/protocol.md). Viewing any other inbox does not move its cursor, and the title says so. The list has an
+entry for every inbox line from the start, but only the newest are loaded. Older ones load when they scroll into view,
+so an inbox of 100,000 messages opens as fast as one of ten.
 """
 
 from __future__ import annotations

@@ -19,7 +19,7 @@ USAGE = """\
 Examples:
   sot-tui find retry backoff       conversations with both words in one message, newest first
   sot-tui find '"rate limit"'      the exact phrase
-  sot-tui find invoice --json      the same as JSON (docs/json.md)
+  sot-tui find invoice --json      the same as JSON (docs/reference/json.md)
   sot-tui find invoice --limit 5   only the newest five
   sot-tui find --index             update the index now (searches do it when needed)
 

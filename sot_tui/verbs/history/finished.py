@@ -21,7 +21,7 @@ USAGE = """\
 Examples:
   sot-tui finished            what your agents finished today and since Monday, by project
   sot-tui finished --today    only today
-  sot-tui finished --json     the same as JSON (docs/json.md)
+  sot-tui finished --json     the same as JSON (docs/reference/json.md)
 
 Usage: sot-tui finished [--today] [--json]
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 USAGE = """\
 Examples:
   sot-tui changes @Docs-box           show an agent's branch and the files it has changed
-  sot-tui changes @Docs-box --json    the same as JSON (docs/json.md)
+  sot-tui changes @Docs-box --json    the same as JSON (docs/reference/json.md)
   sot-tui changes shop-4f             for an agent that has not joined, use its listed name or its ID
 
 Usage: sot-tui changes @HANDLE [--json]

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 USAGE = """\
 Examples:
   sot-tui worktree-status             list the worktrees with their changes and unmerged commits
-  sot-tui worktree-status --json      the same as JSON (docs/json.md)
+  sot-tui worktree-status --json      the same as JSON (docs/reference/json.md)
 
 Usage: sot-tui worktree-status [--json]
 """
