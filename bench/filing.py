@@ -18,11 +18,11 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from bench.shared.measure import Figure, together
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox, mounts
-from sot_tui.comm.home import Home, ensure_home
-from sot_tui.engine.executors import Pool
-from sot_tui.engine.mail.filer import Filed, Filer, Request
+from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.mail.filer import FilingRequest, FilingSuccess, MessageFiler
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -34,14 +34,14 @@ _WRITER = """
 import sys, time
 from bench import filing
 from sot_tui.comm import frames
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 kind, comm = sys.argv[1:]
-line = frames.frame("writer", "reader", "writer", "x" * 200, "2026-05-29T18:04:00Z")
+line = frames.encode_frame("writer", "reader", "writer", "x" * 200, "2026-05-29T18:04:00Z")
 print("ready", flush=True)
 sys.stdin.readline()
 began = time.monotonic()
 if kind == "ours":
-    filing._file(Home(comm), line, 60.0)
+    filing._file(CommHome(comm), line, 60.0)
 else:
     filing._append(comm + "/bare.lock", comm + "/bare.jsonl", line)
 print(began, time.monotonic())
@@ -51,10 +51,10 @@ print(began, time.monotonic())
 def figures(folder: Path) -> Iterator[Figure]:
     """Yield the figures: as a route does it, which asks for the lock's manager anew at each filing."""
     folder.mkdir()
-    home = Home(str(folder / "comm"))
+    home = CommHome(str(folder / "comm"))
     ensure_home(home)
     mounts.record_lock_manager(home, named_hub=True)
-    line = frames.frame("writer", "reader", "writer", "x" * 200, "2026-05-29T18:04:00Z")
+    line = frames.encode_frame("writer", "reader", "writer", "x" * 200, "2026-05-29T18:04:00Z")
     bare = partial(_append, str(folder / "bare.lock"), str(folder / "bare.jsonl"), line)
     yield Figure("messages delivered in a row", partial(_file, home, line), bare, _FILINGS, ">= 0.9")
     bare_eight = partial(_eight, "bare", home.path)
@@ -67,21 +67,21 @@ def figures(folder: Path) -> Iterator[Figure]:
     yield Figure(f"messages delivered, {_WRITERS} writers, a process each", each, bare_eight, lines, ">= 1.0", rounds=3)
 
 
-def _through_one_daemon(home: Home) -> float:
+def _through_one_daemon(home: CommHome) -> float:
     """Let eight writers hand their messages to the filer of one daemon; return the seconds that it took."""
-    agents = {"reader": {"host": "here", "last_seen": stamp(time.time())}}
+    agents = {"reader": {"host": "here", "last_seen": format_timestamp(time.time())}}
     with open(home.registry, "w", encoding="utf-8") as file:
         json.dump({"protocol_version": 1, "agents": agents}, file)
     return asyncio.run(_handed_over(home))
 
 
-async def _handed_over(home: Home) -> float:
-    pool = Pool("bench", _WRITERS)
-    filer = Filer(home, os.environ, "here", pool.run, lambda _words, _good: None)
+async def _handed_over(home: CommHome) -> float:
+    pool = GrowingThreadPool("bench", _WRITERS)
+    filer = MessageFiler(home, os.environ, "here", pool.run, lambda _words, _good: None)
 
     async def write(sender: str) -> None:
         for _ in range(_FILINGS):
-            assert await filer.file(Request(sender, "reader", "x" * 200)) == Filed()
+            assert await filer.file(FilingRequest(sender, "reader", "x" * 200)) == FilingSuccess()
 
     began = time.monotonic()
     await asyncio.gather(*(write(f"writer-{number}") for number in range(_WRITERS)))
@@ -97,10 +97,10 @@ def _eight(kind: str, comm: str) -> float:
     return max(end for _, end in said) - min(begin for begin, _ in said)
 
 
-def _file(home: Home, line: bytes, wait_s: float | None = None) -> None:
+def _file(home: CommHome, line: bytes, wait_s: float | None = None) -> None:
     for _ in range(_FILINGS):
-        manager = mounts.appends_here(home)
-        filed = inbox.file_lines(home, "reader", line, manager, wait_s)
+        manager = mounts.lock_manager_for_append(home)
+        filed = inbox.append_lines(home, "reader", line, manager, wait_s)
         assert isinstance(filed, inbox.Filed), filed
 
 

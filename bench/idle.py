@@ -22,7 +22,7 @@ from bench.shared.measure import BARE_TEXTUAL, Figure, needs
 from bench.shared.pane import Pane
 from bench.wire import SOTD
 from sot_tui.comm import registry
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -110,7 +110,7 @@ def _idle_rows(folder: Path, stack: ExitStack) -> Box:
     for label in programs:
         box.make(label, "claude")
     box.until_ready()
-    while len(getattr(registry.read(Home(str(folder / "comm"))), "agents", ())) < _AGENTS:
+    while len(getattr(registry.read(CommHome(str(folder / "comm"))), "agents", ())) < _AGENTS:
         time.sleep(0.1)
     box.leave()
     (folder / "config/sot/tui.toml").write_text('on_leave = "never"\n')

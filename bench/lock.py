@@ -13,7 +13,7 @@ import sys
 from typing import TYPE_CHECKING
 
 from bench.shared.measure import Figure, together
-from sot_tui.comm.home import Home, ensure_home
+from sot_tui.comm.home import CommHome, ensure_home
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -27,16 +27,16 @@ _ROUNDS = 2
 _HELD_SECS = 0.005
 _WRITER = """
 import json, random, sys, time
-from sot_tui.comm.home import Home
-from sot_tui.comm.registry_lock import Held, Wait, release, take
-home, held_s, secs = Home(sys.argv[1]), float(sys.argv[2]), float(sys.argv[3])
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.registry_lock import HeldRegistryLock, RegistryTimeout, release, acquire
+home, held_s, secs = CommHome(sys.argv[1]), float(sys.argv[2]), float(sys.argv[3])
 print("ready", flush=True)
 sys.stdin.readline()
 end, turns = time.monotonic() + secs, []
 while time.monotonic() < end:
     wanted = time.monotonic()
-    held = take(home, Wait.RULED)
-    assert isinstance(held, Held), held
+    held = acquire(home, RegistryTimeout.RULED)
+    assert isinstance(held, HeldRegistryLock), held
     began = time.monotonic()
     time.sleep(held_s)
     release(home, held)
@@ -48,7 +48,7 @@ print(json.dumps(turns))
 
 def figures(folder: Path) -> Iterator[Figure]:
     """Yield how long the lock lies free between two holders, and how long one of a hundred waits for it."""
-    home = Home(str(folder / "comm"))
+    home = CommHome(str(folder / "comm"))
     folder.mkdir()
     ensure_home(home)
     races = [_turns(home.path) for _ in range(_ROUNDS + 1)]

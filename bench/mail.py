@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from bench.shared.fleets import Fleet
 from bench.shared.measure import Figure
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames
 
 if TYPE_CHECKING:
@@ -31,13 +31,13 @@ def figures(folder: Path) -> Iterator[Figure]:
     """Yield the figures, each of them in one dashboard that stays open."""
     fleet = Fleet(folder, 3)
     _, big, huge = fleet.handles
-    now = stamp(time.time())
-    lines = [frames.frame("writer", big, "w", f"number {at}. {_BODY}", now) for at in range(1, _LINES + 1)]
+    now = format_timestamp(time.time())
+    lines = [frames.encode_frame("writer", big, "w", f"number {at}. {_BODY}", now) for at in range(1, _LINES + 1)]
     with open(fleet.home.inbox(big), "wb") as file:
         file.write(b"".join(lines))
     with open(fleet.home.inbox(huge), "wb") as file:
-        file.write(frames.frame("writer", huge, "w", "a short one", now))
-        file.write(frames.frame("writer", huge, "w", "a huge one " + "x" * _HUGE_BYTES, now))
+        file.write(frames.encode_frame("writer", huge, "w", "a short one", now))
+        file.write(frames.encode_frame("writer", huge, "w", "a huge one " + "x" * _HUGE_BYTES, now))
     with fleet.dashboard() as pane:
         pane.until("▌● Project")
         pane.drain(3.5)

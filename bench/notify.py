@@ -25,7 +25,7 @@ from bench.shared.measure import BARE_PYTHON, Figure
 from bench.verbs import COMMAND
 from bench.wire import _echo
 from sot_tui.notify import socket_lines as frames
-from sot_tui.notify.event import Event
+from sot_tui.notify.event import NotifyEvent
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -52,7 +52,7 @@ one = Topic(("127.0.0.1", 0), Answer)
 print(one.server_address[1], flush=True)
 one.serve_forever()
 """
-_TURN = Event(
+_TURN = NotifyEvent(
     version=1,
     harness="pi",
     session_id="bench",
@@ -117,7 +117,9 @@ def _command(folder: Path, environ: dict[str, str]) -> Figure:
 
 def _at_once(path: str, numbers: Iterator[int]) -> float:
     """Let all clients dial before one of them hears, and return the 99th percentile of their waits."""
-    lines = [frames.encode(frames.Frame(_TURN._replace(completion_id=str(next(numbers))), "")) for _ in range(_CLIENTS)]
+    lines = [
+        frames.encode(frames.NotifyFrame(_TURN._replace(completion_id=str(next(numbers))), "")) for _ in range(_CLIENTS)
+    ]
     began: dict[int, float] = {}
     peers: dict[int, socket.socket] = {}
     poll = select.poll()

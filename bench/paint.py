@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from bench.shared.fleets import BLOCKED, IDLE, Fleet, on_screen
 from bench.shared.measure import Figure
 from bench.shared.pane import Pane
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.comm import frames, inbox
 
@@ -99,7 +99,9 @@ def _state_round(fleet: Fleet, disk: _Timed, pane: Pane, numbers: Iterator[int])
     """Have one session ask, and the one before it go on: the new one comes to the top."""
     number = next(numbers)
     asks, goes_on = (fleet.handles[at % len(fleet.handles)] for at in (number * 7, (number - 1) * 7))
-    fleet.change({goes_on: IDLE, asks: BLOCKED | {"summary": f"asks-{number:05}", "status_at": stamp(time.time())}})
+    fleet.change(
+        {goes_on: IDLE, asks: BLOCKED | {"summary": f"asks-{number:05}", "status_at": format_timestamp(time.time())}}
+    )
     renamed = disk.at
     return pane.until(f"{on_screen(asks)} +asks-{number:05}") - renamed
 
@@ -107,18 +109,18 @@ def _state_round(fleet: Fleet, disk: _Timed, pane: Pane, numbers: Iterator[int])
 def _with_mail(fleet: Fleet) -> Iterator[int]:
     """Bring the last session to the top, and give it its first messages; return the counts to come."""
     fleet.change(dict.fromkeys(fleet.handles, IDLE))
-    fleet.change({fleet.handles[-1]: BLOCKED | {"summary": "which?", "status_at": stamp(time.time())}})
+    fleet.change({fleet.handles[-1]: BLOCKED | {"summary": "which?", "status_at": format_timestamp(time.time())}})
     for _ in range(_FIRST_COUNT):
         _file(fleet)
-    found = inbox.unread(fleet.home, fleet.handles[-1])
-    assert isinstance(found, inbox.Count)
+    found = inbox.count_unread(fleet.home, fleet.handles[-1])
+    assert isinstance(found, inbox.UnreadCount)
     return count(found.unread + 1)
 
 
 def _file(fleet: Fleet) -> None:
     handle = fleet.handles[-1]
-    line = frames.frame("writer", handle, "writer", "numbers please", stamp(time.time()))
-    filed = inbox.file_lines(fleet.home, handle, line)
+    line = frames.encode_frame("writer", handle, "writer", "numbers please", format_timestamp(time.time()))
+    filed = inbox.append_lines(fleet.home, handle, line)
     assert isinstance(filed, inbox.Filed), filed
 
 

@@ -7,8 +7,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from bench.shared.measure import Figure
-from sot_tui.comm.home import Home, ensure_home
-from sot_tui.comm.registry import Registry, Wait, Written, replace
+from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -24,12 +24,12 @@ def figures(folder: Path) -> Iterator[Figure]:
     A process keeps the parts of the registry it saw last. With two comm homes in turn that never helps, as when another
     process writes between any two writes of this one.
     """
-    homes = [Home(str(folder / name)) for name in ("comm", "other")]
+    homes = [CommHome(str(folder / name)) for name in ("comm", "other")]
     folder.mkdir()
     for home in homes:
         ensure_home(home)
-        written = replace(home, partial(fill, _AGENTS), Wait.RULED)
-        assert isinstance(written, Written), written
+        written = update(home, partial(fill, _AGENTS), RegistryTimeout.RULED)
+        assert isinstance(written, RegistryWritten), written
     bare = partial(_rename, str(folder / "bare.json"), (folder / "comm" / "registry.json").read_bytes())
     name = f"address book writes, {_AGENTS} agents"
     yield Figure(name, partial(_replace, homes[:1]), bare, _REPLACES, ">= 0.8")
@@ -57,10 +57,10 @@ def fill(agents: int, registry: Registry, box: str = "box") -> bool:
     return True
 
 
-def _replace(homes: list[Home]) -> None:
+def _replace(homes: list[CommHome]) -> None:
     for number in range(_REPLACES):
-        written = replace(homes[number % len(homes)], partial(_stamp, number), Wait.RULED)
-        assert isinstance(written, Written), written
+        written = update(homes[number % len(homes)], partial(_stamp, number), RegistryTimeout.RULED)
+        assert isinstance(written, RegistryWritten), written
 
 
 def _stamp(number: int, registry: Registry) -> bool:

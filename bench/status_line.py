@@ -25,7 +25,7 @@ def figures(folder: Path) -> Iterator[Figure]:
     Path(usage_folder(environ)).mkdir(parents=True)
     said = {"session_id": str(uuid.uuid4()), "context_window": {"used_percentage": 42}}
     run = partial(_run, json.dumps(said).ljust(_BYTES).encode() + b"\n")
-    ours = partial(run, status_line.installed({}, environ, str(said["session_id"]))[status_line.KEY]["command"])
+    ours = partial(run, status_line.with_status_line({}, environ, str(said["session_id"]))[status_line.KEY]["command"])
     yield Figure("status line, start to exit", ours, partial(run, ":"), _RUNS, "<= 2", peer="sh -c :")
 
 

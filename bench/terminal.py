@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import pyte
 
 from bench.shared.measure import Figure, needs
-from sot_tui.wake.terminal import Terminal
+from sot_tui.wake.terminal import TerminalEmulator
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -36,8 +36,8 @@ text = open("/proc/self/smaps_rollup").read()
 print(*(sum(map(int, re.findall(rf"^{{name}}: *(\\d+)", text, re.M))) for name in ("Rss", "Private_(?:Clean|Dirty)")))
 """
 _OURS = """
-from sot_tui.wake.terminal import Terminal
-terminal = Terminal(80, 24)
+from sot_tui.wake.terminal import TerminalEmulator
+terminal = TerminalEmulator(80, 24)
 for number in range(3000):
     terminal.feed(b"\\x1b[3%dmline %d of a build log\\x1b[m\\r\\n" % (number % 8, number), 0.0)
 terminal.snapshot(0.0)
@@ -88,7 +88,7 @@ def _recordings() -> list[_Recording]:
 
 def _ours(recordings: list[_Recording], *, is_read: bool = True) -> None:
     for columns, lines, events in recordings:
-        terminal = Terminal(columns, lines)
+        terminal = TerminalEmulator(columns, lines)
         for at, data in events:
             if isinstance(data, bytes):
                 terminal.feed(data, at)
@@ -140,7 +140,7 @@ def _ghostty(recordings: list[_Recording], *, is_read: bool) -> None:
             else:
                 terminal.resize(*data)
             if is_read:
-                terminal.text()
+                terminal.handle_text()
 
 
 def _weighed(place: int, use: str) -> float:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from bench.shared.measure import Figure
 from sot_tui.comm import cursor, frames, inbox, mounts, unread_cache
-from sot_tui.comm.home import Home, ensure_home
+from sot_tui.comm.home import CommHome, ensure_home
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -25,10 +25,10 @@ _BLOCK = 1 << 20
 def figures(folder: Path) -> Iterator[Figure]:
     """Yield a first count, with three unread messages in each inbox; then one message more where all are unread."""
     folder.mkdir()
-    home = Home(str(folder / "comm"))
+    home = CommHome(str(folder / "comm"))
     ensure_home(home)
     mounts.record_lock_manager(home, named_hub=True)
-    line = frames.frame("writer", "reader", "writer", "x" * 60, "2026-05-29T18:04:00Z")
+    line = frames.encode_frame("writer", "reader", "writer", "x" * 60, "2026-05-29T18:04:00Z")
     handles = [f"reader{number}" for number in range(_HANDLES)]
     first = home.inbox(handles[0])
     with open(first, "wb") as file:
@@ -37,33 +37,33 @@ def figures(folder: Path) -> Iterator[Figure]:
         if handle != handles[0]:
             os.link(first, home.inbox(handle))
         with open(home.cursor(handle), "w", encoding="ascii") as file:
-            file.write(cursor.text(_LINES - _UNREAD, line))
+            file.write(cursor.format_cursor(_LINES - _UNREAD, line))
     megabytes = _HANDLES * _LINES * len(line) / 1e6
     name = f"first count of {_HANDLES} inboxes of {_LINES:,} lines, {megabytes:,.0f} MB"
-    forget = unread_cache._kept.clear  # noqa: SLF001  (else only the warm-up would read the inboxes)
+    forget = unread_cache._cache.clear  # noqa: SLF001  (else only the warm-up would read the inboxes)
     yield Figure(name, partial(_counted, home, handles), partial(_newlines, home, handles), 1, "<= 2", forget, 2)
     os.link(first, home.inbox("reader"))
     counts = iter(range(_LINES + 1, 2 * _LINES))
 
     def file_one() -> None:
-        assert isinstance(inbox.file_lines(home, "reader", line), inbox.Filed)
+        assert isinstance(inbox.append_lines(home, "reader", line), inbox.Filed)
 
     def count_again() -> None:
-        found = inbox.unread(home, "reader")
-        assert isinstance(found, inbox.Count), found
+        found = inbox.count_unread(home, "reader")
+        assert isinstance(found, inbox.UnreadCount), found
         assert found.unread == next(counts)
 
     name, bare = f"counting one message more, {_LINES:,} unread", partial(_newlines, home, ["reader"])
     yield Figure(name, count_again, bare, 1, "<= 0.1", file_one, peer="counting all newlines")
 
 
-def _counted(home: Home, handles: list[str]) -> None:
+def _counted(home: CommHome, handles: list[str]) -> None:
     for handle in handles:
-        count = inbox.unread(home, handle)
-        assert isinstance(count, inbox.Count), count
+        count = inbox.count_unread(home, handle)
+        assert isinstance(count, inbox.UnreadCount), count
 
 
-def _newlines(home: Home, handles: list[str]) -> None:
+def _newlines(home: CommHome, handles: list[str]) -> None:
     for handle in handles:
         with open(home.inbox(handle), "rb", buffering=0) as file:
             while block := file.read(_BLOCK):

@@ -10,9 +10,9 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from bench.shared.measure import BARE_PYTHON, Figure
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import mounts, registry
-from sot_tui.comm.home import Home, ensure_home
+from sot_tui.comm.home import CommHome, ensure_home
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -63,16 +63,16 @@ def prepare(folder: Path) -> dict[str, str]:
     """Make a project folder and a comm home with one live handle, @other; return an environment that names both."""
     for name in ("project", "home"):
         (folder / name).mkdir(parents=True)
-    home = Home(str(folder / "comm"))
+    home = CommHome(str(folder / "comm"))
     ensure_home(home)
     mounts.record_lock_manager(home, named_hub=True)
 
     def add_other(found: registry.Registry) -> bool:
-        found.agents["other"] = {"host": "box", "workspace_id": "", "last_seen": stamp(home.clock.now())}
+        found.agents["other"] = {"host": "box", "workspace_id": "", "last_seen": format_timestamp(home.clock.now())}
         return True
 
-    written = registry.replace(home, add_other, registry.Wait.RULED)
-    assert isinstance(written, registry.Written), written
+    written = registry.update(home, add_other, registry.RegistryTimeout.RULED)
+    assert isinstance(written, registry.RegistryWritten), written
     return {"PATH": os.defpath, "HOME": str(folder / "home"), "SOT_COMM_HOME": home.path, "LANG": "C.UTF-8"}
 
 

@@ -18,15 +18,15 @@ from typing import TYPE_CHECKING
 
 from bench.rows import Box
 from bench.shared.measure import Figure
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox, mounts, registry
-from sot_tui.comm.home import Home
-from sot_tui.comm.registry_lock import Wait
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.registry_lock import RegistryTimeout
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from sot_tui.comm.registry_text import Registry
+    from sot_tui.comm.registry_json import Registry
 
 _AGENT = Path(__file__).parent.parent / "tests" / "rows" / "scripted_agent.py"
 _CLAUDE = """#!/bin/sh
@@ -50,7 +50,7 @@ def figures(folder: Path) -> Iterator[Figure]:
     (programs / "claude").chmod(0o755)
     box = Box(folder, path=str(programs))
     try:
-        home = Home(box.environ["SOT_COMM_HOME"])
+        home = CommHome(box.environ["SOT_COMM_HOME"])
         handles = [f"row{number}" for number in range(_ROWS)]
         for handle in handles:
             _make(box, home, handle)
@@ -62,7 +62,7 @@ def figures(folder: Path) -> Iterator[Figure]:
         box.close()
 
 
-def _make(box: Box, home: Home, handle: str) -> None:
+def _make(box: Box, home: CommHome, handle: str) -> None:
     root = box.folder / "src" / handle
     root.mkdir(parents=True)
     os.mkfifo(root / "orders")
@@ -72,21 +72,26 @@ def _make(box: Box, home: Home, handle: str) -> None:
     )
 
     def joins(book: Registry) -> bool:
-        entry = {"host": "box", "workspace_id": said["workspace_id"], "last_seen": stamp(time.time()), "status": "idle"}
+        entry = {
+            "host": "box",
+            "workspace_id": said["workspace_id"],
+            "last_seen": format_timestamp(time.time()),
+            "status": "idle",
+        }
         book.agents[handle] = entry
         return True
 
-    written = registry.replace(home, joins, Wait.RULED)
-    assert isinstance(written, registry.Written), written
+    written = registry.update(home, joins, RegistryTimeout.RULED)
+    assert isinstance(written, registry.RegistryWritten), written
 
 
-def _woken(box: Box, home: Home, handles: Iterator[str]) -> float:
+def _woken(box: Box, home: CommHome, handles: Iterator[str]) -> float:
     handle = next(handles)
     log = box.folder / "src" / handle / "agent.log"
     time.sleep(_REST_SECS / _ROWS + random.uniform(0, 1))  # any moment of the daemon's ticks
     before = _entered(log)
-    line = frames.frame("peer", handle, "r", "hello", stamp(time.time()))
-    filed = inbox.file_lines(home, handle, line, mounts.appends_here(home))
+    line = frames.encode_frame("peer", handle, "r", "hello", format_timestamp(time.time()))
+    filed = inbox.append_lines(home, handle, line, mounts.lock_manager_for_append(home))
     assert isinstance(filed, inbox.Filed), filed
     began = time.monotonic()
     while len(_entered(log)) == len(before):

@@ -45,7 +45,7 @@ def figures(folder: Path) -> Iterator[Figure]:
         bare = partial(_exchanges, echo, _burst("ping", {}), b"\n")
         yield Figure("an exchange at the control socket", ping, bare, _EXCHANGES, "<= 20", peer="an echo")
         said = {"from": "a", "to": fleet.handles[0], "text": "x" * 200}
-        line = frames.frame("writer", "reader", "writer", "x" * 200, "2026-05-29T18:04:00Z")
+        line = frames.encode_frame("writer", "reader", "writer", "x" * 200, "2026-05-29T18:04:00Z")
         kept = partial(_kept, folder, line)
         file = partial(_exchanges, path, _burst("comm.file", said), b'"ok":true')
         yield Figure(f"a message through the socket, {_HANDLES:,} names", file, kept, _EXCHANGES, "<= 20 ms")

@@ -59,7 +59,7 @@ VERBS = {
     "man": "show the manual",
 }
 """Each subcommand and its summary. Its module is in `verbs/`, unless listed in `EXTERNAL_MODULES`."""
-_FOLDERS = {
+_SUBPACKAGES = {
     "ask": "questions",
     "wait": "questions",
     "changes": "worktree",
@@ -70,7 +70,7 @@ _FOLDERS = {
     "install": "installing",
 }
 """The subpackage of `verbs` for subcommands whose name does not include it."""
-ELSEWHERE = {
+EXTERNAL_MODULES = {
     "screen": "sot_tui.engine.screen_verb",
     "record": "sot_tui.engine.record_verb",
     "web": "sot_tui.web",
@@ -102,78 +102,80 @@ def main(argv: list[str] | None = None) -> int:
     reason.
     """
     if argv is not None:
-        return _answered(argv)
-    args = [*_called_as(sys.argv[0]), *sys.argv[1:]]
+        return _run_reporting_errors(argv)
+    args = [*_verb_from_program_name(sys.argv[0]), *sys.argv[1:]]
     if not args or args == [READ_ONLY]:
-        return _answered(args)  # the dashboard is long-running, and stops its own threads
+        return _run_reporting_errors(args)  # the dashboard is long-running, and stops its own threads
     gc.disable()
-    code = _answered(args)
+    code = _run_reporting_errors(args)
     for stream in (sys.stdout, sys.stderr):
         with suppress(AttributeError, OSError, ValueError):  # closed or missing
             stream.flush()
     os._exit(code)
 
 
-def _called_as(program: str) -> list[str]:
+def _verb_from_program_name(program: str) -> list[str]:
     """Return the subcommand implied by the executable's name, such as `["poll"]` for `comm-poll.sh`."""
     if not os.path.basename(program).startswith("comm-"):
         return []
-    from sot_tui.setup.scripts import verb_of
+    from sot_tui.setup.scripts import verb_for_script
 
-    verb = verb_of(program)
+    verb = verb_for_script(program)
     return [verb] if verb else []
 
 
-def _answered(argv: list[str]) -> int:
+def _run_reporting_errors(argv: list[str]) -> int:
     """Run the command, and turn any exception into an error message and an exit code."""
     if os.name == "nt":
         print(_NO_WINDOWS, file=sys.stderr)
         return 1
     _reserve_standard_descriptors()
     try:
-        return _run(_as_utf8(argv))
+        return _dispatch_command(_decode_args_as_utf8(argv))
     except KeyboardInterrupt:
         return INTERRUPTED
     except Exception as error:  # noqa: BLE001  (top level: print one line, never a traceback)
-        return _fault(error)
+        return _report_exception(error)
 
 
-def _run(args: list[str]) -> int:
+def _dispatch_command(args: list[str]) -> int:
     if not args or args == [READ_ONLY]:
-        return _dashboard(readonly=bool(args))
-    from sot_tui.verbs.shared.console import ask, say, tell
+        return _open_dashboard(readonly=bool(args))
+    from sot_tui.verbs.shared.console import print_help_if_requested, print_stderr, write_stdout
 
     if args[0] == "help" and args[1:] and args[1] in VERBS:
         args = [args[1], "--help"]
     verb = args[0]
     if verb in VERBS:
         # Import by name, so that only this subcommand is loaded.
-        module = __import__(module_of(verb), fromlist=["main"])
+        module = __import__(verb_module_name(verb), fromlist=["main"])
         text_after = module.text_after(args[1:]) if hasattr(module, "text_after") else None
-        if ask(args[1:], module.USAGE, text_after):
+        if print_help_if_requested(args[1:], module.USAGE, text_after):
             return 0
         if verb != "hook" and os.environ.get("CODEX_THREAD_ID"):
-            from sot_tui.comm.home import home_here
-            from sot_tui.session.codex_thread import before_verb, sandbox_notes
+            from sot_tui.comm.home import current_home
+            from sot_tui.session.codex_thread import prepare_verb_environment, sandbox_notes
 
-            tell(*sandbox_notes(home_here(), os.environ, verb))
-            before_verb(home_here(), os.environ, verb)
+            print_stderr(*sandbox_notes(current_home(), os.environ, verb))
+            prepare_verb_environment(current_home(), os.environ, verb)
         if verb not in NEVER_UPGRADE and (message := _upgrade_daemon()):
-            tell(f"sot-tui: {message}")
+            print_stderr(f"sot-tui: {message}")
         return int(module.main(args[1:]))
     if verb in {"-h", "--help", "help", "--help-all"}:
         from sot_tui.manual import overview
 
         # Scripts read the list of commands from --help, so only a terminal gets the short one.
-        say(overview.short_help() if verb != "--help-all" and os.isatty(1) else overview.full_help())
+        write_stdout(overview.short_help() if verb != "--help-all" and os.isatty(1) else overview.full_help())
         return 0
     if verb == "--version":
-        say(_version() + "\n")
+        write_stdout(_format_version() + "\n")
         return 0
     if verb == READ_ONLY:
-        tell(f"sot-tui: {READ_ONLY} opens the dashboard and takes no arguments")
+        print_stderr(f"sot-tui: {READ_ONLY} opens the dashboard and takes no arguments")
     else:
-        tell(f"sot-tui: there is no command '{verb}'{_meant(verb)}; sot-tui --help-all lists them")
+        print_stderr(
+            f"sot-tui: there is no command '{verb}'{_suggest_similar_command(verb)}; sot-tui --help-all lists them"
+        )
     return 2
 
 
@@ -189,28 +191,30 @@ def _upgrade_daemon() -> str | None:
             is_current = lock.read(4096).split(b"\n")[3:4] == [about.version().encode()]
         if is_current and not os.path.exists(paths.upgrade_marker(os.environ)):
             return None
-        from sot_tui.comm.home import home_here
+        from sot_tui.comm.home import current_home
         from sot_tui.wire import versions
 
-        if not versions.is_upgrade_due(home := home_here(), os.environ):
+        if not versions.is_upgrade_due(home := current_home(), os.environ):
             return None
     except (OSError, SotError):
         return None  # no engine has run yet, or the verb reports what is wrong
-    from sot_tui.engine.upkeep import restart
+    from sot_tui.engine.maintenance import restart
 
     return restart.upgrade(home, os.environ)
 
 
-def module_of(verb: str) -> str:
-    verb = f"{_FOLDERS[verb]}.{verb}" if verb in _FOLDERS else verb
-    return ELSEWHERE.get(verb, f"sot_tui.verbs.{verb.replace('worktree-', 'worktree.').replace('-', '_')}")
+def verb_module_name(verb: str) -> str:
+    verb = f"{_SUBPACKAGES[verb]}.{verb}" if verb in _SUBPACKAGES else verb
+    return EXTERNAL_MODULES.get(verb, f"sot_tui.verbs.{verb.replace('worktree-', 'worktree.').replace('-', '_')}")
 
 
-def _dashboard(*, readonly: bool) -> int:
+def _open_dashboard(*, readonly: bool) -> int:
     if not (os.isatty(0) and os.isatty(1)) and not os.environ.get("TEXTUAL_DRIVER"):
-        from sot_tui.verbs.shared.console import tell
+        from sot_tui.verbs.shared.console import print_stderr
 
-        tell("sot-tui: the dashboard needs a terminal; `sot-tui list` lists the agents, `sot-tui --help` says more")
+        print_stderr(
+            "sot-tui: the dashboard needs a terminal; `sot-tui list` lists the agents, `sot-tui --help` says more"
+        )
         return 2
     import signal
 
@@ -218,44 +222,44 @@ def _dashboard(*, readonly: bool) -> int:
     signal.signal(signal.SIGINT, lambda *_: os._exit(INTERRUPTED))
     gc.disable()  # until the first frame is drawn; startup creates little garbage
     from sot_tui.base import crash_log, lean_imports
-    from sot_tui.base.errors import Refused, SotError
-    from sot_tui.setup.libraries import conflict
+    from sot_tui.base.errors import RefusedError, SotError
+    from sot_tui.setup.libraries import describe_conflict
 
-    if reason := conflict(pinned_only=True):
-        raise Refused(reason)
+    if reason := describe_conflict(pinned_only=True):
+        raise RefusedError(reason)
     try:
-        lean_imports.for_dashboard()
+        lean_imports.import_dashboard_libraries()
         from sot_tui.screens.app import main as open_dashboard
 
         return open_dashboard(readonly=readonly)
     except SotError:
         raise
     except Exception as error:  # noqa: BLE001  (any crash, from the first import on)
-        from sot_tui.verbs.shared.console import tell
+        from sot_tui.verbs.shared.console import print_stderr
 
-        report = crash_log.report(os.environ, error)
-        tell(*f"sot-tui: {conflict() or report}".splitlines())
+        report = crash_log.report_crash(os.environ, error)
+        print_stderr(*f"sot-tui: {describe_conflict() or report}".splitlines())
         return 1
 
 
-def _fault(error: Exception) -> int:
-    from sot_tui.base.errors import Misuse, SotError, Unheard, told_by
-    from sot_tui.verbs.shared.console import tell
+def _report_exception(error: Exception) -> int:
+    from sot_tui.base.errors import SotError, StdoutWriteError, UsageError, describe_error
+    from sot_tui.verbs.shared.console import print_stderr
 
-    if isinstance(error, Unheard) and error.quiet:
+    if isinstance(error, StdoutWriteError) and error.quiet:
         return PIPE_CLOSED
     if isinstance(error, SotError):
-        tell(f"sot-tui: {error.sentence}")
-        return 2 if isinstance(error, Misuse) else 1
+        print_stderr(f"sot-tui: {error.message}")
+        return 2 if isinstance(error, UsageError) else 1
     if isinstance(error, OSError) and error.strerror:
-        tell(f"sot-tui: {told_by(error)}")
+        print_stderr(f"sot-tui: {describe_error(error)}")
         return 1
     if os.environ.get("SOT_TRACEBACK"):
         raise error
-    from sot_tui.setup.libraries import conflict
+    from sot_tui.setup.libraries import describe_conflict
 
-    reason = conflict() or f"internal error: {type(error).__name__}: {error}"
-    tell(f"sot-tui: {reason} (SOT_TRACEBACK=1 shows where)")
+    reason = describe_conflict() or f"internal error: {type(error).__name__}: {error}"
+    print_stderr(f"sot-tui: {reason} (SOT_TRACEBACK=1 shows where)")
     return 1
 
 
@@ -273,7 +277,7 @@ def _reserve_standard_descriptors() -> None:
             os.set_inheritable(descriptor, True)
 
 
-def _as_utf8(args: list[str]) -> list[str]:
+def _decode_args_as_utf8(args: list[str]) -> list[str]:
     """Decode the arguments as UTF-8, falling back to the locale's encoding for invalid bytes."""
     if sys.getfilesystemencoding() == "utf-8":
         return args
@@ -284,14 +288,14 @@ def _as_utf8(args: list[str]) -> list[str]:
     return decoded
 
 
-def _meant(arg: str) -> str:
+def _suggest_similar_command(arg: str) -> str:
     from difflib import get_close_matches
 
     matches = get_close_matches(arg, VERBS, n=1)
     return f", perhaps '{matches[0]}'" if matches else ""
 
 
-def _version() -> str:
+def _format_version() -> str:
     from sot_tui.base.about import version
     from sot_tui.comm.home import PROTOCOL_VERSION
 

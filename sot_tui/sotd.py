@@ -11,11 +11,11 @@ import os
 import sys
 from contextlib import suppress
 
-from sot_tui.base import options, typed_values
-from sot_tui.base.errors import Misuse, SotError
+from sot_tui.base import options, user_input
+from sot_tui.base.errors import SotError, UsageError
 from sot_tui.comm import names
-from sot_tui.comm.home import home_here
-from sot_tui.verbs.shared.console import say, tell
+from sot_tui.comm.home import current_home
+from sot_tui.verbs.shared.console import print_stderr, write_stdout
 from sot_tui.wire import endpoints, topology
 
 USAGE = """\
@@ -106,9 +106,9 @@ def main(argv: list[str] | None = None) -> int:
     Without `argv` it uses `sys.argv`, and every command but `run` ends with `os._exit`, as in `cli.main`.
     """
     if argv is not None:
-        return _answered(argv)
+        return _run_reporting_errors(argv)
     gc.disable()  # the daemon enables it again after its imports
-    code = _answered(sys.argv[1:])
+    code = _run_reporting_errors(sys.argv[1:])
     if sys.argv[1:2] == ["run"]:
         return code
     for stream in (sys.stdout, sys.stderr):
@@ -117,157 +117,164 @@ def main(argv: list[str] | None = None) -> int:
     os._exit(code)
 
 
-def _answered(args: list[str]) -> int:
+def _run_reporting_errors(args: list[str]) -> int:
     try:
-        return _run(args)
+        return _parse_and_dispatch(args)
     except KeyboardInterrupt:
         return 130
     except SotError as error:
-        tell(f"sotd: {error.sentence}")
-        return 2 if isinstance(error, Misuse) else 1
+        print_stderr(f"sotd: {error.message}")
+        return 2 if isinstance(error, UsageError) else 1
     except OSError as error:
-        tell(f"sotd: {error.strerror or error}")
+        print_stderr(f"sotd: {error.strerror or error}")
         return 1
     except ImportError as error:
-        from sot_tui.setup.libraries import conflict  # noqa: PLC0415
+        from sot_tui.setup.libraries import describe_conflict  # noqa: PLC0415
 
-        tell(f"sotd: {conflict() or error}")
+        print_stderr(f"sotd: {describe_conflict() or error}")
         return 1
 
 
-def _run(args: list[str]) -> int:
-    parsed = options.Given([], [], "")
+def _parse_and_dispatch(args: list[str]) -> int:
+    parsed = options.ParsedArgs([], [], "")
     if args and args[0] in _USAGES:
-        parsed = options.read(args[1:], _USAGES[args[0]], 0 if args[0] == "comm" else None)
+        parsed = options.parse_args(args[1:], _USAGES[args[0]], 0 if args[0] == "comm" else None)
         if parsed.has("-h", "--help"):
-            say(_USAGES[args[0]])
+            write_stdout(_USAGES[args[0]])
             return 0
-        if parsed.wrong:
-            raise Misuse(parsed.wrong)
-        args = [args[0], *parsed.words]
-    return _command(args, parsed.values)
+        if parsed.error:
+            raise UsageError(parsed.error)
+        args = [args[0], *parsed.positionals]
+    return _dispatch_command(args, parsed.values)
 
 
-def _command(args: list[str], values: dict[str, str]) -> int:
-    queries = {("topology", "relay-endpoint"): _relay_endpoint, ("--version",): _version}
+def _dispatch_command(args: list[str], values: dict[str, str]) -> int:
+    queries = {("topology", "relay-endpoint"): _find_hub_endpoint, ("--version",): _format_version}
     if tuple(args) in queries and not values:
-        say(f"{queries[tuple(args)]()}\n")
+        write_stdout(f"{queries[tuple(args)]()}\n")
         return 0
     match args:
         case ["run", *rest]:
-            return _daemon(rest, values)
+            return _run_daemon(rest, values)
         case ["comm", *rest]:
-            return _comm(rest)
+            return _run_protocol_script(rest)
         case ["session-socket-path", *rest] if len(rest) <= 1:
-            say(endpoints.session_socket(home_here(), os.environ, (rest or [endpoints.DEFAULT_LABEL])[0]) + "\n")
+            write_stdout(
+                endpoints.socket_path_for_label(current_home(), os.environ, (rest or [endpoints.DEFAULT_LABEL])[0])
+                + "\n"
+            )
             return 0
         case ["stop" | "restart" | "moved", *_]:
-            return _upkeep(args)
+            return _run_maintenance_command(args)
         case ["stdio-bridge", *rest]:
-            return _bridge(rest, values)
+            return _run_stdio_bridge(rest, values)
         case ["topology", "plan", *rest]:
-            return _plan(rest, values)
+            return _print_topology_plan(rest, values)
         case [] | ["-h" | "--help" | "help"]:
-            say(USAGE)
+            write_stdout(USAGE)
             return 0 if args else 2
     is_topology = args[0] == "topology"
     message = (
         "topology is asked for relay-endpoint or for plan" if is_topology else f"there is no command {' '.join(args)!r}"
     )
-    raise Misuse(f"{message}; sotd --help lists them")
+    raise UsageError(f"{message}; sotd --help lists them")
 
 
-def _comm(args: list[str]) -> int:
+def _run_protocol_script(args: list[str]) -> int:
     from sot_tui import cli  # noqa: PLC0415  (no other command needs them)
     from sot_tui.setup.scripts import SCRIPTS  # noqa: PLC0415
 
     verbs = {script.removeprefix("comm-").removesuffix(".sh"): verb for script, verb in SCRIPTS.items()}
     if not args or args[0] not in verbs:
         message = f"comm has no command {args[0]!r}" if args else "comm needs a command"
-        raise Misuse(f"{message}; use one of {', '.join(verbs)}")
+        raise UsageError(f"{message}; use one of {', '.join(verbs)}")
     return cli.main([verbs[args[0]], *args[1:]])
 
 
-def _daemon(extra: list[str], values: dict[str, str]) -> int:
-    socket = typed_values.path(values.get("--socket", ""), os.environ)
+def _run_daemon(extra: list[str], values: dict[str, str]) -> int:
+    socket = user_input.parse_path(values.get("--socket", ""), os.environ)
     if extra or (socket and not socket.startswith("/")):
-        raise Misuse(f"unexpected word {extra[0]}" if extra else "the path of a socket is absolute")
+        raise UsageError(f"unexpected word {extra[0]}" if extra else "the path of a socket is absolute")
     from sot_tui.engine import daemon  # noqa: PLC0415  (slow to import)
 
-    return daemon.main(home_here(), socket, while_rows="--while-rows" in values, replace="--replace" in values)
+    return daemon.main(current_home(), socket, while_rows="--while-rows" in values, replace="--replace" in values)
 
 
-def _upkeep(args: list[str]) -> int:
-    from sot_tui.engine.upkeep import moving, restart  # noqa: PLC0415  (slow to import)
+def _run_maintenance_command(args: list[str]) -> int:
+    from sot_tui.engine.maintenance import moving, restart  # noqa: PLC0415  (slow to import)
 
     match args:
         case ["stop"]:
-            say(f"{restart.stop(home_here(), os.environ)}\n")
+            write_stdout(f"{restart.stop(current_home(), os.environ)}\n")
         case ["restart"]:
-            say(f"{restart.restart(home_here(), os.environ)}\n")
+            write_stdout(f"{restart.restart(current_home(), os.environ)}\n")
         case ["moved", *folders] if len(folders) in {1, 2} and all(folder[:1] not in {"", "-"} for folder in folders):
-            say(f"{moving.moved(home_here(), os.environ, *folders)}\n")
+            write_stdout(f"{moving.apply_folder_move(current_home(), os.environ, *folders)}\n")
         case _:
             takes = "OLD [NEW], two folders" if args[0] == "moved" else "no arguments"
-            raise Misuse(f"{args[0]} takes {takes}")
+            raise UsageError(f"{args[0]} takes {takes}")
     return 0
 
 
-def _bridge(extra: list[str], values: dict[str, str]) -> int:
+def _run_stdio_bridge(extra: list[str], values: dict[str, str]) -> int:
     if extra or len(values) > 1:
-        raise Misuse("stdio-bridge takes one of --endpoint and --host")
-    path = _bridge_path(values)
+        raise UsageError("stdio-bridge takes one of --endpoint and --host")
+    path = _bridge_socket_path(values)
     from sot_tui.wire import bridge  # noqa: PLC0415  (no other command needs it)
 
-    error = bridge.run(home_here(), path)
+    error = bridge.run(current_home(), path)
     if error:
-        tell(error)
+        print_stderr(error)
     return 1 if error else 0
 
 
-def _bridge_path(values: dict[str, str]) -> str:
+def _bridge_socket_path(values: dict[str, str]) -> str:
     """Return the socket path to bridge to. Raises Misuse if the host or endpoint is invalid or not local."""
     if "--host" in values:
         host = values["--host"]
         if not topology.PLAIN_NAME.fullmatch(host):
-            raise Misuse(f"{host!r} is not a valid machine name")
-        return topology.link_socket(topology.runtime_base(), host)
+            raise UsageError(f"{host!r} is not a valid machine name")
+        return topology.link_socket_path(topology.default_runtime_dir(), host)
     if "--endpoint" in values:
-        endpoint = endpoints.parsed(values["--endpoint"])
-        if not isinstance(endpoint, endpoints.Local):
-            raise Misuse(f"cannot bridge to {values['--endpoint']}: only to a unix: socket on this machine")
+        endpoint = endpoints.parse_endpoint(values["--endpoint"])
+        if not isinstance(endpoint, endpoints.UnixEndpoint):
+            raise UsageError(f"cannot bridge to {values['--endpoint']}: only to a unix: socket on this machine")
         return endpoint.path
-    path = endpoints.own_socket(home_here(), os.environ)
+    path = endpoints.local_socket_path(current_home(), os.environ)
     if not path:
-        raise Misuse(f"SOT_SOCKET is no absolute path: {os.environ.get('SOT_SOCKET', '')!r}")
+        raise UsageError(f"SOT_SOCKET is no absolute path: {os.environ.get('SOT_SOCKET', '')!r}")
     return path
 
 
-def _relay_endpoint() -> str:
+def _find_hub_endpoint() -> str:
     """Return this machine's endpoint for the hub. Raises SotError if the topology does not provide one."""
-    home = home_here()
-    route = endpoints.way_to_hub(home, os.environ, names.declared_host(os.environ, home.procs))
-    if isinstance(route, topology.Unlisted):
-        raise SotError(route.why)
-    return route or f"unix:{endpoints.own_socket(home, os.environ)}"
+    home = current_home()
+    route = endpoints.read_route_to_hub(home, os.environ, names.declared_host(os.environ, home.procs))
+    if isinstance(route, topology.NoRoute):
+        raise SotError(route.reason)
+    return route or f"unix:{endpoints.local_socket_path(home, os.environ)}"
 
 
-def _plan(extra: list[str], values: dict[str, str]) -> int:
+def _print_topology_plan(extra: list[str], values: dict[str, str]) -> int:
     host = values.get("--self", "")
     if extra or not host:
-        raise Misuse("topology plan needs --self MACHINE")
-    home = home_here()
+        raise UsageError("topology plan needs --self MACHINE")
+    home = current_home()
     hosts = topology.read(os.environ, home.disk)
-    if isinstance(hosts, topology.Unlisted):
-        raise SotError(hosts.why)
+    if isinstance(hosts, topology.NoRoute):
+        raise SotError(hosts.reason)
     if hosts is None:
         raise SotError("there is no hosts.toml, so no plan")
-    own_endpoint = f"unix:{endpoints.own_socket(home, os.environ)}"
-    say("".join(f"{line}\n" for line in topology.plan(hosts, host, topology.runtime_base(), own_endpoint)))
+    own_endpoint = f"unix:{endpoints.local_socket_path(home, os.environ)}"
+    write_stdout(
+        "".join(
+            f"{line}\n" for line in topology.format_routes(hosts, host, topology.default_runtime_dir(), own_endpoint)
+        )
+    )
     return 0
 
 
-def _version() -> str:
+def _format_version() -> str:
     from sot_tui.base.about import version  # noqa: PLC0415  (only needed for --version)
     from sot_tui.wire.client import PROTOCOL  # noqa: PLC0415  (as above)
 

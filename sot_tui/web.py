@@ -19,8 +19,8 @@ import sys
 from typing import TYPE_CHECKING
 
 from sot_tui.base import options, peers
-from sot_tui.base.errors import Exit
-from sot_tui.verbs.shared.console import misused, say, tell
+from sot_tui.base.errors import ExitCode
+from sot_tui.verbs.shared.console import print_stderr, report_usage_error, write_stdout
 
 if TYPE_CHECKING:
     from aiohttp import web
@@ -39,39 +39,41 @@ It listens only on 127.0.0.1, and its address works once, in one browser.
 """
 _HOST = "127.0.0.1"
 _PORTS = range(1 << 16)
-_OUTSIDE_FONT = re.compile(r'<link\b[^>]*"https://[^>]*>')
-_OWN_FONT = (
+_EXTERNAL_FONT = re.compile(r'<link\b[^>]*"https://[^>]*>')
+_BUNDLED_FONT = (
     '<style>@font-face {font-family: "Roboto Mono"; src: url(static/fonts/RobotoMono-VariableFont_wght.ttf)}</style>'
 )
 
 
 def main(argv: list[str]) -> int:
     """Serve until a signal arrives. Exit codes: 0, 1 (extra missing, or cannot listen), 2 (usage)."""
-    args = options.read(argv, USAGE)
-    values, operands, usage_error = args.values, args.words, args.wrong
+    args = options.parse_args(argv, USAGE)
+    values, operands, usage_error = args.values, args.positionals, args.error
     port = values.get("--port", "0")
     if usage_error or operands or not port.isdecimal() or int(port) not in _PORTS:
-        return misused(USAGE, f"sot-tui web: {usage_error or 'say --write, or --port and a number'}")
+        return report_usage_error(USAGE, f"sot-tui web: {usage_error or 'say --write, or --port and a number'}")
     try:
-        return asyncio.run(_serve(int(port), writes=args.has("--write")))
+        return asyncio.run(_serve_dashboard(int(port), writes=args.has("--write")))
     except ImportError:
-        tell("sot-tui web: the extra is not installed; install again with it, as in pipx install --force '.[web]'")
+        print_stderr(
+            "sot-tui web: the extra is not installed; install again with it, as in pipx install --force '.[web]'"
+        )
     except OSError as error:
-        tell(f"sot-tui web: {_HOST}:{port}: {error.strerror or error}")
-    return Exit.FAILED
+        print_stderr(f"sot-tui web: {_HOST}:{port}: {error.strerror or error}")
+    return ExitCode.FAILED
 
 
-async def _serve(port: int, *, writes: bool) -> int:
+async def _serve_dashboard(port: int, *, writes: bool) -> int:
     from aiohttp import web  # noqa: PLC0415  (the extra may be missing)
     from textual_serve.server import Server  # noqa: PLC0415  (as above)
 
     command = f"{shlex.quote(sys.executable)} -m sot_tui{'' if writes else ' --readonly'}"
     server = Server(command, host=_HOST, port=port, title="sot")
-    auth = _Door()
+    auth = _BrowserAuthenticator()
     page = await server._make_app()  # noqa: SLF001  (its public runner logs every URL, including tokens)
     page.on_startup.clear()
-    app = web.Application(middlewares=[auth.guard()])
-    app.on_response_prepare.append(auth.confine)
+    app = web.Application(middlewares=[auth.create_middleware()])
+    app.on_response_prepare.append(auth.add_security_headers)
     app.add_subapp(auth.path, page)
     runner = web.AppRunner(app, access_log=None)
     await runner.setup()
@@ -82,48 +84,52 @@ async def _serve(port: int, *, writes: bool) -> int:
         await web.TCPSite(runner, _HOST, port).start()
         address = f"{_HOST}:{runner.addresses[0][1]}"
         server.public_url = auth.origin = f"http://{address}"
-        say(f"{auth.origin}/?token={auth.token}\n")
-        tell(f"sot-tui web: it {'does all that a dashboard does' if writes else 'looks only'}; Ctrl+C ends it")
+        write_stdout(f"{auth.origin}/?token={auth.token}\n")
+        print_stderr(f"sot-tui web: it {'does all that a dashboard does' if writes else 'looks only'}; Ctrl+C ends it")
         await stopped.wait()
     finally:
         await runner.cleanup()
-    return Exit.OK
+    return ExitCode.OK
 
 
-class _Door:
+class _BrowserAuthenticator:
     """Admits only same-origin requests from the first browser that presented the one-time token."""
 
     def __init__(self) -> None:
         self.token = secrets.token_urlsafe(32)
         self.origin = ""
         self.path = f"/{secrets.token_urlsafe(32)}/"
-        self._pass = secrets.token_urlsafe(32)
-        self._spent = False
+        self._cookie = secrets.token_urlsafe(32)
+        self._token_used = False
 
-    def guard(self) -> Middleware:
+    def create_middleware(self) -> Middleware:
         """Return the middleware that authenticates every request."""
         from aiohttp import web  # noqa: PLC0415  (the extra may be missing)
 
         @web.middleware
         async def let_in(request: web.Request, handler: Handler) -> web.StreamResponse:
-            if self._is_of_a_page_of_ours(request) and not _is_of_another_account(request):
+            if self._is_same_origin(request) and not _is_from_another_user(request):
                 credentials = request.path[: len(self.path)] + request.cookies.get("sot-pass", "")
-                if hmac.compare_digest(credentials.encode(errors="replace"), (self.path + self._pass).encode()):
+                if hmac.compare_digest(credentials.encode(errors="replace"), (self.path + self._cookie).encode()):
                     response = await handler(request)
                     if request.path == self.path and isinstance(response, web.Response):
-                        response.text = _OUTSIDE_FONT.sub(_OWN_FONT, response.text or "")
+                        response.text = _EXTERNAL_FONT.sub(_BUNDLED_FONT, response.text or "")
                     return response
                 token = request.query.get("token", "")
-                if not self._spent and request.path == "/" and hmac.compare_digest(token.encode(), self.token.encode()):
-                    self._spent = True
+                if (
+                    not self._token_used
+                    and request.path == "/"
+                    and hmac.compare_digest(token.encode(), self.token.encode())
+                ):
+                    self._token_used = True
                     redirect = web.HTTPSeeOther(self.path)
-                    redirect.set_cookie("sot-pass", self._pass, httponly=True, samesite="Strict", path=self.path)
+                    redirect.set_cookie("sot-pass", self._cookie, httponly=True, samesite="Strict", path=self.path)
                     return redirect
             return web.Response(status=403, text="This page is opened once, by the address that sot-tui web printed.\n")
 
         return let_in
 
-    async def confine(self, _: web.Request, response: web.StreamResponse) -> None:
+    async def add_security_headers(self, _: web.Request, response: web.StreamResponse) -> None:
         """Add headers that forbid external resources and framing, and keep the secret path out of referrers."""
         response.headers["Content-Security-Policy"] = (
             f"default-src 'self' 'unsafe-inline' data:; connect-src ws{self.origin.removeprefix('http')}; "
@@ -132,13 +138,13 @@ class _Door:
         response.headers["Referrer-Policy"] = "same-origin"
         response.headers["Cross-Origin-Opener-Policy"] = "same-origin"
 
-    def _is_of_a_page_of_ours(self, request: web.Request) -> bool:
+    def _is_same_origin(self, request: web.Request) -> bool:
         """Return whether the Host header, and the Origin header if present, name this server."""
         origin = request.headers.get("Origin")
         return request.host == self.origin.removeprefix("http://") and origin in {None, self.origin}
 
 
-def _is_of_another_account(request: web.Request) -> bool:
+def _is_from_another_user(request: web.Request) -> bool:
     """Return whether another OS user sent the request. Any user can read the token in the browser's command line."""
     caller, listener = request.get_extra_info("peername"), request.get_extra_info("sockname")
-    return not caller or peers.is_foreign_on_loopback(caller, listener)
+    return not caller or peers.is_other_user_on_loopback(caller, listener)

@@ -16,12 +16,12 @@ import sys
 from pathlib import Path
 from typing import Any, Self
 
-from sot_tui.base.race_points import listen
+from sot_tui.base.race_points import set_listener
 from sot_tui.comm import registry_lock
-from sot_tui.comm.home import Home, ensure_home
-from sot_tui.comm.mounts import proves_fresh_reads
-from sot_tui.comm.registry import Registry, Wait, Written, replace
-from sot_tui.comm.registry_lock import Held, clear, release, take
+from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.mounts import home_has_fresh_reads
+from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update
+from sot_tui.comm.registry_lock import HeldRegistryLock, acquire, clear_stale_lock, release
 
 DEADLINE_S = 60.0
 """How long to wait for a reply. This only ends a hung test."""
@@ -32,7 +32,7 @@ NAMESPACE = ("unshare", "-Urpf", "--mount-proc")
 class Actor:
     """A child process that operates on one comm home, controlled by JSON lines."""
 
-    def __init__(self, home: Home, before: tuple[str, ...] = (), **environ: str) -> None:
+    def __init__(self, home: CommHome, before: tuple[str, ...] = (), **environ: str) -> None:
         self.process = subprocess.Popen(
             [*before, sys.executable, "-P", __file__, home.path],
             stdin=subprocess.PIPE,
@@ -89,13 +89,13 @@ class Actor:
         os.kill(self.pid, signal.SIGCONT)
 
 
-def proving_home(folder: Path) -> Home:
+def make_reclaimable_home(folder: Path) -> CommHome:
     """Create a comm home on a mount where a lock holder can be proved dead, or skip the test."""
     for path in (folder, Path("/dev/shm") / f"sot-{os.getpid()}-{folder.name}"):
-        home = Home(str(path / "comm"))
+        home = CommHome(str(path / "comm"))
         if path.parent.exists():
             ensure_home(home)
-            if proves_fresh_reads(home):
+            if home_has_fresh_reads(home):
                 return home
     import pytest  # imported late, because every actor process loads this module
 
@@ -124,8 +124,8 @@ def _adds(name: str) -> Any:
 
 
 def _main() -> None:
-    home = Home(sys.argv[1])
-    held: Held | None = None
+    home = CommHome(sys.argv[1])
+    held: HeldRegistryLock | None = None
     while True:
         said = _hear()
         stopped: list[str] = []
@@ -140,27 +140,27 @@ def _main() -> None:
                 _say(at=point)
                 _hear()
 
-        listen(at)
+        set_listener(at)
         match said["do"]:
             case "take":
-                outcome = take(home, Wait[said["wait"]])
-                held = outcome if isinstance(outcome, Held) else None
-                _say(taken=held is not None, said=getattr(outcome, "sentence", ""))
+                outcome = acquire(home, RegistryTimeout[said["wait"]])
+                held = outcome if isinstance(outcome, HeldRegistryLock) else None
+                _say(taken=held is not None, said=getattr(outcome, "message", ""))
             case "release":
                 assert held is not None
                 release(home, held)
                 _say(released=True)
             case "forget":
                 held = None
-                registry_lock._new_turn()
+                registry_lock._reset_mutex_after_fork()
                 _say(forgotten=True)
             case "write":
-                written = replace(home, _adds(said["name"]), Wait[said["wait"]])
-                _say(written=isinstance(written, Written), said=getattr(written, "sentence", ""))
+                written = update(home, _adds(said["name"]), RegistryTimeout[said["wait"]])
+                _say(written=isinstance(written, RegistryWritten), said=getattr(written, "message", ""))
             case "clear":
-                cleared = clear(home)
-                _say(cleared=type(cleared).__name__, said=cleared.sentence)
-        listen(None)
+                cleared = clear_stale_lock(home)
+                _say(cleared=type(cleared).__name__, said=cleared.message)
+        set_listener(None)
 
 
 if __name__ == "__main__":

@@ -7,27 +7,27 @@ import os
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from sot_tui.engine.client import NotLive
-from sot_tui.engine.control.server import Server, Site
+from sot_tui.engine.client import TerminalUnavailable
+from sot_tui.engine.control.server import ControlServer, ControlServerConfig
 from sot_tui.fleet.values import Fleet
 from sot_tui.session import ancestry
-from tests.rowbook import RowBook
+from tests.rowbook import FakeRowSupervisor
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import Command
-    from sot_tui.engine.mail.filer import Offers
-    from sot_tui.engine.ops.request import Rows
+    from sot_tui.engine.mail.filer import OfferToLinks
+    from sot_tui.engine.ops.request import RowOperations
 
 DEADLINE_S = 60.0
 
 
-class Desk:
+class FakeEngine:
     """A fake engine for the socket ops. It has a fleet and records the commands that it receives."""
 
-    def __init__(self, home: Home) -> None:
+    def __init__(self, home: CommHome) -> None:
         self.home = home
         self.fleet = Fleet(home=home.path, host="atlas", doubt_secs=300)
         self.done: list[object] = []
@@ -46,15 +46,15 @@ class Desk:
         self.listeners.append(changed)
         return lambda: self.listeners.remove(changed)
 
-    async def do(self, command: Command[Any], _origin: object = None) -> Any:
+    async def run_command(self, command: Command[Any], _origin: object = None) -> Any:
         self.done.append(command)
         return self.outcome
 
     def log_refusal(self, *_: object) -> None:
         pass
 
-    async def viewer(self, row: str) -> NotLive:
-        return NotLive(f"no capsule answers for {row}")
+    async def open_viewer(self, row: str) -> TerminalUnavailable:
+        return TerminalUnavailable(f"no capsule answers for {row}")
 
     def change(self) -> None:
         self.fleet = self.fleet._replace(revision=self.fleet.revision + 1)
@@ -65,34 +65,36 @@ class Desk:
 class Daemon(NamedTuple):
     """A running test server and the objects behind it."""
 
-    home: Home
-    server: Server
-    rows: RowBook
-    desk: Desk
+    home: CommHome
+    server: ControlServer
+    rows: FakeRowSupervisor
+    desk: FakeEngine
     log: list[tuple[str, bool]]
 
     @property
     def path(self) -> str:
-        return self.server.site.path
+        return self.server.config.path
 
 
 @asynccontextmanager
 async def daemon(
-    home: Home,
+    home: CommHome,
     *,
-    rows: RowBook | None = None,
+    rows: FakeRowSupervisor | None = None,
     environ: Mapping[str, str] | None = None,
-    offers: Offers | None = None,
-    no_person: Callable[[Home, int], str] = ancestry.not_a_person,
+    offers: OfferToLinks | None = None,
+    no_person: Callable[[CommHome, int], str] = ancestry.non_user_reason,
     path: str = "",
 ) -> AsyncIterator[Daemon]:
     """Run the server for the duration of the `async with` block."""
     path = path or f"{os.environ['XDG_RUNTIME_DIR']}/sot/sessions/sot.sock"
-    desk, log = Desk(home), []
-    book = rows or RowBook()
-    its: Rows = book
-    site = Site(home, environ or dict(os.environ), "atlas", path, "9.9")
-    server = Server(site, its, desk, lambda words, good: log.append((words, good)), offers=offers, no_person=no_person)
+    desk, log = FakeEngine(home), []
+    book = rows or FakeRowSupervisor()
+    its: RowOperations = book
+    site = ControlServerConfig(home, environ or dict(os.environ), "atlas", path, "9.9")
+    server = ControlServer(
+        site, its, desk, lambda words, good: log.append((words, good)), offers=offers, why_not_user=no_person
+    )
     serving = asyncio.create_task(server.serve(lambda: None))
     ready = asyncio.create_task(server.ready.wait())
     await asyncio.wait([serving, ready], timeout=DEADLINE_S, return_when=asyncio.FIRST_COMPLETED)

@@ -6,14 +6,14 @@ import json
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import mounts
 from sot_tui.hooks import hook_events, turn_end
-from sot_tui.hooks.hook_input import Input
+from sot_tui.hooks.hook_input import HookInput
 from tests.sessions import NOW, Machine, Session
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 KEY = "sess-1"
 MAIL = "New sot-comm mail for @h — run comm-poll.sh now, act on it, then end the turn."
@@ -46,16 +46,16 @@ class JoinedSession(Session):
 
     def facts(self, **facts: object) -> None:
         """Register @h with these facts and hour-old timestamps."""
-        old = stamp(NOW - 3600)
+        old = format_timestamp(NOW - 3600)
         self.book({"h": self.entry(last_seen=old, status_at=old, **facts), "peer": self.entry()})
 
     def ago(self, seconds: float) -> str:
         """Return the timestamp of that many seconds ago."""
-        return stamp(NOW - seconds)
+        return format_timestamp(NOW - seconds)
 
     def share_locks(self) -> None:
         """Write the lock manager record that lets this machine take inbox locks."""
-        Path(self.home.lock_manager).write_text(f"{mounts.lock_identity(self.home)}\nm1\n")
+        Path(self.home.lock_manager).write_text(f"{mounts.identify_lock_manager(self.home)}\nm1\n")
 
     def mail(self, *senders: str, to: object = "h") -> None:
         """Replace the inbox with one message from each sender."""
@@ -70,37 +70,39 @@ class JoinedSession(Session):
 
     def scratch(self, name: str) -> str | None:
         """Return the contents of a scratch file, or None if it does not exist."""
-        path = Path(self.home.scratch, name)
+        path = Path(self.home.state_folder, name)
         return path.read_text() if path.exists() else None
 
-    def end(self, *, home: Home | None = None, **more: Any) -> turn_end.Hold | turn_end.Ended:
+    def end(self, *, home: CommHome | None = None, **more: Any) -> turn_end.TurnHeld | turn_end.TurnEndAllowed:
         """Run the end-of-turn check, and record a hold as the hook command does."""
-        turn = turn_end.TurnEnd(KEY, held_before=False, transcript=str(self.transcript), last_message="")
+        turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript=str(self.transcript), last_message="")
         outcome = self.check(turn._replace(**more), home)
-        if isinstance(outcome, turn_end.Hold):
-            turn_end.told(home or self.home, outcome)
+        if isinstance(outcome, turn_end.TurnHeld):
+            turn_end.commit_hold(home or self.home, outcome)
         return outcome
 
-    def check(self, turn: turn_end.TurnEnd, home: Home | None = None) -> turn_end.Hold | turn_end.Ended:
+    def check(
+        self, turn: turn_end.TurnEndEvent, home: CommHome | None = None
+    ) -> turn_end.TurnHeld | turn_end.TurnEndAllowed:
         """Run the end-of-turn check without recording its result."""
-        return turn_end.check(home or self.home, self.who_am_i(), turn)
+        return turn_end.check_turn_end(home or self.home, self.who_am_i(), turn)
 
     def held(self, **more: Any) -> str:
         """Assert that the check holds the turn open, and return the reason."""
         outcome = self.end(**more)
-        assert isinstance(outcome, turn_end.Hold), outcome
+        assert isinstance(outcome, turn_end.TurnHeld), outcome
         return outcome.reason
 
     def ended(self, **more: Any) -> tuple[str, ...]:
         """Assert that the check lets the turn end, and return the lines for stderr."""
         outcome = self.end(**more)
-        assert isinstance(outcome, turn_end.Ended), outcome
+        assert isinstance(outcome, turn_end.TurnEndAllowed), outcome
         return outcome.notes
 
     def prompt(self, text: str, key: str = KEY) -> str:
         """Run the hook for a submitted prompt."""
         return hook_events.begin_turn(self.home, self.who_am_i(), text, key)
 
-    def event(self, **fields: object) -> Input:
+    def event(self, **fields: object) -> HookInput:
         """Return a hook input with these fields."""
-        return Input(dict(fields))
+        return HookInput(dict(fields))

@@ -15,9 +15,9 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import config, processes
-from sot_tui.comm.home import home_here
-from sot_tui.comm.registry import Unread
-from sot_tui.fleet import as_json, look
+from sot_tui.comm.home import current_home
+from sot_tui.comm.registry import RegistryReadFailed
+from sot_tui.fleet import as_json, scan
 from sot_tui.wire import client, endpoints
 from tests.e2e.box import COMMAND
 
@@ -70,9 +70,11 @@ class Machine:
             self.daemon = None
 
     def ask(self, op, **payload):
-        home = home_here()
-        endpoint = f"unix:{endpoints.own_socket(home, os.environ)}"
-        answer = client.ask(home.clock, endpoint, client.caller({}, "box", "", home.path), op, payload, DEADLINE_SECS)
+        home = current_home()
+        endpoint = f"unix:{endpoints.local_socket_path(home, os.environ)}"
+        answer = client.send_request(
+            home.clock, endpoint, client.client_identity({}, "box", "", home.path), op, payload, DEADLINE_SECS
+        )
         return getattr(answer, "payload", {})
 
     def do(self, name, **fields):
@@ -97,19 +99,19 @@ class Machine:
         self.start()
         made = self.do("create_row", label="", root=str(self.project), agent=agent, command=command)
         assert made["good"], made
-        return InRow(self, made["row"])
+        return AgentInRow(self, made["row"])
 
     def plain(self, command):
-        return InTerminal(self, command)
+        return AgentInTmux(self, command)
 
     def pids(self):
         """Return the pids of all processes that use this machine's home folder."""
         return [
-            pid for pid in processes.all_pids() if processes.variables_of(pid, ["HOME"]) == {"HOME": str(self.home)}
+            pid for pid in processes.all_pids() if processes.read_env_vars(pid, ["HOME"]) == {"HOME": str(self.home)}
         ]
 
 
-class Running:
+class RunningAgent:
     """Base class for a running agent that a test types into and observes."""
 
     def shows(self, words):
@@ -142,16 +144,16 @@ class Running:
         return until(fits, lambda: f"it never became {state} {words} {keys}\n{self.line()}\n{self.text()}")
 
 
-class InRow(Running):
+class AgentInRow(RunningAgent):
     def __init__(self, machine, row):
         self.machine, self.id = machine, row
 
     def line(self):
         """Return the row's `list --json` entry. It is computed in this process, because it is polled."""
-        home = home_here()
-        fleet = look.fleet(home, os.environ, config.read(os.environ, home.disk))
-        assert not isinstance(fleet, Unread), fleet
-        listed = json.loads(json.dumps(as_json.fleet_object(fleet, home.clock.now())))
+        home = current_home()
+        fleet = scan.read_fleet(home, os.environ, config.load_config(os.environ, home.disk))
+        assert not isinstance(fleet, RegistryReadFailed), fleet
+        listed = json.loads(json.dumps(as_json.serialize_fleet(fleet, home.clock.now())))
         return next((one for one in listed["agents"] if one["row"] == self.id), None)
 
     def text(self):
@@ -179,7 +181,7 @@ class InRow(Running):
         return line
 
 
-class InTerminal(Running):
+class AgentInTmux(RunningAgent):
     def __init__(self, machine, command):
         self.machine = machine
         self._socket = machine.folder / f"plain{len(list(machine.folder.glob('plain*')))}"

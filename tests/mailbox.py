@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import Clock, SystemClock
-from sot_tui.base.process_proof import UNREAD, SystemProcs
+from sot_tui.base.process_proof import UNREADABLE_FIELD, SystemProcessInfo
 from sot_tui.comm import mounts
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from tests.seams import MountedDisk
 
 if TYPE_CHECKING:
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 TS = "2026-01-02T03:04:05Z"
 
 
-class Machine(SystemProcs):
+class Machine(SystemProcessInfo):
     """This machine with a fixed machine id, so that hosts without one run the same tests."""
 
     def __init__(self, machine_id: str = "m1") -> None:
@@ -28,19 +28,19 @@ class Machine(SystemProcs):
         return self._machine_id
 
 
-NAMELESS = Machine(UNREAD)
+NAMELESS = Machine(UNREADABLE_FIELD)
 """A machine without a machine id."""
 
 
 def mail_home(
-    path: Path, *, disk: Disk | None = None, clock: Clock | None = None, procs: SystemProcs | None = None
-) -> Home:
+    path: Path, *, disk: Disk | None = None, clock: Clock | None = None, procs: SystemProcessInfo | None = None
+) -> CommHome:
     """Create a comm home with its folders, and the lock manager record that lets this process append."""
-    home = Home(str(path), disk or MountedDisk(), clock or SystemClock(), procs or Machine())
+    home = CommHome(str(path), disk or MountedDisk(), clock or SystemClock(), procs or Machine())
     for folder in (path, path / "inbox", path / "read", path / "self"):
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     if procs is not NAMELESS:
         record = path / "inbox-lock-manager"
-        record.write_text(f"{mounts.lock_identity(home)}\nm1\n")
+        record.write_text(f"{mounts.identify_lock_manager(home)}\nm1\n")
         record.chmod(0o600)
     return home

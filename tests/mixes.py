@@ -202,7 +202,7 @@ KINDS: dict[str, Callable[[Random], str]] = {
 """A generator for each kind of output."""
 
 
-def mix(random: Random, kinds: list[str]) -> tuple[list[str], bytes]:
+def generate_output(random: Random, kinds: list[str]) -> tuple[list[str], bytes]:
     """Draw two to six kinds uniformly, and return them with their concatenated output."""
     drawn = [random.choice(kinds) for _ in range(random.randint(2, 6))]
     return drawn, "".join([KINDS[kind](random) for kind in drawn]).encode()

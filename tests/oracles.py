@@ -14,7 +14,7 @@ import termios
 import time
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
-from sot_tui.wake.cells import BLANK, COLORS, NAMED, Cell
+from sot_tui.wake.cells import BLANK, COLORS, NAMED_COLORS, Cell
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -27,7 +27,7 @@ _GRAPHICS = dict(zip("`afgjklmnopqrstuvwxyz{|}~", "◆▒°±┘┐┌└┼⎺�
 _SEQUENCE = re.compile(r"\x1b\[([0-9;:]*)m|\x1b\]8;[^\x1b]*\x1b\\|([\x0e\x0f])|([^\x1b\x0e\x0f])", re.DOTALL)
 
 
-class Seen(NamedTuple):
+class ScreenCapture(NamedTuple):
     """A screen's contents, in a form that can be compared across terminals."""
 
     rows: tuple[tuple[Cell, ...], ...]
@@ -36,7 +36,7 @@ class Seen(NamedTuple):
     """Column and row. A cursor past the last column is reported in the last column."""
 
 
-def text(shown: Seen) -> list[str]:
+def text(shown: ScreenCapture) -> list[str]:
     """Return each row's text, without trailing spaces or trailing empty rows."""
     rows = ["".join([cell.data for cell in row]).rstrip(" ") for row in shown.rows]
     while rows and not rows[-1]:
@@ -44,10 +44,10 @@ def text(shown: Seen) -> list[str]:
     return rows
 
 
-def seen(rows: tuple[tuple[Cell, ...], ...], x: int, y: int) -> Seen:
+def capture_screen(rows: tuple[tuple[Cell, ...], ...], x: int, y: int) -> ScreenCapture:
     """Convert our emulator's rows and cursor to the comparable form, dropping links."""
     parted = ([cell._replace(data=char, link="") for cell in row for char in cell.data] for row in rows)
-    return Seen(tuple(map(_trimmed, parted)), (x, y))
+    return ScreenCapture(tuple(map(_trimmed, parted)), (x, y))
 
 
 def _trimmed(cells: list[Cell]) -> tuple[Cell, ...]:
@@ -96,7 +96,7 @@ class Tmux:
         self._client.stdin and self._client.stdin.write(b"kill-server\n")
         self._client.communicate()
 
-    def show(self, programs: list[bytes]) -> list[Seen]:
+    def show(self, programs: list[bytes]) -> list[ScreenCapture]:
         """Write each input to its own pane and return the resulting screens."""
         for place in range(len(programs)):
             self.write(place, programs[place])
@@ -116,13 +116,13 @@ class Tmux:
     def resize(self, place: int, columns: int, lines: int) -> None:
         self.ask(f"resize-window -t {self.windows[place]} -x {columns} -y {lines}")
 
-    def look(self, place: int) -> Seen:
+    def look(self, place: int) -> ScreenCapture:
         """Return a pane's current screen."""
         window = self.windows[place]
         output = self.ask(f"display-message -p -t {window} '#{{cursor_x}} #{{cursor_y}} #{{pane_width}}'")[0]
         x, y, columns = map(int, output.split())
         lines = self.ask(f"capture-pane -p -e -N -t {window}")
-        return Seen(tuple(_trimmed(row) for row in _parsed(lines)), (min(x, columns - 1), y))
+        return ScreenCapture(tuple(_trimmed(row) for row in _parsed(lines)), (min(x, columns - 1), y))
 
     def ask(self, command: str) -> list[str]:
         """Run a tmux command and return its lines."""
@@ -205,7 +205,7 @@ def _turn(style: dict[str, Any], numbers: list[list[str]]) -> None:
         else:
             place = "fg" if number // 10 in {3, 9} else "bg"
             bright = 8 if number >= 90 else 0
-            style[place] = "default" if number % 10 == 9 else NAMED[number % 10 + bright]
+            style[place] = "default" if number % 10 == 9 else NAMED_COLORS[number % 10 + bright]
 
 
 class Ghostty:

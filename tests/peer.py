@@ -49,7 +49,7 @@ def line(kind: str, op: str, payload: object, number: int = 1, rev: int | None =
     return json.dumps(frame, ensure_ascii=False, separators=(",", ":")).encode() + b"\n"
 
 
-class Peer:
+class ScriptedDaemon:
     """A scripted daemon, as a context manager."""
 
     def __init__(self, path: Path, answers: dict[str, object] | None = None) -> None:

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from sot_tui.comm import names
-from sot_tui.engine.rows.row import LATCHED, Phase, Refused, Row, Wanted
-from sot_tui.engine.rows.terminal_values import Snapshot
-from sot_tui.wake.terminal import Terminal
+from sot_tui.engine.rows.row import FINAL_PHASES, Row, RowPhase, RowRefusal, RowSpec
+from sot_tui.engine.rows.terminal_values import TerminalSnapshot
+from sot_tui.wake.terminal import TerminalEmulator
 
 if TYPE_CHECKING:
     import asyncio
@@ -23,45 +23,45 @@ class Typed:
 
 
 @dataclass
-class RowBook:
+class FakeRowSupervisor:
     """A fake row supervisor. A new row is ready immediately."""
 
     rows: dict[str, Row] = field(default_factory=dict)
     typed: list[tuple[str, bytes, bool]] = field(default_factory=list)
     seen: list[str] = field(default_factory=list)
     """The rows that the user has viewed."""
-    began: bool = True
+    has_started: bool = True
     hold: asyncio.Event | None = None
     """If present, `type` waits for this event between the text and Enter."""
-    refuses: Refused | None = None
+    refuses: RowRefusal | None = None
     """If present, every change is refused with this value."""
     listeners: list[Callable[[str, Row], None]] = field(default_factory=list)
 
     def add(self, slug: str, **more: object) -> Row:
-        row = Row(f"ws-{slug}-1", slug, slug, f"/src/{slug}", 1, phase=Phase.READY)
+        row = Row(f"ws-{slug}-1", slug, slug, f"/src/{slug}", 1, phase=RowPhase.READY)
         row = replace(row, **more)  # type: ignore[arg-type]  # the names are those of a row
         self.rows[row.id] = row
         return row
 
-    def listed(self) -> tuple[Row, ...]:
+    def list_rows(self) -> tuple[Row, ...]:
         return tuple(sorted(self.rows.values(), key=lambda row: row.slug))
 
     def find(self, key: str) -> Row | None:
         return self.rows.get(key) or next((row for row in self.rows.values() if row.slug == key), None)
 
-    def handle_of(self, row: Row) -> str:
+    def row_handle(self, row: Row) -> str:
         return row.agent_handle or row.agent_name
 
-    def holder_of(self, handle: str) -> str:
-        held = (row.id for row in self.listed() if row.phase not in LATCHED and self.handle_of(row) == handle)
+    def find_handle_holder(self, handle: str) -> str:
+        held = (row.id for row in self.list_rows() if row.phase not in FINAL_PHASES and self.row_handle(row) == handle)
         return next(held, "")
 
-    async def create(self, wanted: Wanted) -> Row | Refused:
+    async def create(self, wanted: RowSpec) -> Row | RowRefusal:
         if self.refuses:
             return self.refuses
         if not os.path.isdir(wanted.root):
-            return Refused("no_such_path", f"project_root does not exist: {wanted.root}")
-        slug = names.slug(wanted.label)
+            return RowRefusal("no_such_path", f"project_root does not exist: {wanted.root}")
+        slug = names.slugify(wanted.label)
         agent = wanted.agent or ("claude" if wanted.autostart_claude else "none")
         row = self.add(
             slug, label=wanted.label, root=wanted.root, agent=agent, agent_name=wanted.agent_name, task=wanted.task
@@ -69,43 +69,43 @@ class RowBook:
         self.say("created", row)
         return row
 
-    async def destroy(self, key: str) -> object | Refused:
+    async def destroy(self, key: str) -> object | RowRefusal:
         if self.refuses:
             return self.refuses
         row = self.rows.pop(key)
         self.say("destroyed", row)
         return row
 
-    async def declare(self, row_id: str, handle: str) -> Refused | None:
+    async def declare_handle(self, row_id: str, handle: str) -> RowRefusal | None:
         if self.refuses:
             return self.refuses
         if not names.is_file_safe(handle):
-            return Refused("bad_handle", f'invalid handle: "{handle}"')
+            return RowRefusal("bad_handle", f'invalid handle: "{handle}"')
         if row_id not in self.rows:
-            return Refused("unknown_workspace", f'unknown workspace: "{row_id}"')
-        for other in self.listed():
+            return RowRefusal("unknown_workspace", f'unknown workspace: "{row_id}"')
+        for other in self.list_rows():
             if other.agent_handle == handle:
                 self.rows[other.id] = replace(other, agent_handle="")
         self.rows[row_id] = replace(self.rows[row_id], agent_handle=handle)
         self.say("agent_joined", self.rows[row_id])
         return None
 
-    async def viewed(self, key: str) -> str:
+    async def mark_viewed(self, key: str) -> str:
         self.seen.append(key)
         return key
 
-    async def resume(self, key: str) -> Row | Refused:
+    async def resume(self, key: str) -> Row | RowRefusal:
         if self.refuses:
             return self.refuses
-        self.rows[key] = replace(self.rows[key], phase=Phase.READY)
+        self.rows[key] = replace(self.rows[key], phase=RowPhase.READY)
         return self.rows[key]
 
-    async def type(self, key: str, data: bytes, *, enter: bool) -> Typed | Refused:
+    async def type(self, key: str, data: bytes, *, enter: bool) -> Typed | RowRefusal:
         row = self.find(key)
         assert row is not None
-        if row.phase is not Phase.READY:
+        if row.phase is not RowPhase.READY:
             phase = row.phase.value
-            return Refused("capsule_not_ready", f"capsule row not ready (phase: {phase})", (("phase", phase),))
+            return RowRefusal("capsule_not_ready", f"capsule row not ready (phase: {phase})", (("phase", phase),))
         self.typed.append((row.id, data, False))
         if self.hold is not None:
             await self.hold.wait()
@@ -113,13 +113,13 @@ class RowBook:
             self.typed.append((row.id, b"\r", True))
         return Typed(len(data), "sent" if enter else "not_sent")
 
-    async def screen(self, key: str) -> Snapshot | Refused:
+    async def screen(self, key: str) -> TerminalSnapshot | RowRefusal:
         row = self.find(key)
         if row is None:
-            return Refused("unknown_workspace", f"unknown workspace: {key}")
-        terminal = Terminal(6, 2)
+            return RowRefusal("unknown_workspace", f"unknown workspace: {key}")
+        terminal = TerminalEmulator(6, 2)
         terminal.feed("❯ hi\r\n日\x1b[2;3H".encode(), 0)
-        return Snapshot(terminal.snapshot(0), "ready", 0, synchronizing=False)
+        return TerminalSnapshot(terminal.snapshot(0), "ready", 0, synchronizing=False)
 
     def listen(self, changed: Callable[[str, Row], None]) -> Callable[[], None]:
         self.listeners.append(changed)

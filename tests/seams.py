@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.process_proof import Record, own_record
+from sot_tui.base.process_proof import ProcessRecord, current_process_record
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -109,15 +109,15 @@ class Process:
     def pid(self) -> int:
         return self._pid
 
-    def start_of(self, pid: int) -> str | None:
+    def start_time(self, pid: int) -> str | None:
         return self.machine.running.get(pid)
 
-    def listing(self) -> str | None:
+    def ps_output(self) -> str | None:
         return None
 
-    def serial(self) -> int:
+    def next_serial(self) -> int:
         self._serial += 1
         return self._serial
 
-    def record(self) -> Record:
-        return own_record(self, fresh_reads=True)
+    def record(self) -> ProcessRecord:
+        return current_process_record(self, fresh_reads=True)

@@ -7,20 +7,20 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
-from sot_tui.base.process_proof import SystemProcs
-from sot_tui.comm.home import Home
+from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.comm.home import CommHome
 from sot_tui.session import identity, joining
 
 if TYPE_CHECKING:
-    from sot_tui.session.identity import Context, Pin
+    from sot_tui.session.identity import PinnedIdentity, SessionIdentity
 
 NOW = 1_767_323_045.0
 """2026-01-02T03:04:05Z, the current time in every fake session."""
 
 
-class Above(Disk):
+class FakeAncestorsDisk(Disk):
     """The real disk, with fake /proc entries for the session's ancestors. Takes their argv lists, nearest first."""
 
     def __init__(self, *above: list[str]) -> None:
@@ -37,7 +37,7 @@ class Above(Disk):
         return b"%s (x) S %d %s 1 0\n" % (number.encode(), parent, b" ".join([b"0"] * 17))
 
 
-class Machine(SystemProcs):
+class Machine(SystemProcessInfo):
     """A machine named Box-A, on which this process has a fixed pid."""
 
     PID = 70_000
@@ -51,11 +51,11 @@ class Machine(SystemProcs):
     def pid(self) -> int:
         return self.PID
 
-    def start_of(self, pid: int) -> str | None:
+    def start_time(self, pid: int) -> str | None:
         return "77" if pid == self.PID else None
 
 
-class Still:
+class FrozenClock:
     """A clock that never advances."""
 
     def now(self) -> float:
@@ -77,11 +77,11 @@ class Session:
         self.cwd.mkdir(parents=True, exist_ok=True)
         # Without these, the test would use the daemon and folders of the user who runs it.
         self.environ = {name: os.environ[name] for name in ("XDG_RUNTIME_DIR", "HOME")}
-        self.home = Home(str(folder / "comm"), disk=Above(), clock=Still(), procs=Machine())
+        self.home = CommHome(str(folder / "comm"), disk=FakeAncestorsDisk(), clock=FrozenClock(), procs=Machine())
 
     def under(self, *above: list[str]) -> Session:
         """Set the session's ancestor processes, nearest first."""
-        self.home = self.home._replace(disk=Above(*above))
+        self.home = self.home._replace(disk=FakeAncestorsDisk(*above))
         return self
 
     def in_row(self, row: str) -> Session:
@@ -92,7 +92,7 @@ class Session:
     @property
     def slot(self) -> Path:
         """The path of the session's default self file."""
-        return Path(self.home.selves) / f"box-a__{self.environ.get('SOT_WORKSPACE_ID') or 'nopane'}.txt"
+        return Path(self.home.self_folder) / f"box-a__{self.environ.get('SOT_WORKSPACE_ID') or 'nopane'}.txt"
 
     def claims(self, text: str, path: Path | None = None) -> Session:
         """Write `text` to the self file, replacing `{root}` with the project folder."""
@@ -122,8 +122,8 @@ class Session:
             "root": str(self.cwd),
             "expertise": [],
             "status": "idle",
-            "joined": stamp(NOW),
-            "last_seen": stamp(NOW),
+            "joined": format_timestamp(NOW),
+            "last_seen": format_timestamp(NOW),
             **more,
         }
 
@@ -132,26 +132,26 @@ class Session:
         found: dict[str, Any] = json.loads(Path(self.home.registry).read_text(encoding="utf-8"))["agents"]
         return found
 
-    def who_am_i(self, pin: Pin | None = None) -> Context:
+    def who_am_i(self, pin: PinnedIdentity | None = None) -> SessionIdentity:
         """Return the session's identity."""
-        return identity.who_am_i(self.home, self.environ, str(self.cwd), pin)
+        return identity.resolve_identity(self.home, self.environ, str(self.cwd), pin)
 
     def join(
-        self, name: str = "", *, repin: bool = False, pin: Pin | None = None
-    ) -> joining.Joined | joining.NotJoined:
-        return joining.join(self.home, self.environ, str(self.cwd), joining.Wish(name, (), repin), pin)
+        self, name: str = "", *, repin: bool = False, pin: PinnedIdentity | None = None
+    ) -> joining.JoinSuccess | joining.JoinFailure:
+        return joining.join(self.home, self.environ, str(self.cwd), joining.JoinRequest(name, (), repin), pin)
 
-    def joined(self, name: str = "", *, repin: bool = False, pin: Pin | None = None) -> joining.Joined:
+    def joined(self, name: str = "", *, repin: bool = False, pin: PinnedIdentity | None = None) -> joining.JoinSuccess:
         """Join, and assert that it succeeds."""
         outcome = self.join(name, repin=repin, pin=pin)
-        assert isinstance(outcome, joining.Joined), outcome
+        assert isinstance(outcome, joining.JoinSuccess), outcome
         return outcome
 
-    def refused(self, name: str = "", *, repin: bool = False) -> joining.NotJoined:
+    def refused(self, name: str = "", *, repin: bool = False) -> joining.JoinFailure:
         """Try to join, and assert that it fails without changing the registry."""
         before = Path(self.home.registry).read_bytes() if Path(self.home.registry).exists() else None
         outcome = self.join(name, repin=repin)
-        assert isinstance(outcome, joining.NotJoined), outcome
+        assert isinstance(outcome, joining.JoinFailure), outcome
         if before is not None:
             assert Path(self.home.registry).read_bytes() == before
         return outcome

@@ -51,7 +51,7 @@ CAPSULE = Weight(
     SCREEN | {"asyncio", "watchfiles", "logging", "dataclasses"}, frozenset({"base", "agents", "wake", "engine"})
 )
 """The process that every row has: what it loads, each of sixty pays for."""
-NOT_IN_A_CAPSULE = frozenset({"sot_tui.engine.service", "sot_tui.engine.client", "sot_tui.engine.rows.lane_client"})
+NOT_IN_A_CAPSULE = frozenset({"sot_tui.engine.service", "sot_tui.engine.client", "sot_tui.engine.rows.capsule_client"})
 """The engine's own parts, which have no place in a row's process."""
 
 
@@ -61,7 +61,7 @@ def _modules(room: str) -> list[str]:
 
 
 def _verbs() -> list[str]:
-    return sorted(cli.VERBS.keys() - cli.ELSEWHERE.keys())
+    return sorted(cli.VERBS.keys() - cli.EXTERNAL_MODULES.keys())
 
 
 def _check(loaded: list[str], weight: Weight) -> None:
@@ -112,7 +112,7 @@ def test_verb_when_run_through_the_door_then_the_whole_run_stays_light(verb: str
     assert "Traceback" not in ran.stderr
     names = [line.rpartition("|")[2].strip() for line in ran.stderr.splitlines() if line.startswith("import time:")]
     ours = names[names.index("sot_tui") :]  # what stands before it, the interpreter loads for itself
-    assert cli.module_of(verb) in ours
+    assert cli.verb_module_name(verb) in ours
     _check(ours, ROOMS["verbs"]._replace(never=HEAVY))
 
 

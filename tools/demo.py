@@ -32,11 +32,11 @@ from demo_session import CAST, YOU, dead_lock_stands, has_joined
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
-from sot_tui.base.process_proof import SystemProcs, own_record
+from sot_tui.base.process_proof import SystemProcessInfo, current_process_record
 from sot_tui.comm import mounts, registry_lock
-from sot_tui.comm.home import Home, ensure_home
+from sot_tui.comm.home import CommHome, ensure_home
 from sot_tui.engine.client import CreateRow
-from sot_tui.engine.rows.lane_client import Lane, LaneForeign, LaneGone
+from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
 from sot_tui.engine.service import Engine
 from sot_tui.screens.list import layout
 from sot_tui.work import new_worktree
@@ -73,7 +73,7 @@ _ANOTHERS = (
 """What would make a session of the demo behave as the one it was started from, or use the person's own."""
 
 
-class BoxProcs(SystemProcs):
+class BoxProcs(SystemProcessInfo):
     """This machine under the name that it has in the demo."""
 
     def host_name(self) -> str:
@@ -82,11 +82,11 @@ class BoxProcs(SystemProcs):
 
 
 def _die_with_the_lock(folder: Path) -> None:
-    home = Home(f"{folder}/comm", procs=BoxProcs())
+    home = CommHome(f"{folder}/comm", procs=BoxProcs())
     with open(folder / "turn", "rb") as turn:
         fcntl.flock(turn, fcntl.LOCK_EX)
-        held = registry_lock.take(home, registry_lock.Wait.RULED)
-        if isinstance(held, registry_lock.Held):
+        held = registry_lock.acquire(home, registry_lock.RegistryTimeout.RULED)
+        if isinstance(held, registry_lock.HeldRegistryLock):
             (folder / "fallen").write_text(f"{home.lock}\n{held.record.line}", encoding="utf-8")
         os._exit(0)
 
@@ -104,7 +104,7 @@ class Demo:
         for number in SIGNALS:
             signal.signal(number, lambda told, _: self.told.append(told))
         self.folder = _own_folder()
-        self.home = Home(f"{self.folder}/comm")
+        self.home = CommHome(f"{self.folder}/comm")
 
     # -- the stage ---------------------------------------------------------------------------------------------------
 
@@ -134,7 +134,7 @@ class Demo:
         (settings / "agents/claude.toml").write_text(f"program = {program}\nstart = {start}\n", encoding="utf-8")
         os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ.get('PATH', os.defpath)}"
         ensure_home(self.home)
-        return mounts.record_lock_manager(self.home, named_hub=True).fault
+        return mounts.record_lock_manager(self.home, named_hub=True).error
 
     def _project(self, name: str) -> str:
         """Make a repository, or a worktree of one that came before; without git, a plain folder."""
@@ -143,7 +143,7 @@ class Demo:
         path = source / name
         if branch:
             with suppress(SotError):
-                path = Path(new_worktree.add(str(source / repo), branch).path)
+                path = Path(new_worktree.create_worktree(str(source / repo), branch).path)
         if not path.exists():
             demo_code.start(path, [part.file for other, part in CAST.items() if other.partition("-wt-")[0] == repo])
         task, file = CAST[name].prompt, CAST[name].file
@@ -153,14 +153,16 @@ class Demo:
 
     def proves_deaths(self) -> bool:
         """Tell whether a dead holder's lock can be cleared here; where it cannot, nobody dies."""
-        return own_record(self.home.procs, fresh_reads=mounts.proves_fresh_reads(self.home)).proves
+        return current_process_record(
+            self.home.procs, fresh_reads=mounts.home_has_fresh_reads(self.home)
+        ).has_all_proof_fields
 
     # -- the processes -----------------------------------------------------------------------------------------------
 
     async def start_rows(self) -> str:
         """Start the rows by an engine of our own, which the dashboard's takes them over from; return why not."""
         columns, lines = os.get_terminal_size() if os.isatty(1) else (120, 40)
-        size = layout.shape(columns, lines, len(CAST), 0).terminal(columns, lines - 3)
+        size = layout.choose_split(columns, lines, len(CAST), 0).terminal_size(columns, lines - 3)
         async with Engine(self.home, os.environ, window=False) as engine:
             until = time.monotonic() + ROW_SECS
             while engine.rows is None and time.monotonic() < until:  # noqa: ASYNC110  (a fact of another task)
@@ -168,7 +170,7 @@ class Demo:
             for name in CAST:
                 if self.told:
                     break
-                done = await engine.do(CreateRow("", self._project(name), size=size))
+                done = await engine.run_command(CreateRow("", self._project(name), size=size))
                 if not done.good:
                     return done.sentence
         demo_conversations.write(self.folder / "home")
@@ -181,7 +183,7 @@ class Demo:
         folder = os.path.dirname(paths.row_folder(os.environ, "any"))
         with suppress(FileNotFoundError):
             names = self.home.disk.listdir(folder)
-            await asyncio.gather(*(_end_row(paths.lane_socket(f"{folder}/{name}")) for name in names))
+            await asyncio.gather(*(_end_row(paths.capsule_socket_path(f"{folder}/{name}")) for name in names))
 
     def start_dashboard(self) -> subprocess.Popen[bytes]:
         """Open the dashboard on this terminal, as a person would."""
@@ -234,8 +236,8 @@ class Demo:
 
 
 async def _end_row(lane_socket: str) -> None:
-    with suppress(LaneGone, LaneForeign):
-        lane = await Lane.open(lane_socket)
+    with suppress(CapsuleUnreachable, CapsuleVersionMismatch):
+        lane = await CapsuleClient.open(lane_socket)
         capsule = (await lane.status()).pid
         try:
             await lane.end("the demo is over")
@@ -261,7 +263,7 @@ _FOLDERS = {
 def _own_folder() -> Path:
     """Make the folder, where a death can be proved if that is anywhere."""
     bases = [base for base in BASES if os.access(base, os.W_OK)] or [tempfile.gettempdir()]
-    proved = [base for base in bases if mounts.proves_fresh_reads(Home(base))]
+    proved = [base for base in bases if mounts.home_has_fresh_reads(CommHome(base))]
     return Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-demo-", dir=(proved or bases)[0])))
 
 

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog
 
 if TYPE_CHECKING:
-    from sot_tui.agents.table import Table
+    from sot_tui.agents.definition import AgentDefinition
 
 KNOWN = {
     "claude": "2.1.358",
@@ -39,7 +39,7 @@ def main(words: list[str]) -> int:
     """Return pytest's exit code; 1 when a pinned agent is not to be had."""
     pinned = "--pinned" in words
     folder = Path(sys.prefix, "agents-pinned" if pinned else "agents-newest")
-    tables = [catalog.SHIPPED[key] for key in KNOWN if not pinned or catalog.SHIPPED[key] in catalog.IN_CONTRACT]
+    tables = [catalog.BUILT_IN[key] for key in KNOWN if not pinned or catalog.BUILT_IN[key] in catalog.PROTOCOL_AGENTS]
     if shutil.which("npm"):
         _remove_older_packages(folder, tables)
         packages = [f"{table.package}@{KNOWN[table.key] if pinned else 'latest'}" for table in tables]
@@ -77,7 +77,7 @@ def _install_ntfy() -> None:
         print("ntfy: NOT INSTALLED, so not tested; with micromamba it comes from conda-forge", flush=True)
 
 
-def _remove_older_packages(folder: Path, tables: list[Table]) -> None:
+def _remove_older_packages(folder: Path, tables: list[AgentDefinition]) -> None:
     """Remove what an earlier run installed under a former name: it provides the same command."""
     older = [name for table in tables for name in table.older_packages if (folder / "node_modules" / name).exists()]
     if older:

@@ -50,7 +50,7 @@ PROCESS = {
         str(path.relative_to(ROOT)): ("tests/e2e/verbs/test_json.py", "tests/e2e/verbs/test_verbs_process.py")
         for path in ROOT.glob("sot_tui/setup/checks/*.py")
     },
-    "sot_tui/fleet/look.py": ("tests/e2e/verbs/test_verbs_process.py", "tests/e2e/verbs/test_json.py"),
+    "sot_tui/fleet/scan.py": ("tests/e2e/verbs/test_verbs_process.py", "tests/e2e/verbs/test_json.py"),
     "sot_tui/base/disk.py": ("tests/unit/comm/test_mount_watch.py", "tests/e2e/verbs/test_flushes.py"),
     "sot_tui/wire/endpoints.py": ("tests/unit/wire/test_endpoints.py",),
     # What is run when the module is read passes in no test.

@@ -22,7 +22,7 @@ from sot_tui.manual import completion, man
 
 def commit(root: str) -> str:
     """Return the commit that is built. Uncommitted changes add their hash, because pip skips a version that it has."""
-    name, changes = about.commit(root), about.git(root, "diff", "HEAD", "--", "sot_tui", "pyproject.toml")
+    name, changes = about.read_commit(root), about.run_git(root, "diff", "HEAD", "--", "sot_tui", "pyproject.toml")
     return f"{name}.dirty{sha256(os.fsencode(changes)).hexdigest()[:6]}" if name and changes else name
 
 
@@ -40,7 +40,7 @@ class Metadata(MetadataHookInterface):
         """Set the version and the package page."""
         page = package_page(Path(self.root, "README.md").read_text(encoding="utf-8"))
         metadata.update(
-            version=about.version_of(commit(self.root)), readme={"content-type": "text/markdown", "text": page}
+            version=about.format_version(commit(self.root)), readme={"content-type": "text/markdown", "text": page}
         )
 
 
@@ -54,16 +54,19 @@ class Files(BuildHookInterface):
             return
         name = commit(self.root)
         # Uncommitted changes are newer than their commit. A source distribution already has its time.
-        is_edited = name != about.commit(self.root)
+        is_edited = name != about.read_commit(self.root)
         built = int(time.time()) if is_edited else about.build_time(self.root)
         stamps = {"sot_tui/COMMIT": f"{name}\n", "sot_tui/COMMIT_TIME": f"{built}\n"}
         build_data["force_include"].update(self._written(stamps))
         if self.target_name == "wheel":
-            shared, page = {"share/zsh/site-functions/_sot-tui": completion.script("zsh")}, man.page()
+            shared, page = (
+                {"share/zsh/site-functions/_sot-tui": completion.read_completion_script("zsh")},
+                man.render_man_page(),
+            )
             for name in ("sot-tui", "sotd"):
                 shared[f"share/man/man1/{name}.1"] = page
-                shared[f"share/bash-completion/completions/{name}"] = completion.script("bash")
-                shared[f"share/fish/vendor_completions.d/{name}.fish"] = completion.script("fish")
+                shared[f"share/bash-completion/completions/{name}"] = completion.read_completion_script("bash")
+                shared[f"share/fish/vendor_completions.d/{name}.fish"] = completion.read_completion_script("fish")
             build_data["shared_data"].update(self._written(shared))
 
     def finalize(self, *_: object) -> None:

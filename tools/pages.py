@@ -18,7 +18,7 @@ from importlib import import_module
 from pathlib import Path
 
 from sot_tui import cli, sotd
-from sot_tui.base.config import KEYS, Key, Kind
+from sot_tui.base.config import KEYS, SettingSpec, SettingType
 from sot_tui.engine.client import COMMANDS
 from sot_tui.screens import actions
 
@@ -49,11 +49,11 @@ quiet_hours = "22:00-07:00"
 `make docs` generates this page from `sot_tui/base/config.py`.
 """
 _TYPES = {
-    Kind.TEXT: "string",
-    Kind.SWITCH: "`true` or `false`",
-    Kind.SECONDS: "seconds",
-    Kind.HOURS: "hours",
-    Kind.LINES: "list of strings",
+    SettingType.TEXT: "string",
+    SettingType.SWITCH: "`true` or `false`",
+    SettingType.SECONDS: "seconds",
+    SettingType.HOURS: "hours",
+    SettingType.LINES: "list of strings",
 }
 
 
@@ -116,11 +116,11 @@ def settings() -> str:
     return _HEAD + "".join(_row(key) for key in KEYS) + _FOOT
 
 
-def _row(key: Key) -> str:
+def _row(key: SettingSpec) -> str:
     default = f"`{_toml(key.default)}`"
     if key.variables:
         default = ", else ".join(f"`${name}`" for name in key.variables) + f", else {default}"
-    kind = " or ".join(f'`"{word}"`' for word in key.words) or _TYPES[key.kind]
+    kind = " or ".join(f'`"{word}"`' for word in key.choices) or _TYPES[key.kind]
     return f"| `{key.name}` | {kind} | {default} | {key.help} |\n"
 
 
@@ -132,23 +132,25 @@ def _toml(value: str | float) -> str:
 
 def keys() -> str:
     """Return the text of keys.md: the global keys, then those of each screen."""
-    places = dict.fromkeys([actions.Where.EVERYWHERE, actions.Where.LINES, *(one.where for one in actions.TABLE)])
+    places = dict.fromkeys(
+        [actions.KeyContext.EVERYWHERE, actions.KeyContext.LINES, *(one.where for one in actions.TABLE)]
+    )
     return _KEYS_HEAD + "".join(_place(where) for where in places) + _KEYS_FOOT
 
 
-def _place(where: actions.Where) -> str:
-    lines = (f"| {_keys_of(action)} | {action.help} |\n" for action in actions.of(where))
+def _place(where: actions.KeyContext) -> str:
+    lines = (f"| {_keys_of(action)} | {action.help} |\n" for action in actions.actions_in(where))
     return f"\n## {where.value.capitalize()}\n\n| Key | What it does |\n|---|---|\n{''.join(lines)}"
 
 
-def _keys_of(action: actions.Action) -> str:
-    return " ".join(f"`{key}`" for key in actions.spoken_keys(action).split())
+def _keys_of(action: actions.UserAction) -> str:
+    return " ".join(f"`{key}`" for key in actions.format_keys(action).split())
 
 
 def commands() -> str:
     """Return the text of commands.md: an index, then each command's help."""
     lines = (f"| [`{verb}`](#sot-tui-{verb}) | {what} |\n" for verb, what in cli.VERBS.items())
-    usages = {f"sot-tui {verb}": import_module(cli.module_of(verb)).USAGE for verb in cli.VERBS}
+    usages = {f"sot-tui {verb}": import_module(cli.verb_module_name(verb)).USAGE for verb in cli.VERBS}
     told = (f"\n## {name}\n\n```text\n{usage}```\n" for name, usage in {**usages, "sotd": sotd.USAGE}.items())
     return (
         _COMMANDS_HEAD

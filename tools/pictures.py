@@ -27,23 +27,23 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, Report
+from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.transcripts.summaries import claude_log, follower
-from sot_tui.base.clock import stamp
-from sot_tui.base.process_proof import SystemProcs
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import frames, inbox, registry, registry_lock
-from sot_tui.comm.home import Home, ensure_home
-from sot_tui.engine.client import Kind
+from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.engine.client import MessageKind
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.state import row_key, session_key
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.dialogs.recover import RecoverDialog
-from sot_tui.screens.messages.mail import MailScreen
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.dialogs.recover import LockRecoveryDialog
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import NOW
 from tests.screens.list.scenes import Scene
-from tests.screens.pilot import strips
+from tests.screens.pilot import render_screen_lines
 from tests.seams import JumpingClock, MountedDisk
 from tools.demo_records import Transcript
 
@@ -53,7 +53,7 @@ if TYPE_CHECKING:
     from textual.pilot import Pilot
     from textual.widget import Widget
 
-    from sot_tui.engine.client import NotLive, Viewer
+    from sot_tui.engine.client import TerminalUnavailable, TerminalViewer
     from sot_tui.fleet.values import Fleet
 
 PICTURES = Path(__file__).parents[1] / "docs" / "pictures"
@@ -121,9 +121,9 @@ def _session(folder: Path, name: str, turn: Turn) -> Session:
         transcript.call("Edit", file_path=turn.words)
     else:
         transcript.call("Bash", command=turn.words)
-    report = Report({"?": BLOCKED, "*": WORKING, "e": WORKING}.get(turn.sign, IDLE), "", FILE, NOW - 95)
+    report = StatusReport({"?": BLOCKED, "*": WORKING, "e": WORKING}.get(turn.sign, IDLE), "", FILE, NOW - 95)
     session = Session("claude", name, f"/src/{name}", report=report, place=turn.place)
-    return follower.summarise(transcript.path.read_bytes(), claude_log.FORMAT).describe(session, 0)
+    return follower.summarise_records(transcript.path.read_bytes(), claude_log.FORMAT).apply_to_session(session, 0)
 
 
 def _scene(folder: Path) -> Scene:
@@ -148,7 +148,7 @@ class Message(NamedTuple):
     to: str
     text: str
     age: float
-    kind: Kind = Kind.DIRECTED
+    kind: MessageKind = MessageKind.DIRECTED
 
 
 SCHEMA = (
@@ -159,7 +159,7 @@ SCHEMA = (
 READ = (
     Message("docs-box", ME, "Which version do the reference pages describe, 2 or 3?", 86_000),
     Message("parser-box", ME, "Tokens are read twice as fast now", 8_000),
-    Message("shop-box", "", "Going down for CI, back in ten minutes", 1_500, Kind.BROADCAST),
+    Message("shop-box", "", "Going down for CI, back in ten minutes", 1_500, MessageKind.BROADCAST),
 )
 UNREAD = (
     Message("billing-box", ME, SCHEMA, 240),
@@ -167,7 +167,7 @@ UNREAD = (
 )
 
 
-class Box(SystemProcs):
+class Box(SystemProcessInfo):
     """The box of the pictures: this process is its own, everything else about it is made up."""
 
     def host_name(self) -> str:
@@ -186,9 +186,9 @@ class Box(SystemProcs):
         """Return the first one of every Linux."""
         return "4026531836"
 
-    def start_of(self, pid: int) -> str | None:
+    def start_time(self, pid: int) -> str | None:
         """Return a process's start; the one that died with the lock is gone."""
-        return None if pid == Mortal.PID else super().start_of(pid)
+        return None if pid == Mortal.PID else super().start_time(pid)
 
 
 class Mortal(Box):
@@ -200,9 +200,9 @@ class Mortal(Box):
         """Return its number."""
         return self.PID
 
-    def start_of(self, pid: int) -> str | None:
+    def start_time(self, pid: int) -> str | None:
         """Return its start."""
-        return "88231" if pid == self.PID else super().start_of(pid)
+        return "88231" if pid == self.PID else super().start_time(pid)
 
 
 class Stage:
@@ -211,13 +211,13 @@ class Stage:
     def __init__(self, folder: Path) -> None:
         self.clock = JumpingClock(NOW)
         self.scene = _scene(folder)
-        self.home = Home(f"{folder}/comm", MountedDisk(), self.clock, Box())
+        self.home = CommHome(f"{folder}/comm", MountedDisk(), self.clock, Box())
         ensure_home(self.home)
-        registry.replace(self.home, self._fill, registry.Wait.RULED)
+        registry.update(self.home, self._fill, registry.RegistryTimeout.RULED)
         for message in READ:
             self._file(message)
         batch = inbox.read_batch(self.home, ME)
-        if isinstance(batch, inbox.Batch):
+        if isinstance(batch, inbox.UnreadBatch):
             inbox.write_cursor(self.home, ME, batch)
         for message in UNREAD:
             self._file(message)
@@ -226,20 +226,26 @@ class Stage:
         now = self.clock.now()
         for name, turn in IN_ROWS.items():
             entry: dict[str, object] = {"host": BOX, "workspace_id": name, "repo": name, "root": f"/src/{name}"}
-            entry |= {"joined": stamp(now - 90_000), "last_seen": stamp(now - 8), "status_at": stamp(now - 132)}
+            entry |= {
+                "joined": format_timestamp(now - 90_000),
+                "last_seen": format_timestamp(now - 8),
+                "status_at": format_timestamp(now - 132),
+            }
             facts = {"state": "done", "done": True} if turn.sign == "+" else {"state": "idle"}
             book.agents[f"{name}-{BOX}"] = entry | facts
         return True
 
     def _file(self, message: Message) -> None:
         repo = message.sender.rpartition("-")[0]
-        to = message.to if message.kind is Kind.DIRECTED else ""
-        line = frames.frame(message.sender, to, repo, message.text, stamp(self.clock.now() - message.age))
-        inbox.file_lines(self.home, message.to or ME, line)
+        to = message.to if message.kind is MessageKind.DIRECTED else ""
+        line = frames.encode_frame(
+            message.sender, to, repo, message.text, format_timestamp(self.clock.now() - message.age)
+        )
+        inbox.append_lines(self.home, message.to or ME, line)
 
     def die_with_the_lock(self, age: float) -> None:
         """Have a process of this box take the registry lock and die, so many seconds ago."""
-        registry_lock.take(self.home._replace(procs=Mortal()), registry_lock.Wait.RULED)
+        registry_lock.acquire(self.home._replace(procs=Mortal()), registry_lock.RegistryTimeout.RULED)
         os.utime(self.home.lock, (self.clock.now() - age, self.clock.now() - age))
 
 
@@ -255,9 +261,9 @@ class Staged(Engine):
         """Return the newest fleet, with those rows and sessions."""
         return super().fleet._replace(rows=self._scene.fleet.rows, sessions=self._scene.fleet.sessions)
 
-    async def viewer(self, row: str) -> Viewer | NotLive:
+    async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Return a terminal of the scene."""
-        found: Viewer | NotLive = self._scene.viewers[row]
+        found: TerminalViewer | TerminalUnavailable = self._scene.viewers[row]
         return found
 
 
@@ -270,7 +276,7 @@ class Shot:
     @property
     def text(self) -> str:
         """The whole screen as text."""
-        return "\n".join(strip.text.rstrip() for strip in strips(self.pilot.app)) + "\n"
+        return "\n".join(strip.text.rstrip() for strip in render_screen_lines(self.pilot.app)) + "\n"
 
     def piece(self, selector: str) -> Widget:
         """Return a piece of the open screen."""
@@ -287,7 +293,7 @@ class Shot:
 
     async def select(self, handle: str) -> None:
         """Select a handle as a person does, by keys."""
-        lines = self.pilot.app.screen.query_one("#fleet", Lines)
+        lines = self.pilot.app.screen.query_one("#fleet", LineList)
         for _ in lines.keys:
             if lines.selected == handle:
                 return
@@ -350,7 +356,7 @@ async def mail(shot: Shot) -> None:
     """The person's own mail, a new message open: what lies above it was opened before."""
     await shot.select(ME)
     await shot.pilot.press("m")
-    await shot.until(lambda: isinstance(shot.pilot.app.screen, MailScreen), "the mail")
+    await shot.until(lambda: isinstance(shot.pilot.app.screen, InboxScreen), "the mail")
     index, letter = shot.piece("#index"), shot.piece("#letter-text")
     for words in ("reference pages describe", "twice as fast", "ten minutes"):
         await shot.until(partial(_shows, shot, words), words)
@@ -366,9 +372,9 @@ async def recover(shot: Shot) -> None:
     """A dead process holds the registry lock: what proves it, and what will happen."""
     await nav(shot)
     shot.stage.die_with_the_lock(12)
-    await shot.until(lambda: shot.engine.fleet.lock.wedged, "the banner")
+    await shot.until(lambda: shot.engine.fleet.lock.is_stuck, "the banner")
     await shot.pilot.press("ctrl+r")
-    await shot.until(lambda: isinstance(shot.pilot.app.screen, RecoverDialog), "the dialog")
+    await shot.until(lambda: isinstance(shot.pilot.app.screen, LockRecoveryDialog), "the dialog")
 
 
 TAKEN = {

@@ -23,12 +23,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from bench.registry import fill
 from sot_tui.base.disk import Disk
-from sot_tui.comm.home import Home, ensure_home
-from sot_tui.comm.registry import LIVE_SECS, Registry, Written, replace
-from sot_tui.comm.registry_lock import POLL_S, Wait
+from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.registry import LIVE_SECS, Registry, RegistryWritten, update
+from sot_tui.comm.registry_lock import POLL_S, RegistryTimeout
 from sot_tui.engine.liveness import PASS_SECS
-from sot_tui.hooks.heartbeat import TICK_S
-from sot_tui.hooks.hook_events import BEAT_S
+from sot_tui.hooks.heartbeat import MIN_INTERVAL_SECS
+from sot_tui.hooks.hook_events import STATUS_REFRESH_SECS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -118,36 +118,36 @@ def read_bytes(handles: int, size: float, habits: Habits) -> float:
 
     Each engine reads it on its tick, each session at work on its heartbeat's.
     """
-    return size * (boxes_of(handles) / LOOK_S + habits.working * handles / TICK_S)
+    return size * (boxes_of(handles) / LOOK_S + habits.working * handles / MIN_INTERVAL_SECS)
 
 
 # -- the writers -------------------------------------------------------------------------------------------------------
 
 
-def asked(handles: int, habits: Habits, seed: int = 1) -> Iterator[tuple[float, Wait]]:
+def asked(handles: int, habits: Habits, seed: int = 1) -> Iterator[tuple[float, RegistryTimeout]]:
     """Return when somebody wants to write, and how long it waits, in order."""
     chance = random.Random(seed)  # noqa: S311  (nothing is kept secret by it)
     rates = (
-        (2 * handles / habits.turn, Wait.RULED),
-        (2 * handles / habits.mail, Wait.TOUCH),
-        (habits.working * handles / BEAT_S, Wait.HEARTBEAT),
+        (2 * handles / habits.turn, RegistryTimeout.RULED),
+        (2 * handles / habits.mail, RegistryTimeout.TOUCH),
+        (habits.working * handles / STATUS_REFRESH_SECS, RegistryTimeout.HEARTBEAT),
     )
-    coming: list[tuple[float, int, float, Wait]] = []
+    coming: list[tuple[float, int, float, RegistryTimeout]] = []
     order = count()
     for rate, wait in rates:
         heapq.heappush(coming, (chance.expovariate(rate), next(order), rate, wait))
     for _ in range(boxes_of(handles)):  # a daemon stamps all its handles in one write, each minute
-        heapq.heappush(coming, (chance.uniform(0, PASS_SECS), next(order), 0.0, Wait.RULED))
+        heapq.heappush(coming, (chance.uniform(0, PASS_SECS), next(order), 0.0, RegistryTimeout.RULED))
     while True:
         at, number, rate, wait = heapq.heappop(coming)
         yield at, wait
         heapq.heappush(coming, (at + (chance.expovariate(rate) if rate else PASS_SECS), number, rate, wait))
 
 
-def run(hold: float, wanted: Iterator[tuple[float, Wait]], seconds: float = SIMULATED_S) -> Counts:
+def run(hold: float, wanted: Iterator[tuple[float, RegistryTimeout]], seconds: float = SIMULATED_S) -> Counts:
     """Let them all at one lock that each write holds for `hold` seconds; a waiter looks again each `POLL_S`."""
     free_at, busy = 0.0, 0.0
-    trying: list[tuple[float, int, float, Wait]] = []
+    trying: list[tuple[float, int, float, RegistryTimeout]] = []
     waits: list[float] = []
     ruled, missed, loose, skipped, order = 0, 0, 0, 0, count()
     begin = seconds / 10
@@ -168,10 +168,10 @@ def run(hold: float, wanted: Iterator[tuple[float, Wait]], seconds: float = SIMU
             heapq.heappush(trying, (now + POLL_S, next(order), since, wait))
             continue
         elif counts:
-            missed, skipped = missed + (wait is Wait.RULED), skipped + (wait is not Wait.RULED)
+            missed, skipped = missed + (wait is RegistryTimeout.RULED), skipped + (wait is not RegistryTimeout.RULED)
         if counts:
             waits.append(now - since)
-            ruled, loose = ruled + (wait is Wait.RULED), loose + (wait is not Wait.RULED)
+            ruled, loose = ruled + (wait is RegistryTimeout.RULED), loose + (wait is not RegistryTimeout.RULED)
     counted = seconds - begin
     p99 = statistics.quantiles(waits, n=100, method="inclusive")[98] if len(waits) > 1 else 0.0
     return Counts(
@@ -207,7 +207,7 @@ def measured(folder: Path) -> tuple[Hold, dict[int, int]]:
     took, sizes, steps = {}, {}, 0
     for handles in (100, 1000, 5000):
         disk = _Counting()
-        homes = [Home(str(folder / f"{handles}-{name}"), disk=disk) for name in "ab"]
+        homes = [CommHome(str(folder / f"{handles}-{name}"), disk=disk) for name in "ab"]
         for home in homes:
             ensure_home(home)
             _written(home, partial(fill, handles))
@@ -223,9 +223,9 @@ def measured(folder: Path) -> tuple[Hold, dict[int, int]]:
     return Hold(max(took[100] - 100 * per_handle, 0.0), per_handle, steps), sizes
 
 
-def _written(home: Home, change: Callable[[Registry], bool]) -> None:
-    outcome = replace(home, change, Wait.RULED)
-    if not isinstance(outcome, Written):
+def _written(home: CommHome, change: Callable[[Registry], bool]) -> None:
+    outcome = update(home, change, RegistryTimeout.RULED)
+    if not isinstance(outcome, RegistryWritten):
         raise SystemExit(f"the registry could not be written: {outcome}")
 
 
@@ -254,11 +254,11 @@ seed. The timeouts and intervals are the product's own, and the cost of one writ
 * A registry of 1,000 handles has {small} KiB, one of 5,000 {large}: {each:.0f} bytes a handle.
 * Each session has a turn every {habits.turn:.0f} s (two writes), and sends and polls a message every
   {habits.mail:.0f} s (one `last_seen` update each). It works {habits.working:.0%} of the time, with a heartbeat every
-  {BEAT_S:.0f} s that is checked every {TICK_S:.0f} s.
+  {STATUS_REFRESH_SECS:.0f} s that is checked every {MIN_INTERVAL_SECS:.0f} s.
 * Each machine has {HANDLES_PER_BOX} sessions. Its engine updates their `last_seen` in one write every
   {PASS_SECS:.0f} s, and reads the registry every {LOOK_S:.0f} s.
 * A waiting writer retries the lock every {POLL_S * 1e3:.0f} ms. Required writes (a status, a join, the engine's update)
-  wait {Wait.RULED.value:.0f} s, and then count as *missed*. A `last_seen` update waits {Wait.TOUCH.value:.0f} s and a
+  wait {RegistryTimeout.RULED.value:.0f} s, and then count as *missed*. A `last_seen` update waits {RegistryTimeout.TOUCH.value:.0f} s and a
   heartbeat does not wait; these count as *skipped*, and the next one makes up for them. A handle stays live for
   {LIVE_SECS} s, so up to ten updates in a row can fail.
 """

@@ -8,9 +8,9 @@ import time
 from typing import TYPE_CHECKING
 
 from bench.shared.pane import SIZE, Pane
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import cursor, frames, mounts, registry
-from sot_tui.comm.home import Home, ensure_home
+from sot_tui.comm.home import CommHome, ensure_home
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -35,12 +35,12 @@ class Fleet:
         self.folder = folder
         for name in ("home", "config", "state", "run"):
             (folder / name).mkdir(parents=True, mode=0o700)
-        self.home = Home(str(folder / "comm"), disk) if disk else Home(str(folder / "comm"))
+        self.home = CommHome(str(folder / "comm"), disk) if disk else CommHome(str(folder / "comm"))
         self.handles = [f"Project-{number:04}-box" for number in range(handles)]
         ensure_home(self.home)
         mounts.record_lock_manager(self.home, named_hub=True)
-        written = registry.replace(self.home, self._join_all, registry.Wait.RULED)
-        assert isinstance(written, registry.Written), written
+        written = registry.update(self.home, self._join_all, registry.RegistryTimeout.RULED)
+        assert isinstance(written, registry.RegistryWritten), written
         for number, handle in enumerate(self.handles):
             self._mail(handle, read=number % 5 != 0)
 
@@ -65,8 +65,8 @@ class Fleet:
                 book.agents[handle] = {key: value for key, value in entry.items() if value is not None}
             return True
 
-        written = registry.replace(self.home, change, registry.Wait.RULED)
-        assert isinstance(written, registry.Written), written
+        written = registry.update(self.home, change, registry.RegistryTimeout.RULED)
+        assert isinstance(written, registry.RegistryWritten), written
 
     def _join_all(self, book: registry.Registry) -> bool:
         now = time.time()
@@ -80,20 +80,20 @@ class Fleet:
                 "root": f"/home/person/src/Project-{number:04}",
                 "expertise": ["files", "rust-backend"],
                 "status": "idle",
-                "joined": stamp(now - 90_000),
-                "last_seen": stamp(now + _LIFE_SECS),
+                "joined": format_timestamp(now - 90_000),
+                "last_seen": format_timestamp(now + _LIFE_SECS),
                 "state": state,
                 "summary": "rebuilding backend and its suite",
-                "status_at": stamp(now - 5 - 20 * number),
+                "status_at": format_timestamp(now - 5 - 20 * number),
                 "note": "rebuilding backend and its suite",
             } | facts
         return True
 
     def _mail(self, handle: str, *, read: bool) -> None:
-        line = frames.frame("writer", handle, "writer", "numbers please", stamp(time.time()))
+        line = frames.encode_frame("writer", handle, "writer", "numbers please", format_timestamp(time.time()))
         _put(self.home.inbox(handle), line * LINES_EACH)
         if read:
-            _put(self.home.cursor(handle), cursor.text(LINES_EACH, line[:-1]).encode("ascii"))
+            _put(self.home.cursor(handle), cursor.format_cursor(LINES_EACH, line[:-1]).encode("ascii"))
 
 
 def on_screen(handle: str) -> str:

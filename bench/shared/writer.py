@@ -10,12 +10,12 @@ import sys
 import time
 
 from sot_tui.comm import registry
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 
 
 def main() -> None:
     """Write until nobody holds the other end of stdin any more."""
-    home, pause = Home(sys.argv[1]), 1 / float(sys.argv[2])
+    home, pause = CommHome(sys.argv[1]), 1 / float(sys.argv[2])
     book = registry.read(home)
     assert isinstance(book, registry.Registry)
     handles = sorted(book.agents)
@@ -28,7 +28,7 @@ def main() -> None:
             found.agents[handles[-1]]["writes"] = number
             return True
 
-        registry.replace(home, change, registry.Wait.RULED)
+        registry.update(home, change, registry.RegistryTimeout.RULED)
 
 
 if __name__ == "__main__":

@@ -7,12 +7,12 @@ unlisted option is assumed to take one value.
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import visible
+from sot_tui.base.text import sanitize
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    from sot_tui.agents.table import Table, Words
+    from sot_tui.agents.definition import AgentDefinition, Argv
 
 MAX_BYTES = 1 << 15
 """The size limit of all extra arguments together. They are stored in the row's file, which has a limit too."""
@@ -20,12 +20,12 @@ MAX_BYTES = 1 << 15
 _ALWAYS_VALUED = ("--model", "-m")
 
 
-class Argument(NamedTuple):
+class CliArgument(NamedTuple):
     """An option with its values, or one positional argument."""
 
     option: str
     """Empty for a positional argument."""
-    words: Words
+    words: Argv
 
     @property
     def value(self) -> str:
@@ -34,71 +34,76 @@ class Argument(NamedTuple):
             return self.words[0]
         return self.words[1] if len(self.words) > 1 else self.words[0][len(self.option) :].removeprefix("=")
 
-    def is_among(self, names: str) -> bool:
+    def matches_any(self, names: str) -> bool:
         """Return whether this option is in a space-separated list of names, where `-c=KEY` matches `-c KEY=VALUE`."""
         setting = f"{self.option}={self.value.partition('=')[0].strip()}"
         return bool(self.option) and not {self.option, setting}.isdisjoint(names.split())
 
 
-def parse(table: Table, argv: Sequence[str]) -> list[Argument]:
+def parse_arguments(table: AgentDefinition, argv: Sequence[str]) -> list[CliArgument]:
     """Group each option with its values. Everything after `--` is positional."""
     head, tail = split_at_separator(argv)
-    parsed: list[Argument] = []
+    parsed: list[CliArgument] = []
     takes_value = False
     for arg in head:
         if _is_option(arg):
             option = arg.partition("=")[0] if arg.startswith("--") or table.options.long_short_options else arg[:2]
-            parsed.append(Argument(option, (arg,)))
+            parsed.append(CliArgument(option, (arg,)))
             takes_value = arg == option and option not in table.options.switches.split()
         elif takes_value:
             parsed[-1] = parsed[-1]._replace(words=(*parsed[-1].words, arg))
-            takes_value = parsed[-1].is_among(table.options.lists)
+            takes_value = parsed[-1].matches_any(table.options.lists)
         else:
-            parsed.append(Argument("", (arg,)))
-    return parsed + [Argument("", (arg,)) for arg in tail[1:]]
+            parsed.append(CliArgument("", (arg,)))
+    return parsed + [CliArgument("", (arg,)) for arg in tail[1:]]
 
 
-def split_at_separator(argv: Sequence[str]) -> tuple[Words, Words]:
+def split_at_separator(argv: Sequence[str]) -> tuple[Argv, Argv]:
     """Split the arguments at the first `--`, which stays at the start of the second part."""
     index = argv.index("--") if "--" in argv else len(argv)
     return tuple(argv[:index]), tuple(argv[index:])
 
 
-def repeatable(table: Table, argv: Sequence[str]) -> Words:
+def repeatable_arguments(table: AgentDefinition, argv: Sequence[str]) -> Argv:
     """Return the arguments to reuse on restart, dropping prompts and options that apply to one start only."""
     options = table.options
     once = f"{options.prompts} {options.selectors} {options.once} {options.batch}"
-    return _joined(
+    return _flatten_arguments(
         argument
-        for argument in parse(table, argv)
-        if (not argument.is_among(once) if argument.option else not options.takes_prompt)
+        for argument in parse_arguments(table, argv)
+        if (not argument.matches_any(once) if argument.option else not options.takes_prompt)
     )
 
 
-def without_mode(table: Table, argv: Sequence[str]) -> Words:
+def strip_permission_mode(table: AgentDefinition, argv: Sequence[str]) -> Argv:
     """Return the arguments without those that set the permission mode."""
     head, tail = split_at_separator(argv)
-    return (*_joined(argument for argument in parse(table, head) if not argument.is_among(table.options.modes)), *tail)
+    return (
+        *_flatten_arguments(
+            argument for argument in parse_arguments(table, head) if not argument.matches_any(table.options.modes)
+        ),
+        *tail,
+    )
 
 
-def has_any(table: Table, argv: Sequence[str], names: str) -> bool:
+def has_any_option(table: AgentDefinition, argv: Sequence[str], names: str) -> bool:
     """Return whether the arguments contain one of the named options, or begin with one of the named subcommands."""
-    parsed = parse(table, argv)
+    parsed = parse_arguments(table, argv)
     subcommand = next((argument.value for argument in parsed if not argument.option), "")
-    return subcommand in names.split() or any(argument.is_among(names) for argument in parsed)
+    return subcommand in names.split() or any(argument.matches_any(names) for argument in parsed)
 
 
-def agent_of_command(command: Sequence[str], tables: Mapping[str, Table]) -> Table | None:
+def detect_interactive_agent(command: Sequence[str], tables: Mapping[str, AgentDefinition]) -> AgentDefinition | None:
     """Return the agent that a command starts interactively, or None (as for `claude -p …` or `codex login`)."""
     program = command[0].rpartition("/")[2] if command else ""
     for table in tables.values():
         # A custom agent with start arguments may be a script, in which case its program is only the interpreter.
         if program and table.program.rpartition("/")[2] == program and (table.package or not table.start):
-            return None if has_any(table, command[1:], table.options.batch) else table
+            return None if has_any_option(table, command[1:], table.options.batch) else table
     return None
 
 
-def problem(table: Table, argv: Sequence[str], *, from_user: bool) -> str | None:
+def find_argument_error(table: AgentDefinition, argv: Sequence[str], *, from_user: bool) -> str | None:
     """Return an error message if an agent may not be started with these arguments, otherwise None.
 
     Only the user may prompt an agent. Other callers may not pass anything that could be read as a prompt, which
@@ -108,12 +113,12 @@ def problem(table: Table, argv: Sequence[str], *, from_user: bool) -> str | None
         return "an argument is not valid text"
     if sum(len(arg.encode()) + 1 for arg in argv) > MAX_BYTES:
         return f"the arguments are longer than {MAX_BYTES >> 10} KiB"
-    for argument in () if from_user else parse(table, argv):
-        first, shown = argument.words[0], visible(argument.words[0], 40)
+    for argument in () if from_user else parse_arguments(table, argv):
+        first, shown = argument.words[0], sanitize(argument.words[0], 40)
         is_cluster = not first.startswith("--") and first != argument.option
-        if not argument.option or is_cluster or argument.is_among(table.options.prompts):
+        if not argument.option or is_cluster or argument.matches_any(table.options.prompts):
             return f"'{shown}' could be a prompt, which only the user can give; use --task, which is sent as mail"
-        if len(argument.words) > 1 and not argument.is_among(" ".join((*_ALWAYS_VALUED, table.options.modes))):
+        if len(argument.words) > 1 and not argument.matches_any(" ".join((*_ALWAYS_VALUED, table.options.modes))):
             return f"the value after {shown} could be a prompt, which only the user can give; write --option=value"
     return None
 
@@ -123,5 +128,5 @@ def _is_option(arg: str) -> bool:
     return name.startswith("-") and name.lstrip("-")[:1].isalpha() and name.split() == [name]
 
 
-def _joined(arguments: Iterable[Argument]) -> Words:
+def _flatten_arguments(arguments: Iterable[CliArgument]) -> Argv:
     return tuple(arg for argument in arguments for arg in argument.words)

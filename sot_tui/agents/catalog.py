@@ -5,38 +5,38 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import claude, codex, copilot, gemini, opencode, pi, shell
-from sot_tui.agents.table import expanded
+from sot_tui.agents.definition import expand_home
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from sot_tui.agents.table import Table
+    from sot_tui.agents.definition import AgentDefinition
 
-SHIPPED: dict[str, Table] = {
+BUILT_IN: dict[str, AgentDefinition] = {
     module.TABLE.key: module.TABLE for module in (claude, codex, gemini, copilot, opencode, pi, shell)
 }
 
 DEFAULT, SHELL = claude.TABLE, shell.TABLE
 """The default agent, and the definition for a row without an agent."""
 
-HOOKED = {key: table for key, table in SHIPPED.items() if table.hooks}
+WITH_HOOKS = {key: table for key, table in BUILT_IN.items() if table.hooks}
 """The agents for which we install hooks."""
 
-IN_CONTRACT = (claude.TABLE, codex.TABLE)
+PROTOCOL_AGENTS = (claude.TABLE, codex.TABLE)
 """The agents that the protocol defines. Only they count when mail commands search a process's ancestors."""
 
 _SHELLS = frozenset({"sh", "ash", "bash", "csh", "dash", "elvish", "fish", "ksh", "mksh", "nu", "pwsh", "tcsh", "zsh"})
 INTERPRETERS = _SHELLS | {"bun", "node", "perl", "python", "ruby"}
 
 
-def table_of(key: str) -> Table:
+def get_definition(key: str) -> AgentDefinition:
     """Return an agent's built-in definition, ignoring user overrides. Custom agents get the shell's definition."""
-    return SHIPPED.get(key, SHELL)
+    return BUILT_IN.get(key, SHELL)
 
 
-def program_in(argv: Sequence[str]) -> str:
+def program_name_from_argv(argv: Sequence[str]) -> str:
     """Return the name of the program that a command line runs, or of the script if the program is an interpreter."""
     name = os.path.basename(argv[0]).removeprefix("-") if argv else ""
     if name.rstrip("0123456789.") in INTERPRETERS and "-c" not in argv[1:2]:
@@ -44,26 +44,26 @@ def program_in(argv: Sequence[str]) -> str:
     return name.removesuffix(".exe").removesuffix(".js")
 
 
-def is_prompt(argv: Sequence[str]) -> bool:
+def is_interactive_shell(argv: Sequence[str]) -> bool:
     """Return whether a command line starts an interactive shell."""
-    return program_in(argv) in _SHELLS and all(arg.startswith("-") for arg in argv[1:])
+    return program_name_from_argv(argv) in _SHELLS and all(arg.startswith("-") for arg in argv[1:])
 
 
-def running(program: str, tables: Mapping[str, Table] = SHIPPED) -> Table | None:
+def find_by_program(program: str, tables: Mapping[str, AgentDefinition] = BUILT_IN) -> AgentDefinition | None:
     """Return the definition of the agent with this program name, or None."""
     return next((table for table in tables.values() if program and os.path.basename(table.program) == program), None)
 
 
-def reporting(app: str) -> Table | None:
+def find_by_app_name(app: str) -> AgentDefinition | None:
     """Return the definition of the agent that uses this `app` name in its status reports, or None."""
-    return next((table for table in SHIPPED.values() if app and table.app == app), None)
+    return next((table for table in BUILT_IN.values() if app and table.app == app), None)
 
 
-def accounts(table: Table, environ: Mapping[str, str]) -> dict[str, str]:
+def list_accounts(table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:
     """Return the config folder of each additional account of an agent, by account name."""
     from sot_tui.comm.names import is_file_safe  # noqa: PLC0415  (capsules import this module but must not load comm)
 
-    folder = expanded(table.accounts, environ)
+    folder = expand_home(table.accounts, environ)
     try:
         folders = {name: f"{folder}/{name}" for name in sorted(os.listdir(folder))}
     except OSError:
@@ -73,11 +73,11 @@ def accounts(table: Table, environ: Mapping[str, str]) -> dict[str, str]:
     }
 
 
-def own_folder(environ: Mapping[str, str]) -> str:
+def custom_agents_folder(environ: Mapping[str, str]) -> str:
     """Return the folder that holds the user's custom agent definitions."""
     return f"{paths.config_folder(environ)}/agents"
 
 
-def is_known(key: str, environ: Mapping[str, str]) -> bool:
+def is_known_agent(key: str, environ: Mapping[str, str]) -> bool:
     """Return whether an agent is built in or has a definition file. The file is not read or validated."""
-    return key in SHIPPED or ("/" not in key and os.path.lexists(f"{own_folder(environ)}/{key}.toml"))
+    return key in BUILT_IN or ("/" not in key and os.path.lexists(f"{custom_agents_folder(environ)}/{key}.toml"))

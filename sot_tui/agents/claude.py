@@ -1,6 +1,6 @@
 """The definition of Claude Code, which reports its state to the terminal and also writes it to a per-session file."""
 
-from sot_tui.agents.table import DAY_S, NOTIFY, Entry, Options, Table
+from sot_tui.agents.definition import DAY_S, NOTIFY, AgentDefinition, CliOptions, HookSpec
 
 ASK_TOOL = "AskUserQuestion"
 """The tool that Claude Code calls to ask the user a question."""
@@ -8,7 +8,7 @@ ASK_TOOL = "AskUserQuestion"
 _FOOTER = r"─\n(?:[^─\n]*\n){0,5} *[⏸⏵]+ %s on\b[^─]*\Z"
 """The mode is shown below the input box, after the user's status line."""
 
-TABLE = Table(
+TABLE = AgentDefinition(
     key="claude",
     name="Claude Code",
     program="claude",
@@ -43,7 +43,7 @@ TABLE = Table(
         ("limit", r"limit to reset|(?:hit|reached) your .*limit"),
     ),
     package="@anthropic-ai/claude-code",
-    options=Options(
+    options=CliOptions(
         switches="--allow-account-switch --allow-dangerously-skip-permissions --ax-screen-reader --bare --brief "
         "--chrome -c --continue --dangerously-skip-permissions --disable-slash-commands --fork-session --ide "
         "--exclude-dynamic-system-prompt-sections --no-chrome --restricted --safe-mode --strict-mcp-config --tmux "
@@ -99,32 +99,32 @@ TABLE = Table(
     managed_hooks_off=(("allowManagedHooksOnly", True),),
     hooks_file="settings.json",
     hooks=(
-        Entry("SessionStart", "session-start", timeout_s=30),
-        Entry("UserPromptSubmit", "prompt"),
-        Entry("PreToolUse", "blocked", ASK_TOOL),
-        Entry("PreToolUse", "subagent", "Bash", timeout_s=5),
-        Entry("PermissionRequest", "ask", timeout_s=DAY_S),
-        Entry("PostToolUse", "after-tool"),
-        Entry("Stop", "stop-gently", timeout_s=30),
-        Entry("StopFailure", "failure"),
-        Entry("SessionStart", "watch"),
-        Entry("CwdChanged", "watch"),  # changing directory clears the watch list
-        Entry("PostToolUseFailure", "tool-failed"),
-        Entry("FileChanged", "bell", wakes=True),
-        Entry("Elicitation", "form"),
+        HookSpec("SessionStart", "session-start", timeout_s=30),
+        HookSpec("UserPromptSubmit", "prompt"),
+        HookSpec("PreToolUse", "blocked", ASK_TOOL),
+        HookSpec("PreToolUse", "subagent", "Bash", timeout_s=5),
+        HookSpec("PermissionRequest", "ask", timeout_s=DAY_S),
+        HookSpec("PostToolUse", "after-tool"),
+        HookSpec("Stop", "stop-gently", timeout_s=30),
+        HookSpec("StopFailure", "failure"),
+        HookSpec("SessionStart", "watch"),
+        HookSpec("CwdChanged", "watch"),  # changing directory clears the watch list
+        HookSpec("PostToolUseFailure", "tool-failed"),
+        HookSpec("FileChanged", "bell", wakes=True),
+        HookSpec("Elicitation", "form"),
     ),
     optional_hooks=("form",),
     # No SubagentStop hook, because sub-agents send no notifications.
     push_hooks=(
-        Entry("Stop", "stop-gently --notify", timeout_s=90),
-        Entry(
+        HookSpec("Stop", "stop-gently --notify", timeout_s=90),
+        HookSpec(
             "Notification",
             "--harness claude-code",
             "permission_prompt|agent_needs_input|elicitation_dialog|elicitation_url_dialog",
             timeout_s=90,
             verb=NOTIFY,
         ),
-        Entry("SessionEnd", "--harness claude-code", verb=NOTIFY),
+        HookSpec("SessionEnd", "--harness claude-code", verb=NOTIFY),
     ),
     newer_hooks=(
         ("ask", ""),

@@ -1,6 +1,6 @@
 """The definition of Codex, which reports its state to the terminal without text and picks its own conversation ids."""
 
-from sot_tui.agents.table import DAY_S, Entry, Options, Table
+from sot_tui.agents.definition import DAY_S, AgentDefinition, CliOptions, HookSpec
 
 SERVER, SHARED, _UNIX = "app-server", "--managed-daemon", "unix://"
 """The arguments that start a Codex server, and that mark the server shared by ordinary sessions."""
@@ -17,7 +17,7 @@ PLAN_QUESTION = "Implement this plan?"
 SANDBOX_STEP = "sot-tui hooks install --sandbox"
 """The command that lets the messaging commands run outside Codex's sandbox."""
 
-TABLE = Table(
+TABLE = AgentDefinition(
     key="codex",
     name="Codex",
     program="codex",
@@ -41,7 +41,7 @@ TABLE = Table(
         ("plan", r"\AImplement this plan\?"),
     ),
     package="@openai/codex",
-    options=Options(
+    options=CliOptions(
         switches="--all --approve-for-me --cloud --dangerously-bypass-approvals-and-sandbox --full-auto --last "
         "--dangerously-bypass-hook-trust --include-non-interactive --no-alt-screen --no-daemon --oss --search "
         "--strict-config --worktree --yolo",
@@ -65,11 +65,11 @@ TABLE = Table(
     managed_hooks_off=(("allow_managed_hooks_only", True),),
     hooks_file="hooks.json",
     hooks=(
-        Entry("UserPromptSubmit", "prompt --agent codex"),
-        Entry("PermissionRequest", "ask --agent codex", timeout_s=DAY_S),
-        Entry("PostToolUse", "after-tool --agent codex"),
-        Entry("Stop", "stop-gently --agent codex", timeout_s=30),
-        Entry("Interrupt", "interrupt --agent codex", timeout_s=3),
+        HookSpec("UserPromptSubmit", "prompt --agent codex"),
+        HookSpec("PermissionRequest", "ask --agent codex", timeout_s=DAY_S),
+        HookSpec("PostToolUse", "after-tool --agent codex"),
+        HookSpec("Stop", "stop-gently --agent codex", timeout_s=30),
+        HookSpec("Interrupt", "interrupt --agent codex", timeout_s=3),
     ),
     newer_hooks=(
         ("interrupt --agent codex", ""),
@@ -87,6 +87,6 @@ TABLE = Table(
 )
 
 
-def own_socket(argv: list[str] | tuple[str, ...]) -> str:
+def socket_from_argv(argv: list[str] | tuple[str, ...]) -> str:
     """Return the Unix socket named in a Codex server or client command line. The shared server has none."""
     return next((arg.removeprefix(_UNIX) for arg in argv if arg.startswith(f"{_UNIX}/")), "")

@@ -17,8 +17,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.agents.table import Table
-    from sot_tui.comm.home import Home
+    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.comm.home import CommHome
 
 FILE = "conversation"
 _ARGUMENTS = f"{FILE}-arguments"
@@ -27,7 +27,7 @@ _HEAD_BYTES = 1 << 17
 """A transcript's working directory and first prompt are expected within this many bytes of its start."""
 
 
-class Past(NamedTuple):
+class PastConversation(NamedTuple):
     """An existing conversation that a new row should resume or fork."""
 
     id: str
@@ -36,12 +36,12 @@ class Past(NamedTuple):
     fork: bool = False
 
 
-def is_id(text: str) -> bool:
+def is_valid_id(text: str) -> bool:
     """Return whether a string is a conversation id that is safe to use as an argument and in a glob."""
     return re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,79}", text) is not None
 
 
-def of_row(home: Home, row_folder: str, agent: str) -> str | None:
+def read_conversation_id(home: CommHome, row_folder: str, agent: str) -> str | None:
     """Read a row's conversation id. Raises OSError.
 
     Returns "" if the row has no conversation yet, and None if no id was ever stored.
@@ -50,28 +50,28 @@ def of_row(home: Home, row_folder: str, agent: str) -> str | None:
         stored_id = home.disk.read_up_to(f"{row_folder}/{FILE}.{agent}", 1024).decode("ascii", "replace").strip()
     except FileNotFoundError:
         return None
-    return stored_id if is_id(stored_id) else ""
+    return stored_id if is_valid_id(stored_id) else ""
 
 
-def keep(home: Home, row_folder: str, agent: str, conversation: str) -> None:
+def store_conversation_id(home: CommHome, row_folder: str, agent: str, conversation: str) -> None:
     """Store a row's conversation id, and associate the run's extra arguments with it. Raises OSError."""
-    if of_row(home, row_folder, agent) != conversation:
-        _write(home, row_folder, f"{FILE}.{agent}", f"{conversation}\n")
+    if read_conversation_id(home, row_folder, agent) != conversation:
+        _write_row_file(home, row_folder, f"{FILE}.{agent}", f"{conversation}\n")
         with suppress(FileNotFoundError):
             current = home.disk.read_up_to(f"{row_folder}/{_ARGUMENTS}.{agent}", _HEAD_BYTES)
             if conversation:
-                _write(home, row_folder, f"{_ARGUMENTS}.{agent}.{conversation}", os.fsdecode(current))
+                _write_row_file(home, row_folder, f"{_ARGUMENTS}.{agent}.{conversation}", os.fsdecode(current))
 
 
-def keep_arguments(home: Home, row_folder: str, agent: str, conversation: str, argv: Sequence[str]) -> None:
+def store_arguments(home: CommHome, row_folder: str, agent: str, conversation: str, argv: Sequence[str]) -> None:
     """Store a run's extra arguments for its current conversation and any later ones in that run. Raises OSError."""
     name = f"{_ARGUMENTS}.{agent}"
     if argv or os.path.lexists(f"{row_folder}/{name}"):
         for file in (name, f"{name}.{conversation}")[: 1 + bool(conversation)]:
-            _write(home, row_folder, file, "".join(f"{arg}\0" for arg in argv))
+            _write_row_file(home, row_folder, file, "".join(f"{arg}\0" for arg in argv))
 
 
-def arguments_of(home: Home, rows_folder: str, agent: str, conversation: str) -> tuple[str, ...]:
+def read_last_arguments(home: CommHome, rows_folder: str, agent: str, conversation: str) -> tuple[str, ...]:
     """Return the extra arguments with which a conversation last ran in any row, even a removed one; raises OSError."""
     from glob import escape, glob  # noqa: PLC0415  (slow to import, and hooks do not need it)
 
@@ -80,7 +80,7 @@ def arguments_of(home: Home, rows_folder: str, agent: str, conversation: str) ->
     return tuple(os.fsdecode(data).split("\0")[:-1])
 
 
-def folder_of_row(home: Home, row_folder: str, agent: str) -> str:
+def read_config_folder(home: CommHome, row_folder: str, agent: str) -> str:
     """Read the config folder that a row's agent was seen to use, or "" if none is stored. Raises OSError."""
     try:
         return os.fsdecode(home.disk.read_up_to(f"{row_folder}/{FILE}-folder.{agent}", 8192)).replace("\0", "")
@@ -88,22 +88,22 @@ def folder_of_row(home: Home, row_folder: str, agent: str) -> str:
         return ""
 
 
-def _write(home: Home, row_folder: str, name: str, text: str) -> None:
+def _write_row_file(home: CommHome, row_folder: str, name: str, text: str) -> None:
     paths.make_folder(home.disk, row_folder)
-    temp_path = f"{row_folder}/.{FILE}.{home.procs.pid()}.{home.procs.serial()}"
+    temp_path = f"{row_folder}/.{FILE}.{home.procs.pid()}.{home.procs.next_serial()}"
     home.disk.replace(temp_path, f"{row_folder}/{name}", os.fsencode(text))
 
 
-def follow(home: Home, row_folder: str, agent: str, reported: str, folder: str = "") -> None:
+def record_reported_conversation(home: CommHome, row_folder: str, agent: str, reported: str, folder: str = "") -> None:
     """Store the conversation id that a row's agent reported. Errors are ignored, since the next report retries."""
-    if is_id(reported) and os.path.isdir(row_folder):
+    if is_valid_id(reported) and os.path.isdir(row_folder):
         with suppress(OSError):
-            keep(home, row_folder, agent, reported)
-            if folder and folder != folder_of_row(home, row_folder, agent):
-                _write(home, row_folder, f"{FILE}-folder.{agent}", folder)
+            store_conversation_id(home, row_folder, agent, reported)
+            if folder and folder != read_config_folder(home, row_folder, agent):
+                _write_row_file(home, row_folder, f"{FILE}-folder.{agent}", folder)
 
 
-def files_of(table: Table, folder: str, conversation: str) -> list[str]:
+def find_transcript_files(table: AgentDefinition, folder: str, conversation: str) -> list[str]:
     """Return the paths of a conversation's transcript files."""
     from glob import escape, glob  # noqa: PLC0415  (slow to import, and hooks do not need it)
 
@@ -111,7 +111,7 @@ def files_of(table: Table, folder: str, conversation: str) -> list[str]:
     return glob(os.path.join(escape(folder), pattern))
 
 
-def can_resume(table: Table, folder: str, conversation: str) -> bool:
+def can_resume(table: AgentDefinition, folder: str, conversation: str) -> bool:
     """Return whether a conversation can be resumed. Agents exit immediately if asked to resume an empty one."""
     if not (table.resume and conversation):
         return False
@@ -121,21 +121,21 @@ def can_resume(table: Table, folder: str, conversation: str) -> bool:
         pass
     except OSError:
         return True  # an unreadable folder may still contain it
-    return not table.conversation or bool(files_of(table, folder, conversation))
+    return not table.conversation or bool(find_transcript_files(table, folder, conversation))
 
 
-def point_at(table: Table, environ: dict[str, str], folder: str) -> None:
+def set_config_folder(table: AgentDefinition, environ: dict[str, str], folder: str) -> None:
     """Update `environ` so that the agent uses `folder` as its config folder.
 
     The default folder is never set explicitly, because that would change where Claude Code looks for its login.
     """
-    if table.folder_variable and os.path.realpath(table.folder_in(environ)) != os.path.realpath(folder):
+    if table.folder_variable and os.path.realpath(table.config_folder(environ)) != os.path.realpath(folder):
         environ.pop(table.folder_variable, None)
-        if os.path.realpath(table.folder_in(environ)) != os.path.realpath(folder):
+        if os.path.realpath(table.config_folder(environ)) != os.path.realpath(folder):
             environ[table.folder_variable] = folder
 
 
-def of_older_row(table: Table, folder: str, root: str, created: float) -> str:
+def find_legacy_conversation(table: AgentDefinition, folder: str, root: str, created: float) -> str:
     """Find the conversation of a row in stored format 1, which recorded no id. Returns "" if there is none.
 
     It is the newest conversation in the row's directory that was written after the row was created and began with that
@@ -143,7 +143,7 @@ def of_older_row(table: Table, folder: str, root: str, created: float) -> str:
     """
     cwd_fields = [f'"cwd":{jsonline.encode(path).rstrip()}'.encode() for path in (root, os.path.realpath(root))]
     candidates = []
-    for path in files_of(table, folder, "*") if table.conversation else ():
+    for path in find_transcript_files(table, folder, "*") if table.conversation else ():
         match = re.search(r"([0-9a-f-]{36})\.jsonl$", path)
         with suppress(OSError):
             if match and os.path.isfile(path) and (written := os.stat(path).st_mtime) >= created:

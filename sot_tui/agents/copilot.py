@@ -1,8 +1,8 @@
 """The definition of GitHub Copilot CLI, which logs each session's events and reports progress to known terminals."""
 
-from sot_tui.agents.table import DAY_S, Entry, Options, Table
+from sot_tui.agents.definition import DAY_S, AgentDefinition, CliOptions, HookSpec
 
-TABLE = Table(
+TABLE = AgentDefinition(
     key="copilot",
     name="Copilot CLI",
     program="copilot",
@@ -14,7 +14,7 @@ TABLE = Table(
     progress=(("working", "[13]"), ("idle", "0")),
     headings=(("trust", r"\AConfirm folder trust"),),
     package="@github/copilot",
-    options=Options(
+    options=CliOptions(
         lists="--allow-tool --deny-tool --available-tools --excluded-tools --secret-env-vars --allow-url --deny-url",
         prompts="-i --interactive -p --prompt --attachment",
         selectors="-r --resume --continue --session-id --connect",
@@ -29,8 +29,8 @@ TABLE = Table(
     hooks_off=(("disableAllHooks", True),),
     hooks_file="hooks/sot-tui.json",
     hooks=(
-        Entry("permissionRequest", "ask --agent copilot", timeout_s=DAY_S),
-        Entry("postToolUse", "mail --agent copilot"),
+        HookSpec("permissionRequest", "ask --agent copilot", timeout_s=DAY_S),
+        HookSpec("postToolUse", "mail --agent copilot"),
     ),
     newer_hooks=(("ask --agent copilot", ""), ("mail --agent copilot", "")),
     extension="extensions/sot-tui/extension.mjs",

@@ -10,8 +10,8 @@ from __future__ import annotations
 import re
 
 from sot_tui.agents import catalog
+from sot_tui.agents.definition import AgentDefinition
 from sot_tui.agents.report import STATES
-from sot_tui.agents.table import Table
 from sot_tui.base import config
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -21,80 +21,82 @@ if TYPE_CHECKING:
 
     from sot_tui.base.disk import Disk
 
-KEYS = Table._fields[Table._fields.index("name") : Table._fields.index("app")]
+KEYS = AgentDefinition._fields[AgentDefinition._fields.index("name") : AgentDefinition._fields.index("app")]
 """The fields that a file may set."""
 
 _LISTS = frozenset({"search", "start", "new", "resume", "fork"})
 _PATTERNS = frozenset({"titles", "progress", "screen"})
-_TAKEN = frozenset({catalog.SHELL.key, catalog.SHELL.name, "command"})
+_RESERVED_NAMES = frozenset({catalog.SHELL.key, catalog.SHELL.name, "command"})
 
 
-class Known(NamedTuple):
+class LoadedAgents(NamedTuple):
     """All agent definitions, and the error for each rejected file, both by agent key."""
 
-    tables: Mapping[str, Table] = catalog.SHIPPED
-    faults: Mapping[str, str] = {}
+    tables: Mapping[str, AgentDefinition] = catalog.BUILT_IN
+    errors: Mapping[str, str] = {}
 
 
-def read(disk: Disk, environ: Mapping[str, str]) -> Known:
+def load_agents(disk: Disk, environ: Mapping[str, str]) -> LoadedAgents:
     """Load the built-in agent definitions, merged with the user's definition files."""
-    folder = catalog.own_folder(environ)
+    folder = catalog.custom_agents_folder(environ)
     try:
         names = sorted(name for name in disk.listdir(folder) if name.endswith(".toml") and not name.startswith("."))
     except FileNotFoundError:
-        return Known()
+        return LoadedAgents()
     except OSError as error:
-        return Known(faults={"": f"{folder} could not be read: {error.strerror}"})
-    tables, errors = dict(catalog.SHIPPED), {}
+        return LoadedAgents(errors={"": f"{folder} could not be read: {error.strerror}"})
+    tables, errors = dict(catalog.BUILT_IN), {}
     for name in names:
         key, path = name.removesuffix(".toml"), f"{folder}/{name}"
         fields, read_error = config.read_toml(path, disk)
-        fields = fields and config.respelled(fields, KEYS)
+        fields = fields and config.normalize_keys(fields, KEYS)
         problem = (
             f"{path}: {read_error or 'it is a link that leads nowhere'}"
             if fields is None
-            else _fault(disk, path, key, fields)
+            else _find_file_error(disk, path, key, fields)
         )
         if fields is None or problem:
             errors[key] = problem
         else:
-            table = tables.get(key) or Table(key, key, key, joins_as=key)
-            tables[key] = table._replace(**{field: _frozen(value) for field, value in fields.items()})
-    return Known(tables, errors)
+            table = tables.get(key) or AgentDefinition(key, key, key, joins_as=key)
+            tables[key] = table._replace(**{field: _freeze_value(value) for field, value in fields.items()})
+    return LoadedAgents(tables, errors)
 
 
-def _fault(disk: Disk, path: str, key: str, fields: dict[str, Any]) -> str:
-    if key in _TAKEN:
+def _find_file_error(disk: Disk, path: str, key: str, fields: dict[str, Any]) -> str:
+    if key in _RESERVED_NAMES:
         return f"{path}: the name {key} is taken; rename the file"
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,23}", key):
         return f"{path}: an agent's name has up to 24 letters, digits, dots, dashes and underscores; rename the file"
-    if unknown := config.unknown_keys(path, fields, KEYS, lambda name: config.line_of(path, disk, name)):
+    if unknown := config.unknown_key_warnings(
+        path, fields, KEYS, lambda name: config.format_key_location(path, disk, name)
+    ):
         return unknown[0]
     for field, value in fields.items():
-        if error := _unfit(field, value):
-            return f"{path}: {field} {error}{config.line_of(path, disk, field)}"
+        if error := _find_value_error(field, value):
+            return f"{path}: {field} {error}{config.format_key_location(path, disk, field)}"
     return ""
 
 
-def _unfit(field: str, value: Any) -> str:
+def _find_value_error(field: str, value: Any) -> str:
     """Return an error to print after the field's name, or "" if the value is valid."""
     if field in _LISTS:
-        is_valid = isinstance(value, list) and all(map(_is_text, value))
+        is_valid = isinstance(value, list) and all(map(_is_valid_string, value))
         return "" if is_valid else 'must be a list of strings, like ["--model", "small"]'
     if field not in {*_PATTERNS, "environment"}:
-        if not _is_text(value):
+        if not _is_valid_string(value):
             return "must be a string"
         return "must not be empty" if field in {"name", "program"} and not value.strip() else ""
-    if not isinstance(value, dict) or not all(map(_is_text, value.values())):
+    if not isinstance(value, dict) or not all(map(_is_valid_string, value.values())):
         return f"must be a table of strings, below a line [{field}]"
     if field in _PATTERNS:
-        return next((error for state, pattern in value.items() if (error := _no_meaning(state, pattern))), "")
-    return next((f"cannot set {config.quoted(name)}" for name in value if not name.isidentifier()), "")
+        return next((error for state, pattern in value.items() if (error := _find_pattern_error(state, pattern))), "")
+    return next((f"cannot set {config.quote_and_truncate(name)}" for name in value if not name.isidentifier()), "")
 
 
-def _no_meaning(state: str, pattern: str) -> str:
+def _find_pattern_error(state: str, pattern: str) -> str:
     if state not in STATES:
-        return f"names the state {config.quoted(state)}; the states are {', '.join(STATES)}"
+        return f"names the state {config.quote_and_truncate(state)}; the states are {', '.join(STATES)}"
     try:
         re.compile(pattern)
     except (re.error, ValueError, OverflowError, RecursionError) as error:
@@ -104,11 +106,11 @@ def _no_meaning(state: str, pattern: str) -> str:
     return ""
 
 
-def _is_text(value: object) -> bool:
+def _is_valid_string(value: object) -> bool:
     return isinstance(value, str) and "\0" not in value
 
 
-def _frozen(value: Any) -> Any:
+def _freeze_value(value: Any) -> Any:
     if isinstance(value, dict):
         return tuple(value.items())
     return tuple(value) if isinstance(value, list) else value

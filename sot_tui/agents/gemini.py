@@ -1,11 +1,11 @@
 """The definition of Gemini CLI, which reports its state only in the window title."""
 
-from sot_tui.agents.table import Entry, Options, Table
+from sot_tui.agents.definition import AgentDefinition, CliOptions, HookSpec
 
 _FOOTER = r"^ *%s.*\n[▄╭─].*\n[ │]*[>*] [^▄╭]*\Z"
 """The mode is shown just above the input box."""
 
-TABLE = Table(
+TABLE = AgentDefinition(
     key="gemini",
     name="Gemini CLI",
     program="gemini",
@@ -16,7 +16,7 @@ TABLE = Table(
     titles=(("blocked", r"^✋ +Action Required"), ("working", r"^[✦⏲] "), ("idle", r"^◇ +Ready")),
     headings=(("question", r"\AAnswer Questions"),),
     package="@google/gemini-cli",
-    options=Options(
+    options=CliOptions(
         switches="-d --debug --skip-trust -s --sandbox -y --yolo --screen-reader --raw-output --accept-raw-output-risk",
         prompts="-p --prompt -i --prompt-interactive --promptInteractive --query",
         selectors="-r --resume --session-id --session-file",
@@ -40,7 +40,7 @@ TABLE = Table(
     managed_settings=("/etc/gemini-cli/settings.json",),
     hooks_off=(("hooksConfig.enabled", False),),
     hooks_file="settings.json",
-    hooks=(Entry("BeforeAgent", "mail --agent gemini"),),
+    hooks=(HookSpec("BeforeAgent", "mail --agent gemini"),),
     newer_hooks=(("mail --agent gemini", ""),),
     timeouts_per_second=1000,
     doors="can be answered if started from sot-tui; gets messages at its next turn",

@@ -6,7 +6,7 @@ from sot_tui.agents import catalog, claude, codex, copilot, gemini, opencode, pi
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from sot_tui.agents.table import Pairs
+    from sot_tui.agents.definition import Pairs
 
 BORDERED, OPEN, BARRED = "bordered", "open", "barred"
 """The box is between two horizontal borders, has only a prompt symbol, or is next to a vertical bar."""
@@ -15,7 +15,7 @@ ESC, ERROR = "esc", "error"
 """The ways a turn can end early."""
 
 
-class BoxStyle(NamedTuple):
+class InputBoxStyle(NamedTuple):
     """The regexes and rules for recognising one agent's input box and typing into it."""
 
     shape: str
@@ -59,13 +59,13 @@ _SHELL, _VIM = "its input box is in shell mode", "its input box is in vim's norm
 _VIM_MODES = (_VIM, r"-- (?:NORMAL|VISUAL|REPLACE)\b")
 
 
-def _last(entry: str, later: str) -> str:
+def _last_entry_pattern(entry: str, later: str) -> str:
     """Return a pattern for a line that starts with `entry`, when no line below it starts with `later`."""
     return rf"(?m)^(?:{entry}).*(?:\n(?!{later}).*)*\Z"
 
 
 STYLES = {
-    claude.TABLE.key: BoxStyle(
+    claude.TABLE.key: InputBoxStyle(
         BORDERED,
         mark="❯\u00a0",
         shell_mark="!\u00a0",
@@ -77,9 +77,12 @@ STYLES = {
         modes=(_VIM_MODES, ("it shows a sub-agent", r"(?m)^Message @\S|^[ ❯]+◯ main")),
         before_bang=" ",
         piece=r"[^\n]{1,350}\n?|\n",
-        stops=((ESC, _last(r".{0,6}Interrupted ·", "[●❯]")), (ERROR, _last(r".{0,6}API Error", "[●❯]"))),
+        stops=(
+            (ESC, _last_entry_pattern(r".{0,6}Interrupted ·", "[●❯]")),
+            (ERROR, _last_entry_pattern(r".{0,6}API Error", "[●❯]")),
+        ),
     ),
-    codex.TABLE.key: BoxStyle(
+    codex.TABLE.key: InputBoxStyle(
         OPEN,
         mark="[›»](?: |$)",
         margin="  |$",
@@ -88,9 +91,12 @@ STYLES = {
         busy_above=r"\ds • esc to interrupt\)",
         modes=((_VIM, r"\b(?:NORMAL|REPLACE)\b|Vim: (?:Normal|Replace)"),),
         before_bang=" ",
-        stops=((ESC, _last("■ Conversation interrupted", "[•›■]")), (ERROR, _last("■ ", "[•›]"))),
+        stops=(
+            (ESC, _last_entry_pattern("■ Conversation interrupted", "[•›■]")),
+            (ERROR, _last_entry_pattern("■ ", "[•›]")),
+        ),
     ),
-    gemini.TABLE.key: BoxStyle(
+    gemini.TABLE.key: InputBoxStyle(
         BORDERED,
         mark=r" [>*](?: |$)",
         shell_mark=r" !(?: |$)",
@@ -100,9 +106,12 @@ STYLES = {
         modes=((_VIM, r"\[NORMAL\]|Press 'i' for"),),
         menu_for="/.+",
         menu_entry=r" {1,3}([a-z][\w:.-]*)(?:  |$| \[)",
-        stops=((ESC, _last("ℹ Request cancelled", "✦| [>*] ")), (ERROR, _last("✕ |ℹ This request failed", "✦| [>*] "))),
+        stops=(
+            (ESC, _last_entry_pattern("ℹ Request cancelled", "✦| [>*] ")),
+            (ERROR, _last_entry_pattern("✕ |ℹ This request failed", "✦| [>*] ")),
+        ),
     ),
-    copilot.TABLE.key: BoxStyle(
+    copilot.TABLE.key: InputBoxStyle(
         BORDERED,
         mark="[┃❯](?: |$)",
         margin="┃? *",
@@ -111,9 +120,12 @@ STYLES = {
         busy=r"(?m)^ (?:-- \w+ -- · )?[●◉◎○∙] \w",
         modes=(_VIM_MODES, (_SHELL, r"(?m)^Execute shell command|(?:^ |· )Shell\b")),
         before_bang=None,
-        stops=((ESC, _last(" ● Operation (?:cancelled|aborted)", " +[●❯] ")), (ERROR, _last(" ✗ ", " +[●❯] "))),
+        stops=(
+            (ESC, _last_entry_pattern(" ● Operation (?:cancelled|aborted)", " +[●❯] ")),
+            (ERROR, _last_entry_pattern(" ✗ ", " +[●❯] ")),
+        ),
     ),
-    opencode.TABLE.key: BoxStyle(
+    opencode.TABLE.key: InputBoxStyle(
         BARRED,
         hint=r"Ask anything(?:…|\.\.\.)",
         collapsed=r"\[(?:Pasted~\d+lines|Image\d+|PDF\d+)\]",
@@ -125,12 +137,12 @@ STYLES = {
         aliases=(("clear", "new"), ("quit", "exit"), ("summarize", "compact")),
         stops=(
             (ESC, r"·\s+interrupted\Z"),
-            (ERROR, _last(" +Error: ", " *┃| +Error: ")),
+            (ERROR, _last_entry_pattern(" +Error: ", " *┃| +Error: ")),
             (ERROR, r"┃\n +▣ .*(?:\n(?! *┃).*)?\Z"),  # 1.x draws errors next to a bar, in place of the answer
             (ESC, r"▣ (?![^▣]*·\s+\d+(?:\.\d+)?(?:ms|s|m|h)\b)[^▣┃]*\Z"),  # and no duration after a refusal
         ),
     ),
-    pi.TABLE.key: BoxStyle(
+    pi.TABLE.key: InputBoxStyle(
         BORDERED,
         collapsed=r"\[paste#\d+[^\]]*\]",
         busy=r"─ [\u2801-\u28ff] \w",
@@ -140,7 +152,7 @@ STYLES = {
 }
 
 
-def style_of(agent: str, program: str = "") -> BoxStyle | None:
+def get_input_box_style(agent: str, program: str = "") -> InputBoxStyle | None:
     """Return an agent's input box style. A custom agent gets the style of the built-in program that it runs, if any."""
-    running = catalog.running(program)
+    running = catalog.find_by_program(program)
     return STYLES.get(agent) or (STYLES.get(running.key) if running else None)

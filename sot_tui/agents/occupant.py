@@ -5,7 +5,7 @@ from __future__ import annotations
 from sot_tui.base.light_typing import NamedTuple
 
 
-class Occupant(NamedTuple):
+class FolderOccupant(NamedTuple):
     """An agent or shell that works in a folder, and whether it is busy."""
 
     name: str

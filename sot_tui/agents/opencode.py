@@ -1,8 +1,8 @@
 """The definition of opencode. Version 2 reports its state; for version 1 it is read from hints below the input box."""
 
-from sot_tui.agents.table import Options, Table
+from sot_tui.agents.definition import AgentDefinition, CliOptions
 
-TABLE = Table(
+TABLE = AgentDefinition(
     key="opencode",
     name="opencode",
     program="opencode",
@@ -16,7 +16,7 @@ TABLE = Table(
     telltales=("OPENCODE", "OPENCODE_PID"),
     package="@opencode/cli",
     older_packages=("opencode-ai",),
-    options=Options(
+    options=CliOptions(
         switches="--standalone --auto -c --continue --fork --print-logs --pure --mdns --mini --no-replay",
         selectors="-c --continue -s --session --fork",
         modes="--agent",

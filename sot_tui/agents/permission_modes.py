@@ -17,81 +17,81 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.agents.table import Table, Words
+    from sot_tui.agents.definition import AgentDefinition, Argv
     from sot_tui.base.disk import Disk
 
 FOOTER_LINES = 12
 """The mode is looked for in this many non-empty lines at the bottom of the screen."""
 
 
-class _Seen(NamedTuple):
+class _ObservedMode(NamedTuple):
     mode: str
     at: float
 
 
-def on_screen(table: Table, lines: Sequence[str]) -> str | None:
+def read_mode_from_screen(table: AgentDefinition, lines: Sequence[str]) -> str | None:
     """Return the permission mode shown in an agent's footer, or None."""
     footer = "\n".join([line for line in lines if line][-FOOTER_LINES:])
     return next((mode for mode, pattern in table.modes if re.search(pattern, footer, re.MULTILINE)), None)
 
 
-def note(disk: Disk, row_folder: str, table: Table, mode: str) -> None:
+def store_mode(disk: Disk, row_folder: str, table: AgentDefinition, mode: str) -> None:
     """Store the permission mode that a row's agent shows. Raises OSError."""
-    path = _path(row_folder, table)
+    path = _mode_file_path(row_folder, table)
     disk.replace(f"{path}.draft", path, f"{mode}\n".encode())
 
 
-def last(disk: Disk, table: Table, transcripts: Sequence[str], row_folder: str = "") -> str | None:
+def find_last_mode(disk: Disk, table: AgentDefinition, transcripts: Sequence[str], row_folder: str = "") -> str | None:
     """Return the last permission mode from the screen or the transcript. If unsure which is newer, use the stricter."""
     order = [mode for mode, _ in table.modes]
-    shown = _noted(disk, _path(row_folder, table)) if row_folder else None
-    recorded = _recorded(table, transcripts[0]) if transcripts and table.mode_key else None
+    shown = _read_stored_mode(disk, _mode_file_path(row_folder, table)) if row_folder else None
+    recorded = _read_transcript_mode(table, transcripts[0]) if transcripts and table.mode_key else None
     if shown and recorded and shown.at > recorded.at:
         recorded = None
     return min((seen.mode for seen in (shown, recorded) if seen and seen.mode in order), key=order.index, default=None)
 
 
-def restored(table: Table, argv: Sequence[str], mode: str | None) -> Words:
+def arguments_for_resume(table: AgentDefinition, argv: Sequence[str], mode: str | None) -> Argv:
     """Return the arguments that resume a conversation in its last permission mode.
 
     The mode that skips all checks is restored only if the arguments allow it, so no file or screen text can enable it.
     """
-    others = arguments.without_mode(table, argv)
+    others = arguments.strip_permission_mode(table, argv)
     if not table.modes:
         return others
     if mode is None:
         return tuple(argv)
-    parsed, unchecked = arguments.parse(table, argv), table.modes[-1][0]
-    requests_unchecked = any(argument.is_among(table.options.unchecked) for argument in parsed)
+    parsed, unchecked = arguments.parse_arguments(table, argv), table.modes[-1][0]
+    requests_unchecked = any(argument.matches_any(table.options.unchecked) for argument in parsed)
     if (
         mode == unchecked
         and not requests_unchecked
-        and not any(argument.is_among(table.allow_unchecked) for argument in parsed)
+        and not any(argument.matches_any(table.allow_unchecked) for argument in parsed)
     ):
         return others
     keep_allowed = (table.allow_unchecked,) if requests_unchecked and table.allow_unchecked else ()
     return (*others, *keep_allowed, table.options.modes.split()[0], mode)
 
 
-def _path(row_folder: str, table: Table) -> str:
+def _mode_file_path(row_folder: str, table: AgentDefinition) -> str:
     return f"{row_folder}/conversation-mode.{table.key}"
 
 
-def _noted(disk: Disk, path: str) -> _Seen | None:
+def _read_stored_mode(disk: Disk, path: str) -> _ObservedMode | None:
     with suppress(OSError):
-        return _Seen(disk.read_up_to(path, 64).decode("ascii", "replace").strip(), disk.stat(path).st_mtime)
+        return _ObservedMode(disk.read_up_to(path, 64).decode("ascii", "replace").strip(), disk.stat(path).st_mtime)
     return None
 
 
-def _recorded(table: Table, path: str) -> _Seen | None:
+def _read_transcript_mode(table: AgentDefinition, path: str) -> _ObservedMode | None:
     """Return the last permission mode recorded in a transcript, with the file's modification time."""
     import mmap  # noqa: PLC0415  (capsules do not read transcripts)
 
-    from sot_tui.agents.sessions.session import newest_with, text  # noqa: PLC0415  (as above)
+    from sot_tui.agents.sessions.session import get_text, records_containing  # noqa: PLC0415  (as above)
 
     with suppress(OSError, ValueError), open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
         with mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
-            records = newest_with(data, f'"{table.mode_key}"'.encode())  # type: ignore[arg-type]  # it acts as bytes
-            mode = next(filter(None, (text(record, table.mode_key) for record in records)), "")
-        return _Seen(mode, os.fstat(file.fileno()).st_mtime) if mode else None
+            records = records_containing(data, f'"{table.mode_key}"'.encode())  # type: ignore[arg-type]  # it acts as bytes
+            mode = next(filter(None, (get_text(record, table.mode_key) for record in records)), "")
+        return _ObservedMode(mode, os.fstat(file.fileno()).st_mtime) if mode else None
     return None

@@ -1,8 +1,8 @@
 """The definition of pi. Version 1 reports its state; for older ones it is read from the spinner above the input box."""
 
-from sot_tui.agents.table import Options, Table
+from sot_tui.agents.definition import AgentDefinition, CliOptions
 
-TABLE = Table(
+TABLE = AgentDefinition(
     key="pi",
     name="pi",
     program="pi",
@@ -16,7 +16,7 @@ TABLE = Table(
     telltales=("PI_CODING_AGENT",),
     package="@earendil-works/pi-coding-agent",
     older_packages=("@mariozechner/pi-coding-agent",),
-    options=Options(
+    options=CliOptions(
         switches="-c --continue -r --resume --no-session --no-tools -nt --no-builtin-tools -nbt --no-extensions -ne "
         "--no-mcp --no-skills -ns --no-prompt-templates -np --no-themes --no-context-files -nc --verbose --approve -a "
         "--no-approve -na --offline",

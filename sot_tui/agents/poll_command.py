@@ -14,47 +14,47 @@ SCRIPT = "comm-poll.sh"
 BY_NAME = (f"{program.NAME} poll", SCRIPT)
 
 
-def by_path(environ: Mapping[str, str]) -> str:
+def absolute_poll_command(environ: Mapping[str, str]) -> str:
     """Return the poll command with the program's full path, so that it does not depend on PATH."""
-    return f"{program.shell_word(program.lasting_path(environ))} poll"
+    return f"{program.shell_quote(program.stable_executable_path(environ))} poll"
 
 
-def is_poll(line: str, environ: Mapping[str, str]) -> bool:
+def is_poll_command(line: str, environ: Mapping[str, str]) -> bool:
     """Return whether a command line is exactly the mail poll command."""
     line = line.strip(" \n")
-    return line in BY_NAME or (line.endswith(" poll") and line == by_path(environ))
+    return line in BY_NAME or (line.endswith(" poll") and line == absolute_poll_command(environ))
 
 
-def safe_spellings(environ: Mapping[str, str], workspace: str) -> list[str]:
+def safe_poll_commands(environ: Mapping[str, str], workspace: str) -> list[str]:
     """Return the forms of the poll command that an agent cannot hijack with files in its workspace or a temp folder.
 
     Used for agents that cannot be made to run `absolute_poll_command`.
     """
     writable = [os.path.realpath(folder) for folder in (workspace, "/tmp", environ.get("TMPDIR") or "/tmp")]  # noqa: S108
-    own_path = program.lasting_path(environ)
-    if _is_writable(own_path, writable):
+    own_path = program.stable_executable_path(environ)
+    if _is_agent_writable(own_path, writable):
         return []
-    spellings = [by_path(environ)]
-    executable = _find(program.NAME, environ, writable)
+    spellings = [absolute_poll_command(environ)]
+    executable = _find_on_safe_path(program.NAME, environ, writable)
     if executable and os.path.realpath(executable) == os.path.realpath(own_path):
         spellings.append(BY_NAME[0])
-        own_script = f"{paths.own_state(environ)}/bin/{SCRIPT}"
-        if not environ.get(program.NAMED_BY) and _find(SCRIPT, environ, writable) == own_script:
+        own_script = f"{paths.tui_state_folder(environ)}/bin/{SCRIPT}"
+        if not environ.get(program.BIN_VARIABLE) and _find_on_safe_path(SCRIPT, environ, writable) == own_script:
             spellings.append(SCRIPT)
     return spellings
 
 
-def _find(name: str, environ: Mapping[str, str], writable: list[str]) -> str:
+def _find_on_safe_path(name: str, environ: Mapping[str, str], writable: list[str]) -> str:
     """Search PATH for a program, stopping at the first folder that the agent can write to."""
     for folder in environ.get("PATH", "").split(os.pathsep):
-        if _is_writable(f"{folder or '.'}/{name}", writable):
+        if _is_agent_writable(f"{folder or '.'}/{name}", writable):
             break
-        if executable := program.on_path(name, {"PATH": folder}):
+        if executable := program.find_on_path(name, {"PATH": folder}):
             return executable
     return ""
 
 
-def _is_writable(path: str, writable: list[str]) -> bool:
+def _is_agent_writable(path: str, writable: list[str]) -> bool:
     forms = (os.path.normpath(path), os.path.realpath(os.path.dirname(path)), os.path.realpath(path))
     return not path.startswith("/") or any(
         f"{form}/".startswith(folder.rstrip("/") + "/") for form in forms for folder in writable

@@ -14,15 +14,17 @@ if TYPE_CHECKING:
 HELP_SECS = 15.0
 
 
-def lists_option(program: str, option: str, environ: Mapping[str, str]) -> bool:
+def supports_option(program: str, option: str, environ: Mapping[str, str]) -> bool:
     """Return whether `program --help` mentions an option. Returns False if the program does not respond."""
     try:
-        return option.encode() in _help(program, os.stat(program).st_ctime_ns, tuple(environ.items())).split()
+        return (
+            option.encode() in _read_help_output(program, os.stat(program).st_ctime_ns, tuple(environ.items())).split()
+        )
     except OSError:
         return False
 
 
 @lru_cache(maxsize=4)
-def _help(program: str, _changed_at: int, environ: tuple[tuple[str, str], ...]) -> bytes:
+def _read_help_output(program: str, _changed_at: int, environ: tuple[tuple[str, str], ...]) -> bytes:
     result = runner.run([program, "--help"], HELP_SECS, env=dict(environ), cwd="/")
     return result.stdout + result.stderr

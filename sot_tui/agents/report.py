@@ -20,11 +20,11 @@ REPORT, TITLE, PROGRESS, SCREEN, FILE, SERVER = "report", "title", "progress", "
 ASKED = "request"
 """The sources of a status report."""
 
-WORDS_LIMIT, NAME_LIMIT, PARTS_LIMIT = 1000, 120, 32
+TEXT_LIMIT, NAME_LIMIT, PARTS_LIMIT = 1000, 120, 32
 """The maximum length of a report's text and of its other strings, and the maximum number of background tasks."""
 
 
-class Part(NamedTuple):
+class BackgroundTask(NamedTuple):
     """A sub-agent, command or question that runs alongside an agent's main turn."""
 
     id: str
@@ -37,7 +37,7 @@ class Part(NamedTuple):
     """The port that the command listens on. A command with a port counts as a server, not as work."""
 
 
-class Report(NamedTuple):
+class StatusReport(NamedTuple):
     """An agent's most recently reported status."""
 
     state: str = ""
@@ -49,34 +49,34 @@ class Report(NamedTuple):
     kind: str = ""
     """The kind of dialog that blocks the agent."""
     app: str = ""
-    parts: tuple[Part, ...] = ()
+    parts: tuple[BackgroundTask, ...] = ()
     unsure: bool = False
     """The source cannot distinguish working from waiting for a permission."""
     vague: bool = False
     """The text only indicates that some dialog is open."""
 
     @property
-    def asks(self) -> bool:
+    def is_blocked(self) -> bool:
         """Whether the main turn or a background task is waiting for the user."""
         return self.state == BLOCKED or any(part.state == BLOCKED for part in self.parts)
 
 
-NOTHING = Report()
+NO_REPORT = StatusReport()
 
 
-def after(previous: Report, text: str, now: float) -> Report:
+def apply_status_report(previous: StatusReport, text: str, now: float) -> StatusReport:
     """Apply the payload of an OSC 7501 sequence to the previous status. An unknown state is ignored."""
     fields = {key: value for key, _, value in (field.partition("=") for field in text.split(":"))}
     state, name = fields.get("state", ""), fields.get("id", "")[:NAME_LIMIT]
     if state == "clear":
         remaining = tuple(part for part in previous.parts if not f"{part.id}/".startswith(f"{name}/"))
-        return previous._replace(parts=remaining) if name and (remaining or previous.state) else NOTHING
+        return previous._replace(parts=remaining) if name and (remaining or previous.state) else NO_REPORT
     if state not in STATES:
         return previous
-    message, app = _decoded(fields.get("msg", "")), fields.get("app", previous.app)[:NAME_LIMIT]
+    message, app = _decode_base64(fields.get("msg", "")), fields.get("app", previous.app)[:NAME_LIMIT]
     if not name:
         same = state == previous.state and (state == WORKING or message == previous.says)
-        return Report(
+        return StatusReport(
             state,
             message,
             REPORT,
@@ -88,20 +88,22 @@ def after(previous: Report, text: str, now: float) -> Report:
     since = next((part.since for part in previous.parts if (part.id, part.state) == (name, state)), now)
     parts = [part for part in previous.parts if part.id != name]
     if state in {WORKING, BLOCKED}:
-        parts.append(Part(name, state, (message or _decoded(fields.get("title", "")))[:NAME_LIMIT], since))
+        parts.append(
+            BackgroundTask(name, state, (message or _decode_base64(fields.get("title", "")))[:NAME_LIMIT], since)
+        )
     parts.sort(key=lambda part: part.state == BLOCKED)  # sort blocked tasks last, so truncation keeps them
     return previous._replace(source=REPORT, app=app, parts=tuple(parts[-PARTS_LIMIT:]))
 
 
-def from_json(data: Any) -> Report:
+def report_from_json(data: Any) -> StatusReport:
     """Decode a report that another sot-tui process sent as a JSON list. Raises TypeError if it is malformed."""
-    report = Report(*data[: len(Report._fields)])
+    report = StatusReport(*data[: len(StatusReport._fields)])
     parts: Any = report.parts
-    return report._replace(parts=tuple(Part(*part[: len(Part._fields)]) for part in parts))
+    return report._replace(parts=tuple(BackgroundTask(*part[: len(BackgroundTask._fields)]) for part in parts))
 
 
-def _decoded(text: str) -> str:
+def _decode_base64(text: str) -> str:
     try:
-        return binascii.a2b_base64(text + "==").decode("utf-8", "replace")[:WORDS_LIMIT]
+        return binascii.a2b_base64(text + "==").decode("utf-8", "replace")[:TEXT_LIMIT]
     except ValueError:
         return ""

@@ -1,5 +1,5 @@
 """The definition used for a row that runs a shell or the user's own command, until an agent is started in it."""
 
-from sot_tui.agents.table import Table
+from sot_tui.agents.definition import AgentDefinition
 
-TABLE = Table(key="none", name="shell")
+TABLE = AgentDefinition(key="none", name="shell")

@@ -9,7 +9,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.agents.table import Entry, Table
+    from sot_tui.agents.definition import AgentDefinition, HookSpec
 
 Version = tuple[int, ...]
 
@@ -89,22 +89,22 @@ _OPTIONS = {
 }
 
 
-def of(table: Table) -> StartOptions:
+def get_start_options(table: AgentDefinition) -> StartOptions:
     """Return an agent's options for per-run setup. A custom agent has none."""
     return _OPTIONS.get(table.key, StartOptions())
 
 
-def known_hooks(table: Table, version: Version) -> tuple[Entry, ...]:
+def supported_hooks(table: AgentDefinition, version: Version) -> tuple[HookSpec, ...]:
     """Return the hooks that a version of the agent accepts; an unknown version counts as the newest."""
-    since = dict(of(table).events_since)
+    since = dict(get_start_options(table).events_since)
     return tuple(entry for entry in table.hooks if not version or version >= since.get(entry.event, ()))
 
 
-def folder(environ: Mapping[str, str]) -> str:
+def setup_folder(environ: Mapping[str, str]) -> str:
     """Return the folder of the plugin, settings and policy files that are passed to agents at start."""
-    return f"{paths.own_state(environ)}/agent-setup"
+    return f"{paths.tui_state_folder(environ)}/agent-setup"
 
 
 def skills_folder(environ: Mapping[str, str]) -> str:
     """Return the folder with one subfolder per skill. Its parent folder is a plugin."""
-    return f"{folder(environ)}/sot-skills/skills"
+    return f"{setup_folder(environ)}/sot-skills/skills"

@@ -13,7 +13,7 @@ from glob import escape, glob
 from itertools import islice
 
 from sot_tui.agents import conversations, gemini, opencode, pi
-from sot_tui.agents.sessions.session import READ_BYTES, moment, object_in, text
+from sot_tui.agents.sessions.session import READ_BYTES, get_text, parse_json_object, parse_timestamp
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -21,22 +21,22 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
     from typing import Any
 
-    from sot_tui.agents.table import Table
+    from sot_tui.agents.definition import AgentDefinition
 
 _SLACK_SECS = 1.0
 """Some of the agents' times are read in whole seconds."""
 _FIRST_RECORDS = 50
 
 
-class _Stored(NamedTuple):
+class _ConversationCandidate(NamedTuple):
     id: str
     created: float
     written: float
     is_empty: bool = False
 
 
-def last_of_run(
-    table: Table, environ: Mapping[str, str], folder: str, span: tuple[float, float], screen: Sequence[str]
+def find_last_conversation(
+    table: AgentDefinition, environ: Mapping[str, str], folder: str, span: tuple[float, float], screen: Sequence[str]
 ) -> str | None:
     """Return the id of a run's last conversation, "" if that conversation is empty, or None if none is found.
 
@@ -49,47 +49,59 @@ def last_of_run(
         candidate for candidate in stored if began <= candidate.written <= ended or began <= candidate.created <= ended
     ]
     newest = max(candidates, key=lambda candidate: (min(candidate.written, ended), candidate.created), default=None)
-    if newest is None or not conversations.is_id(newest.id):
+    if newest is None or not conversations.is_valid_id(newest.id):
         return None
     return "" if newest.is_empty else newest.id
 
 
-def _logs(pattern: str) -> Iterator[tuple[list[dict[str, Any]], float]]:
+def _read_log_heads(pattern: str) -> Iterator[tuple[list[dict[str, Any]], float]]:
     """Yield the first records of each matching log, and when it was last written."""
     for path in filter(os.path.isfile, glob(pattern)):
         with suppress(OSError), open(path, "rb") as file:
             lines = islice(iter(lambda: file.readline(READ_BYTES), b""), _FIRST_RECORDS)
-            yield [*map(object_in, lines), {}], os.fstat(file.fileno()).st_mtime
+            yield [*map(parse_json_object, lines), {}], os.fstat(file.fileno()).st_mtime
 
 
-def _gemini(table: Table, environ: Mapping[str, str], folder: str) -> Iterator[_Stored]:
-    for marker in filter(os.path.isfile, glob(os.path.join(escape(table.folder_in(environ)), "tmp/*/.project_root"))):
+def _list_gemini_conversations(
+    table: AgentDefinition, environ: Mapping[str, str], folder: str
+) -> Iterator[_ConversationCandidate]:
+    for marker in filter(
+        os.path.isfile, glob(os.path.join(escape(table.config_folder(environ)), "tmp/*/.project_root"))
+    ):
         with suppress(OSError), open(marker, "rb") as file:
             if os.fsdecode(file.read(8192)).strip() != folder:
                 continue
-            for (head, *records), written in _logs(f"{escape(os.path.dirname(marker))}/chats/session-*.jsonl"):
-                if text(head, "kind") in {"main", ""}:
-                    is_empty = not any(map(_is_said_to_gemini, records))
-                    yield _Stored(text(head, "sessionId"), moment(head.get("startTime")), written, is_empty)
+            for (head, *records), written in _read_log_heads(
+                f"{escape(os.path.dirname(marker))}/chats/session-*.jsonl"
+            ):
+                if get_text(head, "kind") in {"main", ""}:
+                    is_empty = not any(map(_is_gemini_message, records))
+                    yield _ConversationCandidate(
+                        get_text(head, "sessionId"), parse_timestamp(head.get("startTime")), written, is_empty
+                    )
 
 
-def _is_said_to_gemini(record: dict[str, Any]) -> bool:
+def _is_gemini_message(record: dict[str, Any]) -> bool:
     """Return whether a Gemini CLI record is a real prompt or answer, unlike the context that starts every log."""
     content = record.get("content")
-    message = text(content[0], "text") if isinstance(content, list) and content else text(content)
-    kind = text(record, "type")
+    message = get_text(content[0], "text") if isinstance(content, list) and content else get_text(content)
+    kind = get_text(record, "type")
     return kind == "gemini" or (kind == "user" and not message.startswith(("<session_context>", "/")))
 
 
-def _pi(table: Table, environ: Mapping[str, str], folder: str) -> Iterator[_Stored]:
+def _list_pi_conversations(
+    table: AgentDefinition, environ: Mapping[str, str], folder: str
+) -> Iterator[_ConversationCandidate]:
     name = re.sub(r"[/\\:]", "-", folder.removeprefix("/"))
-    sessions = environ.get("PI_CODING_AGENT_SESSION_DIR") or f"{table.folder_in(environ)}/sessions/--{name}--"
-    for (head, *_), written in _logs(f"{escape(sessions)}/*.jsonl"):
-        if text(head, "cwd") == folder:
-            yield _Stored(text(head, "id"), moment(head.get("timestamp")), written)
+    sessions = environ.get("PI_CODING_AGENT_SESSION_DIR") or f"{table.config_folder(environ)}/sessions/--{name}--"
+    for (head, *_), written in _read_log_heads(f"{escape(sessions)}/*.jsonl"):
+        if get_text(head, "cwd") == folder:
+            yield _ConversationCandidate(get_text(head, "id"), parse_timestamp(head.get("timestamp")), written)
 
 
-def _opencode(_table: Table, environ: Mapping[str, str], folder: str) -> Iterator[_Stored]:
+def _list_opencode_conversations(
+    _table: AgentDefinition, environ: Mapping[str, str], folder: str
+) -> Iterator[_ConversationCandidate]:
     import sqlite3  # noqa: PLC0415  (only this agent needs it)
     from urllib.parse import quote  # noqa: PLC0415  (as above)
 
@@ -99,7 +111,11 @@ def _opencode(_table: Table, environ: Mapping[str, str], folder: str) -> Iterato
         query = f"SELECT id, time_created, time_updated FROM {table} WHERE directory = ? AND parent_id IS NULL"  # noqa: S608
         with suppress(sqlite3.Error), closing(sqlite3.connect(f"file:{quote(path)}?mode=ro", uri=True)) as database:
             for name, created, written in database.execute(query, (folder,)).fetchall():
-                yield _Stored(str(name), moment(created, 1000), moment(written, 1000))
+                yield _ConversationCandidate(str(name), parse_timestamp(created, 1000), parse_timestamp(written, 1000))
 
 
-_READERS = {gemini.TABLE.key: _gemini, pi.TABLE.key: _pi, opencode.TABLE.key: _opencode}
+_READERS = {
+    gemini.TABLE.key: _list_gemini_conversations,
+    pi.TABLE.key: _list_pi_conversations,
+    opencode.TABLE.key: _list_opencode_conversations,
+}

@@ -18,7 +18,7 @@ _ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file_
 def version(package: str = "sot-tui", fallback: str = UNKNOWN) -> str:
     """Return the version of this program, or of another installed package."""
     if package == "sot-tui":
-        return version_of(commit())
+        return format_version(read_commit())
     from importlib.metadata import PackageNotFoundError, version as installed  # noqa: PLC0415  (slow to import, rarely needed)
 
     try:
@@ -27,38 +27,40 @@ def version(package: str = "sot-tui", fallback: str = UNKNOWN) -> str:
         return fallback
 
 
-def version_of(commit: str) -> str:
+def format_version(commit: str) -> str:
     """Return the version string for a commit, or just the release number if the commit is unknown."""
     return f"{RELEASE}+g{commit}" if commit else RELEASE
 
 
-def commit(root: str = _ROOT) -> str:
+def read_commit(root: str = _ROOT) -> str:
     """Return the short commit hash, with the build's suffix for uncommitted changes; empty if unknown."""
-    recorded = _text(f"{root}/sot_tui/COMMIT")
-    name, dot, changes = (_head(root) if recorded.startswith("$") else recorded).partition(".")
+    recorded = _read_text(f"{root}/sot_tui/COMMIT")
+    name, dot, changes = (_read_head_commit(root) if recorded.startswith("$") else recorded).partition(".")
     return f"{name[:7]}{dot}{changes}" if name and not name.strip("0123456789abcdef") else ""
 
 
 @cache
 def build_time(root: str = _ROOT) -> str:
     """Return the commit's time in epoch seconds, which orders the builds of one release; empty if unknown."""
-    recorded = _text(f"{root}/sot_tui/COMMIT_TIME")
+    recorded = _read_text(f"{root}/sot_tui/COMMIT_TIME")
     if recorded.startswith("$"):
-        recorded = git(root, "log", "-1", "--no-show-signature", "--format=%ct")
+        recorded = run_git(root, "log", "-1", "--no-show-signature", "--format=%ct")
     return recorded if recorded.isdecimal() else ""
 
 
-def _head(root: str) -> str:
+def _read_head_commit(root: str) -> str:
     """Return the commit that a clone or a worktree has checked out."""
-    git_dir = os.path.join(root, _text(f"{root}/.git").removeprefix("gitdir: ") or ".git")
-    head = _text(f"{git_dir}/HEAD")
+    git_dir = os.path.join(root, _read_text(f"{root}/.git").removeprefix("gitdir: ") or ".git")
+    head = _read_text(f"{git_dir}/HEAD")
     if not head.startswith("ref: "):
         return head
-    branch, common_dir = head.removeprefix("ref: "), os.path.join(git_dir, _text(f"{git_dir}/commondir"))
-    return _text(f"{common_dir}/{branch}") or git(root, "rev-parse", "HEAD")  # the ref is packed, or in a reftable
+    branch, common_dir = head.removeprefix("ref: "), os.path.join(git_dir, _read_text(f"{git_dir}/commondir"))
+    return _read_text(f"{common_dir}/{branch}") or run_git(
+        root, "rev-parse", "HEAD"
+    )  # the ref is packed, or in a reftable
 
 
-def git(root: str, *args: str) -> str:
+def run_git(root: str, *args: str) -> str:
     """Run git on the clone at exactly `root` and return its output; empty if git is missing or fails."""
     import subprocess  # noqa: PLC0415  (an installed package never needs it)
 
@@ -73,7 +75,7 @@ def git(root: str, *args: str) -> str:
     return os.fsdecode(result.stdout).strip()
 
 
-def _text(path: str) -> str:
+def _read_text(path: str) -> str:
     try:
         with open(path, "rb") as file:
             return os.fsdecode(file.read()).strip()
@@ -81,6 +83,6 @@ def _text(path: str) -> str:
         return ""
 
 
-def window_name(pid: int) -> str:
+def dashboard_name(pid: int) -> str:
     """Return a dashboard's name in the daemon's list of connections. A dashboard has no handle."""
     return f"dashboard-{pid}"

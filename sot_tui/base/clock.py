@@ -9,21 +9,21 @@ from __future__ import annotations
 import time
 from functools import lru_cache
 
-from sot_tui.base.errors import Misuse
+from sot_tui.base.errors import UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING, NewType, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-SETTING_LIMIT_SECS = 86400.0
+MAX_ENV_SECS = 86400.0
 """The longest timeout or lifetime that an environment variable may set. Over a day is probably a typo."""
 
 CLOCK_SLACK_SECS = 5
 """How far a timestamp may be in the future. Machines that use network time differ by less than a second."""
 
-_STAMP_CHARS = len("YYYY-MM-DDTHH:MM:SSZ")
+_TIMESTAMP_CHARS = len("YYYY-MM-DDTHH:MM:SSZ")
 
-Stamp = NewType("Stamp", str)
+Timestamp = NewType("Timestamp", str)
 """A time in the protocol's format, such as `2026-05-29T18:04:00Z`."""
 
 
@@ -50,52 +50,56 @@ class SystemClock:
         time.sleep(seconds)
 
 
-def stamp(seconds: float) -> Stamp:
+def format_timestamp(seconds: float) -> Timestamp:
     """Format epoch seconds as a UTC timestamp, dropping the fraction."""
-    return _stamp_of(int(seconds // 1))
+    return _format_timestamp_cached(int(seconds // 1))
 
 
-def seconds_of(text: object) -> float | None:
+def parse_timestamp(text: object) -> float | None:
     """Convert a timestamp to epoch seconds; None if it is malformed or the date is invalid."""
-    return _moment_of(text) if isinstance(text, str) and len(text) == _STAMP_CHARS else None
+    return _parse_timestamp_cached(text) if isinstance(text, str) and len(text) == _TIMESTAMP_CHARS else None
 
 
-def is_stamp_shape(text: object) -> bool:
+def has_timestamp_format(text: object) -> bool:
     """Return whether `text` has the form `YYYY-MM-DDTHH:MM:SSZ`, without checking that the date is valid."""
-    return isinstance(text, str) and len(text) == _STAMP_CHARS and text.translate(_AS_NINES) == _SHAPE
+    return (
+        isinstance(text, str)
+        and len(text) == _TIMESTAMP_CHARS
+        and text.translate(_DIGITS_TO_NINES) == _TIMESTAMP_TEMPLATE
+    )
 
 
-def is_live_stamp(last_seen: object, now: float, secs: float) -> bool:
+def is_live_timestamp(last_seen: object, now: float, secs: float) -> bool:
     """Return whether a `last_seen` timestamp is recent enough for its handle to count as live.
 
     This is the only liveness rule. Timestamps are compared as strings, so an impossible date compares like any other.
     The daemon and the scripts do the same.
     """
-    return isinstance(last_seen, str) and is_stamp_shape(last_seen) and last_seen > stamp(now - secs)
+    return isinstance(last_seen, str) and has_timestamp_format(last_seen) and last_seen > format_timestamp(now - secs)
 
 
-_SHAPE, _AS_NINES = "9999-99-99T99:99:99Z", str.maketrans("012345678", "9" * 9)
+_TIMESTAMP_TEMPLATE, _DIGITS_TO_NINES = "9999-99-99T99:99:99Z", str.maketrans("012345678", "9" * 9)
 
 # Cached because each fleet scan needs the same few thousand timestamps again, once per line and rule.
 
 
 @lru_cache(maxsize=16)
-def _stamp_of(seconds: int) -> Stamp:
-    return Stamp(time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds)))
+def _format_timestamp_cached(seconds: int) -> Timestamp:
+    return Timestamp(time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds)))
 
 
 @lru_cache(maxsize=2048)
-def _moment_of(text: str) -> float | None:
-    if not is_stamp_shape(text):
+def _parse_timestamp_cached(text: str) -> float | None:
+    if not has_timestamp_format(text):
         return None
-    midnight, hour, minute, second = _midnight_of(text[:10]), int(text[11:13]), int(text[14:16]), int(text[17:19])
+    midnight, hour, minute, second = _parse_date(text[:10]), int(text[11:13]), int(text[14:16]), int(text[17:19])
     if midnight is None or not (hour < 24 and minute < 60 and second < 61):
         return None
     return float(midnight + hour * 3600 + minute * 60 + second)
 
 
 @lru_cache(maxsize=64)
-def _midnight_of(date: str) -> int | None:
+def _parse_date(date: str) -> int | None:
     """Return the start of a UTC date in epoch seconds; None for an invalid date such as month 99."""
     import calendar  # noqa: PLC0415  (only `list` and the dashboard need it, for ages)
 
@@ -103,7 +107,7 @@ def _midnight_of(date: str) -> int | None:
     return calendar.timegm((year, month, day, 0, 0, 0)) if year and 1 <= month <= 12 and 1 <= day <= 31 else None
 
 
-def age_text(seconds: float) -> str:
+def format_age(seconds: float) -> str:
     """Format an age in a single unit: `12s`, `3m`, `2h`, `4d`. A negative age gives `0s`."""
     whole_seconds = max(0, int(seconds))
     for unit, size in (("d", 86400), ("h", 3600), ("m", 60)):
@@ -112,7 +116,7 @@ def age_text(seconds: float) -> str:
     return f"{whole_seconds}s"
 
 
-def seconds_said(environ: Mapping[str, str], name: str, default: float) -> float:
+def read_env_seconds(environ: Mapping[str, str], name: str, default: float) -> float:
     """Read a duration from an environment variable; `default` if it is unset or empty.
 
     Raises UsageError unless it is a plain number from 0 to a day, because failing is better than an unintended wait.
@@ -123,6 +127,6 @@ def seconds_said(environ: Mapping[str, str], name: str, default: float) -> float
     integer_part, _, fraction = text.partition(".")
     if text.isascii() and integer_part.isdigit() and (fraction.isdigit() or "." not in text):
         seconds = float(text)
-        if seconds <= SETTING_LIMIT_SECS:
+        if seconds <= MAX_ENV_SECS:
             return seconds
-    raise Misuse(f"{name} is not a number of seconds from 0 to {SETTING_LIMIT_SECS:.0f}: {text!r}")
+    raise UsageError(f"{name} is not a number of seconds from 0 to {MAX_ENV_SECS:.0f}: {text!r}")

@@ -10,22 +10,22 @@ from __future__ import annotations
 import re
 from enum import Enum
 
-from sot_tui.base import paths, saved_text, typed_values
+from sot_tui.base import paths, text_encoding, user_input
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import visible
+from sot_tui.base.text import sanitize
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
     from typing import Any
 
-FILE_LIMIT = 1 << 20
+MAX_FILE_BYTES = 1 << 20
 """The maximum size of a settings file in bytes, about a thousand times that of a typical one."""
-SECS_LIMIT = 86400
+MAX_SECS = 86400
 """The longest duration that a setting may have: one day."""
-PARTS_LIMIT = 32
+MAX_KEY_PARTS = 32
 """The maximum number of parts in a dotted TOML key. No client writes more than three."""
-_TOML_WORDS = (
+_TOML_STRING_OR_COMMENT = (
     r'"""(?s:\\.|[^\\])*?(?:"{3,5}|\\?\Z)|'
     r"'''(?s:.)*?(?:'{3,5}|\Z)|"
     r'"(?:\\.|[^"\\\n])*+"?+|'
@@ -37,45 +37,45 @@ _TOML_WORDS = (
 An unterminated string extends to the end of the line, or of the file if it is multi-line. Otherwise the match would be
 retried at every quote, which takes hours in a long file.
 """
-_BARE_TRUTH = r"=[ \t]*+(?P<truth>[A-Za-z]++)(?=[ \t]*+(?:[#,}\r\n]|\Z))"
+_UNQUOTED_BOOL = r"=[ \t]*+(?P<truth>[A-Za-z]++)(?=[ \t]*+(?:[#,}\r\n]|\Z))"
 """Matches an unquoted value such as `True` or `yes`, which is not valid TOML."""
 
-_TOLD_KEYS = 10
+_MAX_REPORTED_KEYS = 10
 """How many unknown keys of a table are named in warnings."""
-_QUOTED_CHARS = 80
-_REASON_CHARS = 200
+_MAX_QUOTED_CHARS = 80
+_MAX_ERROR_CHARS = 200
 """The length limit for an error message from the TOML parser."""
-_TWO = 2
-_DAY_HOURS, _HOUR_MINUTES = 24, 60
+_TIME_DIGITS = 2
+_HOURS_PER_DAY, _MINUTES_PER_HOUR = 24, 60
 
 
-class Kind(Enum):
+class SettingType(Enum):
     """The type of a setting. Each member's value describes the type to the user."""
 
     TEXT = "text in quotes"
     SWITCH = "true or false"
-    SECONDS = f"a number of seconds from 1 to {SECS_LIMIT}"
+    SECONDS = f"a number of seconds from 1 to {MAX_SECS}"
     CHOICE = "one of its words"
     HOURS = "a span of hours like 22:00-07:00, or empty"
     LINES = "a list of one-line texts in quotes"
 
 
-class Key(NamedTuple):
+class SettingSpec(NamedTuple):
     """The definition of a setting in `tui.toml`."""
 
     name: str
-    kind: Kind
+    kind: SettingType
     default: str | bool | float
     help: str
     variables: tuple[str, ...] = ()
     """Environment variables to use if the file does not set this key. The first one that is set wins."""
-    words: tuple[str, ...] = ()
+    choices: tuple[str, ...] = ()
     """The allowed values of a CHOICE setting."""
 
     @property
-    def fits(self) -> str:
+    def expected_format(self) -> str:
         """A description of the valid values, for warnings."""
-        return f"one of {', '.join(self.words)}" if self.words else self.kind.value
+        return f"one of {', '.join(self.choices)}" if self.choices else self.kind.value
 
 
 ON_CHANGE = {
@@ -90,97 +90,116 @@ ON_CHANGE = {
 }
 
 KEYS = (
-    Key("operator", Kind.TEXT, "", "Your address, which agents use to message you. If empty, `operator-<machine>`."),
-    Key(
+    SettingSpec(
+        "operator",
+        SettingType.TEXT,
+        "",
+        "Your address, which agents use to message you. If empty, `operator-<machine>`.",
+    ),
+    SettingSpec(
         "theme",
-        Kind.TEXT,
+        SettingType.TEXT,
         "sot-dark",
         "Colour theme: `sot-dark`, `sot-light`, `sot-ansi` (your terminal's 16), `sot-mono` (none, like `NO_COLOR`), "
         "or any theme in the command palette.",
     ),
-    Key(
+    SettingSpec(
         "ascii",
-        Kind.SWITCH,
+        SettingType.SWITCH,
         False,
         "Draw with ASCII characters only. If unset, this is on when your locale is not UTF-8.",
     ),
-    Key("mouse", Kind.SWITCH, True, "Use the mouse to click and scroll. If false, your terminal handles the mouse."),
-    Key("doubt_secs", Kind.SECONDS, 300, "Seconds without a sign of life before `working` becomes `working?`."),
-    Key("leave_key", Kind.TEXT, "f12", "The key that leaves a terminal, like `f12` or `ctrl+g`. Empty: none."),
-    Key("second_leave_key", Kind.TEXT, "ctrl+]", "Another key that leaves a terminal. Empty: none."),
-    Key(
+    SettingSpec(
+        "mouse",
+        SettingType.SWITCH,
+        True,
+        "Use the mouse to click and scroll. If false, your terminal handles the mouse.",
+    ),
+    SettingSpec(
+        "doubt_secs", SettingType.SECONDS, 300, "Seconds without a sign of life before `working` becomes `working?`."
+    ),
+    SettingSpec(
+        "leave_key", SettingType.TEXT, "f12", "The key that leaves a terminal, like `f12` or `ctrl+g`. Empty: none."
+    ),
+    SettingSpec("second_leave_key", SettingType.TEXT, "ctrl+]", "Another key that leaves a terminal. Empty: none."),
+    SettingSpec(
         "next_need_key",
-        Kind.TEXT,
+        SettingType.TEXT,
         "f9",
         "The key that goes to the next agent who needs you, from anywhere. Empty: none.",
     ),
-    Key(
+    SettingSpec(
         "agent_folders",
-        Kind.TEXT,
+        SettingType.TEXT,
         "",
         "Extra folders to search for Claude Code, Codex and Copilot CLI sessions, separated by `:`.",
     ),
-    Key("editor", Kind.TEXT, "vi", "The editor command for writing and viewing messages.", ("VISUAL", "EDITOR")),
-    Key(
+    SettingSpec(
+        "editor", SettingType.TEXT, "vi", "The editor command for writing and viewing messages.", ("VISUAL", "EDITOR")
+    ),
+    SettingSpec(
         "viewer",
-        Kind.TEXT,
+        SettingType.TEXT,
         "",
         "The command that `o` runs in an agent's changes instead of the editor, such as `lazygit` or `delta`. "
         "It may contain `{file}`, `{line}`, `{base}` and `{folder}`.",
     ),
-    Key(
+    SettingSpec(
         "on_leave",
-        Kind.CHOICE,
+        SettingType.CHOICE,
         "rows",
         "Whether a background daemon takes over when you close the last dashboard: `rows` (only while agents run "
         "or you are away), `always`, or `never`.",
-        words=("rows", "always", "never"),
+        choices=("rows", "always", "never"),
     ),
-    Key(
+    SettingSpec(
         "clear_dead_locks",
-        Kind.CHOICE,
+        SettingType.CHOICE,
         "ask",
         "When a crashed process leaves the address book locked while a dashboard is open: `ask` gives you up to "
         "five minutes to clear the lock yourself; `auto` clears it within a minute.",
-        words=("ask", "auto"),
+        choices=("ask", "auto"),
     ),
-    Key(
+    SettingSpec(
         "recordings",
-        Kind.SWITCH,
+        SettingType.SWITCH,
         True,
         "Save each agent's terminal output and last screen to disk. Applies from the agent's next start.",
     ),
-    Key(
+    SettingSpec(
         "quiet_hours",
-        Kind.HOURS,
+        SettingType.HOURS,
         "",
         "Local hours during which no pushes are sent, such as `22:00-07:00`. You get one summary "
         "afterwards. Leave empty for none.",
     ),
-    Key(
+    SettingSpec(
         "osc",
-        Kind.CHOICE,
+        SettingType.CHOICE,
         "off",
         "Show a desktop notification when an agent needs you, using OSC `9` (iTerm2, WezTerm, kitty, Ghostty) or "
         "`777` (foot, VTE, urxvt). In tmux, this needs `allow-passthrough`.",
-        words=("off", "9", "777"),
+        choices=("off", "9", "777"),
     ),
-    Key("bell", Kind.SWITCH, False, "Ring the terminal bell when an agent needs you."),
-    Key("quiet_blocked", Kind.SWITCH, False, "Send pushes that need an answer even during quiet hours."),
-    Key(
+    SettingSpec("bell", SettingType.SWITCH, False, "Ring the terminal bell when an agent needs you."),
+    SettingSpec("quiet_blocked", SettingType.SWITCH, False, "Send pushes that need an answer even during quiet hours."),
+    SettingSpec(
         "phone_allow",
-        Kind.LINES,
+        SettingType.LINES,
         "",
         'More commands that one tap on a push may allow, such as `["just test", "git add *"]`. A final `*` stands '
         "for any further arguments.",
     ),
-    *(Key(name, Kind.TEXT, "", f"A shell command to run when {what}.") for name, what in ON_CHANGE.items()),
-    Key("command_secs", Kind.SECONDS, 30, "Seconds after which a command like `on_done` is stopped."),
+    *(
+        SettingSpec(name, SettingType.TEXT, "", f"A shell command to run when {what}.")
+        for name, what in ON_CHANGE.items()
+    ),
+    SettingSpec("command_secs", SettingType.SECONDS, 30, "Seconds after which a command like `on_done` is stopped."),
 )
 """All settings, in display order."""
 
 
-class Source(Enum):
+class SettingSource(Enum):
     DEFAULT = "default"
     FILE = "file"
     ENVIRONMENT = "environment"
@@ -189,86 +208,90 @@ class Source(Enum):
 class Config(NamedTuple):
     path: str
     values: Mapping[str, str | bool | float]
-    sources: Mapping[str, Source]
+    sources: Mapping[str, SettingSource]
     warnings: tuple[str, ...] = ()
-    unread: bool = False
+    unreadable: bool = False
     """Whether the file exists but could not be read or parsed."""
 
-    def of(self, name: str) -> str:
+    def get_str(self, name: str) -> str:
         return str(self.values[name])
 
-    def lines(self, name: str) -> list[str]:
-        return self.of(name).splitlines()
+    def get_lines(self, name: str) -> list[str]:
+        return self.get_str(name).splitlines()
 
-    def switch(self, name: str) -> bool:
+    def get_bool(self, name: str) -> bool:
         return self.values[name] is True
 
-    def seconds(self, name: str) -> float:
+    def get_seconds(self, name: str) -> float:
         return float(self.values[name])
 
-    def hours(self, name: str) -> tuple[int, int] | None:
+    def get_time_range(self, name: str) -> tuple[int, int] | None:
         """Return a time range as (start, end) in minutes since midnight; None if it is not set."""
-        return hours_in(self.of(name))
+        return parse_time_range(self.get_str(name))
 
 
-def read(environ: Mapping[str, str], disk: Disk | None = None) -> Config:
+def load_config(environ: Mapping[str, str], disk: Disk | None = None) -> Config:
     """Load the user's settings. The file takes precedence over the environment, and both over the defaults."""
     path = paths.settings_file(environ)
     table, error = read_toml(path, disk or Disk())
-    table = respelled(table or {}, [key.name for key in KEYS])
+    table = normalize_keys(table or {}, [key.name for key in KEYS])
     warnings = [f"{path} is not used: {error}"] if error else []
     values: dict[str, str | bool | float] = {}
-    sources: dict[str, Source] = {}
+    sources: dict[str, SettingSource] = {}
     for key in KEYS:
-        values[key.name], sources[key.name] = _unless_in_file(key, environ)
+        values[key.name], sources[key.name] = _get_env_or_default(key, environ)
         if key.name in table:
-            value = _fitting(key, table[key.name])
+            value = _coerce_value(key, table[key.name])
             if value is None:
-                warnings.append(f"{path}: {key.name!r} is not {key.fits}{line_of(path, disk, key.name)}")
+                warnings.append(
+                    f"{path}: {key.name!r} is not {key.expected_format}{format_key_location(path, disk, key.name)}"
+                )
             else:
-                values[key.name], sources[key.name] = value, Source.FILE
-    warnings += unknown_keys(path, table, [key.name for key in KEYS], lambda name: line_of(path, disk, name))
-    return Config(path, values, sources, tuple(warnings), unread=bool(error))
+                values[key.name], sources[key.name] = value, SettingSource.FILE
+    warnings += unknown_key_warnings(
+        path, table, [key.name for key in KEYS], lambda name: format_key_location(path, disk, name)
+    )
+    return Config(path, values, sources, tuple(warnings), unreadable=bool(error))
 
 
-def _unless_in_file(key: Key, environ: Mapping[str, str]) -> tuple[str | bool | float, Source]:
+def _get_env_or_default(key: SettingSpec, environ: Mapping[str, str]) -> tuple[str | bool | float, SettingSource]:
     for name in key.variables:
         if environ.get(name):
-            return environ[name], Source.ENVIRONMENT
-    return key.default, Source.DEFAULT
+            return environ[name], SettingSource.ENVIRONMENT
+    return key.default, SettingSource.DEFAULT
 
 
-def _fitting(key: Key, value: object) -> str | bool | float | None:
+def _coerce_value(key: SettingSpec, value: object) -> str | bool | float | None:
     """Convert a value from the file to the setting's type; None if invalid. A boolean is not a number here."""
     kind = key.kind
     if (
-        kind is Kind.LINES
+        kind is SettingType.LINES
         and isinstance(value, list)
         and all(isinstance(item, str) and item.isprintable() for item in value)
     ):
         value = "\n".join(value)
-    if kind in {Kind.TEXT, Kind.LINES}:
-        return (_theme(value) if key.name == "theme" else value) if isinstance(value, str) else None
-    if kind is Kind.CHOICE:
-        choice = "off" if typed_values.truth(value) is False else str(value).strip().lower()
-        return choice if choice in key.words else None
-    if kind is Kind.HOURS:
-        return value if isinstance(value, str) and (not value or hours_in(value)) else None
-    if kind is Kind.SWITCH:
-        return typed_values.truth(value)
+    if kind in {SettingType.TEXT, SettingType.LINES}:
+        return (_normalize_theme_name(value) if key.name == "theme" else value) if isinstance(value, str) else None
+    if kind is SettingType.CHOICE:
+        choice = "off" if user_input.parse_bool(value) is False else str(value).strip().lower()
+        return choice if choice in key.choices else None
+    if kind is SettingType.HOURS:
+        return value if isinstance(value, str) and (not value or parse_time_range(value)) else None
+    if kind is SettingType.SWITCH:
+        return user_input.parse_bool(value)
     if isinstance(value, str) and (match := re.fullmatch(r"([0-9]{1,5}) ?(s?|m|min|h)", value.strip().lower())):
         value = int(match[1]) * {"m": 60, "min": 60, "h": 3600}.get(match[2], 1)
     if isinstance(value, bool) or not isinstance(value, int | float):
         return None
-    return value if 1 <= value <= SECS_LIMIT else None
+    return value if 1 <= value <= MAX_SECS else None
 
 
-def _theme(text: str) -> str:
+def _normalize_theme_name(text: str) -> str:
     name = text.strip().lower()
     return f"sot-{name}" if name in {"dark", "light", "ansi", "mono"} else name
 
 
-def respelled(table: Mapping[str, Any], known: Sequence[str]) -> dict[str, Any]:
+def normalize_keys(table: Mapping[str, Any], known: Sequence[str]) -> dict[str, Any]:
     """Rename keys such as `Quiet-Hours` to their spelling in `known`, unless the table has that spelling too."""
     result: dict[str, Any] = {}
     for name, value in table.items():
@@ -279,10 +302,15 @@ def respelled(table: Mapping[str, Any], known: Sequence[str]) -> dict[str, Any]:
     return result
 
 
-def line_of(path: str, disk: Disk | None, *keys: str) -> str:
+def format_key_location(path: str, disk: Disk | None, *keys: str) -> str:
     """Return ` (line N)` for a key in a TOML file; empty if not found. `keys` is the table names, then the key."""
     try:
-        lines = saved_text.text((disk or Disk()).read_up_to(path, FILE_LIMIT)).lower().replace("-", "_").split("\n")
+        lines = (
+            text_encoding.decode_text((disk or Disk()).read_up_to(path, MAX_FILE_BYTES))
+            .lower()
+            .replace("-", "_")
+            .split("\n")
+        )
     except (OSError, ValueError):
         return ""
     wanted, table = ".".join(keys).lower().replace("-", "_"), ""
@@ -295,61 +323,61 @@ def line_of(path: str, disk: Disk | None, *keys: str) -> str:
     return ""
 
 
-def hours_in(text: str) -> tuple[int, int] | None:
+def parse_time_range(text: str) -> tuple[int, int] | None:
     """Parse a range such as 22:00-07:00 into (start, end) in minutes since midnight; None if invalid.
 
     Equal start and end are invalid, because that could mean either all day or never.
     """
     begin, dash, end = text.replace("\u2013", "-").partition("-")
-    minutes = [_minute(part) for part in (begin, end)]
+    minutes = [_parse_time_of_day(part) for part in (begin, end)]
     if not dash or None in minutes or minutes[0] == minutes[1]:
         return None
     return minutes[0] or 0, minutes[1] or 0
 
 
-def _minute(text: str) -> int | None:
+def _parse_time_of_day(text: str) -> int | None:
     hour, colon, minute = text.strip().replace(".", ":").partition(":")
     digits = hour.isascii() and hour.isdigit() and minute.isascii() and minute.isdigit()
-    if not (colon and digits and len(hour) <= _TWO and len(minute) == _TWO):
+    if not (colon and digits and len(hour) <= _TIME_DIGITS and len(minute) == _TIME_DIGITS):
         return None
     total = int(hour) * 60 + int(minute)
-    return total if int(hour) < _DAY_HOURS and int(minute) < _HOUR_MINUTES else None
+    return total if int(hour) < _HOURS_PER_DAY and int(minute) < _MINUTES_PER_HOUR else None
 
 
-def unknown_keys(
+def unknown_key_warnings(
     where: str, names: Iterable[str], known: Sequence[str], line: Callable[[str], str] = lambda _: ""
 ) -> list[str]:
     """Return a warning for each unknown key. If there are many, the last warning only counts the rest."""
     unknown = [name for name in names if name not in known]
     warnings = [
-        f"{where}: the key {quoted(name)} is not known{_meant(name, known)}{line(name)}"
-        for name in unknown[:_TOLD_KEYS]
+        f"{where}: the key {quote_and_truncate(name)} is not known{_suggest_key(name, known)}{line(name)}"
+        for name in unknown[:_MAX_REPORTED_KEYS]
     ]
-    extra_count = len(unknown) - _TOLD_KEYS
+    extra_count = len(unknown) - _MAX_REPORTED_KEYS
     return [*warnings, f"{where}: {extra_count} more of its keys are not known"] if extra_count > 0 else warnings
 
 
-def _meant(name: str, known: Sequence[str]) -> str:
+def _suggest_key(name: str, known: Sequence[str]) -> str:
     from difflib import get_close_matches  # noqa: PLC0415  (only needed after a typo)
 
     close = get_close_matches(name, known, n=1)
     return f"; perhaps {close[0]!r} is meant" if close else ""
 
 
-def quoted(name: str) -> str:
-    return repr(name if len(name) <= _QUOTED_CHARS else f"{name[:_QUOTED_CHARS]}…")
+def quote_and_truncate(name: str) -> str:
+    return repr(name if len(name) <= _MAX_QUOTED_CHARS else f"{name[:_MAX_QUOTED_CHARS]}…")
 
 
 def read_toml(path: str, disk: Disk) -> tuple[dict[str, Any] | None, str]:
     """Return a TOML file's contents and an error message. A missing file gives None and no message."""
     try:
-        data = disk.read_up_to(path, FILE_LIMIT)
+        data = disk.read_up_to(path, MAX_FILE_BYTES)
     except FileNotFoundError:
         return None, ""
     except (OSError, ValueError) as error:
         return None, getattr(error, "strerror", "") or str(error)
     try:
-        return parse_toml(saved_text.text(data)), ""
+        return parse_toml(text_encoding.decode_text(data)), ""
     except ValueError as error:  # invalid TOML or UTF-8, or a number too long for Python
         return None, str(error)
 
@@ -363,24 +391,24 @@ def parse_toml(text: str) -> dict[str, Any]:
     import tomllib  # noqa: PLC0415  (most users have no settings file)
 
     text = re.sub(r"\r\n?", "\n", text.removeprefix("\ufeff"))
-    text = re.sub(f"{_TOML_WORDS}|(\xa0)", lambda match: " " if match[1] else match[0], text)
-    if re.search(rf"(?<![\w-])(?:[\w-]++[ \t]*+\.[ \t]*+){{{PARTS_LIMIT}}}", bare_toml(text)):
-        raise ValueError(f"a key of it has more than {PARTS_LIMIT} parts")
-    text = re.sub(f"{_TOML_WORDS}|{_BARE_TRUTH}", _as_toml, text)
+    text = re.sub(f"{_TOML_STRING_OR_COMMENT}|(\xa0)", lambda match: " " if match[1] else match[0], text)
+    if re.search(rf"(?<![\w-])(?:[\w-]++[ \t]*+\.[ \t]*+){{{MAX_KEY_PARTS}}}", strip_toml_strings_and_comments(text)):
+        raise ValueError(f"a key of it has more than {MAX_KEY_PARTS} parts")
+    text = re.sub(f"{_TOML_STRING_OR_COMMENT}|{_UNQUOTED_BOOL}", _normalize_bool_match, text)
     try:
         return tomllib.loads(text)
     except ValueError as error:  # the message may quote a key of any length
-        raise ValueError(visible(str(error), _REASON_CHARS) + _remedy(text, str(error))) from error
+        raise ValueError(sanitize(str(error), _MAX_ERROR_CHARS) + _suggest_toml_fix(text, str(error))) from error
     except RecursionError as error:  # the parser is recursive and has no depth limit
         raise ValueError("it is nested too deeply") from error
 
 
-def _as_toml(match: re.Match[str]) -> str:
-    boolean = typed_values.truth(match["truth"])
+def _normalize_bool_match(match: re.Match[str]) -> str:
+    boolean = user_input.parse_bool(match["truth"])
     return match[0] if boolean is None else f"= {str(boolean).lower()}"
 
 
-def _remedy(text: str, error: str) -> str:
+def _suggest_toml_fix(text: str, error: str) -> str:
     """Suggest a fix for the line with the TOML error. The value is left out, because it may be a secret."""
     position = re.search(r"\(at line (\d+), column \d+\)$", error)
     line = text.split("\n")[int(position[1]) - 1 if position else -1].strip()
@@ -394,6 +422,8 @@ def _remedy(text: str, error: str) -> str:
     return f'; text goes in straight quotes, like {key[0]} = "..."' if key else ""
 
 
-def bare_toml(text: str) -> str:
+def strip_toml_strings_and_comments(text: str) -> str:
     """Remove TOML comments and replace each string with one letter, preserving line numbers."""
-    return re.sub(_TOML_WORDS, lambda match: "" if match[0][0] == "#" else "w" + "\n" * match[0].count("\n"), text)
+    return re.sub(
+        _TOML_STRING_OR_COMMENT, lambda match: "" if match[0][0] == "#" else "w" + "\n" * match[0].count("\n"), text
+    )

@@ -12,20 +12,20 @@ import time
 from contextlib import suppress
 
 from sot_tui.base import about, paths
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import visible
+from sot_tui.base.text import sanitize
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-FILE_BYTES = 256 << 10
+MAX_LOG_BYTES = 256 << 10
 """A log that would grow past this is renamed to `NAME.1`, which replaces the previous one."""
-_ENTRY_CHARS = 32 << 10
+_MAX_ENTRY_CHARS = 32 << 10
 
 
-def path(environ: Mapping[str, str]) -> str:
+def crash_log_path(environ: Mapping[str, str]) -> str:
     """Return the path of the crash log, which exists only after a crash."""
     return f"{paths.state_root(environ)}/crash.log"
 
@@ -35,32 +35,32 @@ def warnings_path(environ: Mapping[str, str]) -> str:
     return f"{paths.state_root(environ)}/warnings.log"
 
 
-def last_crash(disk: Disk, environ: Mapping[str, str]) -> float | None:
+def last_crash_time(disk: Disk, environ: Mapping[str, str]) -> float | None:
     """Return the time of the last crash, or None if there was none. Raises OSError if that cannot be determined."""
     try:
-        return disk.stat(path(environ)).st_mtime
+        return disk.stat(crash_log_path(environ)).st_mtime
     except FileNotFoundError:
         return None
 
 
-def report(environ: Mapping[str, str], error: BaseException) -> str:
+def report_crash(environ: Mapping[str, str], error: BaseException) -> str:
     """Log a crash and return a message for the user. If logging fails, the message includes the traceback."""
     trace = format_error(environ, error)
     while isinstance(error, BaseExceptionGroup):
         error = error.exceptions[0]
-    summary = f"internal error: {_summary(environ, error)}"
+    summary = f"internal error: {_summarize_error(environ, error)}"
     try:
-        _append(path(environ), "crash", trace)
+        _append_log_entry(crash_log_path(environ), "crash", trace)
     except OSError as failure:
-        return f"{summary}. {visible(path(environ))} could not be written: {failure.strerror}\n{trace}"
-    message = f"{summary}. The traceback is in {visible(path(environ))}"
+        return f"{summary}. {sanitize(crash_log_path(environ))} could not be written: {failure.strerror}\n{trace}"
+    message = f"{summary}. The traceback is in {sanitize(crash_log_path(environ))}"
     return f"{message}\n{trace}" if environ.get("SOT_TRACEBACK") else message
 
 
-def warn(environ: Mapping[str, str], source: str, error: BaseException | None = None) -> None:
+def log_warning(environ: Mapping[str, str], source: str, error: BaseException | None = None) -> None:
     """Log a problem that is not fatal. `source` must not contain user data."""
     with suppress(OSError):
-        _append(warnings_path(environ), visible(source), format_error(environ, error) if error else "")
+        _append_log_entry(warnings_path(environ), sanitize(source), format_error(environ, error) if error else "")
 
 
 def format_error(environ: Mapping[str, str], error: BaseException) -> str:
@@ -68,10 +68,10 @@ def format_error(environ: Mapping[str, str], error: BaseException) -> str:
     import traceback  # noqa: PLC0415  (slow to import, and `doctor` does not need it)
 
     parts = (
-        f"{_summary(environ, related)}\n{''.join(traceback.format_tb(related.__traceback__, limit=-60))}"
+        f"{_summarize_error(environ, related)}\n{''.join(traceback.format_tb(related.__traceback__, limit=-60))}"
         for related in _related_errors(error, set())
     )
-    return "from ".join(parts)[:_ENTRY_CHARS]
+    return "from ".join(parts)[:_MAX_ENTRY_CHARS]
 
 
 def _related_errors(error: BaseException | None, seen: set[int]) -> Iterator[BaseException]:
@@ -83,17 +83,19 @@ def _related_errors(error: BaseException | None, seen: set[int]) -> Iterator[Bas
             yield from _related_errors(related, seen)
 
 
-def _summary(environ: Mapping[str, str], error: BaseException) -> str:
-    return type(error).__name__ + (f": {visible(str(error))}" if environ.get("SOT_TRACEBACK") else "")
+def _summarize_error(environ: Mapping[str, str], error: BaseException) -> str:
+    return type(error).__name__ + (f": {sanitize(str(error))}" if environ.get("SOT_TRACEBACK") else "")
 
 
-def _append(log: str, title: str, trace: str) -> None:
+def _append_log_entry(log: str, title: str, trace: str) -> None:
     versions = f"sot-tui {about.version()}, Python {sys.version.split()[0]}, {sys.platform}"
-    data = f"{stamp(time.time())} {title} ({versions}, pid {os.getpid()})\n{trace}\n".encode(errors="replace")
+    data = f"{format_timestamp(time.time())} {title} ({versions}, pid {os.getpid()})\n{trace}\n".encode(
+        errors="replace"
+    )
     disk = Disk()
     paths.make_folder(disk, os.path.dirname(log))
     with suppress(FileNotFoundError):
-        if disk.stat(log).st_size + len(data) > FILE_BYTES:
+        if disk.stat(log).st_size + len(data) > MAX_LOG_BYTES:
             disk.rename(log, f"{log}.1")
     descriptor = disk.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NOFOLLOW)
     try:

@@ -16,7 +16,7 @@ MNT_LOCAL = 0x1000
 
 _STATFS_BYTES = 4096
 """Buffer size for a struct statfs (2168 bytes with 64-bit inodes)."""
-_STATFS_FLAGS_AT = 64
+_STATFS_FLAGS_OFFSET = 64
 """Offset of f_flags in a struct statfs with 64-bit inodes (sys/mount.h)."""
 _KINFO_BYTES = 4096
 """Buffer size for a struct kinfo_proc (648 bytes)."""
@@ -34,11 +34,11 @@ def is_on_local_mount(path: str) -> bool:
     buffer = ctypes.create_string_buffer(_STATFS_BYTES)
     if statfs(os.fsencode(path), buffer) != 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), path)
-    return bool(flags_of_statfs(buffer.raw) & MNT_LOCAL)
+    return bool(parse_statfs_flags(buffer.raw) & MNT_LOCAL)
 
 
-def flags_of_statfs(data: bytes) -> int:
-    (flags,) = struct.unpack_from("=I", data, _STATFS_FLAGS_AT)
+def parse_statfs_flags(data: bytes) -> int:
+    (flags,) = struct.unpack_from("=I", data, _STATFS_FLAGS_OFFSET)
     return int(flags)
 
 
@@ -50,10 +50,10 @@ def host_uuid() -> str:
     timeout = (ctypes.c_long * 2)(1, 0)  # a struct timespec: at most a second
     if ctypes.CDLL(None, use_errno=True).gethostuuid(buffer, ctypes.byref(timeout)) != 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-    return uuid_text(buffer.raw)
+    return format_uuid(buffer.raw)
 
 
-def uuid_text(data: bytes) -> str:
+def format_uuid(data: bytes) -> str:
     """Format 16 bytes as an upper-case UUID."""
     digits = data.hex().upper()
     return "-".join((digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]))
@@ -71,7 +71,7 @@ def boot_session() -> str:
     return buffer.raw[: size.value].split(b"\0", 1)[0].decode("ascii", "replace")
 
 
-def start_of(pid: int) -> str | None:
+def process_start_time(pid: int) -> str | None:
     """Return when a process started, in whole epoch seconds; None when there is no such process.
 
     Raises OSError when it cannot be read.
@@ -86,10 +86,10 @@ def start_of(pid: int) -> str | None:
         if ctypes.get_errno() == errno.ESRCH:
             return None
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-    return start_of_kinfo(buffer.raw[: size.value])
+    return parse_kinfo_start_time(buffer.raw[: size.value])
 
 
-def start_of_kinfo(data: bytes) -> str | None:
+def parse_kinfo_start_time(data: bytes) -> str | None:
     """Return the start time from a struct kinfo_proc, whose first field is a timeval; None if `data` is empty."""
     if not data:
         return None

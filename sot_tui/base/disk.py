@@ -22,10 +22,10 @@ FOLDER_MODE = 0o700
 MOUNTINFO = "/proc/self/mountinfo"
 """Linux's list of this process's mounts, one per line (proc_pid_mountinfo(5))."""
 
-_CHUNK = 1 << 20
+_CHUNK_BYTES = 1 << 20
 
 
-class NotRegular(OSError):
+class NotRegularFile(OSError):
     """The path exists but is a pipe, socket or device instead of a regular file.
 
     As an OSError it is handled like any unreadable file. It never means that the file is missing.
@@ -62,24 +62,24 @@ class Disk:
         file is followed, unless `O_NOFOLLOW` is set, in which case it also raises NotRegularFile.
         """
         try:
-            descriptor = self._open_at_once(path, flags | os.O_CLOEXEC | os.O_NOCTTY)
+            descriptor = self._open_nonblocking(path, flags | os.O_CLOEXEC | os.O_NOCTTY)
         except OSError as error:
             # A socket, a pipe without a reader, or a symlink that must not be followed.
             if error.errno == errno.ENXIO or (error.errno == errno.ELOOP and flags & os.O_NOFOLLOW):
-                raise NotRegular(path) from error
+                raise NotRegularFile(path) from error
             raise
         if not flags & os.O_EXCL:  # a newly created file is always regular
             try:
                 mode = os.fstat(descriptor).st_mode
                 if not stat.S_ISREG(mode):
                     is_folder = stat.S_ISDIR(mode)
-                    raise OSError(errno.EISDIR, os.strerror(errno.EISDIR), path) if is_folder else NotRegular(path)
+                    raise OSError(errno.EISDIR, os.strerror(errno.EISDIR), path) if is_folder else NotRegularFile(path)
             except OSError:
                 os.close(descriptor)
                 raise
         return descriptor
 
-    def _open_at_once(self, path: str, flags: int) -> int:
+    def _open_nonblocking(self, path: str, flags: int) -> int:
         try:
             return os.open(path, flags | os.O_NONBLOCK, FILE_MODE)
         except BlockingIOError:
@@ -92,8 +92,8 @@ class Disk:
     def read_all(self, descriptor: int, limit: int | None = None) -> bytes:
         """Read to the end of the file. Raises OSError (EFBIG) if more than `limit` bytes remain."""
         parts: list[bytes] = []
-        remaining = _CHUNK if limit is None else limit + 1
-        while part := os.read(descriptor, min(remaining, _CHUNK)):
+        remaining = _CHUNK_BYTES if limit is None else limit + 1
+        while part := os.read(descriptor, min(remaining, _CHUNK_BYTES)):
             parts.append(part)
             if limit is not None:
                 remaining -= len(part)
@@ -136,12 +136,12 @@ class Disk:
             return darwin.is_on_local_mount(path)
         return False
 
-    def space(self, path: str) -> os.statvfs_result:
+    def statvfs(self, path: str) -> os.statvfs_result:
         return os.statvfs(path)
 
     def mount_table(self) -> bytes:
         """Return Linux's current mount table. It is cached until the mounts change."""
-        changes = _MountWatch.changes()
+        changes = _MountChangeCounter.change_count()
         cached = self._mount_table
         if cached is None or cached[0] != changes:
             cached = self._mount_table = (changes, self.read(MOUNTINFO))
@@ -183,12 +183,12 @@ class Disk:
         finally:
             os.close(descriptor)
 
-    def put(self, temp_path: str, data: bytes) -> None:
+    def write_new_file(self, temp_path: str, data: bytes) -> None:
         """Create, write and flush a file, so that it is complete before it is renamed or linked into place.
 
         Temp file names contain the writer's pid, so an existing file was left by a dead process and is replaced.
         """
-        descriptor = open_anew(self, temp_path)
+        descriptor = create_temp_file(self, temp_path)
         try:
             self.write(descriptor, data)
             self.flush(descriptor)
@@ -198,7 +198,7 @@ class Disk:
     def replace(self, temp_path: str, path: str, data: bytes, mode: int | None = None) -> None:
         """Replace a file atomically: write and flush `temp_path`, then rename it to `path`."""
         try:
-            self.put(temp_path, data)
+            self.write_new_file(temp_path, data)
             if mode is not None:
                 self.chmod(temp_path, mode)
             self.rename(temp_path, path)
@@ -231,7 +231,7 @@ class Disk:
     def chmod(self, path: str, mode: int) -> None:
         os.chmod(path, mode)
 
-    def open_stat(self, descriptor: int) -> os.stat_result:
+    def fstat(self, descriptor: int) -> os.stat_result:
         return os.fstat(descriptor)
 
     def lock(self, descriptor: int, operation: int) -> None:
@@ -241,7 +241,7 @@ class Disk:
         fcntl.flock(descriptor, operation)
 
 
-def open_anew(disk: Disk, temp_path: str) -> int:
+def create_temp_file(disk: Disk, temp_path: str) -> int:
     """Create a temp file exclusively with mode 0600, first removing any leftover file or symlink at the path."""
     flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL
     try:
@@ -260,7 +260,7 @@ def read_head(disk: Disk, path: str, count: int, flags: int = 0) -> bytes:
         disk.close(descriptor)
 
 
-class _MountWatch:
+class _MountChangeCounter:
     """Counts changes to this process's mounts.
 
     An open mountinfo file polls as POLLPRI once after each change. Polling costs a hundredth of reading it, which the
@@ -273,7 +273,7 @@ class _MountWatch:
     _count = 0
 
     @classmethod
-    def changes(cls) -> int:
+    def change_count(cls) -> int:
         """Return a counter that increases when the mounts change. Raises OSError if there is no mountinfo file."""
         if cls._pid != os.getpid():
             cls._descriptor = os.open(MOUNTINFO, os.O_RDONLY | os.O_CLOEXEC)

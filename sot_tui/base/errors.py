@@ -9,7 +9,7 @@ from __future__ import annotations
 from enum import IntEnum
 
 
-class Exit(IntEnum):
+class ExitCode(IntEnum):
     """The exit codes shared by all commands."""
 
     OK = 0
@@ -29,23 +29,23 @@ class SotError(Exception):
 
     def __init__(self, message: str) -> None:
         super().__init__(message)
-        self.sentence = message
+        self.message = message
         """One sentence for the user, without a trailing newline."""
 
 
-class Unreadable(SotError):
+class UnreadableError(SotError):
     """A file could not be read. Report the error or retry; never treat the file as missing."""
 
 
-class Refused(SotError):
+class RefusedError(SotError):
     """The operation is not allowed. Show the reason to the user."""
 
 
-class Misuse(SotError):
+class UsageError(SotError):
     """A command-line argument or environment variable is invalid. The exit code is 2."""
 
 
-class Unheard(SotError):
+class StdoutWriteError(SotError):
     """Writing to stdout failed, so the reader has not seen the output."""
 
     def __init__(self, message: str, *, quiet: bool = False) -> None:
@@ -54,7 +54,7 @@ class Unheard(SotError):
         """Whether the reader closed the pipe, as `head` does, so that no error needs to be reported."""
 
 
-def told_by(error: Exception) -> str:
+def describe_error(error: Exception) -> str:
     """Return an error's message. For an OSError, use the system's description and the file name, if any."""
     if isinstance(error, OSError) and error.strerror:
         return f"{error.strerror} ({error.filename})" if error.filename else error.strerror

@@ -9,7 +9,7 @@ from _thread import get_ident
 from contextlib import contextmanager
 
 from sot_tui.base import jsonline, paths, stored_format
-from sot_tui.base.errors import Unreadable
+from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     T = TypeVar("T")
 
 
-class Damaged(OSError):
+class DamagedFileError(OSError):
     """A file is not valid JSON, or does not have the expected shape."""
 
 
@@ -39,11 +39,11 @@ class JsonFile(NamedTuple):
         """Read and parse the file. Raises OSError, including DamagedFileError and NewerFormatError."""
         try:
             fields = jsonline.decode_object(self.disk.read_up_to(self.path, self.max_bytes))
-            stored_format.check(fields)
+            stored_format.check_format(fields)
             fields.pop(stored_format.KEY, None)
             return parse(fields)
-        except (jsonline.NotStrict, LookupError, TypeError, ValueError, AttributeError, OverflowError) as error:
-            raise Damaged(errno.EBADMSG, "it is damaged") from error
+        except (jsonline.StrictJsonError, LookupError, TypeError, ValueError, AttributeError, OverflowError) as error:
+            raise DamagedFileError(errno.EBADMSG, "it is damaged") from error
 
     def read_or(self, parse: Callable[[dict[str, Any]], T], fallback: T) -> T:
         """Read the file, or return `fallback` on any failure. For caches and data whose loss is harmless."""
@@ -63,13 +63,13 @@ class JsonFile(NamedTuple):
         except FileNotFoundError:
             return missing
         except OSError as error:
-            raise Unreadable(f"{self.path} could not be read: {error.strerror}") from error
+            raise UnreadableError(f"{self.path} could not be read: {error.strerror}") from error
 
     def write(self, fields: Mapping[str, object]) -> None:
         """Replace the file, creating its folder if needed; raises OSError."""
         self.refuse_if_newer()
         paths.make_folder(self.disk, os.path.dirname(self.path))
-        data = jsonline.encode(stored_format.numbered(fields)).encode()
+        data = jsonline.encode(stored_format.with_format_number(fields)).encode()
         self.disk.replace(f"{self.path}.tmp.{os.getpid()}.{get_ident()}", self.path, data)
 
     def save(self, fields: Mapping[str, object]) -> None:
@@ -77,13 +77,13 @@ class JsonFile(NamedTuple):
         try:
             self.write(fields)
         except OSError as error:
-            raise Unreadable(f"{self.path} could not be written: {error.strerror}") from error
+            raise UnreadableError(f"{self.path} could not be written: {error.strerror}") from error
 
     def refuse_if_newer(self) -> None:
         """Raise NewerFormatError if a newer version wrote the file, which then must not be replaced or removed."""
         try:
             self.read(dict)
-        except stored_format.Newer:
+        except stored_format.NewerFormatError:
             raise
         except OSError:
             return  # the caller decides how to handle a damaged file
@@ -100,7 +100,7 @@ class JsonFile(NamedTuple):
             self.disk.close(lock)
 
 
-def expect(expected_type: type[T], value: object) -> T:
+def expect_type(expected_type: type[T], value: object) -> T:
     """Check a value's type inside a `parse` function."""
     if not isinstance(value, expected_type):
         raise TypeError(expected_type)

@@ -14,27 +14,27 @@ from __future__ import annotations
 import json
 import math
 
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any, NoReturn
 
-DEPTH_LIMIT = 127
+MAX_DEPTH = 127
 """The deepest nesting of arrays and objects allowed (FRM-14)."""
 
-SHOWN_DEPTH_LIMIT = 256
+MAX_DISPLAY_DEPTH = 256
 """The nesting limit for displayed lines, the same as jq's.
 
 Relying on Python's recursion limit would make it vary from call to call.
 """
 
-_DIGITS_IN_RANGE = 308
+_MAX_SAFE_DIGITS = 308
 """An integer with at most this many digits fits in a double, so it needs no range check."""
 
 
-class NotStrict(Refused):
+class StrictJsonError(RefusedError):
     """The input is not exactly one strict JSON value. The message gives the reason."""
 
 
@@ -47,15 +47,15 @@ def decode(data: bytes, *, unique_keys: bool = False) -> Any:
         # Decoded to a str first, so that a byte-order mark or UTF-16 is an error.
         value = (_STRICT_UNIQUE if unique_keys else _STRICT).decode(data.decode("utf-8"))
     except UnicodeDecodeError as error:
-        raise NotStrict("not UTF-8") from error
+        raise StrictJsonError("not UTF-8") from error
     except json.JSONDecodeError as error:
-        raise NotStrict(f"not JSON: {error.msg} at character {error.pos}") from error
+        raise StrictJsonError(f"not JSON: {error.msg} at character {error.pos}") from error
     except RecursionError as error:
-        raise NotStrict(_TOO_DEEP) from error
-    if data.count(b"[") + data.count(b"{") > DEPTH_LIMIT and is_deeper(value, DEPTH_LIMIT):
-        raise NotStrict(_TOO_DEEP)
+        raise StrictJsonError(_TOO_DEEP) from error
+    if data.count(b"[") + data.count(b"{") > MAX_DEPTH and exceeds_depth(value, MAX_DEPTH):
+        raise StrictJsonError(_TOO_DEEP)
     if b"\\u" in data:
-        _refuse_lone_surrogate(value)
+        _reject_lone_surrogate(value)
     return value
 
 
@@ -63,7 +63,7 @@ def decode_object(data: bytes, *, unique_keys: bool = False) -> dict[str, Any]:
     """Like `decode`, but also raise StrictJsonError if the value is not an object."""
     value = decode(data, unique_keys=unique_keys)
     if not isinstance(value, dict):
-        raise NotStrict("not an object")
+        raise StrictJsonError("not an object")
     return value
 
 
@@ -78,12 +78,12 @@ def decode_like_jq(data: bytes) -> Any:
         value = _LIKE_JQ.decode(text)
     except (json.JSONDecodeError, RecursionError):
         return None
-    if data.count(b"[") + data.count(b"{") > SHOWN_DEPTH_LIMIT and is_deeper(value, SHOWN_DEPTH_LIMIT):
+    if data.count(b"[") + data.count(b"{") > MAX_DISPLAY_DEPTH and exceeds_depth(value, MAX_DISPLAY_DEPTH):
         return None
     return value
 
 
-def is_deeper(value: object, limit: int) -> bool:
+def exceeds_depth(value: object, limit: int) -> bool:
     """Return whether arrays and objects are nested more than `limit` levels deep. Does not use recursion."""
     level = [value]
     for _ in range(limit + 1):
@@ -111,24 +111,24 @@ def encode(value: object, indent: int | None = 2) -> str:
     text = json.dumps(value, ensure_ascii=False, allow_nan=False, indent=indent)
     if text.isascii() and "\x7f" not in text:
         return text + "\n"
-    from sot_tui.base.text import ACTING  # noqa: PLC0415  (saves 0.3 MB in each row's process)
+    from sot_tui.base.text import UNSAFE_CODE_POINTS  # noqa: PLC0415  (saves 0.3 MB in each row's process)
 
-    unsafe = (ACTING & map(ord, set(text))) - {0x0A}
-    return (text.translate({code: _escape(code) for code in unsafe}) if unsafe else text) + "\n"
+    unsafe = (UNSAFE_CODE_POINTS & map(ord, set(text))) - {0x0A}
+    return (text.translate({code: _escape_code_point(code) for code in unsafe}) if unsafe else text) + "\n"
 
 
-def compact(value: object) -> str:
+def encode_compact(value: object) -> str:
     """Encode a value as single-line JSON without extra spaces."""
     return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
 
 
-def text_at(fields: Mapping[str, object], key: str) -> str:
+def get_str(fields: Mapping[str, object], key: str) -> str:
     """Return `fields[key]` if it is a string, otherwise an empty string."""
     value = fields.get(key)
     return value if isinstance(value, str) else ""
 
 
-def _escape(code: int) -> str:
+def _escape_code_point(code: int) -> str:
     if 0xD800 <= code < 0xE000:
         return "\ufffd"
     if code < 0x10000:
@@ -136,51 +136,56 @@ def _escape(code: int) -> str:
     return f"\\u{0xD800 + ((code - 0x10000) >> 10):04x}\\u{0xDC00 + (code & 0x3FF):04x}"
 
 
-_TOO_DEEP = f"nested deeper than {DEPTH_LIMIT}"
+_TOO_DEEP = f"nested deeper than {MAX_DEPTH}"
 
 
-def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+def _reject_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     result = dict(pairs)
     if len(result) != len(pairs):
-        raise NotStrict("a key stands twice in one object")
+        raise StrictJsonError("a key stands twice in one object")
     return result
 
 
-def _refuse_constant(word: str) -> NoReturn:
-    raise NotStrict(f"{word} is no JSON number")
+def _reject_constant(word: str) -> NoReturn:
+    raise StrictJsonError(f"{word} is no JSON number")
 
 
-def _finite(text: str) -> float:
+def _parse_finite_float(text: str) -> float:
     number = float(text)
     if math.isinf(number):
-        raise NotStrict("a number is out of range")
+        raise StrictJsonError("a number is out of range")
     return number
 
 
-def _in_range(text: str) -> int:
-    if len(text) > _DIGITS_IN_RANGE:
+def _parse_bounded_int(text: str) -> int:
+    if len(text) > _MAX_SAFE_DIGITS:
         # This also protects int(), which raises its own error for thousands of digits.
-        _finite(text)
+        _parse_finite_float(text)
     return int(text)
 
 
-def _any_size(text: str) -> float:
-    return int(text) if len(text) <= _DIGITS_IN_RANGE else float(text)
+def _parse_unbounded_int(text: str) -> float:
+    return int(text) if len(text) <= _MAX_SAFE_DIGITS else float(text)
 
 
 # Created once, because creating a decoder takes longer than decoding a line.
-_STRICT = json.JSONDecoder(parse_constant=_refuse_constant, parse_float=_finite, parse_int=_in_range)
-_STRICT_UNIQUE = json.JSONDecoder(
-    object_pairs_hook=_once, parse_constant=_refuse_constant, parse_float=_finite, parse_int=_in_range
+_STRICT = json.JSONDecoder(
+    parse_constant=_reject_constant, parse_float=_parse_finite_float, parse_int=_parse_bounded_int
 )
-_LIKE_JQ = json.JSONDecoder(parse_int=_any_size)
+_STRICT_UNIQUE = json.JSONDecoder(
+    object_pairs_hook=_reject_duplicate_keys,
+    parse_constant=_reject_constant,
+    parse_float=_parse_finite_float,
+    parse_int=_parse_bounded_int,
+)
+_LIKE_JQ = json.JSONDecoder(parse_int=_parse_unbounded_int)
 
 
-def _refuse_lone_surrogate(value: object) -> None:
+def _reject_lone_surrogate(value: object) -> None:
     # Valid UTF-8 has no surrogates, so one can only come from an escape. The encoder finds it at C speed.
     try:
         json.dumps(value, ensure_ascii=False).encode("utf-8")
     except UnicodeEncodeError as error:
-        raise NotStrict("a surrogate stands alone") from error
+        raise StrictJsonError("a surrogate stands alone") from error
     except RecursionError as error:
-        raise NotStrict(_TOO_DEEP) from error
+        raise StrictJsonError(_TOO_DEEP) from error

@@ -19,27 +19,27 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
 
-def for_capsule() -> None:
+def import_capsule_libraries() -> None:
     """Import pyte and ptyprocess without their 2 MB of dependencies. ptyprocess has a fallback for `which`."""
-    _load(("pyte", "ptyprocess"), {"wcwidth": "wcwidth", "copy": "copy", "shutil": "copy"})
+    _import_with_stubs(("pyte", "ptyprocess"), {"wcwidth": "wcwidth", "copy": "copy", "shutil": "copy"})
 
 
-def for_dashboard() -> None:
+def import_dashboard_libraries() -> None:
     """Import asyncio without TLS, and Textual without its command palette and download support."""
-    _load(("asyncio",), {"ssl": ""})
+    _import_with_stubs(("asyncio",), {"ssl": ""})
     stubbed = {"uuid": "uuid4", "mimetypes": "guess_type", "platformdirs": "user_downloads_path", "rich.table": "Table"}
     palette = "CommandListItem CommandPalette DiscoveryHit Hit Hits Provider SimpleProvider"
-    _load(("textual.app",), {**stubbed, "difflib": "get_close_matches", "textual.command": palette})
+    _import_with_stubs(("textual.app",), {**stubbed, "difflib": "get_close_matches", "textual.command": palette})
 
 
-def _load(libraries: Iterable[str], used: Mapping[str, str]) -> None:
+def _import_with_stubs(libraries: Iterable[str], used: Mapping[str, str]) -> None:
     """Import `libraries` while the modules in `used` are replaced by lazy stubs.
 
     `used` maps a module to the names that its stub needs. A module with no names fails to import.
     """
     stubbed = {module: names.split() for module, names in used.items() if module not in sys.modules}
     for module, names in stubbed.items():
-        stub = SimpleNamespace(**{name: _Later(module, name) for name in names}) if names else None
+        stub = SimpleNamespace(**{name: _LazyCallable(module, name) for name in names}) if names else None
         sys.modules[module] = stub  # type: ignore[assignment]  # any object works as a module
     try:
         for library in libraries:
@@ -49,7 +49,7 @@ def _load(libraries: Iterable[str], used: Mapping[str, str]) -> None:
             del sys.modules[module]
 
 
-class _Later:
+class _LazyCallable:
     """A proxy for a function or class that imports the real one when called."""
 
     def __init__(self, module: str, name: str) -> None:
@@ -62,7 +62,7 @@ class _Later:
         return ()  # only Textual's theme palette subclasses a stub, and the dashboard has its own
 
 
-def asked_apart(predicate: Callable[[], bool]) -> bool:
+def evaluate_in_child_process(predicate: Callable[[], bool]) -> bool:
     """Evaluate `predicate` in a forked child to keep its imports out of this process. On failure, run it here."""
     with suppress(OSError):
         if not (child := os.fork()):

@@ -25,7 +25,7 @@ else:
         def _field(index: int, doc: str) -> property:
             return property(itemgetter(index), doc=doc)
 
-    class _RecordMaker(type):
+    class _NamedTupleMeta(type):
         """The metaclass that turns each subclass of `NamedTuple` into a tuple with named fields."""
 
         def __new__(mcs, name, bases, namespace):
@@ -44,16 +44,16 @@ else:
             namespace.update(_places={field: place for place, field in enumerate(fields)}, _last=(*defaults.values(),))
             return type(name, (tuple,), namespace)
 
-    class NamedTuple(metaclass=_RecordMaker):
+    class NamedTuple(metaclass=_NamedTupleMeta):
         """A fast-to-define replacement for `typing.NamedTuple`."""
 
     def _new(cls, /, *args, **kwargs):
         fields = cls._fields
         if kwargs or len(args) != len(fields):
-            args = _filled(cls, args, kwargs)
+            args = _bind_arguments(cls, args, kwargs)
         return tuple.__new__(cls, args)
 
-    def _filled(cls, args, kwargs):
+    def _bind_arguments(cls, args, kwargs):
         """Return the values of all fields. Raises TypeError if one is missing, unknown or given twice."""
         remaining = cls._fields[len(args) :]
         if not kwargs and 0 < len(remaining) <= len(cls._last):

@@ -4,46 +4,48 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import NamedTuple
 
-_FIELDS = 7
+_FIELD_COUNT = 7
 """The fields after the entry number and waiter mark: kind, mode, access, pid, file, range start and range end."""
 
-_WAITS = "->"
+_WAITER_MARK = "->"
 
 
-class Listed(NamedTuple):
+class KernelLockEntry(NamedTuple):
     """One line of /proc/locks."""
 
     kind: str
     """`FLOCK` for flock(2); others are `POSIX`, `OFDLCK`, `LEASE`."""
-    writes: bool
+    exclusive: bool
     """Whether the lock is exclusive."""
     pid: int
     """The owner's pid, or -1 for a kind of lock that belongs to no process."""
     device: tuple[int, int]
     """The major and minor number of the file's device."""
     inode: int
-    waits: bool
+    waiting: bool
     """Whether the process is still waiting for the lock."""
 
 
-def parse(text: bytes) -> tuple[Listed, ...]:
+def parse_proc_locks(text: bytes) -> tuple[KernelLockEntry, ...]:
     """Parse the contents of /proc/locks, skipping malformed lines."""
     locks = []
     for line in text.decode("ascii", "replace").split("\n"):
         fields = line.split()[1:]
-        waiting = fields[:1] == [_WAITS]
+        waiting = fields[:1] == [_WAITER_MARK]
         if waiting:
             fields = fields[1:]
-        if len(fields) < _FIELDS:
+        if len(fields) < _FIELD_COUNT:
             continue
         kind, _, access, pid, file = fields[:5]
-        file_id = _place(file)
+        file_id = _parse_file_id(file)
         if file_id is not None and access in {"READ", "WRITE"} and pid.removeprefix("-").isdecimal():
-            locks.append(Listed(kind, access == "WRITE", int(pid), (file_id[0], file_id[1]), file_id[2], waiting))
+            locks.append(
+                KernelLockEntry(kind, access == "WRITE", int(pid), (file_id[0], file_id[1]), file_id[2], waiting)
+            )
     return tuple(locks)
 
 
-def _place(file: str) -> tuple[int, int, int] | None:
+def _parse_file_id(file: str) -> tuple[int, int, int] | None:
     """Parse `fe:00:1234` into major, minor and inode. The device numbers are hexadecimal; the inode is decimal."""
     parts = file.split(":")
     if len(parts) != 3:

@@ -11,38 +11,41 @@ from contextlib import suppress
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.json_file import Damaged, JsonFile
+from sot_tui.base.json_file import DamagedFileError, JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.process_proof import UNREAD
+from sot_tui.base.process_proof import UNREADABLE_FIELD
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.base.process_proof import Procs
+    from sot_tui.base.process_proof import ProcessInfo
 
 
-def file(environ: Mapping[str, str]) -> str:
-    return f"{paths.own_state(environ)}/machine.json"
+def machine_file_path(environ: Mapping[str, str]) -> str:
+    return f"{paths.tui_state_folder(environ)}/machine.json"
 
 
-def system_name(procs: Procs) -> str:
+def short_host_name(procs: ProcessInfo) -> str:
     """Return the first label of the current host name."""
     return procs.host_name().split(".", 1)[0].strip()
 
 
-def name(environ: Mapping[str, str], procs: Procs) -> str:
+def get_stable_name(environ: Mapping[str, str], procs: ProcessInfo) -> str:
     """Return the stored name of this machine, or its current host name if none is stored."""
-    current = system_name(procs)
-    stored = JsonFile(Disk(), file(environ), 4096).fields_or_empty()
-    stored_name = jsonline.text_at(stored, "name")
+    current = short_host_name(procs)
+    stored = JsonFile(Disk(), machine_file_path(environ), 4096).fields_or_empty()
+    stored_name = jsonline.get_str(stored, "name")
     usable = stored_name not in {"", current} and stored_name.isprintable() and "/" not in stored_name
-    return stored_name if usable and stored.get("id") == procs.machine_id() != UNREAD else current
+    return stored_name if usable and stored.get("id") == procs.machine_id() != UNREADABLE_FIELD else current
 
 
-def keep(disk: Disk, environ: Mapping[str, str], procs: Procs) -> None:
+def store_name(disk: Disk, environ: Mapping[str, str], procs: ProcessInfo) -> None:
     """Store the machine's name and id. Raises OSError."""
-    stored, fields = JsonFile(disk, file(environ)), {"id": procs.machine_id(), "name": name(environ, procs)}
-    with suppress(FileNotFoundError, Damaged):
+    stored, fields = (
+        JsonFile(disk, machine_file_path(environ)),
+        {"id": procs.machine_id(), "name": get_stable_name(environ, procs)},
+    )
+    with suppress(FileNotFoundError, DamagedFileError):
         if stored.read(dict) == fields:
             return
     stored.write(fields)

@@ -7,22 +7,22 @@ value if a placeholder follows it there. An unknown option is an error and is ne
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import visible
+from sot_tui.base.text import sanitize
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-_HELP = {"-h": False, "--help": False}
-_SHOWN_CHARS = 80
-_TEXTS = (" QUESTION...", " WORDS...")
+_HELP_OPTIONS = {"-h": False, "--help": False}
+_MAX_NAME_CHARS = 80
+_FREE_TEXT_PLACEHOLDERS = (" QUESTION...", " WORDS...")
 """Usage placeholders for free text that may be followed by options."""
 
 
-class Given(NamedTuple):
+class ParsedArgs(NamedTuple):
     options: list[tuple[str, str]]
     """Each option and its value, in order; a flag's value is empty."""
-    words: list[str]
-    wrong: str
+    positionals: list[str]
+    error: str
     """The first parse error, or empty."""
 
     @property
@@ -31,40 +31,42 @@ class Given(NamedTuple):
         return dict(self.options)
 
     @property
-    def stray(self) -> str:
+    def options_only_error(self) -> str:
         """The first parse error, counting any positional argument as one. For commands that take only options."""
-        return self.wrong or (f"unknown argument {self.words[0]}" if self.words else "")
+        return self.error or (f"unknown argument {self.positionals[0]}" if self.positionals else "")
 
     def has(self, *names: str) -> bool:
         """Return whether any of these options was given."""
         return any(name in names for name, _ in self.options)
 
 
-def declared(usage: str) -> dict[str, bool]:
+def options_from_usage(usage: str) -> dict[str, bool]:
     """Return the options in a help text, and whether each takes a value."""
     options = {}
     for line in usage.partition("Usage:")[2].partition("\n\n")[0].splitlines():
         tokens = line.replace("[", " | ").replace("]", " | ").replace("|", " | ").split()
         for token, next_token in zip(tokens, [*tokens[1:], "|"], strict=False):
-            if _is_like_an_option(token):
+            if _looks_like_option(token):
                 options[token] = next_token[0] not in "|<-" and not next_token.endswith("...")
     return options
 
 
-def read(argv: Sequence[str], usage: str, text_after: int | None = None) -> Given:
+def parse_args(argv: Sequence[str], usage: str, text_after: int | None = None) -> ParsedArgs:
     """Parse a command line, using the options declared in its help text.
 
     For a command that ends in free text, `text_after` is the number of positional arguments before that text. Option
     parsing stops at the text's first word.
     """
-    return scan(argv, declared(usage), text_after, takes_text=any(text in usage for text in _TEXTS))
+    return parse_args_with_options(
+        argv, options_from_usage(usage), text_after, takes_text=any(text in usage for text in _FREE_TEXT_PLACEHOLDERS)
+    )
 
 
-def scan(
+def parse_args_with_options(
     argv: Sequence[str], options: Mapping[str, bool], text_after: int | None = None, *, takes_text: bool = False
-) -> Given:
+) -> ParsedArgs:
     """Like `parse_args`, but takes a mapping from each option to whether it has a value."""
-    known, takes_text = {**options, **_HELP}, takes_text or text_after is not None
+    known, takes_text = {**options, **_HELP_OPTIONS}, takes_text or text_after is not None
     parsed: list[tuple[str, str]] = []
     positionals: list[str] = []
     error = ""
@@ -72,8 +74,8 @@ def scan(
     while remaining and (text_after is None or len(positionals) <= text_after) and (arg := remaining.pop()) != "--":
         name, equals, value = arg.partition("=")
         if name not in known:
-            if _is_like_an_option(arg) or (not takes_text and arg.startswith("-") and arg != "-"):
-                error = error or _unknown(name, options, takes_text=takes_text)
+            if _looks_like_option(arg) or (not takes_text and arg.startswith("-") and arg != "-"):
+                error = error or _format_unknown_option(name, options, takes_text=takes_text)
             else:
                 positionals.append(arg)
         elif equals and not known[name]:
@@ -84,17 +86,17 @@ def scan(
             parsed.append((name, remaining.pop()))
         else:
             error = error or f"{name} needs a value"
-    return Given(parsed, [*positionals, *reversed(remaining)], error)
+    return ParsedArgs(parsed, [*positionals, *reversed(remaining)], error)
 
 
-def _is_like_an_option(arg: str) -> bool:
+def _looks_like_option(arg: str) -> bool:
     return arg.startswith("-") and arg[1:].removeprefix("-")[:1].isalpha() and arg.split() == [arg]
 
 
-def _unknown(name: str, options: Mapping[str, bool], *, takes_text: bool) -> str:
+def _format_unknown_option(name: str, options: Mapping[str, bool], *, takes_text: bool) -> str:
     from difflib import get_close_matches  # noqa: PLC0415  (only a typo needs it)
 
-    name = visible(name, _SHOWN_CHARS)
+    name = sanitize(name, _MAX_NAME_CHARS)
     long = f"--{name.lstrip('-').lower()}"
     close = [option for option in options if option.startswith(long)] or get_close_matches(
         long, options, n=1, cutoff=0.75

@@ -11,7 +11,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base import typed_values
+from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -19,55 +19,55 @@ if TYPE_CHECKING:
 
     from sot_tui.base.disk import Disk
 
-SOCKET_PATH_BYTES = 100
+MAX_SOCKET_PATH_BYTES = 100
 """The maximum length of a socket path. All supported systems allow at least 103 bytes."""
 
 
 def config_folder(environ: Mapping[str, str]) -> str:
     """Return the folder that holds the user's settings and the topology file."""
-    return _below(environ, "XDG_CONFIG_HOME", ".config")
+    return _xdg_folder(environ, "XDG_CONFIG_HOME", ".config")
 
 
 def settings_file(environ: Mapping[str, str]) -> str:
     return f"{config_folder(environ)}/tui.toml"
 
 
-def topic_file(environ: Mapping[str, str]) -> str:
+def ntfy_url_file(environ: Mapping[str, str]) -> str:
     """Return the path of the file with the push notification URL, used if no environment variable sets one."""
     return f"{config_folder(environ)}/ntfy-url"
 
 
 def topology_file(environ: Mapping[str, str]) -> str:
     """Return the path of the list of machines: `$SOT_HOSTS`, or `hosts.toml` in the config folder."""
-    return typed_values.path(environ.get("SOT_HOSTS", ""), environ) or f"{config_folder(environ)}/hosts.toml"
+    return user_input.parse_path(environ.get("SOT_HOSTS", ""), environ) or f"{config_folder(environ)}/hosts.toml"
 
 
 def state_root(environ: Mapping[str, str]) -> str:
     """Return the folder in which the daemon stores its state on this machine."""
-    return _below(environ, "XDG_STATE_HOME", ".local/state")
+    return _xdg_folder(environ, "XDG_STATE_HOME", ".local/state")
 
 
-def own_state(environ: Mapping[str, str]) -> str:
+def tui_state_folder(environ: Mapping[str, str]) -> str:
     """Return the folder for the dashboard's user data: drafts, marks and unsent messages."""
     return f"{state_root(environ)}/tui"
 
 
 def events_log(environ: Mapping[str, str]) -> str:
     """Return the path of the log of the engine's actions and decisions."""
-    return f"{own_state(environ)}/events.log"
+    return f"{tui_state_folder(environ)}/events.log"
 
 
-def set_aside_file(environ: Mapping[str, str]) -> str:
-    return f"{own_state(environ)}/aside.json"
+def snooze_file(environ: Mapping[str, str]) -> str:
+    return f"{tui_state_folder(environ)}/aside.json"
 
 
 def away_file(environ: Mapping[str, str]) -> str:
-    return f"{own_state(environ)}/away"
+    return f"{tui_state_folder(environ)}/away"
 
 
 def wakes_file(environ: Mapping[str, str]) -> str:
     """Return the path of the file that records why rows are not being woken."""
-    return f"{own_state(environ)}/wakes.json"
+    return f"{tui_state_folder(environ)}/wakes.json"
 
 
 def daemon_lock(environ: Mapping[str, str]) -> str:
@@ -89,8 +89,8 @@ def make_state_root(disk: Disk, environ: Mapping[str, str]) -> None:
     make_folder(disk, state_root(environ))
 
 
-def make_own_state(disk: Disk, environ: Mapping[str, str]) -> None:
-    make_folder(disk, own_state(environ))
+def make_tui_state_folder(disk: Disk, environ: Mapping[str, str]) -> None:
+    make_folder(disk, tui_state_folder(environ))
 
 
 def make_folder(disk: Disk, path: str) -> None:
@@ -106,7 +106,7 @@ def make_folder(disk: Disk, path: str) -> None:
             disk.mkdir(path)
 
 
-def row_files(environ: Mapping[str, str], host: str) -> str:
+def row_config_folder(environ: Mapping[str, str], host: str) -> str:
     """Return the folder of the files that describe a host's rows."""
     return f"{config_folder(environ)}/workspaces-{host}"
 
@@ -116,36 +116,36 @@ def row_folder(environ: Mapping[str, str], row_id: str) -> str:
     return f"{state_root(environ)}/workspaces/{row_id}"
 
 
-def lane_socket(folder: str) -> str:
-    return _socket_in(folder, "lane", folder)
+def capsule_socket_path(folder: str) -> str:
+    return _socket_path(folder, "lane", folder)
 
 
-def door_socket(folder: str) -> str:
+def answer_socket_path(folder: str) -> str:
     """Return the answer socket in `folder`: the engine's state folder, or a row's folder for an agent's server."""
-    return _socket_in(folder, "door", f"{folder}/door")
+    return _socket_path(folder, "door", f"{folder}/door")
 
 
-def _socket_in(folder: str, name: str, key: str) -> str:
+def _socket_path(folder: str, name: str, key: str) -> str:
     """Return `folder/name.sock`. If that is too long (107 bytes on Linux), return a short path hashed from `key`."""
     path = f"{folder}/{name}.sock"
-    if len(os.fsencode(path)) <= SOCKET_PATH_BYTES:
+    if len(os.fsencode(path)) <= MAX_SOCKET_PATH_BYTES:
         return path
     from hashlib import sha256  # noqa: PLC0415  (only a long path needs it)
 
-    return f"{short_lanes()}/{sha256(os.fsencode(key)).hexdigest()[:16]}.sock"
+    return f"{short_socket_folder()}/{sha256(os.fsencode(key)).hexdigest()[:16]}.sock"
 
 
-def short_lanes() -> str:
+def short_socket_folder() -> str:
     """Return the folder for sockets whose usual path is too long. It must not be used unless it is private."""
     return f"/tmp/sot-{os.geteuid()}/lanes"  # noqa: S108  (short, and checked like the control socket's folder)
 
 
 def home_folder(environ: Mapping[str, str]) -> str:
     """Return `$HOME`, or the user's home folder from the password database."""
-    return environ.get("HOME") or _listed_home()
+    return environ.get("HOME") or _home_from_passwd()
 
 
-def _listed_home() -> str:
+def _home_from_passwd() -> str:
     import pwd  # noqa: PLC0415  ($HOME is nearly always set)
 
     try:
@@ -154,7 +154,7 @@ def _listed_home() -> str:
         return "/"
 
 
-def _below(environ: Mapping[str, str], name: str, default: str) -> str:
+def _xdg_folder(environ: Mapping[str, str], name: str, default: str) -> str:
     value = environ.get(name, "")
     base = value.rstrip("/") or "/" if value.startswith("/") else f"{home_folder(environ).rstrip('/')}/{default}"
     return f"{base.rstrip('/')}/sot"

@@ -14,20 +14,20 @@ from contextlib import suppress
 
 from sot_tui.base.light_typing import Protocol
 
-FOREIGN = "not connecting: another OS account listens on this socket"
+OTHER_USER_MESSAGE = "not connecting: another OS account listens on this socket"
 _MACOS_PEER = (0, 1)
 """macOS: SOL_LOCAL and LOCAL_PEERCRED, which `socket` does not name (sys/un.h)."""
 _MACOS_PEER_PID = (0, 2)
 """macOS: SOL_LOCAL and LOCAL_PEERPID, as above."""
 
 
-class Connection(Protocol):
+class SocketLike(Protocol):
     """Any socket or socket wrapper that has `getsockopt`."""
 
     def getsockopt(self, level: int, option: int, length: int, /) -> bytes: ...
 
 
-def account_of(connection: Connection) -> int:
+def get_peer_uid(connection: SocketLike) -> int:
     """Return the peer's user id. Raises OSError if the socket is closed."""
     if sys.platform == "darwin":
         return int(struct.unpack_from("II", connection.getsockopt(*_MACOS_PEER, 128))[1])
@@ -37,7 +37,7 @@ def account_of(connection: Connection) -> int:
     return int(struct.unpack("3i", data)[1])
 
 
-def process_of(connection: Connection) -> int:
+def get_peer_pid(connection: SocketLike) -> int:
     """Return the peer's pid, or 0 if it is in another pid namespace. Raises OSError if the socket is closed."""
     if sys.platform == "darwin":
         return int(struct.unpack_from("i", connection.getsockopt(*_MACOS_PEER_PID, 4))[0])
@@ -47,18 +47,18 @@ def process_of(connection: Connection) -> int:
     return int(struct.unpack("3i", data)[0])
 
 
-def is_own(connection: Connection) -> bool:
+def is_same_user(connection: SocketLike) -> bool:
     """Return whether the peer runs as the same OS user as this process."""
-    return account_of(connection) == os.geteuid()
+    return get_peer_uid(connection) == os.geteuid()
 
 
-def require_own(connection: Connection) -> None:
+def require_same_user(connection: SocketLike) -> None:
     """Raise OSError unless the peer runs as the same OS user. Call this before sending or reading anything."""
-    if not is_own(connection):
-        raise PermissionError(errno.EACCES, FOREIGN)
+    if not is_same_user(connection):
+        raise PermissionError(errno.EACCES, OTHER_USER_MESSAGE)
 
 
-def is_foreign_on_loopback(caller: tuple[str, int], listener: tuple[str, int]) -> bool:
+def is_other_user_on_loopback(caller: tuple[str, int], listener: tuple[str, int]) -> bool:
     """Return whether a loopback TCP client belongs to another user, according to Linux's socket table.
 
     Root does not count as another user, because it may be forwarding the connection for anyone.

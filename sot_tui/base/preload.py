@@ -16,13 +16,13 @@ _IMPORT = re.compile(r"from (sot_tui[\w.]*) import (\([^)]*\)|[\w, ]*)")
 _TYPES_ONLY = re.compile(r"\nif TYPE_CHECKING:\n(?:(?: .*)?\n)*")
 
 
-def load(root: str) -> None:
+def import_reachable(root: str) -> None:
     """Import every module of this package that `root` can reach, including by imports inside functions."""
-    for _ in steps(root):
+    for _ in import_incrementally(root):
         pass
 
 
-def steps(root: str) -> Iterator[str]:
+def import_incrementally(root: str) -> Iterator[str]:
     """Like `load`, but yield after each import, so that the caller can stop early."""
     __import__(root)
     pending, seen = [root], {root}

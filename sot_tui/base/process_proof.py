@@ -21,17 +21,17 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-UNREAD = "-"
+UNREADABLE_FIELD = "-"
 """Marks a field that could not be read. It matches nothing, not even itself."""
 
 _FIELD = r"[^:/\s\x00-\x1f\x7f]+"
 _RECORD = re.compile(rf"({_FIELD}):({_FIELD}):({_FIELD}):({_FIELD}):((?!0+:)[0-9]{{1,19}}):({_FIELD})\n")
-_UNFIT = re.compile(r"[:/\s\x00-\x1f\x7f]")
+_FORBIDDEN_CHARS = re.compile(r"[:/\s\x00-\x1f\x7f]")
 _PLACEHOLDER_ID = "uninitialized"
 """The contents of /etc/machine-id on any machine whose first boot has not finished (machine-id(5))."""
 
 
-class Procs(Protocol):
+class ProcessInfo(Protocol):
     """Provides information about the machine and its processes. Tests pass a fake."""
 
     def host_name(self) -> str: ...
@@ -47,59 +47,59 @@ class Procs(Protocol):
 
     def pid(self) -> int: ...
 
-    def start_of(self, pid: int) -> str | None:
+    def start_time(self, pid: int) -> str | None:
         """Return a process's start time (Linux: stat field 22), `-` if unreadable, or None if the process is gone."""
 
-    def serial(self) -> int:
+    def next_serial(self) -> int:
         """Return a number that is unique within this process, for temp file names."""
 
-    def listing(self) -> str | None:
+    def ps_output(self) -> str | None:
         """Return the output of `ps` for all processes on macOS (empty if it fails); None on other systems."""
 
 
-class SystemProcs:
+class SystemProcessInfo:
     """Process information from the real system. Values that cannot change are cached per process."""
 
     _serial = count(1)
-    _read: tuple[int, dict[str, str]] = (0, {})
+    _cache: tuple[int, dict[str, str]] = (0, {})
 
     def host_name(self) -> str:
         return os.uname().nodename
 
     def machine_id(self) -> str:
-        return self._once("machine", _machine_id)
+        return self._get_cached("machine", _read_machine_id)
 
     def boot_id(self) -> str:
-        return self._once("boot", _boot_id)
+        return self._get_cached("boot", _read_boot_id)
 
     def pid_namespace(self) -> str:
-        return self._once("namespace", _pid_namespace)
+        return self._get_cached("namespace", _read_pid_namespace)
 
     def pid(self) -> int:
         return os.getpid()
 
-    def start_of(self, pid: int) -> str | None:
+    def start_time(self, pid: int) -> str | None:
         if pid == os.getpid():
-            return self._once("start", lambda: _start_of(pid) or UNREAD)
-        return _start_of(pid)
+            return self._get_cached("start", lambda: _read_start_time(pid) or UNREADABLE_FIELD)
+        return _read_start_time(pid)
 
-    def serial(self) -> int:
-        return next(SystemProcs._serial)
+    def next_serial(self) -> int:
+        return next(SystemProcessInfo._serial)
 
-    def listing(self) -> str | None:
-        return _printed_by_ps() if sys.platform == "darwin" else None
+    def ps_output(self) -> str | None:
+        return _run_ps() if sys.platform == "darwin" else None
 
-    def _once(self, key: str, read: Callable[[], str]) -> str:
-        pid, cache = SystemProcs._read
+    def _get_cached(self, key: str, read: Callable[[], str]) -> str:
+        pid, cache = SystemProcessInfo._cache
         if pid != os.getpid():  # a forked child has its own pid and start time
             cache = {}
-            SystemProcs._read = (os.getpid(), cache)
+            SystemProcessInfo._cache = (os.getpid(), cache)
         if key not in cache:
             cache[key] = read()
         return cache[key]
 
 
-class Record(NamedTuple):
+class ProcessRecord(NamedTuple):
     """Identifies the process that holds a lock or created a marker file."""
 
     name: str
@@ -122,17 +122,17 @@ class Record(NamedTuple):
         return ".".join(self)
 
     @property
-    def proves(self) -> bool:
+    def has_all_proof_fields(self) -> bool:
         """Whether machine, boot, namespace and start time are all known, so that the record identifies one process."""
-        return UNREAD not in {self.machine, self.boot, self.namespace, self.start}
+        return UNREADABLE_FIELD not in {self.machine, self.boot, self.namespace, self.start}
 
     @property
-    def proves_nothing(self) -> bool:
+    def has_no_proof_fields(self) -> bool:
         """Whether machine, boot, namespace and start time are all unknown, so that no machine can prove it dead."""
-        return {self.machine, self.boot, self.namespace, self.start} == {UNREAD}
+        return {self.machine, self.boot, self.namespace, self.start} == {UNREADABLE_FIELD}
 
 
-class Proof(Enum):
+class ProcessLiveness(Enum):
     """The result of checking whether a process is alive. Only the first three members prove that it is dead."""
 
     GONE = "gone"
@@ -153,36 +153,45 @@ class Proof(Enum):
     """Unknown on every machine: the record has no proof fields."""
 
 
-class Verdict(NamedTuple):
+class LivenessVerdict(NamedTuple):
     """Whether a lock holder is alive, with explanations for the FAILED line and for the locks screen."""
 
-    proof: Proof
-    why: str
+    liveness: ProcessLiveness
+    reason: str
     """The `<why>` of the FAILED line (FLD-01)."""
-    words: str
+    explanation: str
     """The explanation shown on the locks screen."""
 
     @property
     def dead(self) -> bool:
         """Whether the process is proved to be dead."""
-        return self.proof in {Proof.GONE, Proof.REUSED, Proof.REBOOTED}
+        return self.liveness in {ProcessLiveness.GONE, ProcessLiveness.REUSED, ProcessLiveness.REBOOTED}
 
 
-def own_record(procs: Procs, *, fresh_reads: bool) -> Record:
+def current_process_record(procs: ProcessInfo, *, fresh_reads: bool) -> ProcessRecord:
     """Return this process's record. Its proof fields are `-` if comm home reads may be stale (LCK-05)."""
     name, pid = procs.host_name(), procs.pid()
     if not fresh_reads:
-        return _record(name, UNREAD, UNREAD, UNREAD, pid, UNREAD)
-    return _record(name, procs.machine_id(), procs.boot_id(), procs.pid_namespace(), pid, procs.start_of(pid) or UNREAD)
+        return _build_record(name, UNREADABLE_FIELD, UNREADABLE_FIELD, UNREADABLE_FIELD, pid, UNREADABLE_FIELD)
+    return _build_record(
+        name, procs.machine_id(), procs.boot_id(), procs.pid_namespace(), pid, procs.start_time(pid) or UNREADABLE_FIELD
+    )
 
 
 @lru_cache(maxsize=8)
-def _record(name: str, machine: str, boot: str, namespace: str, pid: int, start: str) -> Record:
+def _build_record(name: str, machine: str, boot: str, namespace: str, pid: int, start: str) -> ProcessRecord:
     label = name.split(".", 1)[0].strip().lower()
-    return Record(_fit(label), _fit(machine), _fit(boot), _fit(namespace), str(pid), _fit(start))
+    return ProcessRecord(
+        _sanitize_field(label),
+        _sanitize_field(machine),
+        _sanitize_field(boot),
+        _sanitize_field(namespace),
+        str(pid),
+        _sanitize_field(start),
+    )
 
 
-def parse_record(data: bytes) -> Record | None:
+def parse_record(data: bytes) -> ProcessRecord | None:
     """Parse the contents of a lock or marker file; None if they are not a valid record.
 
     The newline is required, because a truncated record would seem to have a different start time. Slashes are rejected,
@@ -190,116 +199,132 @@ def parse_record(data: bytes) -> Record | None:
     mean the caller's process group.
     """
     match = _RECORD.fullmatch(data.decode("utf-8", "replace"))
-    return Record(*match.groups()) if match and "\ufffd" not in match[0] else None
+    return ProcessRecord(*match.groups()) if match and "\ufffd" not in match[0] else None
 
 
-def is_own(record: Record, me: Record) -> bool:
+def is_current_process(record: ProcessRecord, me: ProcessRecord) -> bool:
     """Return whether `record` identifies this process: all fields match, and no proof field is unreadable."""
-    return record == me and me.proves
+    return record == me and me.has_all_proof_fields
 
 
-def judge(record: Record, me: Record, get_start_time: Callable[[int], str | None]) -> Verdict:
+def check_liveness(
+    record: ProcessRecord, me: ProcessRecord, get_start_time: Callable[[int], str | None]
+) -> LivenessVerdict:
     """Decide whether the process in `record` is provably dead, as seen from the process `me`.
 
     `get_start_time` is called only for a pid in the same boot and pid namespace as `me`.
     """
-    machines_differ = UNREAD not in {record.machine, me.machine} and record.machine != me.machine
-    if not machines_differ and _equal(record.boot, me.boot):
-        if not _equal(record.namespace, me.namespace):
-            return Verdict(
-                Proof.NAMESPACE,
+    machines_differ = UNREADABLE_FIELD not in {record.machine, me.machine} and record.machine != me.machine
+    if not machines_differ and _fields_match(record.boot, me.boot):
+        if not _fields_match(record.namespace, me.namespace):
+            return LivenessVerdict(
+                ProcessLiveness.NAMESPACE,
                 "it is in another pid namespace",
                 "cannot be proved from here: another pid namespace of this machine",
             )
-        return _judge_pid(record, get_start_time(int(record.pid)))
-    if record.proves_nothing:
-        return Verdict(
-            Proof.NO_FIELDS, "it is on another machine", "cannot be proved anywhere: the record has no proof fields"
+        return _check_pid_liveness(record, get_start_time(int(record.pid)))
+    if record.has_no_proof_fields:
+        return LivenessVerdict(
+            ProcessLiveness.NO_FIELDS,
+            "it is on another machine",
+            "cannot be proved anywhere: the record has no proof fields",
         )
-    if UNREAD in {me.machine, me.boot, me.namespace}:
-        return Verdict(
-            Proof.UNABLE,
+    if UNREADABLE_FIELD in {me.machine, me.boot, me.namespace}:
+        return LivenessVerdict(
+            ProcessLiveness.UNABLE,
             "this box cannot prove a death in this comm home",
             "cannot be proved from here: this box proves no deaths in this comm home",
         )
-    if _equal(record.machine, me.machine) and _equal(record.name, me.name) and record.boot != UNREAD:
-        return Verdict(Proof.REBOOTED, "its machine was restarted", "dead: this machine has been restarted since")
-    return Verdict(Proof.ELSEWHERE, "it is on another machine", "cannot be proved from here: another machine")
+    if (
+        _fields_match(record.machine, me.machine)
+        and _fields_match(record.name, me.name)
+        and record.boot != UNREADABLE_FIELD
+    ):
+        return LivenessVerdict(
+            ProcessLiveness.REBOOTED, "its machine was restarted", "dead: this machine has been restarted since"
+        )
+    return LivenessVerdict(
+        ProcessLiveness.ELSEWHERE, "it is on another machine", "cannot be proved from here: another machine"
+    )
 
 
-def _judge_pid(record: Record, current_start: str | None) -> Verdict:
+def _check_pid_liveness(record: ProcessRecord, current_start: str | None) -> LivenessVerdict:
     if current_start is None:
-        return Verdict(Proof.GONE, f"pid {record.pid} is gone", f"dead: same boot, pid {record.pid} is gone")
-    if UNREAD in {current_start, record.start}:
-        return Verdict(
-            Proof.RUNNING, "it is running", f"cannot be proved: pid {record.pid} runs, and a start could not be read"
+        return LivenessVerdict(
+            ProcessLiveness.GONE, f"pid {record.pid} is gone", f"dead: same boot, pid {record.pid} is gone"
+        )
+    if UNREADABLE_FIELD in {current_start, record.start}:
+        return LivenessVerdict(
+            ProcessLiveness.RUNNING,
+            "it is running",
+            f"cannot be proved: pid {record.pid} runs, and a start could not be read",
         )
     if current_start != record.start:
-        return Verdict(
-            Proof.REUSED,
+        return LivenessVerdict(
+            ProcessLiveness.REUSED,
             f"pid {record.pid} is another process now",
             f"dead: same boot, pid {record.pid} is another process now",
         )
-    return Verdict(Proof.RUNNING, "it is running", f"alive: pid {record.pid} runs on this machine")
+    return LivenessVerdict(ProcessLiveness.RUNNING, "it is running", f"alive: pid {record.pid} runs on this machine")
 
 
-def _equal(first: str, second: str) -> bool:
-    return first == second != UNREAD
+def _fields_match(first: str, second: str) -> bool:
+    return first == second != UNREADABLE_FIELD
 
 
-def _fit(field: str) -> str:
+def _sanitize_field(field: str) -> str:
     """Return `field`, or the unreadable mark `-` if it is empty or contains a separator."""
-    return field if field and not _UNFIT.search(field) else UNREAD
+    return field if field and not _FORBIDDEN_CHARS.search(field) else UNREADABLE_FIELD
 
 
-def _machine_id(path: str = "/etc/machine-id") -> str:
+def _read_machine_id(path: str = "/etc/machine-id") -> str:
     if sys.platform == "darwin":
-        return _of_macos("host_uuid")
-    value = _first_line(path) if sys.platform == "linux" else UNREAD
-    return value if value != _PLACEHOLDER_ID else UNREAD
+        return _read_macos_id("host_uuid")
+    value = _read_first_line(path) if sys.platform == "linux" else UNREADABLE_FIELD
+    return value if value != _PLACEHOLDER_ID else UNREADABLE_FIELD
 
 
-def _boot_id() -> str:
+def _read_boot_id() -> str:
     if sys.platform == "darwin":
-        return _of_macos("boot_session")
-    return _first_line("/proc/sys/kernel/random/boot_id") if sys.platform == "linux" else UNREAD
+        return _read_macos_id("boot_session")
+    return _read_first_line("/proc/sys/kernel/random/boot_id") if sys.platform == "linux" else UNREADABLE_FIELD
 
 
-def _pid_namespace() -> str:
+def _read_pid_namespace() -> str:
     if sys.platform == "darwin":
         return "darwin"
     try:
-        return str(os.stat("/proc/self/ns/pid").st_ino) if _proc_is_ours("/proc") else UNREAD
+        return str(os.stat("/proc/self/ns/pid").st_ino) if _proc_matches_pid_namespace("/proc") else UNREADABLE_FIELD
     except OSError:
-        return UNREAD
+        return UNREADABLE_FIELD
 
 
-def _start_of(pid: int, proc: str = "/proc") -> str | None:
+def _read_start_time(pid: int, proc: str = "/proc") -> str | None:
     if sys.platform == "darwin":
         from sot_tui.base import darwin  # noqa: PLC0415  (only macOS needs it and ctypes)
 
         try:
-            start = darwin.start_of(pid)
+            start = darwin.process_start_time(pid)
         except OSError:
-            return UNREAD
-        return None if start is None and _is_gone(pid) else start or UNREAD
-    if sys.platform != "linux" or not _proc_is_ours(proc):
-        return UNREAD
+            return UNREADABLE_FIELD
+        return None if start is None and _is_pid_gone(pid) else start or UNREADABLE_FIELD
+    if sys.platform != "linux" or not _proc_matches_pid_namespace(proc):
+        return UNREADABLE_FIELD
     try:
         with open(f"{proc}/{pid}/stat", "rb") as file:
             status = file.read()
     except (FileNotFoundError, ProcessLookupError):
         # /proc can hide other users' processes (hidepid), so check with a signal.
-        return None if _is_gone(pid) else UNREAD
+        return None if _is_pid_gone(pid) else UNREADABLE_FIELD
     except OSError:
-        return UNREAD
+        return UNREADABLE_FIELD
     fields = status[status.rfind(b")") + 1 :].split()
-    if len(fields) <= 19 or _has_own_boot_clock(proc):
-        return UNREAD
+    if len(fields) <= 19 or _has_boot_time_offset(proc):
+        return UNREADABLE_FIELD
     return fields[19].decode("ascii", "replace")
 
 
-def _is_gone(pid: int) -> bool:
+def _is_pid_gone(pid: int) -> bool:
     """Return whether `pid` does not exist in this pid namespace. Signal 0 only checks, and is never delivered."""
     try:
         os.kill(pid, 0)
@@ -310,7 +335,7 @@ def _is_gone(pid: int) -> bool:
     return False
 
 
-def _proc_is_ours(proc: str) -> bool:
+def _proc_matches_pid_namespace(proc: str) -> bool:
     """Return whether /proc belongs to this process's pid namespace. A new namespace may inherit the old /proc."""
     try:
         return os.readlink(f"{proc}/self") == str(os.getpid())
@@ -318,7 +343,7 @@ def _proc_is_ours(proc: str) -> bool:
         return False
 
 
-def _has_own_boot_clock(proc: str) -> bool:
+def _has_boot_time_offset(proc: str) -> bool:
     """Return whether this process is in a time namespace with a boot time offset (time_namespaces(7)).
 
     The offset shifts all start times, so those recorded by other processes would seem to have changed.
@@ -332,22 +357,22 @@ def _has_own_boot_clock(proc: str) -> bool:
         return True
 
 
-def _of_macos(function_name: str) -> str:
+def _read_macos_id(function_name: str) -> str:
     from sot_tui.base import darwin  # noqa: PLC0415  (as above)
 
     try:
         return str(getattr(darwin, function_name)())
     except OSError:
-        return UNREAD
+        return UNREADABLE_FIELD
 
 
-def _first_line(path: str) -> str:
+def _read_first_line(path: str) -> str:
     try:
         with open(path, "rb") as file:  # text mode would load another codec each time a verb starts
-            return file.readline().decode("ascii", "replace").strip() or UNREAD
+            return file.readline().decode("ascii", "replace").strip() or UNREADABLE_FIELD
     except OSError:
-        return UNREAD
+        return UNREADABLE_FIELD
 
 
-def _printed_by_ps() -> str:
-    return runner.output_of(["/bin/ps", "-axww", "-o", "pid=", "-o", "ppid=", "-o", "args="], 5)
+def _run_ps() -> str:
+    return runner.capture_output(["/bin/ps", "-axww", "-o", "pid=", "-o", "ppid=", "-o", "args="], 5)

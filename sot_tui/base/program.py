@@ -9,24 +9,24 @@ from __future__ import annotations
 import os
 import sys
 
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
 NAME = "sot-tui"
-NAMED_BY = "SOT_TUI_BIN"
+BIN_VARIABLE = "SOT_TUI_BIN"
 """The environment variable that overrides which executable the scripts in the comm home's `bin/` run."""
-NO_PROGRAMS = "SOT_TUI_NO_PROGRAMS"
+NO_PROGRAMS_VARIABLE = "SOT_TUI_NO_PROGRAMS"
 """The environment variable that forbids a verb to start other programs."""
-LINKS = ".local/bin"
+USER_BIN_FOLDER = ".local/bin"
 """The folder for the user's own commands, relative to HOME."""
-OWN_ENVIRONMENT = "install sot-tui in an environment of its own with `pipx install` or `uv tool install`"
+INSTALL_ADVICE = "install sot-tui in an environment of its own with `pipx install` or `uv tool install`"
 """The advice to show if the Python environment is shared or temporary."""
 
 
-def folder() -> str:
+def install_folder() -> str:
     """Return the folder into which the installer put `sot-tui` and `sotd`."""
     python_folder = os.path.dirname(os.path.abspath(sys.executable))
     candidates = [python_folder]
@@ -42,44 +42,44 @@ def folder() -> str:
     return next((candidate for candidate in candidates if os.path.isfile(f"{candidate}/sotd")), python_folder)
 
 
-def own_path() -> str:
+def executable_path() -> str:
     """Return the path of the running `sot-tui`. In the daemon or under `python -m`, return the installed one."""
-    return os.path.abspath(sys.argv[0]) if os.path.basename(sys.argv[0]) == NAME else f"{folder()}/{NAME}"
+    return os.path.abspath(sys.argv[0]) if os.path.basename(sys.argv[0]) == NAME else f"{install_folder()}/{NAME}"
 
 
-def own_command(environ: Mapping[str, str]) -> str:
+def executable_command(environ: Mapping[str, str]) -> str:
     """Return `sot-tui` if PATH resolves that name to this executable, otherwise the shell-quoted path."""
-    executable = own_path()
-    path = on_path(NAME, environ)
-    return NAME if path and os.path.realpath(path) == os.path.realpath(executable) else shell_word(executable)
+    executable = executable_path()
+    path = find_on_path(NAME, environ)
+    return NAME if path and os.path.realpath(path) == os.path.realpath(executable) else shell_quote(executable)
 
 
-def lasting_path(environ: Mapping[str, str]) -> str:
+def stable_executable_path(environ: Mapping[str, str]) -> str:
     """Return the executable path to write into agents' settings, preferring a symlink that survives upgrades.
 
     The link in `~/.local/bin` comes first, so that the result does not depend on the active virtual environment.
     """
-    executable = own_path()
+    executable = executable_path()
     real = os.path.realpath(executable)
-    for path in (f"{environ.get('HOME', '')}/{LINKS}/{NAME}", on_path(NAME, environ), executable):
-        if path.startswith("/") and os.path.realpath(path) == real and not _cache_above(path, environ):
+    for path in (f"{environ.get('HOME', '')}/{USER_BIN_FOLDER}/{NAME}", find_on_path(NAME, environ), executable):
+        if path.startswith("/") and os.path.realpath(path) == real and not _find_enclosing_cache(path, environ):
             return path
     return real
 
 
-def in_cache(environ: Mapping[str, str]) -> str:
+def cache_install_warning(environ: Mapping[str, str]) -> str:
     """Return a warning if this executable runs from a cache, as with `uvx` and `pipx run`; otherwise empty."""
-    cache = _cache_above(os.path.realpath(own_path()), environ)
+    cache = _find_enclosing_cache(os.path.realpath(executable_path()), environ)
     return cache and f"this copy runs from the cache {cache}, which can be emptied at any time"
 
 
-def refuse_cache(environ: Mapping[str, str]) -> None:
+def require_permanent_install(environ: Mapping[str, str]) -> None:
     """Raise RefusedError if this executable is in a cache, whose path must not be written to settings files."""
-    if reason := in_cache(environ):
-        raise Refused(f"{reason}, so nothing was written; first {OWN_ENVIRONMENT}")
+    if reason := cache_install_warning(environ):
+        raise RefusedError(f"{reason}, so nothing was written; first {INSTALL_ADVICE}")
 
 
-def _cache_above(path: str, environ: Mapping[str, str]) -> str:
+def _find_enclosing_cache(path: str, environ: Mapping[str, str]) -> str:
     home = environ.get("HOME", "")
     candidates = (
         environ.get("XDG_CACHE_HOME"),
@@ -99,15 +99,15 @@ def _cache_above(path: str, environ: Mapping[str, str]) -> str:
     return ""
 
 
-def as_typed(command: str, environ: Mapping[str, str]) -> str:
+def make_command_runnable(command: str, environ: Mapping[str, str]) -> str:
     """Prefix a `sot-tui` or `sotd` command line with the executable's path if the bare name would not work."""
     name, space, arguments = command.partition(" ")
-    if name == "sotd" and not on_path(name, environ):
-        return f"{shell_word(f'{folder()}/{name}')}{space}{arguments}"
-    return f"{own_command(environ)}{space}{arguments}" if name == NAME else command
+    if name == "sotd" and not find_on_path(name, environ):
+        return f"{shell_quote(f'{install_folder()}/{name}')}{space}{arguments}"
+    return f"{executable_command(environ)}{space}{arguments}" if name == NAME else command
 
 
-def on_path(name: str, environ: Mapping[str, str]) -> str:
+def find_on_path(name: str, environ: Mapping[str, str]) -> str:
     """Find an executable on PATH, like `which`; empty if not found. A name with a slash is used as a path."""
     folders = [""] if "/" in name else environ.get("PATH", os.defpath).split(os.pathsep)
     for path in (os.path.join(folder, name) for folder in folders if folder or "/" in name):
@@ -116,24 +116,24 @@ def on_path(name: str, environ: Mapping[str, str]) -> str:
     return ""
 
 
-def of_the_scripts(environ: Mapping[str, str]) -> tuple[str, str]:
+def resolve_scripts_command(environ: Mapping[str, str]) -> tuple[str, str]:
     """Return the command that the comm home's scripts run, and its resolved path (empty if not found)."""
-    name = environ.get(NAMED_BY, "") or NAME
-    return name, on_path(name, environ)
+    name = environ.get(BIN_VARIABLE, "") or NAME
+    return name, find_on_path(name, environ)
 
 
-def to_link(environ: Mapping[str, str]) -> str:
+def add_to_path_command(environ: Mapping[str, str]) -> str:
     """Return a shell command that puts this executable on PATH."""
-    links = os.path.join(environ.get("HOME", ""), LINKS)
-    export = f'export PATH="$HOME/{LINKS}:$PATH"'
-    if os.path.realpath(f"{links}/{NAME}") == os.path.realpath(own_path()):
+    links = os.path.join(environ.get("HOME", ""), USER_BIN_FOLDER)
+    export = f'export PATH="$HOME/{USER_BIN_FOLDER}:$PATH"'
+    if os.path.realpath(f"{links}/{NAME}") == os.path.realpath(executable_path()):
         return export
-    line = f"mkdir -p ~/{LINKS} && ln -s {shell_word(own_path())} ~/{LINKS}/"
+    line = f"mkdir -p ~/{USER_BIN_FOLDER} && ln -s {shell_quote(executable_path())} ~/{USER_BIN_FOLDER}/"
     is_on_path = links in environ.get("PATH", os.defpath).split(os.pathsep)
     return line if is_on_path else f"{line} && {export}"
 
 
-def shell_word(text: str) -> str:
+def shell_quote(text: str) -> str:
     from shlex import quote  # noqa: PLC0415  (only needed for paths)
 
     return quote(text)

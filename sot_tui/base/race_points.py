@@ -20,7 +20,7 @@ def reach(point: str) -> None:
         _listener(point)
 
 
-def listen(listener: Callable[[str], None] | None) -> None:
+def set_listener(listener: Callable[[str], None] | None) -> None:
     """Set the function that is called at every race point; None removes it. For tests only."""
     global _listener  # noqa: PLW0603  (the only place that sets it)
     _listener = listener

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
 
-class Completed(NamedTuple):
+class ProgramResult(NamedTuple):
     """The exit code and output of a program."""
 
     code: int
@@ -27,7 +27,7 @@ def run(
     env: Mapping[str, str] | None = None,
     cwd: str | None = None,
     stdin: bytes = b"",
-) -> Completed:
+) -> ProgramResult:
     """Run a program. Raises TimeoutError or another OSError. A timeout or interrupt kills its children too."""
     import signal  # noqa: PLC0415  (as below)
     import subprocess  # noqa: PLC0415  (slow to import, and most commands start no process)
@@ -50,10 +50,10 @@ def run(
             if isinstance(error, subprocess.TimeoutExpired):
                 raise TimeoutError(errno.ETIMEDOUT, f"no answer within {timeout:g} s") from None
             raise
-    return Completed(process.returncode, stdout, stderr)
+    return ProgramResult(process.returncode, stdout, stderr)
 
 
-def output_of(
+def capture_output(
     command: Sequence[str], timeout: float, *, env: Mapping[str, str] | None = None, cwd: str | None = None
 ) -> str:
     """Return what a program prints if it succeeds, without surrounding whitespace; else an empty string."""

@@ -18,16 +18,16 @@ KEY = "format"
 FORMAT = 1
 
 
-class Newer(OSError):
+class NewerFormatError(OSError):
     """A file is in a format that this version does not know."""
 
 
-def check(fields: Mapping[str, object]) -> None:
+def check_format(fields: Mapping[str, object]) -> None:
     """Raise NewerFormatError unless this version supports the format number in `fields`."""
     number = fields.get(KEY, 1)
     if type(number) is not int or not 1 <= number <= FORMAT:
-        raise Newer(errno.ENOTSUP, f"a newer sot-tui wrote it (format {number!a:.20}); upgrade this one")
+        raise NewerFormatError(errno.ENOTSUP, f"a newer sot-tui wrote it (format {number!a:.20}); upgrade this one")
 
 
-def numbered(fields: Mapping[str, object]) -> dict[str, object]:
+def with_format_number(fields: Mapping[str, object]) -> dict[str, object]:
     return {**fields, KEY: FORMAT}

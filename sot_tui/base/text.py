@@ -14,44 +14,44 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-_SIGNS: dict[int, int] = {code: 0x2400 + code for code in range(0x20)}
-_SIGNS[0x7F] = 0x2421
-_SIGNS.update(dict.fromkeys(range(0x80, 0xA0), 0xFFFD))
+_REPLACEMENTS: dict[int, int] = {code: 0x2400 + code for code in range(0x20)}
+_REPLACEMENTS[0x7F] = 0x2421
+_REPLACEMENTS.update(dict.fromkeys(range(0x80, 0xA0), 0xFFFD))
 # Direction marks, embeddings, overrides and isolates, and separators that some terminals treat as newlines.
-_SIGNS.update(
+_REPLACEMENTS.update(
     dict.fromkeys(
         (0x061C, 0x200E, 0x200F, 0x2028, 0x2029, *range(0x202A, 0x202F), *range(0x2066, 0x206A), 0xFEFF), 0xFFFD
     )
 )
 # Tag characters and interlinear annotation marks are invisible and can hide text.
-_SIGNS.update(dict.fromkeys((*range(0xFFF9, 0xFFFC), *range(0xE0000, 0xE0080)), 0xFFFD))
-_SIGNS.update(dict.fromkeys(range(0xD800, 0xE000), 0xFFFD))
+_REPLACEMENTS.update(dict.fromkeys((*range(0xFFF9, 0xFFFC), *range(0xE0000, 0xE0080)), 0xFFFD))
+_REPLACEMENTS.update(dict.fromkeys(range(0xD800, 0xE000), 0xFFFD))
 
 INDENT = "    "
 """The indent for an entry's continuation lines on a terminal."""
 
-ACTING = _SIGNS.keys()
+UNSAFE_CODE_POINTS = _REPLACEMENTS.keys()
 """Code points that can control a terminal, or hide or reorder text. They are never displayed unchanged."""
-LINE_LIMIT = 2000
+MAX_LINE_CHARS = 2000
 """The most characters of an untrusted line that are displayed. No screen is wider, and no summary needs more."""
 
 
-def visible(text: str, limit: int = LINE_LIMIT) -> str:
+def sanitize(text: str, limit: int = MAX_LINE_CHARS) -> str:
     """Replace control characters, surrogates and direction overrides with harmless visible symbols.
 
     Newlines and tabs are replaced too, so the result is one line. It is truncated to `limit` with an ellipsis.
     """
     truncated = text if len(text) <= limit else text[: max(0, limit - 1)] + "…"
-    return truncated.translate(_SIGNS)
+    return truncated.translate(_REPLACEMENTS)
 
 
-def visible_lines(text: str, limit: int = LINE_LIMIT) -> str:
+def sanitize_lines(text: str, limit: int = MAX_LINE_CHARS) -> str:
     """Sanitize each line of `text`, keeping the line breaks and expanding tabs to spaces."""
     lines = text.replace("\r\n", "\n").split("\n")
-    return "\n".join(visible(line.replace("\t", "    "), limit) for line in lines)
+    return "\n".join(sanitize(line.replace("\t", "    "), limit) for line in lines)
 
 
-def speaks_utf8(environ: Mapping[str, str]) -> bool:
+def is_utf8_locale(environ: Mapping[str, str]) -> bool:
     """Return whether the locale is UTF-8, so that the terminal can show non-ASCII characters.
 
     In the C locale Python switches to UTF-8 mode and sets LC_CTYPE itself. That variable is then ignored, because it
@@ -62,17 +62,17 @@ def speaks_utf8(environ: Mapping[str, str]) -> bool:
     return "utf8" in locale.lower().replace("-", "")
 
 
-def printable(text: str) -> str:
+def sanitize_for_stdout(text: str) -> str:
     """Sanitize `text` if stdout is a terminal. Pipes and files get the exact bytes."""
-    return "\n".join(map(_line, text.split("\n"))) if _is_terminal(1) else text
+    return "\n".join(map(_replace_unsafe_chars, text.split("\n"))) if _is_terminal(1) else text
 
 
-def printable_line(text: str) -> str:
+def sanitize_line_for_stdout(text: str) -> str:
     """Like `sanitize_for_stdout`, but on a terminal newlines are replaced too, so that the text stays one line."""
-    return _line(text) if _is_terminal(1) else text
+    return _replace_unsafe_chars(text) if _is_terminal(1) else text
 
 
-def printable_entry(text: str) -> str:
+def format_stdout_entry(text: str) -> str:
     """Format a multi-line entry for stdout so that none of its lines can pass for another entry's header.
 
     On a terminal, the text is sanitized and continuation lines are indented. In a pipe, only lines that look like a
@@ -80,24 +80,26 @@ def printable_entry(text: str) -> str:
     """
     if not _is_terminal(1):
         lines = enumerate(text.splitlines(keepends=True))
-        return "".join(f"{INDENT}> {line}" if index and _is_like_a_head(line) else line for index, line in lines)
-    return f"\n{INDENT}".join(map(_line, text.removesuffix("\n").split("\n"))) + "\n"
+        return "".join(
+            f"{INDENT}> {line}" if index and _looks_like_message_header(line) else line for index, line in lines
+        )
+    return f"\n{INDENT}".join(map(_replace_unsafe_chars, text.removesuffix("\n").split("\n"))) + "\n"
 
 
-def _line(text: str) -> str:
-    return text.replace("\t", " ").translate(_SIGNS)
+def _replace_unsafe_chars(text: str) -> str:
+    return text.replace("\t", " ").translate(_REPLACEMENTS)
 
 
-def _is_like_a_head(line: str) -> bool:
+def _looks_like_message_header(line: str) -> bool:
     """Return whether a line starts with `[…] [`, ignoring spaces and non-ASCII characters, which may be invisible."""
     before, _, rest = line.partition("[")
     between, second, _ = rest.partition("]")[2].partition("[")
     return bool(second) and not any("!" <= char <= "~" for char in before + between)
 
 
-def printable_error(text: str) -> str:
+def sanitize_for_stderr(text: str) -> str:
     """Sanitize `text` if stderr is a terminal. Pipes and files get the exact bytes."""
-    return "\n".join(map(_line, text.split("\n"))) if _is_terminal(2) else text
+    return "\n".join(map(_replace_unsafe_chars, text.split("\n"))) if _is_terminal(2) else text
 
 
 def _is_terminal(descriptor: int) -> bool:

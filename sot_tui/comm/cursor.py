@@ -11,15 +11,15 @@ from __future__ import annotations
 from sot_tui.base.jsonline import decode_like_jq
 from sot_tui.base.light_typing import NamedTuple
 
-_MIRROR = bytes(int(f"{byte:08b}"[::-1], 2) for byte in range(256))
+_BIT_REVERSAL = bytes(int(f"{byte:08b}"[::-1], 2) for byte in range(256))
 
-_FEW_LINES = 100
+_BACKWARD_SCAN_LINES = 100
 """Within this many lines of the end, scanning backwards is faster than a binary search."""
-_COUNT_DIGITS = 18
+_MAX_COUNT_DIGITS = 18
 """A count with more digits than this is past the end of any inbox."""
 
 
-class Offset(NamedTuple):
+class ReadPosition(NamedTuple):
     """The line of an inbox at which reading resumes."""
 
     lines: int
@@ -30,52 +30,52 @@ class Offset(NamedTuple):
     """The last line shown has since been truncated away; the reader reports it."""
 
 
-def offset(cursor: bytes, inbox: bytes) -> Offset:
+def read_position(cursor: bytes, inbox: bytes) -> ReadPosition:
     """Return how many lines of `inbox` have been shown according to `cursor`, ignoring an unterminated last line."""
     total = inbox.count(b"\n")
-    if is_moment(cursor):
-        before = _segments_up_to(_words(cursor).partition(b" ")[0], inbox)
-        return Offset(before if before <= total else 0, total)
-    count = count_in(cursor)
-    return placed(cursor, total, _line(inbox, count, total) if 0 < count <= total else b"")
+    if is_timestamp(cursor):
+        before = _count_lines_until(_strip_cursor(cursor).partition(b" ")[0], inbox)
+        return ReadPosition(before if before <= total else 0, total)
+    count = parse_count(cursor)
+    return position_from_count(cursor, total, _get_line(inbox, count, total) if 0 < count <= total else b"")
 
 
-def count_in(cursor: bytes) -> int:
+def parse_count(cursor: bytes) -> int:
     """Return a cursor's line count, which may be past the end of the inbox. An empty or timestamp cursor gives 0."""
-    first_field = _words(cursor).partition(b" ")[0]
+    first_field = _strip_cursor(cursor).partition(b" ")[0]
     digits = first_field.lstrip(b"0")
     if not digits.isdigit():
         return 0
-    return int(digits) if len(digits) <= _COUNT_DIGITS else 10**_COUNT_DIGITS
+    return int(digits) if len(digits) <= _MAX_COUNT_DIGITS else 10**_MAX_COUNT_DIGITS
 
 
-def placed(cursor: bytes, total: int, line: bytes) -> Offset:
+def position_from_count(cursor: bytes, total: int, line: bytes) -> ReadPosition:
     """Return the read position for a count cursor (not a timestamp) in an inbox of `total` lines.
 
     `line` is the last line shown, without its newline. It is ignored if the count is 0 or past the end.
     """
-    count = count_in(cursor)
-    stored_hash = _words(cursor).partition(b" ")[2]
+    count = parse_count(cursor)
+    stored_hash = _strip_cursor(cursor).partition(b" ")[2]
     if count <= total:
         if not stored_hash or not count or line_hash(line) == stored_hash.decode("latin-1"):
-            return Offset(count, total)
-        return Offset(count - 1, total, stepped_back=True)
+            return ReadPosition(count, total)
+        return ReadPosition(count - 1, total, stepped_back=True)
     if count == total + 1 and stored_hash:
-        return Offset(total, total, stepped_back=True)
-    return Offset(0, total)  # past the end, so the inbox was replaced
+        return ReadPosition(total, total, stepped_back=True)
+    return ReadPosition(0, total)  # past the end, so the inbox was replaced
 
 
-def is_moment(cursor: bytes) -> bool:
+def is_timestamp(cursor: bytes) -> bool:
     """Return whether a cursor has the old timestamp format, which must be compared with every line of the inbox."""
-    content = _words(cursor)
+    content = _strip_cursor(cursor)
     return bool(content) and not content.partition(b" ")[0].isdigit()
 
 
-def _words(cursor: bytes) -> bytes:
+def _strip_cursor(cursor: bytes) -> bytes:
     return cursor.replace(b"\0", b"").rstrip(b"\n")
 
 
-def text(count: int, line: bytes) -> str:
+def format_cursor(count: int, line: bytes) -> str:
     """Return the cursor text for `count` lines shown, the last of which is `line`."""
     return f"{count} {line_hash(line)}"
 
@@ -95,7 +95,7 @@ def posix_cksum(data: bytes) -> int:
     from zlib import crc32  # noqa: PLC0415  (not needed when a turn ends without mail)
 
     length = len(data).to_bytes((len(data).bit_length() + 7) // 8, "little")
-    crc = crc32((data + length).translate(_MIRROR), 0xFFFFFFFF)
+    crc = crc32((data + length).translate(_BIT_REVERSAL), 0xFFFFFFFF)
     return int(f"{crc:032b}"[::-1], 2)
 
 
@@ -105,7 +105,7 @@ def line_start(inbox: bytes, lines: int, total: int) -> int:
     An offset near the end, the common case, is found by scanning backwards. Others are found by binary search, in which
     `bytes.count` reads each byte about once, however many lines there are.
     """
-    if total - lines < _FEW_LINES:
+    if total - lines < _BACKWARD_SCAN_LINES:
         end = len(inbox)
         for _ in range(total - lines + 1):
             end = inbox.rfind(b"\n", 0, end)
@@ -124,19 +124,19 @@ def line_start(inbox: bytes, lines: int, total: int) -> int:
     return low
 
 
-def _line(inbox: bytes, number: int, total: int) -> bytes:
+def _get_line(inbox: bytes, number: int, total: int) -> bytes:
     """Return the bytes of line `number`, counted from 1, without its newline."""
     start = line_start(inbox, number - 1, total)
     return inbox[start : inbox.index(b"\n", start)]
 
 
-def _segments_up_to(timestamp: bytes, inbox: bytes) -> int:
+def _count_lines_until(timestamp: bytes, inbox: bytes) -> int:
     """Return the number of non-empty lines before the first one whose `ts` is later than `timestamp`."""
     segments = [segment for segment in inbox.split(b"\n") if segment]
-    return next((index for index, line in enumerate(segments) if _is_later(line, timestamp)), len(segments))
+    return next((index for index, line in enumerate(segments) if _is_after_timestamp(line, timestamp)), len(segments))
 
 
-def _is_later(segment: bytes, timestamp: bytes) -> bool:
+def _is_after_timestamp(segment: bytes, timestamp: bytes) -> bool:
     """Return whether a line's `ts` sorts after `timestamp` in jq's order, where arrays and objects come last."""
     decoded = decode_like_jq(segment)
     if not isinstance(decoded, dict):

@@ -9,23 +9,23 @@ from __future__ import annotations
 
 from enum import Enum
 
-from sot_tui.base.jsonline import text_at
+from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.base.clock import Stamp
+    from sot_tui.base.clock import Timestamp
 
 FACTS = ("floor", "dialog", "question", "waiting", "done", "note")
 """The entry keys from which the work state is derived. An absent key is unset."""
 TEXT_LIMIT = 2000
 """Maximum characters of a string in an entry, because every command of every session reads the whole registry."""
-_RETIRED = ("sticky", "sticky_at", "turn_origin")
+_OBSOLETE_KEYS = ("sticky", "sticky_at", "turn_origin")
 """Keys written by older clients. Left in an entry, they would make those clients restore a stale `waiting`."""
 
 
-class State(NamedTuple):
+class WorkState(NamedTuple):
     """The work state and summary derived from a registry entry."""
 
     state: str
@@ -34,7 +34,7 @@ class State(NamedTuple):
     """A one-line description for the user. May be empty."""
 
 
-class Verb(Enum):
+class StatusVerb(Enum):
     """The subcommands of `sot-tui status`. Each value is the word that a session types."""
 
     PROMPT = "prompt"
@@ -56,9 +56,9 @@ class Verb(Enum):
     DONE = "done"
 
 
-EVENTS = frozenset({Verb.PROMPT, Verb.STOP, Verb.DIALOG, Verb.RESUMED, Verb.JOIN})
+EVENTS = frozenset({StatusVerb.PROMPT, StatusVerb.STOP, StatusVerb.DIALOG, StatusVerb.RESUMED, StatusVerb.JOIN})
 """Verbs that report an event in a session. With the other verbs, the session declares its own state."""
-ROW_EVENTS = frozenset({Verb.DIALOG, Verb.RESUMED})
+ROW_EVENTS = frozenset({StatusVerb.DIALOG, StatusVerb.RESUMED})
 """The two verbs that a daemon sends for a row (`SOT_COMM_ROW_HANDLE`, WRK-12)."""
 
 USER = "user"
@@ -67,20 +67,22 @@ MACHINE = "machine"
 """The value of `floor` when anything but the user started the turn."""
 
 
-def derive(entry: dict[str, Any]) -> State:
+def derive_state(entry: dict[str, Any]) -> WorkState:
     """Derive the work state from a registry entry. The first matching rule wins (WRK-04)."""
-    if _is_set(entry, "dialog"):
-        return State("blocked", text_at(entry, "dialog"))
-    if _is_set(entry, "question") and not _is_set(entry, "floor"):
-        return State("blocked", text_at(entry, "question"))
-    if _is_set(entry, "floor"):
-        return State("working", text_at(entry, "note"))
-    if _is_set(entry, "waiting"):
-        return State("waiting", text_at(entry, "waiting"))
-    return State("done" if _is_set(entry, "done") else "idle", text_at(entry, "note"))
+    if _is_fact_set(entry, "dialog"):
+        return WorkState("blocked", get_str(entry, "dialog"))
+    if _is_fact_set(entry, "question") and not _is_fact_set(entry, "floor"):
+        return WorkState("blocked", get_str(entry, "question"))
+    if _is_fact_set(entry, "floor"):
+        return WorkState("working", get_str(entry, "note"))
+    if _is_fact_set(entry, "waiting"):
+        return WorkState("waiting", get_str(entry, "waiting"))
+    return WorkState("done" if _is_fact_set(entry, "done") else "idle", get_str(entry, "note"))
 
 
-def apply(entry: dict[str, Any], verb: Verb, text: str | None, origin: str, now: Stamp) -> dict[str, Any]:
+def apply_status(
+    entry: dict[str, Any], verb: StatusVerb, text: str | None, origin: str, now: Timestamp
+) -> dict[str, Any]:
     """Return a copy of a registry entry with a status verb applied, and its state and timestamps updated.
 
     `text` is the verb's argument. None (no argument) differs from an empty string. `origin` is who started the turn,
@@ -88,63 +90,63 @@ def apply(entry: dict[str, Any], verb: Verb, text: str | None, origin: str, now:
     """
     updated = dict(entry)
     match verb:
-        case Verb.PROMPT:
+        case StatusVerb.PROMPT:
             updated["floor"] = USER if origin == USER else MACHINE
-            _clear(updated, "dialog", *(("question", "done") if origin == USER else ()))
-        case Verb.STOP:
-            pending = _is_set(updated, "question") or _is_set(updated, "waiting")
+            _clear_facts(updated, "dialog", *(("question", "done") if origin == USER else ()))
+        case StatusVerb.STOP:
+            pending = _is_fact_set(updated, "question") or _is_fact_set(updated, "waiting")
             if updated.get("floor") == USER and not pending:
                 updated["done"] = True
-            _clear(updated, "floor", "dialog", "stop_at")
-        case Verb.DIALOG:
-            updated["dialog"] = text if text is not None else text_at(updated, "dialog")
-        case Verb.RESUMED:
-            _clear(updated, "dialog")
-        case Verb.JOIN:
+            _clear_facts(updated, "floor", "dialog", "stop_at")
+        case StatusVerb.DIALOG:
+            updated["dialog"] = text if text is not None else get_str(updated, "dialog")
+        case StatusVerb.RESUMED:
+            _clear_facts(updated, "dialog")
+        case StatusVerb.JOIN:
             # The previous process's dialog and unfinished stop ended with that process.
-            _clear(updated, "dialog", "stop_at")
-        case Verb.WORKING | Verb.IDLE | Verb.DONE:
-            _clear(updated, "question", "waiting", "done")
-            if verb is Verb.DONE:
+            _clear_facts(updated, "dialog", "stop_at")
+        case StatusVerb.WORKING | StatusVerb.IDLE | StatusVerb.DONE:
+            _clear_facts(updated, "question", "waiting", "done")
+            if verb is StatusVerb.DONE:
                 updated["done"] = True
             if text is not None:
                 updated["note"] = text
-        case Verb.BLOCKED:
-            _ask(updated, "question", text)
-        case Verb.WAITING:
-            _ask(updated, "waiting", text)
-    return restamped(updated, now)
+        case StatusVerb.BLOCKED:
+            _set_pending_fact(updated, "question", text)
+        case StatusVerb.WAITING:
+            _set_pending_fact(updated, "waiting", text)
+    return refresh_timestamps(updated, now)
 
 
-def restamped(entry: dict[str, Any], now: Stamp) -> dict[str, Any]:
+def refresh_timestamps(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
     """Return a copy of a registry entry with new timestamps and the same facts, as a heartbeat writes it."""
-    updated = entry | {fact: bounded(text) for fact in FACTS if (text := text_at(entry, fact))}
-    _clear(updated, *_RETIRED)
-    updated["state"], updated["summary"] = derive(updated)
+    updated = entry | {fact: truncate_text(text) for fact in FACTS if (text := get_str(entry, fact))}
+    _clear_facts(updated, *_OBSOLETE_KEYS)
+    updated["state"], updated["summary"] = derive_state(updated)
     updated["status_at"] = updated["last_seen"] = now
     return updated
 
 
-def bounded(text: str) -> str:
+def truncate_text(text: str) -> str:
     """Truncate `text` to the registry's limit, ending it with an ellipsis if it was too long."""
     return text if len(text) <= TEXT_LIMIT else text[: TEXT_LIMIT - 1] + "…"
 
 
-def _ask(entry: dict[str, Any], fact: str, text: str | None) -> None:
+def _set_pending_fact(entry: dict[str, Any], fact: str, text: str | None) -> None:
     """Set the `question` or `waiting` fact. New text replaces the note; without text, the previous text is reused."""
     if text is None:
-        entry[fact] = text_at(entry, fact if _is_set(entry, fact) else "note")
+        entry[fact] = get_str(entry, fact if _is_fact_set(entry, fact) else "note")
     else:
         entry[fact] = text
-        _clear(entry, "note")
+        _clear_facts(entry, "note")
 
 
-def _clear(entry: dict[str, Any], *facts: str) -> None:
+def _clear_facts(entry: dict[str, Any], *facts: str) -> None:
     for fact in facts:
         entry.pop(fact, None)
 
 
-def _is_set(entry: dict[str, Any], fact: str) -> bool:
+def _is_fact_set(entry: dict[str, Any], fact: str) -> bool:
     """Return whether a fact is set. An empty string counts as set; null and false do not."""
     value = entry.get(fact)
     return value is not None and value is not False

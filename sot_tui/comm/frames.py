@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.base.jsonline import NotStrict, compact, decode_like_jq, decode_object
+from sot_tui.base.jsonline import StrictJsonError, decode_like_jq, decode_object, encode_compact
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 _SURROGATE = re.compile("[\ud800-\udfff]")
 
 
-class Frame(NamedTuple):
+class MessageFrame(NamedTuple):
     """A parsed inbox line. Each field is a string, empty if the line lacks it."""
 
     sender: str
@@ -34,15 +34,15 @@ class Frame(NamedTuple):
     """The time at which the message was filed, as written in the line."""
 
 
-def frame(sender: str, to: str, repo: str, msg: str, ts: str) -> bytes:
+def encode_frame(sender: str, to: str, repo: str, msg: str, ts: str) -> bytes:
     """Encode a message as one newline-terminated inbox line.
 
     An empty `to` makes a broadcast copy. Lone surrogates and invalid UTF-8 bytes become U+FFFD.
     """
-    return utf8(_compact({"from": sender, "to": to, "repo": repo, "msg": msg, "ts": ts})) + b"\n"
+    return encode_utf8(_compact_json({"from": sender, "to": to, "repo": repo, "msg": msg, "ts": ts})) + b"\n"
 
 
-def parse_line(line: bytes) -> Frame | None:
+def parse_line(line: bytes) -> MessageFrame | None:
     """Parse an inbox line, with or without its newline. Return None if it is not a JSON object.
 
     Parsing is as lenient as jq's and drops NUL bytes, so every line that counts as unread can be shown. A missing, null
@@ -52,49 +52,49 @@ def parse_line(line: bytes) -> Frame | None:
     if not isinstance(fields, dict):
         return None
     to = fields.get("to")
-    return Frame(
-        _text(fields.get("from")),
-        _text(to) if isinstance(to, str) else None,
-        _text(fields.get("repo")),
-        _text(fields.get("msg")),
-        _text(fields.get("ts")),
+    return MessageFrame(
+        _field_to_string(fields.get("from")),
+        _field_to_string(to) if isinstance(to, str) else None,
+        _field_to_string(fields.get("repo")),
+        _field_to_string(fields.get("msg")),
+        _field_to_string(fields.get("ts")),
     )
 
 
-def shown(line: bytes) -> bytes | None:
+def format_for_poll(line: bytes) -> bytes | None:
     """Format an inbox line as `poll` prints it, ending in one newline. Return None if the line is not a message."""
     message = parse_line(line)
     if message is None:
         return None
     text = f"[{message.ts}] [{message.sender}:{message.repo}] {message.msg}"
-    return utf8(text.rstrip("\n")) + b"\n"
+    return encode_utf8(text.rstrip("\n")) + b"\n"
 
 
-def counts(line: bytes, handle: str) -> bool:
+def is_mail_for(line: bytes, handle: str) -> bool:
     """Return whether an inbox line counts as mail for `handle`: strict JSON, addressed to it by someone else."""
     if handle.encode() not in line and b"\\u" not in line:
         return False  # rules out most other lines without parsing them
     try:
         fields = decode_object(line)
-    except NotStrict:
+    except StrictJsonError:
         return False
     return fields.get("to") == handle and fields.get("from") != handle
 
 
-def _compact(value: Any) -> str:
+def _compact_json(value: Any) -> str:
     # jq escapes DEL like the other control characters, but the standard encoder does not.
-    return compact(value).replace("\x7f", "\\u007f")
+    return encode_compact(value).replace("\x7f", "\\u007f")
 
 
-def _text(value: Any) -> str:
+def _field_to_string(value: Any) -> str:
     if isinstance(value, str):
         return value.replace("\0", "")
     if value is None or value is False:
         return ""
-    return _compact(value)
+    return _compact_json(value)
 
 
-def utf8(text: str) -> bytes:
+def encode_utf8(text: str) -> bytes:
     """Encode `text` as UTF-8, replacing lone surrogates (such as undecodable input bytes) with U+FFFD."""
     try:
         return text.encode("utf-8")

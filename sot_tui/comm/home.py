@@ -11,27 +11,27 @@ import errno
 import os
 import stat
 
-from sot_tui.base import paths, typed_values
+from sot_tui.base import paths, user_input
 from sot_tui.base.clock import Clock, SystemClock
 from sot_tui.base.disk import FILE_MODE, FOLDER_MODE, Disk
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.base.process_proof import Procs, SystemProcs
+from sot_tui.base.process_proof import ProcessInfo, SystemProcessInfo
 
 PROTOCOL_VERSION = 1
 """The version that a new registry gets and a join checks (VER-01)."""
 
 _FOLDERS = ("inbox", "read", "self")
-ANOTHERS = "it holds other things, and nothing of a comm home"
+NOT_A_COMM_HOME = "it holds other things, and nothing of a comm home"
 """The reason given when a folder is refused as a comm home."""
-_CLOSED_FOLDERS = (*_FOLDERS, "state", "probe")
-_CLOSED_FILES = frozenset(
+_PRIVATE_FOLDERS = (*_FOLDERS, "state", "probe")
+_PRIVATE_FILES = frozenset(
     {"registry.json", "registry.json.tmp", ".registry.lock", "inbox-lock-manager", "gh-device-auth.json"}
 )
-_TELLING = frozenset({*_FOLDERS, "registry.json", ".registry.lock", "inbox-lock-manager"})
+_IDENTIFYING_NAMES = frozenset({*_FOLDERS, "registry.json", ".registry.lock", "inbox-lock-manager"})
 """Names that identify a folder as a comm home."""
-_INSTALLED = frozenset({"bin", "VERSION"})
+_INSTALLER_NAMES = frozenset({"bin", "VERSION"})
 """Names that an installer creates before any session has joined."""
-_CLOSED_PREFIXES = (
+_PRIVATE_PREFIXES = (
     "registry.json.new.",
     ".registry.lock.reclaim.",
     ".registry.lock.tmp.",
@@ -39,14 +39,14 @@ _CLOSED_PREFIXES = (
 )
 
 
-class Home(NamedTuple):
+class CommHome(NamedTuple):
     """The paths of one comm home, with injectable access to the disk, the clock and processes."""
 
     path: str
     """Absolute path of the folder."""
     disk: Disk = Disk()
     clock: Clock = SystemClock()
-    procs: Procs = SystemProcs()
+    procs: ProcessInfo = SystemProcessInfo()
 
     @property
     def registry(self) -> str:
@@ -70,12 +70,12 @@ class Home(NamedTuple):
         return f"{self.path}/read"
 
     @property
-    def selves(self) -> str:
+    def self_folder(self) -> str:
         """Folder of the files that pin each session to its handle."""
         return f"{self.path}/self"
 
     @property
-    def scratch(self) -> str:
+    def state_folder(self) -> str:
         """Folder in which a session's hooks store state between runs."""
         return f"{self.path}/state"
 
@@ -92,7 +92,7 @@ class Home(NamedTuple):
 def home_path(environ: dict[str, str] | os._Environ[str]) -> str:
     """Return the comm home's path: `$SOT_COMM_HOME`, resolved against the working directory, or `~/.sot-comm`."""
     configured = environ.get("SOT_COMM_HOME", "")
-    configured = configured if os.path.isabs(configured) else typed_values.path(configured, environ)
+    configured = configured if os.path.isabs(configured) else user_input.parse_path(configured, environ)
     if not configured:
         from sot_tui.base.paths import home_folder  # noqa: PLC0415  (sessions have SOT_COMM_HOME set)
 
@@ -100,12 +100,12 @@ def home_path(environ: dict[str, str] | os._Environ[str]) -> str:
     return os.path.normpath(os.path.join(os.getcwd(), configured)) if not os.path.isabs(configured) else configured
 
 
-def home_here() -> Home:
+def current_home() -> CommHome:
     """Return the comm home that this process's environment selects, using the real disk, clock and processes."""
-    return Home(home_path(os.environ))
+    return CommHome(home_path(os.environ))
 
 
-def ensure_home(home: Home) -> None:
+def ensure_home(home: CommHome) -> None:
     """Create any missing parts of the comm home, and tighten permissions that an older version left open.
 
     If the top folder is already 0700, no mode beneath it is changed. An existing registry is never touched, whatever it
@@ -116,26 +116,26 @@ def ensure_home(home: Home) -> None:
         mode = stat.S_IMODE(disk.target_stat(home.path).st_mode)
     except FileNotFoundError:
         paths.make_folder(Disk(), os.path.dirname(home.path) or "/")
-        _make_folder(home, home.path)
+        _make_private_folder(home, home.path)
         mode = FOLDER_MODE
     if mode != FOLDER_MODE:
-        if is_anothers(home):
-            raise OSError(errno.ENOTEMPTY, ANOTHERS)
+        if is_unrelated_folder(home):
+            raise OSError(errno.ENOTEMPTY, NOT_A_COMM_HOME)
         # The top folder comes last, because its mode records that everything beneath it is private.
-        _close_entries(home)
+        _make_entries_private(home)
         disk.chmod(home.path, FOLDER_MODE)
     for name in _FOLDERS:
-        _make_folder(home, f"{home.path}/{name}")
-    _make_registry(home)
+        _make_private_folder(home, f"{home.path}/{name}")
+    _create_empty_registry(home)
 
 
-def is_anothers(home: Home) -> bool:
+def is_unrelated_folder(home: CommHome) -> bool:
     """Return whether the folder is in use for something else, like `/tmp`, so that mode 0700 would lock others out."""
     names = frozenset(home.disk.listdir(home.path))
-    return not names <= _INSTALLED and _TELLING.isdisjoint(names)
+    return not names <= _INSTALLER_NAMES and _IDENTIFYING_NAMES.isdisjoint(names)
 
 
-def _make_folder(home: Home, path: str) -> None:
+def _make_private_folder(home: CommHome, path: str) -> None:
     """Create a folder with mode 0700 regardless of the umask. An existing folder is left unchanged."""
     try:
         home.disk.mkdir(path)
@@ -145,7 +145,7 @@ def _make_folder(home: Home, path: str) -> None:
         home.disk.chmod(path, FOLDER_MODE)
 
 
-def _close_entries(home: Home) -> None:
+def _make_entries_private(home: CommHome) -> None:
     """Remove group and world permissions that an older version left on the comm home's entries.
 
     Only the protocol's own entries change (LAY-20); the private top folder protects the rest. Symlinks are not
@@ -153,29 +153,31 @@ def _close_entries(home: Home) -> None:
     """
     for name in home.disk.listdir(home.path):
         path = f"{home.path}/{name}"
-        if name in _CLOSED_FOLDERS:
-            for child in _names_below(home, path):
-                _close(home, f"{path}/{child}")
-        if name in _CLOSED_FOLDERS or name in _CLOSED_FILES or name.startswith(_CLOSED_PREFIXES):
-            _close(home, path)
+        if name in _PRIVATE_FOLDERS:
+            for child in _list_children(home, path):
+                _make_private(home, f"{path}/{child}")
+        if name in _PRIVATE_FOLDERS or name in _PRIVATE_FILES or name.startswith(_PRIVATE_PREFIXES):
+            _make_private(home, path)
 
 
-def open_entries(home: Home) -> list[str]:
+def find_exposed_entries(home: CommHome) -> list[str]:
     """Return the relative paths in the comm home that should be private but are accessible to others (LAY-18).
 
     Each protocol folder is checked along with its direct children. Raises OSError if a path cannot be inspected.
     """
     exposed = []
     for name in sorted(home.disk.listdir(home.path)):
-        if name in _CLOSED_FOLDERS or name in _CLOSED_FILES or name.startswith(_CLOSED_PREFIXES):
-            children = _names_below(home, f"{home.path}/{name}") if name in _CLOSED_FOLDERS else []
+        if name in _PRIVATE_FOLDERS or name in _PRIVATE_FILES or name.startswith(_PRIVATE_PREFIXES):
+            children = _list_children(home, f"{home.path}/{name}") if name in _PRIVATE_FOLDERS else []
             exposed += [
-                path for path in (name, *(f"{name}/{child}" for child in sorted(children))) if _is_open(home, path)
+                path
+                for path in (name, *(f"{name}/{child}" for child in sorted(children)))
+                if _is_accessible_to_others(home, path)
             ]
     return exposed
 
 
-def _is_open(home: Home, path: str) -> bool:
+def _is_accessible_to_others(home: CommHome, path: str) -> bool:
     try:
         mode = home.disk.stat(f"{home.path}/{path}").st_mode
     except FileNotFoundError:
@@ -183,11 +185,11 @@ def _is_open(home: Home, path: str) -> bool:
     return not stat.S_ISLNK(mode) and bool(stat.S_IMODE(mode) & 0o077)
 
 
-def _names_below(home: Home, path: str) -> list[str]:
+def _list_children(home: CommHome, path: str) -> list[str]:
     return home.disk.listdir(path) if stat.S_ISDIR(home.disk.stat(path).st_mode) else []
 
 
-def _close(home: Home, path: str) -> None:
+def _make_private(home: CommHome, path: str) -> None:
     try:
         mode = home.disk.stat(path).st_mode
         if stat.S_ISDIR(mode):
@@ -198,7 +200,7 @@ def _close(home: Home, path: str) -> None:
         return  # another process removed its temp file
 
 
-def _make_registry(home: Home) -> None:
+def _create_empty_registry(home: CommHome) -> None:
     """Create an empty registry if there is none. It is flushed and then hard-linked, so nothing is overwritten."""
     disk = home.disk
     try:
@@ -207,9 +209,9 @@ def _make_registry(home: Home) -> None:
         pass
     else:
         return
-    skeleton = f"{home.registry}.new.{home.procs.pid()}.{home.procs.serial()}"
+    skeleton = f"{home.registry}.new.{home.procs.pid()}.{home.procs.next_serial()}"
     try:
-        disk.put(skeleton, b'{"protocol_version":%d,"agents":{}}\n' % PROTOCOL_VERSION)
+        disk.write_new_file(skeleton, b'{"protocol_version":%d,"agents":{}}\n' % PROTOCOL_VERSION)
         try:
             disk.link(skeleton, home.registry)
         except FileExistsError:

@@ -12,7 +12,7 @@ import os
 from contextlib import suppress
 from enum import Enum
 
-from sot_tui.base.clock import seconds_said
+from sot_tui.base.clock import read_env_seconds
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.mounts import NFS_MANAGER
 
@@ -20,76 +20,78 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import ClassVar
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
-WRITE_WAIT = "SOT_INBOX_LOCK_WAIT_SECS"
+WRITE_TIMEOUT_VARIABLE = "SOT_INBOX_LOCK_WAIT_SECS"
 """The environment variable for a writer's lock timeout, in seconds (WAI-01)."""
-READ_WAIT = "SOT_INBOX_READ_WAIT_SECS"
+READ_TIMEOUT_VARIABLE = "SOT_INBOX_READ_WAIT_SECS"
 """The environment variable for a reader's lock timeout, in seconds (RDR-01)."""
-DEFAULT_WAITS = {WRITE_WAIT: 2.0, READ_WAIT: 3.0}
+DEFAULT_TIMEOUTS = {WRITE_TIMEOUT_VARIABLE: 2.0, READ_TIMEOUT_VARIABLE: 3.0}
 """Default timeouts in seconds (WAI-01, RDR-01)."""
 
-_TRY_SHORTEST_S, _TRY_SPREAD_S = 0.015, 0.010
+_POLL_MIN_S, _POLL_JITTER_S = 0.015, 0.010
 """The pause between attempts on nfs4: 15-25 ms, jittered (WAI-03)."""
 
-_LEFT_BEHIND_LIMIT = 16
+_MAX_ABANDONED_THREADS = 16
 """Once this many abandoned threads are still blocked on locks, new callers poll instead of starting another."""
 
-_EXCLUSIVE, _SHARED, _AT_ONCE, _UNLOCK = 2, 1, 4, 8
+_EXCLUSIVE, _SHARED, _NON_BLOCKING, _UNLOCK = 2, 1, 4, 8
 """flock(2) operations, the same on Linux and macOS. Defined here so that only `Disk` imports fcntl."""
 
 
-class Grip(Enum):
+class LockMode(Enum):
     """Whether the lock is exclusive (for a writer) or shared (for readers)."""
 
     WRITER = _EXCLUSIVE
     READER = _SHARED
 
 
-class Held(NamedTuple):
+class HeldInboxLock(NamedTuple):
     """An acquired inbox lock. Pass it to `release`."""
 
     descriptor: int
 
 
-class Busy(NamedTuple):
+class InboxLockTimeout(NamedTuple):
     """Another process held the inbox lock until the timeout."""
 
     waited_s: float
 
 
-class Fault(NamedTuple):
+class InboxLockFailed(NamedTuple):
     """The inbox lock could not be acquired because of an error, not because another process holds it."""
 
     why: str
     """The error, without the handle's name."""
 
 
-def wait_bound(name: str, environ: Mapping[str, str] = os.environ) -> float:
+def timeout_from_env(name: str, environ: Mapping[str, str] = os.environ) -> float:
     """Return the timeout in seconds from the environment variable `name`, or its default. Raises Misuse if invalid."""
-    return seconds_said(environ, name, DEFAULT_WAITS[name])
+    return read_env_seconds(environ, name, DEFAULT_TIMEOUTS[name])
 
 
-def take(home: Home, handle: str, mode: Grip, manager: str, wait_s: float) -> Held | Busy | Fault:
+def acquire(
+    home: CommHome, handle: str, mode: LockMode, manager: str, wait_s: float
+) -> HeldInboxLock | InboxLockTimeout | InboxLockFailed:
     """Acquire the inbox lock of `handle` within `wait_s` seconds, trying at least once.
 
     `manager` identifies the lock manager, which decides between polling and blocking. No thread is started if the lock
     is free, which is the common case.
     """
     deadline = home.clock.monotonic() + wait_s
-    must_poll = manager.startswith(NFS_MANAGER) or len(_Waiter.left_behind) >= _LEFT_BEHIND_LIMIT
+    must_poll = manager.startswith(NFS_MANAGER) or len(_LockWaiterThread.abandoned) >= _MAX_ABANDONED_THREADS
     try:
-        held = _take_by_trying(home, handle, mode, deadline if must_poll else None)
+        held = _acquire_by_polling(home, handle, mode, deadline if must_poll else None)
         if held is None and wait_s > 0 and not must_poll:
-            held = _Waiter(home, handle, mode).take_by(deadline)
+            held = _LockWaiterThread(home, handle, mode).acquire_before(deadline)
     except _CannotOpenError:
-        return Fault("cannot open its lock file")
+        return InboxLockFailed("cannot open its lock file")
     except OSError as error:
-        return Fault(f"flock {error.errno}: {error.strerror}")
-    return held or Busy(wait_s)
+        return InboxLockFailed(f"flock {error.errno}: {error.strerror}")
+    return held or InboxLockTimeout(wait_s)
 
 
-def release(home: Home, held: Held) -> None:
+def release(home: CommHome, held: HeldInboxLock) -> None:
     """Release an inbox lock.
 
     It is unlocked before it is closed, because a child process that is being spawned briefly shares the descriptor, and
@@ -105,99 +107,99 @@ class _CannotOpenError(Exception):
     """The lock file could not be opened."""
 
 
-def _open(home: Home, handle: str) -> int:
+def _open_lock_file(home: CommHome, handle: str) -> int:
     try:
         return home.disk.open(home.inbox_lock(handle), os.O_RDWR | os.O_CREAT)
     except OSError as error:
         raise _CannotOpenError from error
 
 
-def _take_by_trying(home: Home, handle: str, mode: Grip, deadline: float | None) -> Held | None:
+def _acquire_by_polling(home: CommHome, handle: str, mode: LockMode, deadline: float | None) -> HeldInboxLock | None:
     """Try the lock without blocking: once, or repeatedly until `deadline`.
 
     Returns None if it stays busy. Raises OSError for any other failure.
     """
-    descriptor = _open(home, handle)
+    descriptor = _open_lock_file(home, handle)
     taken = False
     try:
         while True:
             try:
-                home.disk.lock(descriptor, mode.value | _AT_ONCE)
+                home.disk.lock(descriptor, mode.value | _NON_BLOCKING)
             except BlockingIOError:
                 remaining = 0.0 if deadline is None else deadline - home.clock.monotonic()
                 if remaining <= 0:
                     return None
             else:
                 taken = True
-                return Held(descriptor)
-            home.clock.sleep(min(remaining, _TRY_SHORTEST_S + _TRY_SPREAD_S * os.urandom(1)[0] / 255))
+                return HeldInboxLock(descriptor)
+            home.clock.sleep(min(remaining, _POLL_MIN_S + _POLL_JITTER_S * os.urandom(1)[0] / 255))
     finally:
         if not taken:
             home.disk.close(descriptor)
 
 
-class _Waiter:
+class _LockWaiterThread:
     """A thread that blocks on an inbox lock with its own descriptor, and releases it if granted after the deadline."""
 
-    left_behind: ClassVar[set[_Waiter]] = set()
+    abandoned: ClassVar[set[_LockWaiterThread]] = set()
     """Threads of this process that are still blocked after their deadline."""
 
-    def __init__(self, home: Home, handle: str, mode: Grip) -> None:
+    def __init__(self, home: CommHome, handle: str, mode: LockMode) -> None:
         import threading  # noqa: PLC0415  (a free lock needs no thread)
 
-        self._home, self._handle, self._grip = home, handle, mode
+        self._home, self._handle, self._mode = home, handle, mode
         self._ended = threading.Event()
-        self._turn = threading.Lock()
-        self._given_up = False
-        self._held: Held | None = None
-        self._fault: Exception | None = None
-        self._thread = threading.Thread(target=self._block, name=f"inbox-lock-{handle}", daemon=True)
+        self._mutex = threading.Lock()
+        self._cancelled = False
+        self._held: HeldInboxLock | None = None
+        self._error: Exception | None = None
+        self._thread = threading.Thread(target=self._wait_for_lock, name=f"inbox-lock-{handle}", daemon=True)
 
-    def take_by(self, deadline: float) -> Held | None:
+    def acquire_before(self, deadline: float) -> HeldInboxLock | None:
         """Return the lock, or None if it is not granted by `deadline`. Re-raises the thread's exception, if any."""
         self._thread.start()
         try:
             self._ended.wait(max(0.0, deadline - self._home.clock.monotonic()))
-            held = self._give_up()
+            held = self._cancel_wait()
         except BaseException:  # raised by a signal handler: nobody will use the lock
-            unused = self._give_up()
+            unused = self._cancel_wait()
             if unused is not None:
                 release(self._home, unused)
             raise
-        if held is None and self._fault is not None:
-            raise self._fault
+        if held is None and self._error is not None:
+            raise self._error
         return held
 
-    def _give_up(self) -> Held | None:
+    def _cancel_wait(self) -> HeldInboxLock | None:
         """Stop waiting and return the lock if it was already granted. The thread releases any later grant."""
-        with self._turn:
+        with self._mutex:
             if not self._ended.is_set():
-                self._given_up = True
-                _Waiter.left_behind.add(self)
+                self._cancelled = True
+                _LockWaiterThread.abandoned.add(self)
             return self._held
 
-    def _block(self) -> None:
-        held: Held | None = None
+    def _wait_for_lock(self) -> None:
+        held: HeldInboxLock | None = None
         failure: Exception | None = None
         try:
-            held = _take_by_blocking(self._home, self._handle, self._grip)
+            held = _acquire_by_blocking(self._home, self._handle, self._mode)
         except (_CannotOpenError, OSError) as error:
             failure = error
-        with self._turn:
-            self._held, self._fault = held, failure
+        with self._mutex:
+            self._held, self._error = held, failure
             self._ended.set()
-            if not self._given_up:
+            if not self._cancelled:
                 return
-            _Waiter.left_behind.discard(self)
+            _LockWaiterThread.abandoned.discard(self)
         if held is not None:
             release(self._home, held)
 
 
-def _take_by_blocking(home: Home, handle: str, mode: Grip) -> Held:
-    descriptor = _open(home, handle)
+def _acquire_by_blocking(home: CommHome, handle: str, mode: LockMode) -> HeldInboxLock:
+    descriptor = _open_lock_file(home, handle)
     try:
         home.disk.lock(descriptor, mode.value)
     except OSError:
         home.disk.close(descriptor)
         raise
-    return Held(descriptor)
+    return HeldInboxLock(descriptor)

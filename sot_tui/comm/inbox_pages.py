@@ -12,23 +12,23 @@ from contextlib import suppress
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import cursor, inbox
-from sot_tui.comm.inbox import Failed
+from sot_tui.comm.inbox import InboxReadFailed
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
-MOST_BYTES = 1 << 25
+MAX_PAGE_BYTES = 1 << 25
 """Maximum bytes that one `peek_inbox` returns, unless a single line is longer. For more, request the previous page."""
 
-_BLOCK = 1 << 16
+_BACKWARD_BLOCK_BYTES = 1 << 16
 """Block size for scanning backwards for a newline. Most lines are shorter."""
-_CHUNK = 1 << 20
+_COUNT_BLOCK_BYTES = 1 << 20
 """Block size for counting newlines."""
 
 
-class PeekedLine(NamedTuple):
+class InboxLine(NamedTuple):
     """One inbox line, with its line number and whether it has been read."""
 
     number: int
@@ -39,133 +39,135 @@ class PeekedLine(NamedTuple):
     """Whether the reader's cursor has passed it."""
 
 
-class Peek(NamedTuple):
+class InboxPage(NamedTuple):
     """A page of inbox lines, newest last."""
 
-    lines: list[PeekedLine]
+    lines: list[InboxLine]
     total: int
     """Number of complete lines in the inbox."""
 
 
-class Stretch(NamedTuple):
+class InboxMatches(NamedTuple):
     """The result of searching one part of an inbox."""
 
-    lines: list[PeekedLine]
+    lines: list[InboxLine]
     """The matching lines, newest last."""
     start: int
     """The byte offset at which the searched part begins. The next search ends there; 0 means nothing is left."""
 
 
-def peek(home: Home, handle: str, newest: int, before: int = 0, most_bytes: int = MOST_BYTES) -> Peek | Failed:
+def peek_inbox(
+    home: CommHome, handle: str, newest: int, before: int = 0, max_bytes: int = MAX_PAGE_BYTES
+) -> InboxPage | InboxReadFailed:
     """Return the last `newest` lines of an inbox, or the last ones before line `before`, without moving the cursor.
 
     Fewer are returned if they would exceed `max_bytes`. The earlier part of the inbox is only scanned to count
     newlines.
     """
     disk = home.disk
-    cursor_data = inbox.cursor_bytes(home, handle)  # read first, so that it never points past the inbox
+    cursor_data = inbox.read_cursor(home, handle)  # read first, so that it never points past the inbox
     try:
         descriptor = disk.open(home.inbox(handle), os.O_RDONLY)
     except FileNotFoundError:
-        return Peek([], 0)
+        return InboxPage([], 0)
     except OSError as error:
-        return Failed(f"{error.strerror}")
+        return InboxReadFailed(f"{error.strerror}")
     try:
         if before:
-            start, end, total = _place(home, descriptor, before - newest, before)
-            start, part = _end_of(home, descriptor, start, end, most_bytes)
+            start, end, total = _find_line_offsets(home, descriptor, before - newest, before)
+            start, part = _read_range_tail(home, descriptor, start, end, max_bytes)
         else:
-            start, part = _tail(home, descriptor, newest, most_bytes)
+            start, part = _read_tail(home, descriptor, newest, max_bytes)
             total = -1
         lines_before = _count_newlines(home, descriptor, start)
-        full_inbox = disk.read(home.inbox(handle)) if cursor.is_moment(cursor_data) else b""
+        full_inbox = disk.read(home.inbox(handle)) if cursor.is_timestamp(cursor_data) else b""
     except OSError as error:
-        return Failed(f"{error.strerror}")
+        return InboxReadFailed(f"{error.strerror}")
     finally:
         with suppress(OSError):
             disk.close(descriptor)
     lines = part.split(b"\n")[:-1]
     total = lines_before + len(lines) if total < 0 else total
-    read = _read_up_to(cursor_data, full_inbox, lines_before, part, total - lines_before - len(lines))
+    read = _count_read_lines(cursor_data, full_inbox, lines_before, part, total - lines_before - len(lines))
     page = lines[max(0, len(lines) - newest) :]
     first = lines_before + len(lines) - len(page) + 1
-    return Peek([PeekedLine(number, line, number <= read) for number, line in enumerate(page, first)], total)
+    return InboxPage([InboxLine(number, line, number <= read) for number, line in enumerate(page, first)], total)
 
 
-def look_back(
-    home: Home, handle: str, end: int | None, max_bytes: int, predicate: Callable[[bytes], bool]
-) -> Stretch | Failed:
+def search_backwards(
+    home: CommHome, handle: str, end: int | None, max_bytes: int, predicate: Callable[[bytes], bool]
+) -> InboxMatches | InboxReadFailed:
     """Search about `max_bytes` of complete lines that end at byte `end` (None: the end of the inbox).
 
     A longer line is searched in full, so every call makes progress towards the start.
     """
     disk = home.disk
-    cursor_data = inbox.cursor_bytes(home, handle)
+    cursor_data = inbox.read_cursor(home, handle)
     try:
         descriptor = disk.open(home.inbox(handle), os.O_RDONLY)
     except FileNotFoundError:
-        return Stretch([], 0)
+        return InboxMatches([], 0)
     except OSError as error:
-        return Failed(f"{error.strerror}")
+        return InboxReadFailed(f"{error.strerror}")
     try:
         size = disk.size(descriptor)
-        start, part = _end_of(home, descriptor, 0, size if end is None else min(end, size), max_bytes)
+        start, part = _read_range_tail(home, descriptor, 0, size if end is None else min(end, size), max_bytes)
         lines = part.split(b"\n")[:-1]
         matches = [index for index, line in enumerate(lines) if predicate(line)]
         if not matches:
-            return Stretch([], start)
+            return InboxMatches([], start)
         lines_before = _count_newlines(home, descriptor, start)
         total = _count_newlines(home, descriptor, size)
-        full_inbox = disk.read(home.inbox(handle)) if cursor.is_moment(cursor_data) else b""
+        full_inbox = disk.read(home.inbox(handle)) if cursor.is_timestamp(cursor_data) else b""
     except OSError as error:
-        return Failed(f"{error.strerror}")
+        return InboxReadFailed(f"{error.strerror}")
     finally:
         with suppress(OSError):
             disk.close(descriptor)
-    read = _read_up_to(cursor_data, full_inbox, lines_before, part, total - lines_before - len(lines))
-    return Stretch(
-        [PeekedLine(lines_before + index + 1, lines[index], lines_before + index + 1 <= read) for index in matches],
+    read = _count_read_lines(cursor_data, full_inbox, lines_before, part, total - lines_before - len(lines))
+    return InboxMatches(
+        [InboxLine(lines_before + index + 1, lines[index], lines_before + index + 1 <= read) for index in matches],
         start,
     )
 
 
-def _read_up_to(cursor_data: bytes, full_inbox: bytes, lines_before: int, part: bytes, lines_after: int) -> int:
+def _count_read_lines(cursor_data: bytes, full_inbox: bytes, lines_before: int, part: bytes, lines_after: int) -> int:
     """Return the number of lines that the cursor marks as read, given only `part` of the inbox.
 
     A timestamp cursor needs the `full_inbox`. Any other cursor is compared with at most one line of `part`, so blank
     lines stand in for the lines before and after it.
     """
-    return cursor.offset(cursor_data, full_inbox or b"\n" * lines_before + part + b"\n" * lines_after).lines
+    return cursor.read_position(cursor_data, full_inbox or b"\n" * lines_before + part + b"\n" * lines_after).lines
 
 
-def _tail(home: Home, descriptor: int, newest: int, max_bytes: int) -> tuple[int, bytes]:
+def _read_tail(home: CommHome, descriptor: int, newest: int, max_bytes: int) -> tuple[int, bytes]:
     """Read at least the last `newest` lines, or fewer if they exceed `max_bytes`. Return their offset and bytes."""
     end = home.disk.size(descriptor)
     blocks: list[bytes] = []
     newlines = bytes_read = 0
     while end and newlines <= newest and (bytes_read < max_bytes or newlines < 2):
-        start = max(0, end - _BLOCK)
+        start = max(0, end - _BACKWARD_BLOCK_BYTES)
         blocks.append(home.disk.read_at(descriptor, end - start, start))
         newlines += blocks[-1].count(b"\n")
         bytes_read += end - start
         end = start
-    return _whole_lines(end, b"".join(reversed(blocks)))
+    return _drop_partial_first_line(end, b"".join(reversed(blocks)))
 
 
-def _end_of(home: Home, descriptor: int, start: int, end: int, max_bytes: int) -> tuple[int, bytes]:
+def _read_range_tail(home: CommHome, descriptor: int, start: int, end: int, max_bytes: int) -> tuple[int, bytes]:
     """Read the last complete lines of a byte range, at least one. Return their offset and bytes."""
     blocks: list[bytes] = []
     offset, newlines = end, 0
     while offset > start and (end - offset < max_bytes or newlines < 2):
-        low = max(start, offset - _BLOCK)
+        low = max(start, offset - _BACKWARD_BLOCK_BYTES)
         blocks.append(home.disk.read_at(descriptor, offset - low, low))
         newlines += blocks[-1].count(b"\n")
         offset = low
     part = b"".join(reversed(blocks))
-    return (offset, part) if offset == start else _whole_lines(offset, part)
+    return (offset, part) if offset == start else _drop_partial_first_line(offset, part)
 
 
-def _whole_lines(start: int, part: bytes) -> tuple[int, bytes]:
+def _drop_partial_first_line(start: int, part: bytes) -> tuple[int, bytes]:
     """Drop the leading bytes of `part` that may belong to an earlier line. Return the new offset and bytes."""
     if not start:
         return 0, part
@@ -173,12 +175,12 @@ def _whole_lines(start: int, part: bytes) -> tuple[int, bytes]:
     return start + skipped, part[skipped:]
 
 
-def _place(home: Home, descriptor: int, first: int, before: int) -> tuple[int, int, int]:
+def _find_line_offsets(home: CommHome, descriptor: int, first: int, before: int) -> tuple[int, int, int]:
     """Return the byte offsets of lines `first` and `before` (or the end of the file), and the total line count."""
     start, end = (0 if first <= 1 else -1), -1
     counted, size = 0, home.disk.size(descriptor)
-    for offset in range(0, size, _CHUNK):
-        chunk = home.disk.read_at(descriptor, min(_CHUNK, size - offset), offset)
+    for offset in range(0, size, _COUNT_BLOCK_BYTES):
+        chunk = home.disk.read_at(descriptor, min(_COUNT_BLOCK_BYTES, size - offset), offset)
         newlines = chunk.count(b"\n")
         if start < 0 and counted + newlines >= first - 1:
             start = offset + cursor.line_start(chunk, first - 1 - counted, newlines)
@@ -189,7 +191,8 @@ def _place(home: Home, descriptor: int, first: int, before: int) -> tuple[int, i
     return (end if start < 0 else start), end, counted
 
 
-def _count_newlines(home: Home, descriptor: int, end: int) -> int:
+def _count_newlines(home: CommHome, descriptor: int, end: int) -> int:
     return sum(
-        home.disk.read_at(descriptor, min(_CHUNK, end - start), start).count(b"\n") for start in range(0, end, _CHUNK)
+        home.disk.read_at(descriptor, min(_COUNT_BLOCK_BYTES, end - start), start).count(b"\n")
+        for start in range(0, end, _COUNT_BLOCK_BYTES)
     )

@@ -9,38 +9,38 @@ import errno
 import os
 from enum import Enum
 
-from sot_tui.base.disk import NotRegular, read_head
+from sot_tui.base.disk import NotRegularFile, read_head
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.process_proof import Record, own_record, parse_record
+from sot_tui.base.process_proof import ProcessRecord, current_process_record, parse_record
 from sot_tui.base.race_points import reach
-from sot_tui.base.text import visible
-from sot_tui.comm.mounts import proves_fresh_reads
+from sot_tui.base.text import sanitize
+from sot_tui.comm.mounts import home_has_fresh_reads
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 MARKER_PREFIX = ".registry.lock.reclaim."
 """The file name prefix of a reclaim marker. The dead process's record follows it (LAY-07)."""
 
-RECORD_BYTES = 4096
+MAX_RECORD_BYTES = 4096
 """Maximum bytes read from a lock or marker. A valid record is about a tenth of this."""
 
-SHOWN_CHARACTERS = 200
+MAX_SHOWN_CHARS = 200
 """Maximum characters shown of a record that does not parse."""
 
-FRESH_FOR_S = 1.0
+IDENTITY_CACHE_S = 1.0
 """How long the check of the comm home's mount is cached."""
 
-FRESH_HOMES = 8
+IDENTITY_CACHE_SIZE = 8
 """Maximum number of comm homes in that cache. A process normally uses one."""
 
-TEMP_TRIES = 1000
+MAX_TEMP_ATTEMPTS = 1000
 """How many temp file names to try. Only leftovers of dead processes with the same pid can collide."""
 
-PASSING = frozenset({errno.EIO, errno.ESTALE, errno.EINTR, errno.EAGAIN, errno.ETIMEDOUT, errno.EBUSY})
+TRANSIENT_ERRORS = frozenset({errno.EIO, errno.ESTALE, errno.EINTR, errno.EAGAIN, errno.ETIMEDOUT, errno.EBUSY})
 """Errors that a retry may not hit. After any other error, waiting is pointless."""
 
 
-class LockIs(Enum):
+class LockFileState(Enum):
     """The kind of thing found at the path of the registry lock or of a reclaim marker."""
 
     FREE = "free"
@@ -55,28 +55,28 @@ class LockIs(Enum):
     """Something that could not be read. Never reclaimed."""
 
 
-class Content(NamedTuple):
+class LockFileContent(NamedTuple):
     """The result of reading a lock file or a reclaim marker."""
 
-    state: LockIs
-    record: Record | None = None
+    state: LockFileState
+    record: ProcessRecord | None = None
     text: str = ""
     """The unparsable text, or the reason why the file could not be read."""
 
 
-class Linked(NamedTuple):
+class LinkResult(NamedTuple):
     """The result of trying to create a lock file or a reclaim marker by hard link."""
 
-    made: bool = False
+    created: bool = False
     identity: tuple[int, int, int] | None = None
     exists: bool = False
     """Whether another process's file already has that name."""
-    fault: str = ""
-    lasting: bool = False
+    error: str = ""
+    permanent: bool = False
     """Whether a retry would fail with the same error."""
 
 
-def link_record(home: Home, identity: Taker, target: str) -> Linked:
+def link_holder_record(home: CommHome, identity: LockIdentity, target: str) -> LinkResult:
     """Write this process's record to a fresh temp file, link it to `target`, and remove the temp file.
 
     A link that reports failure still succeeded if the target is now our temp file: a server answers "exists" to a
@@ -85,7 +85,7 @@ def link_record(home: Home, identity: Taker, target: str) -> Linked:
     disk = home.disk
     temp = ""
     try:
-        temp, descriptor = _open_temp(home, identity)
+        temp, descriptor = _create_temp_file(home, identity)
         try:
             disk.write(descriptor, identity.line)
         finally:
@@ -93,35 +93,35 @@ def link_record(home: Home, identity: Taker, target: str) -> Linked:
     except OSError as error:
         if temp:
             unlink_quietly(home, temp)
-        why = f"its record could not be written in {home.path}: {error_text(error)}"
-        return Linked(fault=why, lasting=error.errno not in PASSING)
+        why = f"its record could not be written in {home.path}: {format_os_error(error)}"
+        return LinkResult(error=why, permanent=error.errno not in TRANSIENT_ERRORS)
     reach("lock.recorded")
     try:
         disk.link(temp, target)
-        return Linked(True, identity_of(home, temp), False, "", False)
+        return LinkResult(True, file_identity(home, temp), False, "", False)
     except OSError as error:
-        return _unlinked(home, temp, target, error)
+        return _interpret_link_error(home, temp, target, error)
     finally:
         unlink_quietly(home, temp)
 
 
-def _unlinked(home: Home, temp: str, target: str, error: OSError) -> Linked:
+def _interpret_link_error(home: CommHome, temp: str, target: str, error: OSError) -> LinkResult:
     """Work out whether a `link` call that reported an error really failed, and whether a retry may help."""
-    ours, theirs = identity_of(home, temp), identity_of(home, target)
+    ours, theirs = file_identity(home, temp), file_identity(home, target)
     if ours is not None and theirs is not None and ours[:2] == theirs[:2]:
-        return Linked(made=True, identity=ours)
+        return LinkResult(created=True, identity=ours)
     if isinstance(error, FileExistsError):
-        return Linked(exists=True)
+        return LinkResult(exists=True)
     # If someone deleted the temp file, the next attempt writes a new one.
-    transient = error.errno in PASSING or isinstance(error, FileNotFoundError)
-    return Linked(fault=f"cannot hard-link in {home.path}: {error_text(error)}", lasting=not transient)
+    transient = error.errno in TRANSIENT_ERRORS or isinstance(error, FileNotFoundError)
+    return LinkResult(error=f"cannot hard-link in {home.path}: {format_os_error(error)}", permanent=not transient)
 
 
-def _open_temp(home: Home, identity: Taker) -> tuple[str, int]:
+def _create_temp_file(home: CommHome, identity: LockIdentity) -> tuple[str, int]:
     """Create a temp file exclusively. Two processes that shared one would both believe that they hold the lock."""
     last_error: FileExistsError | None = None
-    for _ in range(TEMP_TRIES):
-        temp = f"{identity.temp}{home.procs.serial()}"
+    for _ in range(MAX_TEMP_ATTEMPTS):
+        temp = f"{identity.temp_prefix}{home.procs.next_serial()}"
         try:
             return temp, home.disk.open(temp, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
         except FileExistsError as error:
@@ -129,28 +129,28 @@ def _open_temp(home: Home, identity: Taker) -> tuple[str, int]:
     raise last_error or AssertionError
 
 
-def read_afresh(home: Home, path: str) -> Content:
+def read_lock_file(home: CommHome, path: str) -> LockFileContent:
     """Read a lock file or reclaim marker, first opening its folder to refresh NFS caches (RCL-02)."""
     disk = home.disk
     try:
         disk.revalidate(home.path)
-        data = read_head(disk, path, RECORD_BYTES, os.O_NOFOLLOW)
+        data = read_head(disk, path, MAX_RECORD_BYTES, os.O_NOFOLLOW)
     except FileNotFoundError:
-        return Content(LockIs.FREE)
+        return LockFileContent(LockFileState.FREE)
     except IsADirectoryError:
-        return Content(LockIs.OLDER_VERSION)
-    except NotRegular as error:  # retrying cannot find a holder in it
-        return Content(LockIs.UNPARSABLE, text=f"{error.strerror}")
+        return LockFileContent(LockFileState.OLDER_VERSION)
+    except NotRegularFile as error:  # retrying cannot find a holder in it
+        return LockFileContent(LockFileState.UNPARSABLE, text=f"{error.strerror}")
     except OSError as error:
-        return Content(LockIs.UNREADABLE, text=error_text(error))
+        return LockFileContent(LockFileState.UNREADABLE, text=format_os_error(error))
     record = parse_record(data)
     if record is not None:
-        return Content(LockIs.HELD, record)
+        return LockFileContent(LockFileState.HELD, record)
     text = data.decode("utf-8", "replace").removesuffix("\n")
-    return Content(LockIs.UNPARSABLE, text=visible(text, SHOWN_CHARACTERS) or "it is empty")
+    return LockFileContent(LockFileState.UNPARSABLE, text=sanitize(text, MAX_SHOWN_CHARS) or "it is empty")
 
 
-def age_of_lock(home: Home) -> float | None:
+def lock_age(home: CommHome) -> float | None:
     """Return the registry lock's age in seconds, from its file's mtime, or None if there is no lock."""
     try:
         return max(0.0, home.clock.now() - home.disk.stat(home.lock).st_mtime)
@@ -160,7 +160,7 @@ def age_of_lock(home: Home) -> float | None:
         return 0.0
 
 
-def identity_of(home: Home, path: str) -> tuple[int, int, int] | None:
+def file_identity(home: CommHome, path: str) -> tuple[int, int, int] | None:
     """Return a file's device, inode and mtime, which distinguish it from a replacement. None if stat fails."""
     try:
         status = home.disk.stat(path)
@@ -169,12 +169,12 @@ def identity_of(home: Home, path: str) -> tuple[int, int, int] | None:
     return (status.st_dev, status.st_ino, status.st_mtime_ns)
 
 
-def marker_path(home: Home, record: Record) -> str:
+def marker_path(home: CommHome, record: ProcessRecord) -> str:
     """Return the path of the reclaim marker for a dead lock holder."""
     return f"{home.path}/{MARKER_PREFIX}{record.id}"
 
 
-def unlink_quietly(home: Home, path: str) -> None:
+def unlink_quietly(home: CommHome, path: str) -> None:
     """Remove a file, ignoring errors."""
     try:
         home.disk.unlink(path)
@@ -182,36 +182,36 @@ def unlink_quietly(home: Home, path: str) -> None:
         return  # nothing waits for this file, and the next user of the name recreates it
 
 
-class Taker(NamedTuple):
+class LockIdentity(NamedTuple):
     """This process's identity as a holder of the registry lock."""
 
-    until: float
+    expires_at: float
     """The monotonic time at which this cached value expires."""
-    record: Record
+    record: ProcessRecord
     line: bytes
     """The record as it is written to a lock file."""
-    temp: str
+    temp_prefix: str
     """The path prefix of this process's temp files."""
 
 
-_selves: dict[Home, Taker] = {}
+_identity_cache: dict[CommHome, LockIdentity] = {}
 
 
-def taker_on(home: Home) -> Taker:
+def own_lock_identity(home: CommHome) -> LockIdentity:
     """Return this process's identity for locking `home`. It depends on the mount, so it is cached for only a second."""
     now = home.clock.monotonic()
-    cached = _selves.get(home)
-    if cached is not None and now < cached.until and cached.record.pid == str(home.procs.pid()):
+    cached = _identity_cache.get(home)
+    if cached is not None and now < cached.expires_at and cached.record.pid == str(home.procs.pid()):
         return cached
-    record = own_record(home.procs, fresh_reads=proves_fresh_reads(home))
-    if len(_selves) >= FRESH_HOMES:
-        _selves.clear()
-    identity = Taker(now + FRESH_FOR_S, record, record.line.encode(), f"{home.lock}.tmp.{record.id}.")
-    _selves[home] = identity
+    record = current_process_record(home.procs, fresh_reads=home_has_fresh_reads(home))
+    if len(_identity_cache) >= IDENTITY_CACHE_SIZE:
+        _identity_cache.clear()
+    identity = LockIdentity(now + IDENTITY_CACHE_S, record, record.line.encode(), f"{home.lock}.tmp.{record.id}.")
+    _identity_cache[home] = identity
     return identity
 
 
-def error_text(error: OSError) -> str:
+def format_os_error(error: OSError) -> str:
     """Format an OSError as its name and description, such as `EIO (Input/output error)`."""
     number = error.errno
     if number is None:

@@ -14,17 +14,17 @@ import sys
 from contextlib import suppress
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.process_proof import UNREAD
+from sot_tui.base.process_proof import UNREADABLE_FIELD
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
-FRESH_KINDS = frozenset({"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "tmpfs"})
+FRESH_READ_TYPES = frozenset({"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "tmpfs"})
 """File systems on which a read is always fresh (PRF-04)."""
-NFS_KINDS = frozenset({"nfs", "nfs4"})
+NFS_TYPES = frozenset({"nfs", "nfs4"})
 """File systems on which a read is fresh unless the mount has `nocto` (PRF-05)."""
 
-NETWORK_KINDS = frozenset({"nfs", "nfs4", "cifs", "smb3", "9p", "afs", "ceph", "lustre", "fuse.sshfs", "virtiofs"})
+NETWORK_TYPES = frozenset({"nfs", "nfs4", "cifs", "smb3", "9p", "afs", "ceph", "lustre", "fuse.sshfs", "virtiofs"})
 """File systems shared with other machines. Per-machine files must not be stored on them."""
 
 NFS_MANAGER = "nfs4 "
@@ -32,9 +32,9 @@ NFS_MANAGER = "nfs4 "
 NO_MANAGER = "none"
 """The lock manager identity of a machine without a machine id. It never matches a record (RT1-07)."""
 
-_RECORD_LIMIT = 4096
+_MAX_RECORD_BYTES = 4096
 """Maximum bytes read from `inbox-lock-manager`. The mountinfo line that names an export is never longer."""
-_OWN_DISK_KINDS = FRESH_KINDS - {"tmpfs"}
+_LOCAL_DISK_TYPES = FRESH_READ_TYPES - {"tmpfs"}
 
 _ESCAPE = re.compile(rb"\\([0-7]{3})")
 
@@ -46,7 +46,7 @@ class Mount(NamedTuple):
     parent: str
     """The parent mount's id. For the root mount, this is its own id or one that is not listed."""
     point: str
-    kind: str
+    fs_type: str
     source: str
     """A device, or `server:/export`."""
     options: frozenset[str]
@@ -63,22 +63,22 @@ def parse_mountinfo(text: bytes) -> tuple[Mount, ...]:
         fields, rest = head.split(b" "), tail.split(b" ")
         if not separator or len(fields) < 6 or len(rest) < 3:
             continue
-        options = _text(fields[5]).split(",") + _text(rest[2]).split(",")
+        options = _decode_field(fields[5]).split(",") + _decode_field(rest[2]).split(",")
         mounts.append(
             Mount(
-                _text(fields[0]),
-                _text(fields[1]),
-                _text(fields[4]),
-                _text(rest[0]),
-                _text(rest[1]),
+                _decode_field(fields[0]),
+                _decode_field(fields[1]),
+                _decode_field(fields[4]),
+                _decode_field(rest[0]),
+                _decode_field(rest[1]),
                 frozenset(options),
-                _text(fields[2]),
+                _decode_field(fields[2]),
             )
         )
     return tuple(mounts)
 
 
-def mount_of(path: str, mounts: tuple[Mount, ...]) -> Mount | None:
+def find_mount(path: str, mounts: tuple[Mount, ...]) -> Mount | None:
     """Return the mount that holds a resolved absolute path, or None if it cannot be determined.
 
     The path is walked from the root mount down through child mounts, as the kernel does. So the top one of stacked
@@ -92,7 +92,7 @@ def mount_of(path: str, mounts: tuple[Mount, ...]) -> Mount | None:
         return None
     current, candidates = (
         roots[-1],
-        [mount for mount in mounts if mount.parent != mount.id and _holds(mount.point, path)],
+        [mount for mount in mounts if mount.parent != mount.id and _contains_path(mount.point, path)],
     )
     for _ in candidates:  # bounded, so that a cycle (which no kernel lists) cannot hang
         children = [mount for mount in candidates if mount.parent == current.id]
@@ -103,12 +103,12 @@ def mount_of(path: str, mounts: tuple[Mount, ...]) -> Mount | None:
     return current
 
 
-def home_mount(home: Home) -> Mount | None:
+def home_mount(home: CommHome) -> Mount | None:
     """Return the mount that holds the comm home (Linux only), or None if it cannot be determined."""
-    return mount_under(home, home.path)
+    return mount_for_path(home, home.path)
 
 
-def mount_under(home: Home, path: str) -> Mount | None:
+def mount_for_path(home: CommHome, path: str) -> Mount | None:
     """Return the mount that holds `path` (Linux only), or None if it cannot be determined.
 
     This is called for every message sent, so the result is cached while the mount table and the folder's device and
@@ -119,25 +119,25 @@ def mount_under(home: Home, path: str) -> Mount | None:
         table = disk.mount_table()
         with suppress(FileNotFoundError):
             folder = disk.target_stat(path)
-            cached = _known.get(path)
+            cached = _mount_cache.get(path)
             if cached and cached[0] is table and cached[1:3] == (folder.st_dev, folder.st_ino):
                 return cached[3]
-            mount = mount_of(disk.real_path(path), parse_mountinfo(table))
-            if len(_known) >= _KNOWN_LIMIT:
-                _known.clear()
-            _known[path] = (table, folder.st_dev, folder.st_ino, mount)
+            mount = find_mount(disk.real_path(path), parse_mountinfo(table))
+            if len(_mount_cache) >= _MOUNT_CACHE_SIZE:
+                _mount_cache.clear()
+            _mount_cache[path] = (table, folder.st_dev, folder.st_ino, mount)
             return mount
-        return mount_of(disk.real_path(path), parse_mountinfo(table))
+        return find_mount(disk.real_path(path), parse_mountinfo(table))
     except OSError:
         return None
 
 
-_KNOWN_LIMIT = 8
+_MOUNT_CACHE_SIZE = 8
 """Maximum number of folders whose mount is cached. A process uses two or three."""
-_known: dict[str, tuple[bytes, int, int, Mount | None]] = {}
+_mount_cache: dict[str, tuple[bytes, int, int, Mount | None]] = {}
 
 
-def proves_fresh_reads(home: Home) -> bool:
+def home_has_fresh_reads(home: CommHome) -> bool:
     """Return whether reads from the comm home are never stale, which is required to prove a lock holder dead."""
     if sys.platform != "linux":
         try:
@@ -145,15 +145,15 @@ def proves_fresh_reads(home: Home) -> bool:
         except OSError:
             return False
     mount = home_mount(home)
-    return mount is not None and is_fresh(mount)
+    return mount is not None and mount_has_fresh_reads(mount)
 
 
-def is_fresh(mount: Mount) -> bool:
+def mount_has_fresh_reads(mount: Mount) -> bool:
     """Return whether a mount's type guarantees fresh reads. nfs and nfs4 qualify only without `nocto`."""
-    return mount.kind in FRESH_KINDS or (mount.kind in NFS_KINDS and "nocto" not in mount.options)
+    return mount.fs_type in FRESH_READ_TYPES or (mount.fs_type in NFS_TYPES and "nocto" not in mount.options)
 
 
-class LockRecord(NamedTuple):
+class LockManagerRecord(NamedTuple):
     """The contents of the `inbox-lock-manager` file."""
 
     manager: str
@@ -162,28 +162,28 @@ class LockRecord(NamedTuple):
     """Line 2: the id of the machine that wrote the file, or "" if unknown."""
 
 
-def lock_identity(home: Home) -> str:
+def identify_lock_manager(home: CommHome) -> str:
     """Identify this machine's lock manager for the inboxes: `nfs4 <export>`, `local <id>`, `none@<id>` or `none`."""
     machine = home.procs.machine_id()
     if sys.platform == "linux":
-        mount = mount_under(home, home.inboxes)
-        if mount is not None and mount.kind == "nfs4" and locks_at_server(mount):
+        mount = mount_for_path(home, home.inboxes)
+        if mount is not None and mount.fs_type == "nfs4" and has_server_side_locks(mount):
             return NFS_MANAGER + mount.source
-        if mount is not None and mount.kind in _OWN_DISK_KINDS and machine != UNREAD:
+        if mount is not None and mount.fs_type in _LOCAL_DISK_TYPES and machine != UNREADABLE_FIELD:
             return f"local {machine}"
-    return NO_MANAGER if machine == UNREAD else f"{NO_MANAGER}@{machine}"
+    return NO_MANAGER if machine == UNREADABLE_FIELD else f"{NO_MANAGER}@{machine}"
 
 
-def lock_record(home: Home) -> LockRecord | None:
+def read_lock_manager_record(home: CommHome) -> LockManagerRecord | None:
     """Read the hub's `inbox-lock-manager` file. Returns None if it is missing, and raises OSError if unreadable."""
     try:
-        lines = os.fsdecode(home.disk.read_up_to(home.lock_manager, _RECORD_LIMIT)).split("\n")
+        lines = os.fsdecode(home.disk.read_up_to(home.lock_manager, _MAX_RECORD_BYTES)).split("\n")
     except FileNotFoundError:
         return None
-    return LockRecord(lines[0], lines[1] if len(lines) > 1 else "")
+    return LockManagerRecord(lines[0], lines[1] if len(lines) > 1 else "")
 
 
-def appends_here(home: Home, *, daemon: bool = False) -> str | None:
+def lock_manager_for_append(home: CommHome, *, daemon: bool = False) -> str | None:
     """Return the lock manager under which this process may append to inboxes directly, or None if it may not.
 
     Line 1 of the hub's record must name this machine's lock manager, and bare `none` never matches (RT1-07, RT1-18).
@@ -192,45 +192,45 @@ def appends_here(home: Home, *, daemon: bool = False) -> str | None:
     if not daemon and sys.platform != "linux":
         return None
     try:
-        record = lock_record(home)
+        record = read_lock_manager_record(home)
     except OSError:
         return None
-    own_manager = lock_identity(home)
+    own_manager = identify_lock_manager(home)
     return own_manager if record is not None and record.manager == own_manager != NO_MANAGER else None
 
 
-class Recorded(NamedTuple):
+class LockManagerCheck(NamedTuple):
     """The result of a daemon's startup check of the `inbox-lock-manager` file."""
 
     manager: str
     """The identity of this machine's lock manager."""
-    fault: str
+    error: str
     """A message for the log and the screen if mail cannot be filed on this machine, otherwise ""."""
 
 
-def record_lock_manager(home: Home, *, named_hub: bool) -> Recorded:
+def record_lock_manager(home: CommHome, *, named_hub: bool) -> LockManagerCheck:
     """Write this machine's lock manager to `inbox-lock-manager` if it is the hub. Called when the engine starts.
 
     `named_hub` is true if there is no topology, or it names this machine as the hub. Having the comm home on a local
     disk also makes a daemon the hub (RT1-12). All others are guests and write nothing (RT1-13). The inbox folder must
     exist.
     """
-    own_manager = lock_identity(home)
-    if not (named_hub or is_on_own_disk(home)):
-        return Recorded(own_manager, "")
+    own_manager = identify_lock_manager(home)
+    if not (named_hub or is_on_local_disk(home)):
+        return LockManagerCheck(own_manager, "")
     if own_manager == NO_MANAGER:
-        return Recorded(own_manager, no_machine_id(home))
+        return LockManagerCheck(own_manager, format_missing_machine_id(home))
     try:
-        return Recorded(own_manager, _settle_record(home, own_manager))
+        return LockManagerCheck(own_manager, _ensure_manager_record(home, own_manager))
     except OSError as error:
-        return Recorded(
+        return LockManagerCheck(
             own_manager, f"the inbox lock record at {home.lock_manager} could not be written: {error.strerror}"
         )
 
 
-def is_on_own_disk(home: Home) -> bool:
+def is_on_local_disk(home: CommHome) -> bool:
     """Return whether the comm home is on a local disk. False if that cannot be determined."""
-    if lock_identity(home).startswith("local "):
+    if identify_lock_manager(home).startswith("local "):
         return True
     try:
         return home.disk.is_on_local_mount(home.path)
@@ -238,7 +238,7 @@ def is_on_own_disk(home: Home) -> bool:
         return False
 
 
-def no_machine_id(home: Home) -> str:
+def format_missing_machine_id(home: CommHome) -> str:
     """Return the error message for a hub that cannot file mail because it has no machine id."""
     return (
         f"this hub has no machine id, so it cannot own the inbox lock record at {home.lock_manager}: "
@@ -246,7 +246,7 @@ def no_machine_id(home: Home) -> str:
     )
 
 
-def another_manager(home: Home, record: LockRecord, own_manager: str) -> str:
+def format_manager_conflict(home: CommHome, record: LockManagerRecord, own_manager: str) -> str:
     """Return the error message for a hub that cannot file mail because another machine wrote the lock record."""
     writer = f"machine {record.writer}" if record.writer else "an unknown machine"
     return (
@@ -255,43 +255,47 @@ def another_manager(home: Home, record: LockRecord, own_manager: str) -> str:
     )
 
 
-def not_this_manager(home: Home, record: LockRecord | None, own_manager: str) -> str:
+def format_manager_mismatch(home: CommHome, record: LockManagerRecord | None, own_manager: str) -> str:
     """Return the error message for a hub whose lock manager, `own_manager`, does not match the lock record (RT1-23)."""
     if own_manager == NO_MANAGER:
-        return no_machine_id(home)
+        return format_missing_machine_id(home)
     if record is None:
         return f"no inbox lock record at {home.lock_manager}: restart this daemon to write it"
-    if record.writer and record.writer == _writer(home):
+    if record.writer and record.writer == _own_machine_id(home):
         return (
             f"this hub's inbox lock is now {own_manager} but its record says {record.manager}: restart this daemon to "
             "re-record it after the remount"
         )
-    return another_manager(home, record, own_manager)
+    return format_manager_conflict(home, record, own_manager)
 
 
-def _settle_record(home: Home, own_manager: str) -> str:
+def _ensure_manager_record(home: CommHome, own_manager: str) -> str:
     """Create, keep or replace the hub's lock record. Return an error message if the user must fix it, otherwise ""."""
     for _ in range(2):  # retry once if another daemon creates the record between our read and our link
-        record = lock_record(home)
+        record = read_lock_manager_record(home)
         if record is None:
-            if _write_record(home, own_manager, replace=False):
+            if _write_manager_record(home, own_manager, replace=False):
                 return ""
         elif record.manager == own_manager:
             return ""
-        elif record.writer and record.writer == _writer(home):
-            _write_record(home, own_manager, replace=True)  # this hub wrote it before a remount
+        elif record.writer and record.writer == _own_machine_id(home):
+            _write_manager_record(home, own_manager, replace=True)  # this hub wrote it before a remount
             return ""
         else:
-            return another_manager(home, record, own_manager)
+            return format_manager_conflict(home, record, own_manager)
     return f"the inbox lock record at {home.lock_manager} comes and goes; restart this daemon"
 
 
-def _write_record(home: Home, own_manager: str, *, replace: bool) -> bool:
+def _write_manager_record(home: CommHome, own_manager: str, *, replace: bool) -> bool:
     """Write and flush the lock record. Return False if `replace` is off and another daemon created it first."""
     disk = home.disk
-    temp_path = f"{home.path}/.inbox-lock-manager.{home.procs.machine_id()}.{home.procs.pid()}.{home.procs.serial()}"
+    temp_path = (
+        f"{home.path}/.inbox-lock-manager.{home.procs.machine_id()}.{home.procs.pid()}.{home.procs.next_serial()}"
+    )
     try:
-        disk.put(temp_path, os.fsencode("".join(f"{line}\n" for line in (own_manager, _writer(home)) if line)))
+        disk.write_new_file(
+            temp_path, os.fsencode("".join(f"{line}\n" for line in (own_manager, _own_machine_id(home)) if line))
+        )
         if replace:
             disk.rename(temp_path, home.lock_manager)
             return True
@@ -304,21 +308,21 @@ def _write_record(home: Home, own_manager: str, *, replace: bool) -> bool:
     return True
 
 
-def _writer(home: Home) -> str:
+def _own_machine_id(home: CommHome) -> str:
     """Return this machine's id for line 2 of the lock record, or "" (which matches no machine) if it has none."""
     machine = home.procs.machine_id()
-    return "" if machine == UNREAD else machine
+    return "" if machine == UNREADABLE_FIELD else machine
 
 
-def locks_at_server(mount: Mount) -> bool:
+def has_server_side_locks(mount: Mount) -> bool:
     """Return whether a lock on this mount excludes other machines: only on NFSv4 with `local_lock=none`."""
     return "local_lock=none" in mount.options and any(option.startswith("vers=4") for option in mount.options)
 
 
-def _holds(point: str, path: str) -> bool:
+def _contains_path(point: str, path: str) -> bool:
     return point in {"/", path} or path.startswith(point + "/")
 
 
-def _text(field: bytes) -> str:
+def _decode_field(field: bytes) -> str:
     """Decode the octal escapes (space, tab, newline, backslash) in a mountinfo field."""
     return os.fsdecode(_ESCAPE.sub(lambda match: bytes([int(match[1], 8) & 0xFF]), field))

@@ -9,14 +9,14 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import machine_name, typed_values
-from sot_tui.base.errors import Misuse, Refused
+from sot_tui.base import machine_name, user_input
+from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.base.process_proof import Procs
+    from sot_tui.base.process_proof import ProcessInfo
 
 BASE_LIMIT = 20
 """Maximum characters of a project or parent folder's name in a derived handle (NAM-04)."""
@@ -30,13 +30,13 @@ TIERS = (1, 2, 3)
 HASH_DIGITS = 6
 """Hex digits of SHA-256 used to distinguish names (NAM-05, NAM-06). The shell client uses the same hash."""
 
-_LETTERS = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-")
-_SLUG_LETTERS = frozenset("abcdefghijklmnopqrstuvwxyz0123456789_-")
+_HANDLE_CHARS = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-")
+_SLUG_CHARS = frozenset("abcdefghijklmnopqrstuvwxyz0123456789_-")
 
 
 def is_handle(name: object) -> bool:
     """Return whether `name` is a valid handle: 1 to 64 bytes of `[A-Za-z0-9._-]`."""
-    return isinstance(name, str) and 0 < len(name) <= HANDLE_LIMIT and _LETTERS.issuperset(name)
+    return isinstance(name, str) and 0 < len(name) <= HANDLE_LIMIT and _HANDLE_CHARS.issuperset(name)
 
 
 def is_file_safe(name: str) -> bool:
@@ -44,71 +44,73 @@ def is_file_safe(name: str) -> bool:
     return is_handle(name) and name not in {".", ".."}
 
 
-def not_a_handle(text: str) -> str:
+def format_invalid_handle(text: str) -> str:
     """Return the error message for an invalid handle (RES-03), with the text quoted and escaped."""
     import json  # noqa: PLC0415  (only needed for this error)
 
     return f"not a handle: {json.dumps(text, ensure_ascii=False)}"
 
 
-def declared_host(environ: Mapping[str, str], procs: Procs) -> str:
+def declared_host(environ: Mapping[str, str], procs: ProcessInfo) -> str:
     """Return this machine's declared host name: `$SOT_SELF_HOST` as written, or the stored machine name in lower case.
 
     Raises Misuse if the variable cannot be part of a file name, and Refused if the machine has no name.
     """
     configured = environ.get("SOT_SELF_HOST", "")
     if configured:
-        if not _names_files(configured):
-            raise Misuse(f"SOT_SELF_HOST={configured!r} cannot be part of a file's name")
+        if not _is_valid_in_file_name(configured):
+            raise UsageError(f"SOT_SELF_HOST={configured!r} cannot be part of a file's name")
         return configured
-    name = machine_name.name(environ, procs).lower()
+    name = machine_name.get_stable_name(environ, procs).lower()
     if not name:
-        raise Refused("this machine has no host name, so no declared host; set SOT_SELF_HOST")
+        raise RefusedError("this machine has no host name, so no declared host; set SOT_SELF_HOST")
     return name
 
 
-def raw_host(environ: Mapping[str, str], procs: Procs) -> str:
+def raw_host_name(environ: Mapping[str, str], procs: ProcessInfo) -> str:
     """Return the machine's short name with its case preserved, as used in derived handles and legacy slot names."""
-    return environ.get("SOT_COMM_TEST_HOST", "") or machine_name.name(environ, procs)
+    return environ.get("SOT_COMM_TEST_HOST", "") or machine_name.get_stable_name(environ, procs)
 
 
-def reduced(name: str, limit: int) -> str:
+def sanitize_name(name: str, limit: int) -> str:
     """Restrict `name` to the characters allowed in a handle, and truncate it to `limit`.
 
     Each run of other characters becomes one dash, except at the ends. An empty result becomes `x`.
     """
     chars: list[str] = []
     for char in name:
-        mapped = char if char in _LETTERS else "-"
+        mapped = char if char in _HANDLE_CHARS else "-"
         if mapped != "-" or (chars and chars[-1] != "-"):
             chars.append(mapped)
     return "".join(chars)[:limit].rstrip("-") or "x"
 
 
-def hash6(text: str) -> str:
+def short_name_hash(text: str) -> str:
     """Return the first six hex digits of the SHA-256 of a name or path."""
     import hashlib  # noqa: PLC0415  (only needed for an altered name or the last tier)
 
     return hashlib.sha256(os.fsencode(text)).hexdigest()[:HASH_DIGITS]
 
 
-def host_piece(host: str) -> str:
+def host_suffix(host: str) -> str:
     """Return the host part of a derived handle: the sanitized host name, plus a hash if sanitizing changed it."""
-    sanitized = reduced(host, HOST_LIMIT)
-    return sanitized if sanitized == host else f"{sanitized}-{hash6(host)}"
+    sanitized = sanitize_name(host, HOST_LIMIT)
+    return sanitized if sanitized == host else f"{sanitized}-{short_name_hash(host)}"
 
 
-def derived(root: str, host: str, tier: int) -> str:
+def derive_handle(root: str, host: str, tier: int) -> str:
     """Derive the handle for the project at `root` on the machine named `host`, at tier 1, 2 or 3.
 
     Tier 1 is `<base>-<host>`. If a different project has that, tier 2 is `<base>-<parentdir>-<host>`, and tier 3 is
     `<base>-<hash6>-<host>`, which hashes the root's full path (NAM-06).
     """
-    base = reduced(os.path.basename(root), BASE_LIMIT)
+    base = sanitize_name(os.path.basename(root), BASE_LIMIT)
     if tier == 1:
-        return f"{base}-{host_piece(host)}"
-    qualifier = reduced(os.path.basename(os.path.dirname(root)), BASE_LIMIT) if tier == 2 else hash6(root)
-    return f"{base}-{qualifier}-{host_piece(host)}"
+        return f"{base}-{host_suffix(host)}"
+    qualifier = (
+        sanitize_name(os.path.basename(os.path.dirname(root)), BASE_LIMIT) if tier == 2 else short_name_hash(root)
+    )
+    return f"{base}-{qualifier}-{host_suffix(host)}"
 
 
 def operator_handle(host: str, configured: str) -> str:
@@ -116,13 +118,13 @@ def operator_handle(host: str, configured: str) -> str:
 
     Raises Refused if the configured value is not a valid handle.
     """
-    handle = typed_values.handle(configured) or f"operator-{host_piece(host)}"
+    handle = user_input.parse_handle(configured) or f"operator-{host_suffix(host)}"
     if not is_file_safe(handle):
-        raise Refused(f"the configured operator is no handle: {configured!r}")
+        raise RefusedError(f"the configured operator is no handle: {configured!r}")
     return handle
 
 
-def slug(label: str) -> str:
+def slugify(label: str) -> str:
     """Convert a workspace label to a lower-case slug.
 
     `.` becomes `_`, and each run of other invalid characters becomes one dash, except at the ends. A label with no
@@ -132,7 +134,7 @@ def slug(label: str) -> str:
     skipped = False
     for char in label:
         mapped = "_" if char == "." else char.lower() if char.isascii() else ""
-        if mapped not in _SLUG_LETTERS:
+        if mapped not in _SLUG_CHARS:
             skipped = True
             continue
         if skipped and chars and chars[-1] != "-":
@@ -142,6 +144,6 @@ def slug(label: str) -> str:
     return "".join(chars).rstrip("-") or "default"
 
 
-def _names_files(text: str) -> bool:
+def _is_valid_in_file_name(text: str) -> bool:
     """Return whether `text` is printable on one line and can be part of a file name."""
     return "/" not in text and text.isprintable() and text not in {".", ".."}

@@ -19,7 +19,7 @@ _CONTINUED = b"[sot-comm] The long message continues: "
 """Goes on the same line as the text, so that a split cannot make part of a message look like another's header."""
 
 
-class Page(NamedTuple):
+class PollPage(NamedTuple):
     """The output of one poll."""
 
     text: bytes
@@ -29,42 +29,42 @@ class Page(NamedTuple):
     """How many bytes of the next entry have been shown."""
 
 
-def fits(text: bytes, max_bytes: int = PAGE_BYTES) -> bool:
+def fits_on_page(text: bytes, max_bytes: int = PAGE_BYTES) -> bool:
     """Return whether `text` fits on one page, in both bytes and lines."""
     return len(text) <= max_bytes and text.count(b"\n") <= PAGE_LINES
 
 
-def next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = PAGE_BYTES) -> Page:
+def next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = PAGE_BYTES) -> PollPage:
     """Return the page that starts `offset` bytes into the first entry.
 
     Each entry is a formatted message, or empty for an inbox line that is not a message.
     """
     if offset:
         entries = [_CONTINUED + entries[0][offset:], *entries[1:]]
-    if fits(combined := b"".join(entries), max_bytes):
-        return Page(combined, len(entries))
+    if fits_on_page(combined := b"".join(entries), max_bytes):
+        return PollPage(combined, len(entries))
     max_bytes -= _FOOTER_BYTES
     text, count = b"", 0
-    while fits(text + entries[count], max_bytes):
+    while fits_on_page(text + entries[count], max_bytes):
         text += entries[count]
         count += 1
     remaining = sum(map(bool, entries[count:]))
     if text:
         notice = "1 more message remains" if remaining == 1 else f"{remaining} more messages remain"
-        return Page(text + _footer(notice), count)
+        return PollPage(text + _format_footer(notice), count)
     message = entries[count]
-    end = _cut(message, max_bytes)
+    end = _find_split_point(message, max_bytes)
     notice = f"This message goes on for {len(message) - end:,} more bytes"
     notice += f", and {remaining - 1} more after it" if remaining > 1 else ""
     part = message[:end].removesuffix(b"\n") + b"\n"
-    return Page(part + _footer(notice), count, offset + end - len(_CONTINUED) if offset else end)
+    return PollPage(part + _format_footer(notice), count, offset + end - len(_CONTINUED) if offset else end)
 
 
-def _footer(notice: str) -> bytes:
+def _format_footer(notice: str) -> bytes:
     return f"[sot-comm] {notice}. Run sot-tui poll again before you act.\n".encode()
 
 
-def _cut(message: bytes, max_bytes: int) -> int:
+def _find_split_point(message: bytes, max_bytes: int) -> int:
     """Return where to split a long message: after a line if that wastes little space, otherwise between characters."""
     end = len(b"\n".join(message[:max_bytes].split(b"\n")[:PAGE_LINES]))
     if (line_end := message.rfind(b"\n", 0, min(end + 1, len(message) - 1)) + 1) > end // 2:

@@ -9,28 +9,28 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.base.clock import seconds_of
-from sot_tui.base.errors import Unreadable
+from sot_tui.base.clock import parse_timestamp
+from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import frames, inbox, inbox_pages, names
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 ANSWER, UNANSWERED = "answer", "unanswered"
 """The two kinds of reply. Only the first closes a question."""
 NO_ANSWER = "its turn ended without an answer"
-MOST_CHOICES, CHOICE_CHARS, TEXT_CHARS = 9, 200, 20_000
-ID = "[0-9a-f]{8}"
+MAX_CHOICES, MAX_CHOICE_CHARS, MAX_TEXT_CHARS = 9, 200, 20_000
+ID_PATTERN = "[0-9a-f]{8}"
 
-_CHOICE = rf' [1-9]="((?:[^"\\\n]|\\.){{1,{CHOICE_CHARS}}})"'
-_HOW, _ABOUT = "\n(To answer: ", "\n(You asked: "
-_STRETCH_BYTES = 1 << 22
+_CHOICE = rf' [1-9]="((?:[^"\\\n]|\\.){{1,{MAX_CHOICE_CHARS}}})"'
+_ANSWER_HINT, _QUESTION_REMINDER = "\n(To answer: ", "\n(You asked: "
+_SEARCH_BYTES = 1 << 22
 
 
-class Question(NamedTuple):
+class MailQuestion(NamedTuple):
     """A question in the inbox of the handle `to`."""
 
     id: str
@@ -45,7 +45,7 @@ class Question(NamedTuple):
     @property
     def title(self) -> str:
         """The start of the question's text, on one line."""
-        return " ".join(self.text[:CHOICE_CHARS].split()) + "…" * (len(self.text) > CHOICE_CHARS)
+        return " ".join(self.text[:MAX_CHOICE_CHARS].split()) + "…" * (len(self.text) > MAX_CHOICE_CHARS)
 
     @property
     def command(self) -> str:
@@ -57,83 +57,87 @@ class Question(NamedTuple):
         """The question encoded as a message body."""
         escaped = (re.sub(r'["\\]', r"\\\g<0>", choice) for choice in self.choices)
         choices = "".join(f' {number}="{choice}"' for number, choice in enumerate(escaped, 1))
-        return f"[question {self.id}{choices}] {self.text}{_HOW}{self.command})"
+        return f"[question {self.id}{choices}] {self.text}{_ANSWER_HINT}{self.command})"
 
-    def meaning(self, text: str) -> Reply:
+    def parse_answer(self, text: str) -> QuestionReply:
         """Return the reply that `text` gives: the matching choice if it is a choice's number, otherwise free text."""
-        numbered = {str(number): Reply(ANSWER, choice, number) for number, choice in enumerate(self.choices, 1)}
-        return numbered.get(text.strip(), Reply(ANSWER, text))
+        numbered = {str(number): QuestionReply(ANSWER, choice, number) for number, choice in enumerate(self.choices, 1)}
+        return numbered.get(text.strip(), QuestionReply(ANSWER, text))
 
 
-class Reply(NamedTuple):
+class QuestionReply(NamedTuple):
     """A reply to a question: an answer, or a notice that the recipient's turn ended without one."""
 
     kind: str
     text: str
     choice: int | None = None
 
-    def body(self, question: Question) -> str:
+    def format_body(self, question: MailQuestion) -> str:
         """Encode this reply as a message body."""
         choice = f" {self.choice}" if self.choice else ""
-        return f"[{self.kind} {question.id}{choice}] {self.text}{_ABOUT}{question.title})"
+        return f"[{self.kind} {question.id}{choice}] {self.text}{_QUESTION_REMINDER}{question.title})"
 
 
-def question_in(line: bytes, handle: str) -> Question | None:
+def parse_question(line: bytes, handle: str) -> MailQuestion | None:
     """Parse an inbox line as a question for `handle`. Return None if it is not one."""
-    frame = frames.parse_line(line) if frames.counts(line, handle) else None
-    head = frame and re.match(rf"\[question ({ID})((?:{_CHOICE}){{0,{MOST_CHOICES}}})\] ", frame.msg)
+    frame = frames.parse_line(line) if frames.is_mail_for(line, handle) else None
+    head = frame and re.match(rf"\[question ({ID_PATTERN})((?:{_CHOICE}){{0,{MAX_CHOICES}}})\] ", frame.msg)
     if not (frame and head and names.is_file_safe(frame.sender)):
         return None
-    text = frame.msg[head.end() :].rsplit(_HOW, 1)[0]
+    text = frame.msg[head.end() :].rsplit(_ANSWER_HINT, 1)[0]
     choices = tuple(re.sub(r"\\(.)", r"\1", choice) for choice in re.findall(_CHOICE, head[2]))
-    since = seconds_of(frame.ts) or 0.0
-    return Question(head[1], frame.sender, handle, text, choices, since) if len(text) <= TEXT_CHARS else None
+    since = parse_timestamp(frame.ts) or 0.0
+    return MailQuestion(head[1], frame.sender, handle, text, choices, since) if len(text) <= MAX_TEXT_CHARS else None
 
 
-def put_to(home: Home, handle: str, *, recent: bool = False) -> dict[str, Question]:
+def read_questions(home: CommHome, handle: str, *, recent: bool = False) -> dict[str, MailQuestion]:
     """Return the questions in an inbox, open or not, by id and oldest first. The first use of an id wins."""
     by_id = {}
-    for entry in _newest_first(home, handle, b'"[question ', recent=recent):
-        if question := question_in(entry.line, handle):
+    for entry in _search_newest_first(home, handle, b'"[question ', recent=recent):
+        if question := parse_question(entry.line, handle):
             by_id[question.id] = question._replace(line=entry.number, read=entry.read)
     return dict(reversed(by_id.items()))
 
 
-def reply_to(home: Home, question: Question) -> Reply | None:
+def find_reply(home: CommHome, question: MailQuestion) -> QuestionReply | None:
     """Return the first answer to a question, else an "unanswered" notice, else None.
 
     The asker's inbox is searched, and only replies from the question's recipient count.
     """
     by_kind = {}
-    for entry in _newest_first(home, question.asker, question.id.encode()):
+    for entry in _search_newest_first(home, question.asker, question.id.encode()):
         frame = frames.parse_line(entry.line)
         head = frame and re.match(rf"\[({ANSWER}|{UNANSWERED}) {question.id}( [1-9])?\] ", frame.msg)
         if frame and head and (frame.sender, frame.to) == (question.to, question.asker):
-            by_kind[head[1]] = Reply(head[1], frame.msg[head.end() :].rsplit(_ABOUT, 1)[0], int(head[2] or 0) or None)
+            by_kind[head[1]] = QuestionReply(
+                head[1], frame.msg[head.end() :].rsplit(_QUESTION_REMINDER, 1)[0], int(head[2] or 0) or None
+            )
     return by_kind.get(ANSWER) or by_kind.get(UNANSWERED)
 
 
-def marks_file(home: Home, handle: str) -> str:
+def reply_log_path(home: CommHome, handle: str) -> str:
     """Return the path of the file that has a `KIND ID` line for each reply that `handle` has sent."""
-    return f"{home.scratch}/answered-{handle}.txt"
+    return f"{home.state_folder}/answered-{handle}.txt"
 
 
-def marked(home: Home, handle: str, kinds: Sequence[str] = (ANSWER,)) -> set[str]:
+def read_replied_ids(home: CommHome, handle: str, kinds: Sequence[str] = (ANSWER,)) -> set[str]:
     """Return the ids of the questions to which `handle` has sent a reply of one of `kinds`."""
     try:
-        marks = home.disk.read(marks_file(home, handle)).decode(errors="replace")
+        marks = home.disk.read(reply_log_path(home, handle)).decode(errors="replace")
     except FileNotFoundError:
         return set()
     except OSError as error:
-        raise Unreadable(f"{marks_file(home, handle)} could not be read: {error.strerror}") from error
-    return set(re.findall(rf"(?:{'|'.join(kinds)}) ({ID})\n", marks))
+        raise UnreadableError(f"{reply_log_path(home, handle)} could not be read: {error.strerror}") from error
+    return set(re.findall(rf"(?:{'|'.join(kinds)}) ({ID_PATTERN})\n", marks))
 
 
-def _newest_first(home: Home, handle: str, needle: bytes, *, recent: bool = False) -> Iterator[inbox_pages.PeekedLine]:
+def _search_newest_first(
+    home: CommHome, handle: str, needle: bytes, *, recent: bool = False
+) -> Iterator[inbox_pages.InboxLine]:
     end = None
     while end != 0:
-        matches = inbox_pages.look_back(home, handle, end, _STRETCH_BYTES, lambda line: needle in line)
-        if isinstance(matches, inbox.Failed):
-            raise Unreadable(f"the inbox of @{handle} could not be read: {matches.why}")
+        matches = inbox_pages.search_backwards(home, handle, end, _SEARCH_BYTES, lambda line: needle in line)
+        if isinstance(matches, inbox.InboxReadFailed):
+            raise UnreadableError(f"the inbox of @{handle} could not be read: {matches.why}")
         yield from reversed(matches.lines)
         end = 0 if recent else matches.start

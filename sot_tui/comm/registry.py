@@ -11,23 +11,35 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base.clock import is_live_stamp, seconds_said, stamp
-from sot_tui.base.disk import open_anew
+from sot_tui.base.clock import format_timestamp, is_live_timestamp, read_env_seconds
+from sot_tui.base.disk import create_temp_file
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.race_points import reach
 from sot_tui.comm.lock_files import unlink_quietly
-from sot_tui.comm.registry_lock import Held, NotTaken, Wait as Wait, release, still_held, take
-from sot_tui.comm.registry_text import Agents as Agents, Registry as Registry, data_of, parse as parse
+from sot_tui.comm.registry_json import (
+    Registry as Registry,
+    RegistryEntries as RegistryEntries,
+    parse as parse,
+    serialize,
+)
+from sot_tui.comm.registry_lock import (
+    HeldRegistryLock,
+    LockNotAcquired,
+    RegistryTimeout as RegistryTimeout,
+    acquire,
+    is_still_held,
+    release,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from typing import Any
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
-REREAD_PAUSES_S = (0.0, 0.1, 0.1)
+RETRY_DELAYS_S = (0.0, 0.1, 0.1)
 """Seconds before each of the three retries of a failed read, about 200 ms in all (WRI-13)."""
-REGISTRY_LIMIT = 32 << 20
+MAX_REGISTRY_BYTES = 32 << 20
 """Maximum bytes read from the registry. A thousand sessions take about a fiftieth of this."""
 LIVE_SECS = 600
 """Seconds for which a handle is live after its `last_seen` (LIV-01). `COMM_LIVE_SECS` overrides it."""
@@ -36,7 +48,7 @@ NOT_WRITTEN = "FAILED: the registry could not be read or updated, so nothing was
 """The message for a failure to read the registry or to write its temp file (WRI-03)."""
 
 
-class Unread(NamedTuple):
+class RegistryReadFailed(NamedTuple):
     """The registry could not be read. This does not mean that it is empty."""
 
     missing: bool
@@ -47,110 +59,116 @@ class Unread(NamedTuple):
     """The system error, or 0 if the file was read but is not a valid registry."""
 
 
-class Written(NamedTuple):
+class RegistryWritten(NamedTuple):
     """The registry update is on disk, or there was nothing to change."""
 
     registry: Registry
     """The registry after the update."""
 
 
-class NotWritten(NamedTuple):
+class RegistryWriteFailed(NamedTuple):
     """The registry update failed and nothing was written."""
 
-    sentence: str
+    message: str
     """The complete FAILED or ERROR line."""
 
     @property
-    def locked_out(self) -> bool:
+    def is_lock_failure(self) -> bool:
         """Whether the update failed because the lock could not be acquired."""
-        return self.sentence.startswith("ERROR: ")
+        return self.message.startswith("ERROR: ")
 
 
-def registry_bytes(home: Home) -> bytes | Unread:
+def read_bytes(home: CommHome) -> bytes | RegistryReadFailed:
     """Return the registry's bytes, retrying after a failed or empty read.
 
     Another host's rename can make a read fail after its open succeeded (ESTALE). The partial data is then discarded,
     the folder is revalidated, and the file is reopened by path.
     """
-    result = _bytes_once(home)
-    for pause in REREAD_PAUSES_S:
+    result = _read_bytes_once(home)
+    for pause in RETRY_DELAYS_S:
         if isinstance(result, bytes) or result.missing:
             break
         if pause:
             home.clock.sleep(pause)
         with suppress(OSError):  # the open reports any real error
             home.disk.revalidate(home.path)
-        result = _bytes_once(home)
+        result = _read_bytes_once(home)
     return result
 
 
-def read(home: Home) -> Registry | Unread:
+def read(home: CommHome) -> Registry | RegistryReadFailed:
     """Read and parse the registry. A parse error is not retried (WRI-15)."""
-    data = registry_bytes(home)
-    if isinstance(data, Unread):
+    data = read_bytes(home)
+    if isinstance(data, RegistryReadFailed):
         return data
-    return parse(data) or Unread(missing=False, why="it is not one JSON document with an object .agents")
+    return parse(data) or RegistryReadFailed(missing=False, why="it is not one JSON document with an object .agents")
 
 
-def replace(home: Home, change: Callable[[Registry], bool], wait: Wait) -> Written | NotWritten:
+def update(
+    home: CommHome, change: Callable[[Registry], bool], wait: RegistryTimeout
+) -> RegistryWritten | RegistryWriteFailed:
     """Update the registry under its lock.
 
     `change` modifies the current registry in place, and returns False if there is nothing to write. Raises Misuse if
     `SOT_LOCK_WAIT_SECS` is invalid.
     """
-    lock = take(home, wait)
-    if isinstance(lock, NotTaken):
-        return NotWritten(f"ERROR: {lock.sentence}")
+    lock = acquire(home, wait)
+    if isinstance(lock, LockNotAcquired):
+        return RegistryWriteFailed(f"ERROR: {lock.message}")
     try:
-        return replace_locked(home, lock, change)
+        return update_locked(home, lock, change)
     finally:
         release(home, lock)
 
 
-def replace_locked(home: Home, lock: Held, change: Callable[[Registry], bool]) -> Written | NotWritten:
+def update_locked(
+    home: CommHome, lock: HeldRegistryLock, change: Callable[[Registry], bool]
+) -> RegistryWritten | RegistryWriteFailed:
     """Like `update`, for a caller that already holds the registry lock."""
     registry = read(home)
-    if isinstance(registry, Unread):
-        return NotWritten(NOT_WRITTEN)
+    if isinstance(registry, RegistryReadFailed):
+        return RegistryWriteFailed(NOT_WRITTEN)
     reach("registry.read")
     if not change(registry):
-        return Written(registry)
+        return RegistryWritten(registry)
     try:
-        data = data_of(registry)
+        data = serialize(registry)
     except (ValueError, RecursionError):  # it contains a value that JSON cannot represent
-        return NotWritten(NOT_WRITTEN)
-    failure = _put(home, lock, data)
-    return NotWritten(failure) if failure else Written(registry)
+        return RegistryWriteFailed(NOT_WRITTEN)
+    failure = _write_atomically(home, lock, data)
+    return RegistryWriteFailed(failure) if failure else RegistryWritten(registry)
 
 
-def live_secs() -> float:
+def liveness_timeout() -> float:
     """Return how many seconds a handle stays live after it was last seen: `COMM_LIVE_SECS`, or ten minutes.
 
     Raises Misuse if the variable is invalid.
     """
-    return seconds_said(os.environ, "COMM_LIVE_SECS", LIVE_SECS)
+    return read_env_seconds(os.environ, "COMM_LIVE_SECS", LIVE_SECS)
 
 
 def is_live(entry: object, now: float, secs: float | None = None) -> bool:
     """Return whether a registry entry's `last_seen` is recent enough for it to count as live."""
     last_seen = entry.get("last_seen") if isinstance(entry, dict) else None
-    return is_live_stamp(last_seen, now, live_secs() if secs is None else secs)
+    return is_live_timestamp(last_seen, now, liveness_timeout() if secs is None else secs)
 
 
-def touch(home: Home, handle: str, wait: Wait = Wait.TOUCH) -> Written | NotWritten:
+def update_last_seen(
+    home: CommHome, handle: str, wait: RegistryTimeout = RegistryTimeout.TOUCH
+) -> RegistryWritten | RegistryWriteFailed:
     """Set a handle's `last_seen` to now, if it is registered. A failure is harmless, so verbs do not report it."""
 
     def set_last_seen(registry: Registry) -> bool:
         entry = registry.entry(handle)
         if entry is None:
             return False
-        entry["last_seen"] = stamp(home.clock.now())
+        entry["last_seen"] = format_timestamp(home.clock.now())
         return True
 
-    return replace(home, set_last_seen, wait)
+    return update(home, set_last_seen, wait)
 
 
-def clear_done(home: Home, handle: str, own_host: str) -> Written | NotWritten | None:
+def clear_done(home: CommHome, handle: str, own_host: str) -> RegistryWritten | RegistryWriteFailed | None:
     """Clear the `done` flag of a handle after the user has viewed it. Return None if there was nothing to clear.
 
     Only entries of this host are changed. A `done` state becomes `idle`, and other keys are untouched. The lock is
@@ -159,7 +177,7 @@ def clear_done(home: Home, handle: str, own_host: str) -> Written | NotWritten |
     was_done: list[bool] = []
 
     def remove_done(registry: Registry) -> bool:
-        entry = _finished_here(registry, handle, own_host)
+        entry = _find_local_done_entry(registry, handle, own_host)
         was_done.append(entry is not None)
         if entry is None:
             return False
@@ -169,19 +187,19 @@ def clear_done(home: Home, handle: str, own_host: str) -> Written | NotWritten |
         return True
 
     snapshot = read(home)
-    if isinstance(snapshot, Unread) or _finished_here(snapshot, handle, own_host) is None:
+    if isinstance(snapshot, RegistryReadFailed) or _find_local_done_entry(snapshot, handle, own_host) is None:
         return None
-    result = replace(home, remove_done, Wait.TOUCH)
+    result = update(home, remove_done, RegistryTimeout.TOUCH)
     return None if was_done == [False] else result
 
 
-def is_of_host(entry: Mapping[str, Any], host: str) -> bool:
+def belongs_to_host(entry: Mapping[str, Any], host: str) -> bool:
     """Return whether a registry entry belongs to `host`, ignoring case. An entry without a host matches none."""
     entry_host = entry.get("host")
     return isinstance(entry_host, str) and entry_host.lower() == host.lower()
 
 
-def forget_row(registry: Registry, row: str, handle: str, own_host: str | None) -> bool:
+def remove_row_entries(registry: Registry, row: str, handle: str, own_host: str | None) -> bool:
     """Remove the registry entries of a row that has ended. Return whether there were any.
 
     These are the entries that name the row, and the entry of `handle` unless it names another row. Only entries of
@@ -191,49 +209,49 @@ def forget_row(registry: Registry, row: str, handle: str, own_host: str | None) 
         name
         for name, entry in registry.agents.items()
         if isinstance(entry, dict)
-        and _is_of(entry, name, row, handle)
-        and (own_host is None or is_of_host(entry, own_host))
+        and _belongs_to_row(entry, name, row, handle)
+        and (own_host is None or belongs_to_host(entry, own_host))
     ]
     for name in removed:
         del registry.agents[name]
     return bool(removed)
 
 
-def _is_of(entry: dict[str, Any], name: str, row: str, handle: str) -> bool:
+def _belongs_to_row(entry: dict[str, Any], name: str, row: str, handle: str) -> bool:
     return entry.get("workspace_id") == row or (name == handle and not entry.get("workspace_id"))
 
 
-def _finished_here(registry: Registry, handle: str, own_host: str) -> dict[str, Any] | None:
+def _find_local_done_entry(registry: Registry, handle: str, own_host: str) -> dict[str, Any] | None:
     """Return the handle's entry if it belongs to this host and has the `done` flag."""
     entry = registry.entry(handle)
     if entry is None or "done" not in entry:
         return None
-    return entry if is_of_host(entry, own_host) else None
+    return entry if belongs_to_host(entry, own_host) else None
 
 
-def _bytes_once(home: Home) -> bytes | Unread:
+def _read_bytes_once(home: CommHome) -> bytes | RegistryReadFailed:
     disk = home.disk
     try:
         descriptor = disk.open(home.registry, os.O_RDONLY)
     except FileNotFoundError:
-        return Unread(missing=True, why="there is no registry.json")
+        return RegistryReadFailed(missing=True, why="there is no registry.json")
     except OSError as error:
-        return _unread(error)
+        return _read_failure(error)
     try:
         try:
-            data = disk.read_all(descriptor, REGISTRY_LIMIT)
+            data = disk.read_all(descriptor, MAX_REGISTRY_BYTES)
         finally:
             disk.close(descriptor)
     except OSError as error:
-        return _unread(error)
-    return data or Unread(missing=False, why="it is empty")
+        return _read_failure(error)
+    return data or RegistryReadFailed(missing=False, why="it is empty")
 
 
-def _unread(error: OSError) -> Unread:
-    return Unread(missing=False, why=_fault(error), errno=error.errno or 0)
+def _read_failure(error: OSError) -> RegistryReadFailed:
+    return RegistryReadFailed(missing=False, why=_describe_error(error), errno=error.errno or 0)
 
 
-def _put(home: Home, lock: Held, data: bytes) -> str:
+def _write_atomically(home: CommHome, lock: HeldRegistryLock, data: bytes) -> str:
     """Atomically replace the registry with `data`. Return the FAILED line, or "" on success.
 
     The lock is checked again before the rename. If this process was frozen and the user removed its lock meanwhile, its
@@ -241,7 +259,7 @@ def _put(home: Home, lock: Held, data: bytes) -> str:
     """
     disk, temp = home.disk, f"{home.registry}.tmp"
     try:
-        descriptor = open_anew(disk, temp)
+        descriptor = create_temp_file(disk, temp)
     except OSError:
         return NOT_WRITTEN
     failure = NOT_WRITTEN
@@ -254,24 +272,24 @@ def _put(home: Home, lock: Held, data: bytes) -> str:
             disk.close(descriptor)
         reach("registry.flushed")
         failure = "FAILED: the registry update could not be renamed into place ({}), so nothing was written"
-        if not still_held(home, lock):
+        if not is_still_held(home, lock):
             unlink_quietly(home, temp)
             return NOT_WRITTEN
         disk.rename(temp, home.registry)
     except OSError as error:
-        if _stands(home, data):
+        if _registry_equals(home, data):
             return ""
         unlink_quietly(home, temp)
-        return failure.format(_fault(error))
+        return failure.format(_describe_error(error))
     reach("registry.renamed")
     return ""
 
 
-def _stands(home: Home, data: bytes) -> bool:
+def _registry_equals(home: CommHome, data: bytes) -> bool:
     """Return whether the registry file equals `data`. NFS can report an error for a rename that succeeded."""
-    result = _bytes_once(home)
+    result = _read_bytes_once(home)
     return isinstance(result, bytes) and result == data
 
 
-def _fault(error: OSError) -> str:
+def _describe_error(error: OSError) -> str:
     return error.strerror or str(error)

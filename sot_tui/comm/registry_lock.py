@@ -13,37 +13,37 @@ from _thread import allocate_lock, get_ident
 from contextlib import suppress
 from enum import Enum
 
-from sot_tui.base.clock import seconds_said
+from sot_tui.base.clock import read_env_seconds
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.process_proof import Proof, Record, is_own, judge
+from sot_tui.base.process_proof import ProcessLiveness, ProcessRecord, check_liveness, is_current_process
 from sot_tui.base.race_points import reach
 from sot_tui.comm.lock_files import (
-    Content,
-    LockIs,
-    age_of_lock,
-    error_text,
-    identity_of,
-    link_record,
+    LockFileContent,
+    LockFileState,
+    file_identity,
+    format_os_error,
+    link_holder_record,
+    lock_age,
     marker_path,
-    read_afresh,
-    taker_on,
+    own_lock_identity,
+    read_lock_file,
     unlink_quietly,
 )
-from sot_tui.comm.lock_sentences import (
+from sot_tui.comm.lock_messages import (
     RELEASED,
-    Blocked,
-    End,
-    clear_recovery,
-    failed_line,
-    stopped_by_lock,
-    stopped_by_marker,
+    LockFailure,
+    LockFailureKind,
+    advice_after_failed_clear,
+    format_lock_failure,
+    invalid_lock_failure,
+    invalid_marker_failure,
 )
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 
-class Wait(Enum):
+class RegistryTimeout(Enum):
     """The timeouts for acquiring the registry lock, in seconds, by kind of caller (BND-02 to BND-05)."""
 
     RULED = 10.0
@@ -56,8 +56,8 @@ class Wait(Enum):
     @property
     def seconds(self) -> float:
         """The timeout in seconds. Raises Misuse if `SOT_LOCK_WAIT_SECS` is invalid."""
-        if self is Wait.RULED:
-            return seconds_said(os.environ, "SOT_LOCK_WAIT_SECS", self.value)
+        if self is RegistryTimeout.RULED:
+            return read_env_seconds(os.environ, "SOT_LOCK_WAIT_SECS", self.value)
         return float(self.value)
 
 
@@ -67,61 +67,61 @@ SETTLE_S = 1.0
 """Seconds between placing a marker and rereading the lock, so that a dead holder's pending operations can finish
 (RCL-02). This is never shortened.
 """
-TURN_S = 15.0
+MUTEX_TIMEOUT_S = 15.0
 """Seconds that `clear_stale_lock` waits for the thread mutex. No thread should hold it this long."""
-OVERTAKEN_S = SETTLE_S + 1.0
+OTHER_RECLAIM_WAIT_S = SETTLE_S + 1.0
 """Seconds that `clear_stale_lock` gives another live process to finish reclaiming the same lock."""
 
-VANISHED_TRIES = 3
+MAX_MARKER_RETRIES = 3
 """How many times a reclaim retries a marker that was removed between the link and the read."""
 
 
-class Held(NamedTuple):
+class HeldRegistryLock(NamedTuple):
     """An acquired registry lock. The caller also holds this process's thread mutex until `release`."""
 
-    record: Record
+    record: ProcessRecord
     """The holder record in the lock file."""
     identity: tuple[int, int, int] | None
     """The lock file's device, inode and mtime, by which `release` recognizes it. None if stat failed."""
 
 
-class NotTaken(NamedTuple):
+class LockNotAcquired(NamedTuple):
     """The registry lock could not be acquired."""
 
-    sentence: str
+    message: str
     """The reason and the recovery advice (FLD-01), without a prefix."""
-    holder: Record | None = None
+    holder: ProcessRecord | None = None
     """The holder when the lock was last read."""
 
 
-class Cleared(NamedTuple):
+class StaleLockCleared(NamedTuple):
     """A dead holder's registry lock was removed."""
 
-    sentence: str
+    message: str
     by_another: bool = False
     """Whether another process removed it first."""
 
 
-class Free(NamedTuple):
+class LockAlreadyFree(NamedTuple):
     """There was no registry lock to clear."""
 
-    sentence: str
+    message: str
 
 
-class NotCleared(NamedTuple):
+class LockNotCleared(NamedTuple):
     """The registry lock remains, because its holder is not proved dead or it cannot be reclaimed."""
 
-    sentence: str
+    message: str
     """The reason and the recovery advice."""
 
 
-class _Removed(NamedTuple):
+class _LockRemoved(NamedTuple):
     """The reclaim removed a dead holder's lock."""
 
-    holder: Record
+    holder: ProcessRecord
 
 
-_turn = allocate_lock()
+_thread_mutex = allocate_lock()
 """Lets one thread of this process use the registry lock at a time.
 
 A lock file that names this process is assumed to have been leaked by a thread, so all comm homes share this mutex: two
@@ -129,72 +129,72 @@ different paths to one home must never get separate ones.
 """
 
 
-_RECLAIMED_KEPT = 16
+_MAX_UNREPORTED_RECLAIMS = 16
 """Maximum number of unreported reclaims to remember. A process that reports them never has more than a few."""
-_reclaimed: list[tuple[int, Record]] = []
+_unreported_reclaims: list[tuple[int, ProcessRecord]] = []
 """The thread id and dead holder of each unreported reclaim. Appended to only under the thread mutex."""
 
 
-def _new_turn() -> None:
-    global _turn  # noqa: PLW0603  (the thread that held the mutex does not exist in the child)
-    _turn = allocate_lock()
+def _reset_mutex_after_fork() -> None:
+    global _thread_mutex  # noqa: PLW0603  (the thread that held the mutex does not exist in the child)
+    _thread_mutex = allocate_lock()
 
 
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_new_turn)
+    os.register_at_fork(after_in_child=_reset_mutex_after_fork)
 
 
-def take(home: Home, wait: Wait) -> Held | NotTaken:
+def acquire(home: CommHome, wait: RegistryTimeout) -> HeldRegistryLock | LockNotAcquired:
     """Acquire the registry lock, reclaiming it from a dead holder if necessary, or return why that failed.
 
     At least one attempt, including its reclaim, is always made. Raises Misuse if `SOT_LOCK_WAIT_SECS` is invalid.
     """
     deadline = home.clock.monotonic() + wait.seconds
-    if not _take_turn(home, deadline):
-        return NotTaken(
+    if not _acquire_thread_mutex(home, deadline):
+        return LockNotAcquired(
             f"registry lock {home.lock} was not tried: another thread of this daemon held its turn past the bound"
         )
-    outcome: Held | NotTaken | None = None
+    outcome: HeldRegistryLock | LockNotAcquired | None = None
     try:
-        outcome = _Waiter(home, deadline).take()
+        outcome = _LockAcquirer(home, deadline).acquire()
     finally:
-        if not isinstance(outcome, Held):
-            _turn.release()
+        if not isinstance(outcome, HeldRegistryLock):
+            _thread_mutex.release()
     return outcome
 
 
-def reclaimed(thread: int = 0) -> list[Record]:
+def pop_reclaimed_holders(thread: int = 0) -> list[ProcessRecord]:
     """Return and forget the dead holders whose locks `thread` has reclaimed (0: any thread of this process).
 
     Writers clear a dead holder's lock automatically, so this is how the user finds out that one of ours did.
     """
-    entries = [entry for entry in tuple(_reclaimed) if thread in {0, entry[0]}]
+    entries = [entry for entry in tuple(_unreported_reclaims) if thread in {0, entry[0]}]
     for entry in entries:
         with suppress(ValueError):  # another thread removed it meanwhile
-            _reclaimed.remove(entry)
+            _unreported_reclaims.remove(entry)
     return [holder for _, holder in entries]
 
 
-def release(home: Home, held: Held) -> None:
+def release(home: CommHome, held: HeldRegistryLock) -> None:
     """Remove the registry lock and release the thread mutex.
 
     If the user removed our lock and another process has taken it since, it is left alone. A failed removal is not
     reported: the lock still names this process, so our next acquire, or our death, lets it be cleared.
     """
     try:
-        if still_held(home, held):
+        if is_still_held(home, held):
             unlink_quietly(home, home.lock)
     finally:
-        _turn.release()
+        _thread_mutex.release()
     reach("lock.released")
 
 
-def turn_is_taken() -> bool:
+def is_in_use_by_this_process() -> bool:
     """Return whether a thread of this process is holding, acquiring or clearing the registry lock."""
-    return _turn.locked()
+    return _thread_mutex.locked()
 
 
-def still_held(home: Home, held: Held) -> bool:
+def is_still_held(home: CommHome, held: HeldRegistryLock) -> bool:
     """Return whether the lock file is still the one that we acquired. An unreadable file is assumed to be.
 
     Inodes are reused quickly, so the mtime is compared too. If either differs, the holder record decides.
@@ -207,93 +207,93 @@ def still_held(home: Home, held: Held) -> bool:
         return True
     if held.identity == (status.st_dev, status.st_ino, status.st_mtime_ns):
         return True
-    content = read_afresh(home, home.lock)
-    return content.state is LockIs.UNREADABLE or content.record == held.record
+    content = read_lock_file(home, home.lock)
+    return content.state is LockFileState.UNREADABLE or content.record == held.record
 
 
-def clear(home: Home) -> Cleared | Free | NotCleared:
+def clear_stale_lock(home: CommHome) -> StaleLockCleared | LockAlreadyFree | LockNotCleared:
     """Reclaim and remove the registry lock if this machine can prove its holder dead. No timeout applies."""
-    if not _take_turn(home, home.clock.monotonic() + TURN_S):
-        return NotCleared(
+    if not _acquire_thread_mutex(home, home.clock.monotonic() + MUTEX_TIMEOUT_S):
+        return LockNotCleared(
             f"NOT cleared: registry lock {home.lock} was not tried: another thread of this daemon held its turn "
             "past the bound"
         )
     try:
-        return _cleared(home)
+        return _clear_under_mutex(home)
     finally:
-        _turn.release()
+        _thread_mutex.release()
 
 
-class _Waiter:
+class _LockAcquirer:
     """The state of one call that acquires or reclaims the registry lock: our identity and the deadline."""
 
-    def __init__(self, home: Home, deadline: float) -> None:
+    def __init__(self, home: CommHome, deadline: float) -> None:
         self.home = home
         self.deadline = deadline
-        self.own = taker_on(home)
-        self.me = self.own.record
+        self.identity = own_lock_identity(home)
+        self.own_record = self.identity.record
 
-    def take(self) -> Held | NotTaken:
+    def acquire(self) -> HeldRegistryLock | LockNotAcquired:
         """Retry until the lock is acquired or the deadline passes."""
-        blocked: Blocked | None = None
+        blocked: LockFailure | None = None
         while True:
-            link = link_record(self.home, self.own, self.home.lock)
-            if link.made:
+            link = link_holder_record(self.home, self.identity, self.home.lock)
+            if link.created:
                 reach("lock.taken")
-                return Held(self.me, link.identity)
+                return HeldRegistryLock(self.own_record, link.identity)
             reach("lock.failed")
-            if blocked is None or not self._is_late():
+            if blocked is None or not self._is_past_deadline():
                 if link.exists:
-                    result = self._reclaimed()
-                    if isinstance(result, Held):
+                    result = self._reclaim_and_acquire()
+                    if isinstance(result, HeldRegistryLock):
                         return result
                     blocked = result
                 else:
-                    blocked = Blocked(End.FAULT, link.fault)
-                    if link.lasting:
+                    blocked = LockFailure(LockFailureKind.FAULT, link.error)
+                    if link.permanent:
                         break
-            if self._is_late():
+            if self._is_past_deadline():
                 break
             self.home.clock.sleep(min(POLL_S, self.deadline - self.home.clock.monotonic()))
-            if self._is_late():
+            if self._is_past_deadline():
                 break
-        return self._not_taken(blocked)
+        return self._build_failure(blocked)
 
-    def _reclaimed(self) -> Held | Blocked:
+    def _reclaim_and_acquire(self) -> HeldRegistryLock | LockFailure:
         """Reclaim a dead holder's lock and, as part of the same attempt, acquire it immediately."""
         result = self.reclaim()
-        if isinstance(result, Blocked):
+        if isinstance(result, LockFailure):
             return result
         reach("lock.removed")
-        _reclaimed.append((get_ident(), result.holder))
-        del _reclaimed[:-_RECLAIMED_KEPT]
-        link = link_record(self.home, self.own, self.home.lock)
-        if link.made:
+        _unreported_reclaims.append((get_ident(), result.holder))
+        del _unreported_reclaims[:-_MAX_UNREPORTED_RECLAIMS]
+        link = link_holder_record(self.home, self.identity, self.home.lock)
+        if link.created:
             reach("lock.taken")
-            return Held(self.me, link.identity)
+            return HeldRegistryLock(self.own_record, link.identity)
         if link.exists:
-            return self._taken_meanwhile(read_afresh(self.home, self.home.lock))
-        return Blocked(End.FAULT, link.fault)
+            return self._new_holder_failure(read_lock_file(self.home, self.home.lock))
+        return LockFailure(LockFailureKind.FAULT, link.error)
 
-    def reclaim(self) -> _Removed | Blocked:
+    def reclaim(self) -> _LockRemoved | LockFailure:
         """Remove the lock if its holder is proved dead or is this process, after claiming the reclaim marker."""
-        content = read_afresh(self.home, self.home.lock)
+        content = read_lock_file(self.home, self.home.lock)
         holder = content.record
         if holder is None:
-            return stopped_by_lock(content)
-        is_ours = is_own(holder, self.me)
+            return invalid_lock_failure(content)
+        is_ours = is_current_process(holder, self.own_record)
         if not is_ours:
-            judgement = judge(holder, self.me, self.home.procs.start_of)
+            judgement = check_liveness(holder, self.own_record, self.home.procs.start_time)
             if not judgement.dead:
-                return Blocked(End.HELD, judgement.why, holder, holder, judgement.proof)
+                return LockFailure(LockFailureKind.HELD, judgement.reason, holder, holder, judgement.liveness)
         reach("lock.judged")
-        chain = self._walk(holder, "a thread of this process left it" if is_ours else "it is dead")
-        if isinstance(chain, Blocked):
+        chain = self._claim_marker_chain(holder, "a thread of this process left it" if is_ours else "it is dead")
+        if isinstance(chain, LockFailure):
             return chain
         reach("lock.marked")
         self.home.clock.sleep(SETTLE_S)
         reach("lock.settled")
-        content = read_afresh(self.home, self.home.lock)
+        content = read_lock_file(self.home, self.home.lock)
         if content.record == holder:
             reach("lock.reread")
             try:
@@ -301,19 +301,19 @@ class _Waiter:
             except FileNotFoundError:
                 pass  # NFS can report this for a retried unlink; continuing is safe, as a link replaces nothing
             except OSError as error:
-                why = f"{chain.dead}, but the lock could not be removed ({error_text(error)})"
-                return Blocked(End.HELD, why, holder, holder, None)
-        elif content.state is not LockIs.FREE:
-            return self._taken_meanwhile(content)
-        if chain.records == [self.me]:
+                why = f"{chain.stale_reason}, but the lock could not be removed ({format_os_error(error)})"
+                return LockFailure(LockFailureKind.HELD, why, holder, holder, None)
+        elif content.state is not LockFileState.FREE:
+            return self._new_holder_failure(content)
+        if chain.records == [self.own_record]:
             # This is the only marker that is ever removed (RCL-06). Remove it before acquiring the lock again, since a
             # holder that dies with a marker naming itself wedges the lock.
-            unlink_quietly(self.home, marker_path(self.home, self.me))
-        if content.state is LockIs.FREE:
-            return Blocked(End.NOT_TAKEN, RELEASED)
-        return _Removed(holder)
+            unlink_quietly(self.home, marker_path(self.home, self.own_record))
+        if content.state is LockFileState.FREE:
+            return LockFailure(LockFailureKind.NOT_TAKEN, RELEASED)
+        return _LockRemoved(holder)
 
-    def _walk(self, holder: Record, stale_reason: str) -> _Walked | Blocked:
+    def _claim_marker_chain(self, holder: ProcessRecord, stale_reason: str) -> _MarkerChain | LockFailure:
         """Create the reclaim marker for a dead holder, following the chain of any earlier reclaimers that also died.
 
         If an earlier attempt left a marker that names this process, that marker is reused.
@@ -321,69 +321,75 @@ class _Waiter:
         visited, vanished = [holder], 0
         while True:
             marker = marker_path(self.home, visited[-1])
-            link = link_record(self.home, self.own, marker)
-            if link.made:
-                return _Walked(visited, stale_reason)
+            link = link_holder_record(self.home, self.identity, marker)
+            if link.created:
+                return _MarkerChain(visited, stale_reason)
             if not link.exists:
-                return Blocked(
-                    End.HELD, f"{stale_reason}, but its reclaim marker could not be taken ({link.fault})", holder
+                return LockFailure(
+                    LockFailureKind.HELD,
+                    f"{stale_reason}, but its reclaim marker could not be taken ({link.error})",
+                    holder,
                 )
-            content = read_afresh(self.home, marker)
-            if content.state is LockIs.FREE and vanished < VANISHED_TRIES:
+            content = read_lock_file(self.home, marker)
+            if content.state is LockFileState.FREE and vanished < MAX_MARKER_RETRIES:
                 vanished += 1  # its creator is alive and has removed it, so the name is free again
                 continue
             if content.record is None:
-                return stopped_by_marker(content, marker, holder, stale_reason)
-            if is_own(content.record, self.me):
-                return _Walked(visited, stale_reason)
+                return invalid_marker_failure(content, marker, holder, stale_reason)
+            if is_current_process(content.record, self.own_record):
+                return _MarkerChain(visited, stale_reason)
             if content.record in visited:
                 named = content.record.line.rstrip("\n")
                 why = f"its reclaim marker {marker} names {named}, which its reclaim chain already holds, so no reclaim"
-                return Blocked(End.UNPASSABLE, f"{why} can pass it", holder)
-            judgement = judge(content.record, self.me, self.home.procs.start_of)
+                return LockFailure(LockFailureKind.UNPASSABLE, f"{why} can pass it", holder)
+            judgement = check_liveness(content.record, self.own_record, self.home.procs.start_time)
             if not judgement.dead:
                 who = f"{content.record.name} pid {content.record.pid}"
-                why = f"{stale_reason}, but its reclaim by {who} did not finish: {judgement.why}"
-                return Blocked(End.HELD, why, holder, content.record, judgement.proof)
+                why = f"{stale_reason}, but its reclaim by {who} did not finish: {judgement.reason}"
+                return LockFailure(LockFailureKind.HELD, why, holder, content.record, judgement.liveness)
             visited.append(content.record)
-            if self._is_late():
+            if self._is_past_deadline():
                 why = f"{stale_reason}, but its reclaim chain was still being walked at the deadline"
-                return Blocked(End.HELD, why, holder, content.record, judgement.proof)
+                return LockFailure(LockFailureKind.HELD, why, holder, content.record, judgement.liveness)
 
-    def _taken_meanwhile(self, content: Content) -> Blocked:
+    def _new_holder_failure(self, content: LockFileContent) -> LockFailure:
         if content.record is None:
-            return stopped_by_lock(content)
-        return Blocked(End.HELD, "it took the lock during the reclaim", content.record, content.record, None)
+            return invalid_lock_failure(content)
+        return LockFailure(
+            LockFailureKind.HELD, "it took the lock during the reclaim", content.record, content.record, None
+        )
 
-    def _is_late(self) -> bool:
+    def _is_past_deadline(self) -> bool:
         return self.home.clock.monotonic() >= self.deadline
 
-    def _not_taken(self, blocked: Blocked) -> NotTaken:
+    def _build_failure(self, blocked: LockFailure) -> LockNotAcquired:
         """Build the failure result from the last attempt, rereading the lock in case its holder has changed."""
         home = self.home
-        if blocked.end is End.FAULT:
-            return NotTaken(f"registry lock {home.lock} was not taken: {blocked.why}")
-        content = read_afresh(home, home.lock)
-        age = age_of_lock(home)
-        if content.state is LockIs.FREE or age is None:
-            return NotTaken(failed_line(home, blocked, None), blocked.holder)
+        if blocked.kind is LockFailureKind.FAULT:
+            return LockNotAcquired(f"registry lock {home.lock} was not taken: {blocked.why}")
+        content = read_lock_file(home, home.lock)
+        age = lock_age(home)
+        if content.state is LockFileState.FREE or age is None:
+            return LockNotAcquired(format_lock_failure(home, blocked, None), blocked.holder)
         if content.record is not None and content.record != blocked.holder:
-            blocked = Blocked(End.HELD, "it took the lock just then", content.record, content.record, None)
+            blocked = LockFailure(
+                LockFailureKind.HELD, "it took the lock just then", content.record, content.record, None
+            )
         elif content.record is None and blocked.holder is not None:
-            blocked = stopped_by_lock(content)
-        return NotTaken(failed_line(home, blocked, age), blocked.holder)
+            blocked = invalid_lock_failure(content)
+        return LockNotAcquired(format_lock_failure(home, blocked, age), blocked.holder)
 
 
-class _Walked(NamedTuple):
+class _MarkerChain(NamedTuple):
     """A chain of reclaim markers whose last marker names this process, which may therefore remove the lock."""
 
-    records: list[Record]
+    records: list[ProcessRecord]
     """The lock's holder, followed by each dead reclaimer in the chain."""
-    dead: str
+    stale_reason: str
 
 
-def _take_turn(home: Home, deadline: float) -> bool:
-    while not _turn.acquire(blocking=False):
+def _acquire_thread_mutex(home: CommHome, deadline: float) -> bool:
+    while not _thread_mutex.acquire(blocking=False):
         remaining = deadline - home.clock.monotonic()
         if remaining <= 0:
             return False
@@ -391,31 +397,37 @@ def _take_turn(home: Home, deadline: float) -> bool:
     return True
 
 
-def _cleared(home: Home) -> Cleared | Free | NotCleared:
-    acquirer = _Waiter(home, float("inf"))
-    deadline = home.clock.monotonic() + OVERTAKEN_S
-    first = read_afresh(home, home.lock)
-    if first.state is LockIs.FREE:
-        return Free(f"registry lock {home.lock} is free")
+def _clear_under_mutex(home: CommHome) -> StaleLockCleared | LockAlreadyFree | LockNotCleared:
+    acquirer = _LockAcquirer(home, float("inf"))
+    deadline = home.clock.monotonic() + OTHER_RECLAIM_WAIT_S
+    first = read_lock_file(home, home.lock)
+    if first.state is LockFileState.FREE:
+        return LockAlreadyFree(f"registry lock {home.lock} is free")
     while True:
         result = acquirer.reclaim()
-        if isinstance(result, _Removed):
-            return Cleared(f"cleared registry lock {home.lock}, held by {result.holder.name} pid {result.holder.pid}")
-        other_is_reclaiming = result.proof is Proof.RUNNING and result.blocker != result.holder
+        if isinstance(result, _LockRemoved):
+            return StaleLockCleared(
+                f"cleared registry lock {home.lock}, held by {result.holder.name} pid {result.holder.pid}"
+            )
+        other_is_reclaiming = result.proof is ProcessLiveness.RUNNING and result.blocker != result.holder
         if not other_is_reclaiming or home.clock.monotonic() >= deadline:
             break
         home.clock.sleep(POLL_S)  # let the other reclaimer finish its one-second wait
-    released = result.end is End.NOT_TAKEN and result.why == RELEASED
+    released = result.kind is LockFailureKind.NOT_TAKEN and result.why == RELEASED
     if first.record is not None and (released or result.holder != first.record) and _was_reclaimed(home, first.record):
         holder_note = (
             "" if released or not result.holder else f"; {result.holder.name} pid {result.holder.pid} holds it now"
         )
-        return Cleared(f"registry lock {home.lock} was cleared by another writer{holder_note}", by_another=True)
+        return StaleLockCleared(
+            f"registry lock {home.lock} was cleared by another writer{holder_note}", by_another=True
+        )
     if released:
-        return Free(f"registry lock {home.lock} is free")
-    return NotCleared(f"NOT cleared: registry lock {home.lock}: {result.why}. {clear_recovery(home, result)}")
+        return LockAlreadyFree(f"registry lock {home.lock} is free")
+    return LockNotCleared(
+        f"NOT cleared: registry lock {home.lock}: {result.why}. {advice_after_failed_clear(home, result)}"
+    )
 
 
-def _was_reclaimed(home: Home, record: Record) -> bool:
+def _was_reclaimed(home: CommHome, record: ProcessRecord) -> bool:
     """Return whether some process has proved this holder dead, which leaves a permanent reclaim marker."""
-    return identity_of(home, marker_path(home, record)) is not None
+    return file_identity(home, marker_path(home, record)) is not None

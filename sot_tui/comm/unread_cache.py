@@ -9,17 +9,17 @@ from __future__ import annotations
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 TAIL_BYTES = 1 << 16
 """How many bytes before the end of a count are compared. Smaller inboxes are not cached."""
-_MOST = 4096
+_MAX_ENTRIES = 4096
 
 
-class Tally(NamedTuple):
+class CachedUnreadCount(NamedTuple):
     """An inbox's unread count up to byte `end`. The later fields are as in `inbox.UnreadCount`."""
 
-    proof: tuple[object, ...] = ()
+    fingerprint: tuple[object, ...] = ()
     end: int = 0
     total: int = 0
     unread: int = 0
@@ -27,26 +27,28 @@ class Tally(NamedTuple):
     newest: int = 0
 
 
-_kept: dict[str, Tally] = {}
+_cache: dict[str, CachedUnreadCount] = {}
 
 
-def proof(home: Home, descriptor: int, cursor: bytes, end: int) -> tuple[object, ...]:
+def compute_fingerprint(home: CommHome, descriptor: int, cursor: bytes, end: int) -> tuple[object, ...]:
     """Return the values that must stay the same for a count up to byte `end` to be valid. Empty for a small inbox."""
     if end < TAIL_BYTES:
         return ()
     tail = home.disk.read_at(descriptor, TAIL_BYTES, end - TAIL_BYTES)
-    return home.disk.open_stat(descriptor).st_ino, cursor, hash(tail)
+    return home.disk.fstat(descriptor).st_ino, cursor, hash(tail)
 
 
-def last(home: Home, handle: str, descriptor: int, cursor: bytes) -> Tally:
+def lookup(home: CommHome, handle: str, descriptor: int, cursor: bytes) -> CachedUnreadCount:
     """Return the cached count of an open inbox if it is still valid, otherwise an empty one."""
-    count = _kept.get(home.inbox(handle), Tally())
-    return count if count.proof == proof(home, descriptor, cursor, count.end) else Tally()
+    count = _cache.get(home.inbox(handle), CachedUnreadCount())
+    return (
+        count if count.fingerprint == compute_fingerprint(home, descriptor, cursor, count.end) else CachedUnreadCount()
+    )
 
 
-def keep(home: Home, handle: str, count: Tally) -> None:
+def store(home: CommHome, handle: str, count: CachedUnreadCount) -> None:
     """Cache a count, unless it has no fingerprint."""
-    if len(_kept) >= _MOST:
-        _kept.clear()
-    if count.proof:
-        _kept[home.inbox(handle)] = count
+    if len(_cache) >= _MAX_ENTRIES:
+        _cache.clear()
+    if count.fingerprint:
+        _cache[home.inbox(handle)] = count

@@ -2,37 +2,46 @@
 
 Only frozen values cross this interface, so an engine in another process can serve the same screens. A notification
 carries no data: a listener reads `fleet`. An expected failure, such as a refused send or a busy inbox, is a result and
-not an exception. Everything in `engine/asks/` is exported from here.
+not an exception. Everything in `engine/command_types/` is exported from here.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
-from sot_tui.engine.asks.command import *  # noqa: F403
-from sot_tui.engine.asks.command import IN_PROCESS as IN_PROCESS, Command as Command, Origin as Origin
-from sot_tui.engine.asks.events import *  # noqa: F403
-from sot_tui.engine.asks.frozen_dataclass import frozen
-from sot_tui.engine.asks.limits import *  # noqa: F403
-from sot_tui.engine.asks.locks import *  # noqa: F403
-from sot_tui.engine.asks.mail import *  # noqa: F403
-from sot_tui.engine.asks.needs import *  # noqa: F403
-from sot_tui.engine.asks.prompts import *  # noqa: F403
-from sot_tui.engine.asks.rows import *  # noqa: F403
-from sot_tui.engine.rows.terminal_values import History as History, Key as Key, Mouse as Mouse, Snapshot as Snapshot
+from sot_tui.engine.command_types.command import *  # noqa: F403
+from sot_tui.engine.command_types.command import (
+    IN_PROCESS as IN_PROCESS,
+    Command as Command,
+    CommandOrigin as CommandOrigin,
+)
+from sot_tui.engine.command_types.events import *  # noqa: F403
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.engine.command_types.limits import *  # noqa: F403
+from sot_tui.engine.command_types.locks import *  # noqa: F403
+from sot_tui.engine.command_types.mail import *  # noqa: F403
+from sot_tui.engine.command_types.needs import *  # noqa: F403
+from sot_tui.engine.command_types.prompts import *  # noqa: F403
+from sot_tui.engine.command_types.rows import *  # noqa: F403
+from sot_tui.engine.rows.terminal_values import (
+    KeyPress as KeyPress,
+    MouseInput as MouseInput,
+    ScrollbackPage as ScrollbackPage,
+    TerminalSnapshot as TerminalSnapshot,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from sot_tui.engine.rows.lane_client import LaneStatus as RowStatus
+    from sot_tui.engine.rows.capsule_client import CapsuleStatus as RowStatus
     from sot_tui.fleet.values import Fleet
     from sot_tui.wake.cells import Cell as Cell
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.wake.terminal import ScreenSnapshot
 
 _T = TypeVar("_T")
 
 
-class Viewer(Protocol):
+class TerminalViewer(Protocol):
     """A row's live terminal: its screen and its input. Requests raise once the terminal is gone."""
 
     @property
@@ -41,15 +50,15 @@ class Viewer(Protocol):
         ...
 
     @property
-    def why_closed(self) -> str:
+    def close_reason(self) -> str:
         """Return why the connection was closed; empty while it is open."""
         ...
 
     async def status(self) -> RowStatus: ...
 
-    async def snapshot(self) -> Snapshot: ...
+    async def snapshot(self) -> TerminalSnapshot: ...
 
-    async def history(self, start: int, count: int) -> History:
+    async def history(self, start: int, count: int) -> ScrollbackPage:
         """Return `count` lines of the scrollback, beginning at `start`."""
         ...
 
@@ -65,11 +74,11 @@ class Viewer(Protocol):
         """Call `closed` when the connection ends."""
         ...
 
-    async def keys(self, pressed: Iterable[Key]) -> str:
+    async def keys(self, pressed: Iterable[KeyPress]) -> str:
         """Send keys; return the error, if any."""
         ...
 
-    async def mouse(self, mouse: Mouse) -> str:
+    async def mouse(self, mouse: MouseInput) -> str:
         """Send a mouse event; return the error, if any."""
         ...
 
@@ -87,18 +96,18 @@ class Viewer(Protocol):
 
 
 @frozen
-class NotLive:
+class TerminalUnavailable:
     """Returned instead of a viewer when a row has no live terminal on this machine."""
 
     sentence: str
     """Why there is no terminal, or how the row's last run ended."""
-    screen: Screen | None = None
+    screen: ScreenSnapshot | None = None
     """The row's last screen, if it was saved."""
     ended: float | None = None
     """When the last run ended; None if unknown."""
 
 
-class Client(Protocol):
+class EngineClient(Protocol):
     """The interface through which a screen uses an engine."""
 
     @property
@@ -112,22 +121,22 @@ class Client(Protocol):
         """Call `changed` after each visible change; return a function that unsubscribes."""
         ...
 
-    async def do(self, command: Command[_T]) -> _T:
+    async def run_command(self, command: Command[_T]) -> _T:
         """Run a command and return its result."""
         ...
 
-    async def viewer(self, row: str) -> Viewer | NotLive:
+    async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open the live terminal of a row on this machine, by its id."""
         ...
 
 
-class LocalEngine(Client, Protocol):
+class LocalEngine(EngineClient, Protocol):
     """The interface of an engine in the same process, where a command can be given an origin."""
 
-    async def do(self, command: Command[_T], origin: Origin = IN_PROCESS) -> _T:
+    async def run_command(self, command: Command[_T], origin: CommandOrigin = IN_PROCESS) -> _T:
         """Run a command. The caller's permission to send it must already have been checked."""
         ...
 
-    def log_refusal(self, action: str, origin: Origin, reason: str) -> None:
+    def log_refusal(self, action: str, origin: CommandOrigin, reason: str) -> None:
         """Log that a caller was refused. `action` is a command name, or describes what the caller tried."""
         ...

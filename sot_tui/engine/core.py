@@ -11,34 +11,34 @@ from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.comm import registry_lock
 from sot_tui.engine import event_log
-from sot_tui.engine.client import What
-from sot_tui.engine.event_log import Journal
-from sot_tui.engine.executors import Executor
-from sot_tui.engine.next_fleet import Event, Happened, Mended, Updated, fold
+from sot_tui.engine.client import EventTopic
+from sot_tui.engine.event_log import EventLogBuffer
+from sot_tui.engine.executors import SingleThreadExecutor
+from sot_tui.engine.fleet_events import FleetEvent, FleetFieldsUpdated, LogEvent, ServiceRecovered, reduce_fleet
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.base.process_proof import Record
-    from sot_tui.comm.home import Home
+    from sot_tui.base.process_proof import ProcessRecord
+    from sot_tui.comm.home import CommHome
     from sot_tui.fleet.values import Fleet
 
 T = TypeVar("T")
 
-LEAVE_SECS = 3.0
+SHUTDOWN_SECS = 3.0
 """How long a stopping engine waits for a write in progress."""
 _EXECUTORS = ("registry", "look", "count", "inbox", "send", "search", "desk", "watch", "log", "sessions", "prompts")
 
 
-class Core:
+class EngineCore:
     """The shared state of one engine. Use it only from the event loop."""
 
-    def __init__(self, home: Home, environ: Mapping[str, str], initial_fleet: Fleet) -> None:
+    def __init__(self, home: CommHome, environ: Mapping[str, str], initial_fleet: Fleet) -> None:
         self.home, self.environ = home, environ
         self.fleet = initial_fleet
         """The newest fleet; `update` and `apply_event` replace it."""
-        self.journal, self.log_hint = Journal(), asyncio.Event()
-        self.look_hint = asyncio.Event()
+        self.event_buffer, self.log_pending = EventLogBuffer(), asyncio.Event()
+        self.rescan_requested = asyncio.Event()
         """Set to read the comm home now rather than at the next tick."""
         self.may_write = asyncio.Event()
         """Set unless the engine's own registry writes are paused."""
@@ -47,11 +47,11 @@ class Core:
         """Held while the operator joins, because the list may show its entry before the join has finished."""
         self._pauses = self._writing = 0
         self._listeners: list[Callable[[], None]] = []
-        self._executors = {name: Executor(name) for name in _EXECUTORS}
+        self._executors = {name: SingleThreadExecutor(name) for name in _EXECUTORS}
 
     async def close(self) -> None:
         """Wait for writes in progress."""
-        await asyncio.gather(*(executor.close(LEAVE_SECS) for executor in self._executors.values()))
+        await asyncio.gather(*(executor.close(SHUTDOWN_SECS) for executor in self._executors.values()))
 
     # -- fleet changes -------------------------------------------------------------------------------------------------
 
@@ -62,19 +62,21 @@ class Core:
 
     def update(self, **fields: object) -> None:
         """Replace fields of the fleet, and call the listeners if anything changed. Mappings are copied."""
-        self.tell(Updated(fields))
+        self.apply_event(FleetFieldsUpdated(fields))
 
-    def tell(self, event: Event) -> None:
+    def apply_event(self, event: FleetEvent) -> None:
         """Apply an event to the fleet, log it if needed, and call the listeners after a visible change."""
-        if isinstance(event, Mended) and not self.fleet.faults:  # every service reports this after every round
+        if (
+            isinstance(event, ServiceRecovered) and not self.fleet.faults
+        ):  # every service reports this after every round
             return
-        before, after = self.fleet, fold(self.fleet, event)
-        line = event_log.told(before, event, after)
+        before, after = self.fleet, reduce_fleet(self.fleet, event)
+        line = event_log.describe_event(before, event, after)
         if line is not None:
-            at = event.at if isinstance(event, Happened) else None
-            self.journal.add(line, self.home.clock.now() if at is None else at)
-            after = fold(after, Updated({"events": self.journal.last}))
-            self.log_hint.set()
+            at = event.at if isinstance(event, LogEvent) else None
+            self.event_buffer.add(line, self.home.clock.now() if at is None else at)
+            after = reduce_fleet(after, FleetFieldsUpdated({"events": self.event_buffer.last_number}))
+            self.log_pending.set()
         self.fleet = after
         if after.revision != before.revision:
             for changed in tuple(self._listeners):
@@ -82,48 +84,48 @@ class Core:
 
     # -- blocking work -------------------------------------------------------------------------------------------------
 
-    def executor(self, name: str) -> Executor:
+    def get_executor(self, name: str) -> SingleThreadExecutor:
         return self._executors[name]
 
-    async def run(self, executor: str, function: Callable[[], T]) -> T:
+    async def run_in_thread(self, executor: str, function: Callable[[], T]) -> T:
         """Run a blocking function in the named thread."""
         return await self._executors[executor].run(function)
 
-    async def written(self, description: str, function: Callable[[], T]) -> T:
+    async def write_registry(self, description: str, function: Callable[[], T]) -> T:
         """Run a registry write in its thread. If it reclaims a dead holder's lock, log that with `description`."""
-        cleared: list[Record] = []
+        cleared: list[ProcessRecord] = []
 
         def work() -> T:
             try:
                 return function()
             finally:
-                cleared.extend(registry_lock.reclaimed(get_ident()))
+                cleared.extend(registry_lock.pop_reclaimed_holders(get_ident()))
 
         self._writing += 1
         try:
-            return await self.run("registry", work)
+            return await self.run_in_thread("registry", work)
         finally:
             self._writing -= 1
             self._log_reclaimed(cleared, description)
 
-    def tell_other_clearings(self) -> None:
+    def log_other_reclaims(self) -> None:
         """Log locks that were reclaimed by other writes, unless `write_registry` is running and will log its own."""
         if not self._writing:
-            self._log_reclaimed(registry_lock.reclaimed(), "a write of our own")
+            self._log_reclaimed(registry_lock.pop_reclaimed_holders(), "a write of our own")
 
-    def _log_reclaimed(self, holders: list[Record], description: str) -> None:
+    def _log_reclaimed(self, holders: list[ProcessRecord], description: str) -> None:
         for holder in holders:
             message = f"the registry lock of {holder.name} pid {holder.pid} was cleared by {description}"
-            self.tell(Happened(What.LOCK, message))
+            self.apply_event(LogEvent(EventTopic.LOCK, message))
 
     async def wait_for_join(self) -> None:
         """Wait until the operator has finished joining, if a join is in progress."""
         async with self.joining:
             pass
 
-    def rest(self, *, rest: bool) -> None:
+    def set_writes_paused(self, *, paused: bool) -> None:
         """Pause or resume the engine's own registry writes. Pauses are counted, since several dialogs may be open."""
-        self._pauses = max(0, self._pauses + (1 if rest else -1))
+        self._pauses = max(0, self._pauses + (1 if paused else -1))
         if self._pauses:
             self.may_write.clear()
         else:

@@ -18,84 +18,88 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths, preload
 from sot_tui.base.errors import SotError
-from sot_tui.base.text import visible
+from sot_tui.base.text import sanitize
 from sot_tui.engine import event_log
 from sot_tui.engine.client import ReadEvents
 from sot_tui.engine.control import listener
-from sot_tui.engine.duties import until, until_any
-from sot_tui.engine.executors import Executor
+from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.hand_over import needs_daemon
-from sot_tui.engine.hosting import Hosting
+from sot_tui.engine.hosting import HostLock
+from sot_tui.engine.maintenance.restart import EXIT_TIMEOUT_SECS
 from sot_tui.engine.service import Engine
-from sot_tui.engine.upkeep.restart import END_SECS
-from sot_tui.fleet.values import Stance
+from sot_tui.engine.service_supervisor import wait_for_any_event, wait_for_event
+from sot_tui.fleet.values import EngineRole
 from sot_tui.wire import daemon_lock, versions
 
 if TYPE_CHECKING:
     from collections.abc import MutableMapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 PREDECESSOR_SECS = 10.0
 """How long to wait for an engine that still holds the lock; its shutdown takes no longer."""
 PREDECESSOR_POLL_SECS = 0.25
 """The pause between two attempts to take the lock (docs/reference/socket.md)."""
-NEEDLESS_SECS = 60.0
+IDLE_EXIT_SECS = 60.0
 """A daemon started with `--while-rows` exits after this long without a row or a window."""
-LOCK_SECS = 5.0
+LOCK_CHECK_SECS = 5.0
 """How often the daemon checks that it still holds the lock."""
 _TAKE_OVER_POLL_SECS = 0.002
 _SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 
-def main(home: Home, socket: str = "", *, while_rows: bool = False, replace: bool = False) -> int:
+def main(home: CommHome, socket: str = "", *, while_rows: bool = False, replace: bool = False) -> int:
     """Run the daemon and return its exit code. With `replace`, an older daemon is stopped once this one has loaded."""
-    preload.load(__name__)
-    manager = Manager(os.environ)
-    hosting = Hosting(home, os.environ, "", socket, what="daemon")
+    preload.import_reachable(__name__)
+    manager = SystemdNotifier(os.environ)
+    hosting = HostLock(home, os.environ, "", socket, what="daemon")
     if replace:
-        _take_over(home, hosting)
-    error = _waited_for(home, hosting)
+        _replace_older_daemon(home, hosting)
+    error = _acquire_daemon_lock(home, hosting)
     if not error:
         try:
             error = asyncio.run(_serve(home, hosting, manager, while_rows=while_rows))
         finally:
             hosting.release()
     if error:
-        print(f"sotd: {visible(error)}", file=sys.stderr)  # noqa: T201  (the error message for the user)
+        print(f"sotd: {sanitize(error)}", file=sys.stderr)  # noqa: T201  (the error message for the user)
     return 1 if error else 0
 
 
-def _take_over(home: Home, hosting: Hosting) -> None:
+def _replace_older_daemon(home: CommHome, hosting: HostLock) -> None:
     """Stop an older daemon and take its lock, polling fast enough to beat an older dashboard to it."""
-    old = daemon_lock.holder(home, os.environ)
+    old = daemon_lock.find_current_holder(home, os.environ)
     for signum in (signal.SIGTERM, signal.SIGKILL):
-        if old.what != "daemon" or not versions.is_older(old) or daemon_lock.holder(home, os.environ) != old:
+        if (
+            old.process_kind != "daemon"
+            or not versions.is_older(old)
+            or daemon_lock.find_current_holder(home, os.environ) != old
+        ):
             return
         with suppress(ProcessLookupError):
             os.kill(int(old.pid), signum)
-        deadline = home.clock.monotonic() + END_SECS
-        while hosting.settle().stance is not Stance.HOST and home.clock.monotonic() < deadline:
+        deadline = home.clock.monotonic() + EXIT_TIMEOUT_SECS
+        while hosting.try_to_host().role is not EngineRole.HOST and home.clock.monotonic() < deadline:
             home.clock.sleep(_TAKE_OVER_POLL_SECS)
 
 
-def _waited_for(home: Home, hosting: Hosting) -> str:
+def _acquire_daemon_lock(home: CommHome, hosting: HostLock) -> str:
     """Take the state root's lock, waiting for a previous engine to exit. Return the error, or "" on success."""
     deadline = home.clock.monotonic() + PREDECESSOR_SECS
     while True:
-        role = hosting.settle()
-        if role.stance is Stance.HOST:
+        role = hosting.try_to_host()
+        if role.role is EngineRole.HOST:
             return ""
         if hosting.is_served_by_another:
-            return listener.taken(hosting.path)
-        if role.stance is Stance.READ_ONLY:
-            return role.why
+            return listener.format_in_use_error(hosting.path)
+        if role.role is EngineRole.READ_ONLY:
+            return role.reason
         if home.clock.monotonic() >= deadline:
-            return f"{paths.state_root(os.environ)}: {role.why}"
+            return f"{paths.state_root(os.environ)}: {role.reason}"
         home.clock.sleep(PREDECESSOR_POLL_SECS)
 
 
-async def _serve(home: Home, hosting: Hosting, manager: Manager, *, while_rows: bool) -> str:
+async def _serve(home: CommHome, hosting: HostLock, manager: SystemdNotifier, *, while_rows: bool) -> str:
     """Run the engine until a signal arrives. Return the error, or "" after a clean stop."""
     stop = asyncio.Event()
     loop = asyncio.get_running_loop()
@@ -104,39 +108,39 @@ async def _serve(home: Home, hosting: Hosting, manager: Manager, *, while_rows: 
     gc.freeze()  # imported modules are never freed, so the collector can skip them
     gc.enable()
     engine = Engine(home, dict(os.environ), hosting=hosting, window=False)
-    log = _Log(home, engine)
+    log = _DaemonLogWriter(home, engine)
     async with engine:
-        writing = asyncio.create_task(log.write(), name="sotd-log")
-        error = await _until_served(engine, stop)
+        writing = asyncio.create_task(log.write_forever(), name="sotd-log")
+        error = await _wait_until_listening(engine, stop)
         if not error and not stop.is_set():
             message = f"sotd: serving {hosting.path} for the message folder {home.path}"
-            print(visible(message), file=sys.stderr, flush=True)  # noqa: T201  (the startup message for the user)
-            manager.say("READY=1")
-            watchers = [asyncio.create_task(_until_lost(hosting, stop), name="sotd-lock")]
+            print(sanitize(message), file=sys.stderr, flush=True)  # noqa: T201  (the startup message for the user)
+            manager.notify("READY=1")
+            watchers = [asyncio.create_task(_stop_when_lock_lost(hosting, stop), name="sotd-lock")]
             if while_rows:
-                watchers.append(asyncio.create_task(until_needless(engine, stop), name="sotd-rows"))
-            await manager.keep_alive(stop)
+                watchers.append(asyncio.create_task(stop_when_idle(engine, stop), name="sotd-rows"))
+            await manager.ping_watchdog(stop)
             for task in watchers:
                 task.cancel()
-            if not hosting.still_hosts():
+            if not hosting.is_still_held():
                 error = f"{paths.daemon_lock(os.environ)} is gone or belongs to another daemon, so this daemon exits"
-        manager.say("STOPPING=1")
-    await log.end(writing)
+        manager.notify("STOPPING=1")
+    await log.close(writing)
     return error
 
 
-async def _until_lost(hosting: Hosting, stop: asyncio.Event) -> None:
+async def _stop_when_lock_lost(hosting: HostLock, stop: asyncio.Event) -> None:
     """Set `stop` when the daemon lock no longer excludes others, because its folder was removed or recreated."""
-    disk = Executor("sotd-lock")
+    disk = SingleThreadExecutor("sotd-lock")
     try:
-        while await disk.run(hosting.still_hosts):  # noqa: ASYNC110  (there is no event for this file)
-            await asyncio.sleep(LOCK_SECS)
+        while await disk.run(hosting.is_still_held):  # noqa: ASYNC110  (there is no event for this file)
+            await asyncio.sleep(LOCK_CHECK_SECS)
         stop.set()
     finally:
         await disk.close(1.0)
 
 
-async def until_needless(engine: Engine, stop: asyncio.Event, idle_secs: float = NEEDLESS_SECS) -> None:
+async def stop_when_idle(engine: Engine, stop: asyncio.Event, idle_secs: float = IDLE_EXIT_SECS) -> None:
     """Set `stop` after `idle_secs` without a running row, an open window or away mode."""
     clock = asyncio.get_running_loop().time
     last_needed = clock()
@@ -147,7 +151,7 @@ async def until_needless(engine: Engine, stop: asyncio.Event, idle_secs: float =
     stop.set()
 
 
-async def _until_served(engine: Engine, stop: asyncio.Event) -> str:
+async def _wait_until_listening(engine: Engine, stop: asyncio.Event) -> str:
     """Wait until the control socket is listening. Return the error, or "" on success or after a signal."""
     changed = asyncio.Event()
     unsubscribe = engine.listen(changed.set)
@@ -159,13 +163,13 @@ async def _until_served(engine: Engine, stop: asyncio.Event) -> str:
             for failure in engine.fleet.faults:
                 if failure.duty == "socket":
                     return failure.sentence.partition("; next try")[0]
-            await until_any(changed, stop, engine.serving)
+            await wait_for_any_event(changed, stop, engine.serving)
     finally:
         unsubscribe()
     return ""
 
 
-class Manager:
+class SystemdNotifier:
     """Sends sd_notify(3) status messages to the service manager, if there is one."""
 
     def __init__(self, environ: MutableMapping[str, str]) -> None:
@@ -176,7 +180,7 @@ class Manager:
         is_ours = not pid or pid == str(os.getpid())
         self._period_s = int(period) / 1e6 if is_ours and period.isdecimal() else 0.0
 
-    def say(self, message: str) -> None:
+    def notify(self, message: str) -> None:
         """Send one status message without blocking. Errors are ignored."""
         if self._address[:1] not in {"/", "\0"}:
             return
@@ -184,44 +188,44 @@ class Manager:
             sock.setblocking(False)
             sock.sendto(message.encode(), self._address)
 
-    async def keep_alive(self, stop: asyncio.Event) -> None:
+    async def ping_watchdog(self, stop: asyncio.Event) -> None:
         """Send a watchdog ping twice per watchdog period until `stop` is set."""
         pause = self._period_s / 2 or None
         while not stop.is_set():
-            await until(stop, pause)
+            await wait_for_event(stop, pause)
             if not stop.is_set():
-                self.say("WATCHDOG=1")
+                self.notify("WATCHDOG=1")
 
 
-class _Log:
+class _DaemonLogWriter:
     """Copies every line of the engine's event log to `sotd.log` as it arrives."""
 
-    def __init__(self, home: Home, engine: Engine) -> None:
+    def __init__(self, home: CommHome, engine: Engine) -> None:
         self._home, self._engine = home, engine
-        self._disk = Executor("sotd-log")
+        self._disk = SingleThreadExecutor("sotd-log")
         self._changed = asyncio.Event()
         self._written = 0
         engine.listen(self._changed.set)
 
-    async def write(self) -> None:
+    async def write_forever(self) -> None:
         while True:
-            await self._append()
+            await self._append_new_lines()
             await self._changed.wait()
             self._changed.clear()
 
-    async def end(self, writing: asyncio.Task[None]) -> None:
+    async def close(self, writing: asyncio.Task[None]) -> None:
         """Cancel the writer task, write the remaining lines, and close the thread."""
         writing.cancel()
         with suppress(asyncio.CancelledError):
             await writing
-        await self._append()
+        await self._append_new_lines()
         await self._disk.close(1.0)
 
-    async def _append(self) -> None:
-        lines = (await self._engine.do(ReadEvents(self._written))).lines
+    async def _append_new_lines(self) -> None:
+        lines = (await self._engine.run_command(ReadEvents(self._written))).lines
         if not lines:
             return
         path = paths.daemon_log(os.environ)
         with suppress(SotError):  # a full disk: these lines are retried with the next ones
-            await self._disk.run(lambda: event_log.append_to(self._home, path, lines))
+            await self._disk.run(lambda: event_log.append_to_log_file(self._home, path, lines))
             self._written = lines[-1].number

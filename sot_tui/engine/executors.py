@@ -21,33 +21,33 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class InThread(Protocol):
+class ThreadRunner(Protocol):
     """An async callable that runs a blocking function in a thread."""
 
     async def __call__(self, function: Callable[[], T]) -> T:
         """Run `function` in a thread and return its result, or raise its exception."""
 
 
-class Executor:
+class SingleThreadExecutor:
     """One worker thread with a queue. Functions run one at a time, in order."""
 
     def __init__(self, name: str) -> None:
         self.name = name
         self._work: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         # A daemon thread, so that waiting for a held lock does not keep a closed dashboard from exiting.
-        self._thread = threading.Thread(target=_work_off, args=(self._work,), name=f"sot-{name}", daemon=True)
+        self._thread = threading.Thread(target=_run_worker, args=(self._work,), name=f"sot-{name}", daemon=True)
         self._thread.start()
 
     async def run(self, function: Callable[[], T]) -> T:
         """Queue `function` on the thread and return its result, or raise its exception."""
-        work, future = _job(function, _nothing)
+        work, future = _make_job(function, _do_nothing)
         self._work.put(work)
         return await future
 
     async def close(self, within: float) -> bool:
         """Wait up to `within` seconds for queued work to finish, then stop the thread. Return whether it finished."""
         try:
-            await asyncio.wait_for(self.run(_nothing), within)
+            await asyncio.wait_for(self.run(_do_nothing), within)
         except TimeoutError:
             return False
         finally:
@@ -55,7 +55,7 @@ class Executor:
         return True
 
 
-class Pool:
+class GrowingThreadPool:
     """A thread pool that grows with the amount of concurrent work, so that one blocked task delays no other.
 
     Beyond the limit, work is queued in order. Idle threads are kept.
@@ -64,41 +64,41 @@ class Pool:
     def __init__(self, name: str, limit: int) -> None:
         self.name, self._limit = name, limit
         self._work: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
-        self._made = 0
-        self._under_way = 0
+        self._thread_count = 0
+        self._in_flight = 0
 
     async def run(self, function: Callable[[], T]) -> T:
         """Run `function` in a pool thread and return its result, or raise its exception."""
-        work, future = _job(function, self._end)
-        self._under_way += 1
-        if self._under_way > self._made and self._made < self._limit:
-            name = f"sot-{self.name}-{self._made + 1}"
+        work, future = _make_job(function, self._count_job_done)
+        self._in_flight += 1
+        if self._in_flight > self._thread_count and self._thread_count < self._limit:
+            name = f"sot-{self.name}-{self._thread_count + 1}"
             try:
-                threading.Thread(target=_work_off, args=(self._work,), name=name, daemon=True).start()
+                threading.Thread(target=_run_worker, args=(self._work,), name=name, daemon=True).start()
             except RuntimeError:  # the system cannot start another thread, so the existing ones do the work
-                if not self._made:
-                    self._under_way -= 1
+                if not self._thread_count:
+                    self._in_flight -= 1
                     raise
             else:
-                self._made += 1
+                self._thread_count += 1
         self._work.put(work)
         return await future
 
     def close(self) -> None:
         """Let every thread exit after its current work. Work submitted later starts a new thread."""
-        made, self._made = self._made, 0
+        made, self._thread_count = self._thread_count, 0
         for _ in range(made):
             self._work.put(None)
 
-    def _end(self) -> None:
-        self._under_way -= 1
+    def _count_job_done(self) -> None:
+        self._in_flight -= 1
 
 
-def _nothing() -> None:
+def _do_nothing() -> None:
     """Do nothing. Queued last to find out when all earlier work has finished."""
 
 
-def _job(function: Callable[[], T], on_done: Callable[[], None]) -> tuple[Callable[[], None], asyncio.Future[T]]:
+def _make_job(function: Callable[[], T], on_done: Callable[[], None]) -> tuple[Callable[[], None], asyncio.Future[T]]:
     """Return a callable for a worker thread, and the future for its result.
 
     `on_done` is called on the event loop, even if the caller was cancelled.
@@ -122,6 +122,6 @@ def _job(function: Callable[[], T], on_done: Callable[[], None]) -> tuple[Callab
     return work, future
 
 
-def _work_off(jobs: queue.SimpleQueue[Callable[[], None] | None]) -> None:
+def _run_worker(jobs: queue.SimpleQueue[Callable[[], None] | None]) -> None:
     while (work := jobs.get()) is not None:
         work()

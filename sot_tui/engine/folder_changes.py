@@ -23,29 +23,29 @@ STEP_MS = 10
 """Changes are reported after this many quiet milliseconds, where the thread can block on inotify."""
 _AWAKE_STEPS = 5
 """Steps without blocking after an event, since `watchfiles` learns of it in another thread that may lag."""
-_GROWTHS = 10
+_MAX_BACKOFF_STEPS = 10
 """How many times the blocking timeout can quadruple; the result is longer than any watcher's timeout."""
-_WRITES = 0xFC6
+_INOTIFY_MASK = 0xFC6
 """The inotify(7) mask: a file is modified, moved, created or deleted, its attributes change, or the folder goes."""
 
 
-class _Stop:
+class _BlockingStopEvent:
     """A `stop_event` for `watchfiles` whose `is_set` blocks until a folder changes, `set` is called, or a timeout."""
 
     def __init__(self, folders: Collection[str], secs: float) -> None:
-        self._secs, self._is_set, self._awake = secs, False, -_GROWTHS
+        self._secs, self._is_set, self._awake = secs, False, -_MAX_BACKOFF_STEPS
         self._waiting, self._poll = threading.Lock(), select.poll()
-        self._told, self._tell = os.pipe()
-        self.events = _inotify(folders)
-        for descriptor in () if self.events is None else (self.events, self._told):
+        self._stop_reader, self._stop_writer = os.pipe()
+        self.events = _open_inotify(folders)
+        for descriptor in () if self.events is None else (self.events, self._stop_reader):
             self._poll.register(descriptor, select.POLLIN)
 
     def set(self) -> None:
         if not self._is_set:
             self._is_set = True
-            os.write(self._tell, b".")
+            os.write(self._stop_writer, b".")
             with self._waiting:
-                for descriptor in (self._tell, self._told, self.events):
+                for descriptor in (self._stop_writer, self._stop_reader, self.events):
                     if descriptor is not None:
                         os.close(descriptor)
 
@@ -53,7 +53,7 @@ class _Stop:
         with self._waiting:
             if self.events is not None and not self._is_set:
                 self._awake -= 1
-                block_ms = min(self._secs * 1000, STEP_MS * 4 ** min(1 - self._awake, _GROWTHS))
+                block_ms = min(self._secs * 1000, STEP_MS * 4 ** min(1 - self._awake, _MAX_BACKOFF_STEPS))
                 if self._poll.poll(0 if self._awake > 0 else block_ms):
                     self._awake = _AWAKE_STEPS
                     with suppress(BlockingIOError):
@@ -61,7 +61,7 @@ class _Stop:
         return self._is_set
 
 
-def _inotify(folders: Collection[str]) -> int | None:
+def _open_inotify(folders: Collection[str]) -> int | None:
     """Return an inotify descriptor that becomes readable when one of the folders changes, or None if unavailable."""
     if os.environ.get("WATCHFILES_FORCE_POLLING") or "microsoft" in os.uname().release.lower():
         return None  # `watchfiles` polls there, and would find the change only after its thread has blocked again
@@ -69,19 +69,19 @@ def _inotify(folders: Collection[str]) -> int | None:
         libc = ctypes.CDLL(None)
         descriptor: int = libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC)
         if descriptor >= 0:
-            if all(libc.inotify_add_watch(descriptor, os.fsencode(folder), _WRITES) >= 0 for folder in folders):
+            if all(libc.inotify_add_watch(descriptor, os.fsencode(folder), _INOTIFY_MASK) >= 0 for folder in folders):
                 return descriptor
             os.close(descriptor)
     return None
 
 
-async def batches(
+async def watch_folders(
     folders: Collection[str],
     watch_filter: Callable[[Change, str], bool] | None,
     *,
     secs: float,
     step_ms: int,
-    most_ms: int,
+    debounce_ms: int,
 ) -> AsyncGenerator[set[str]]:
     """Yield sets of changed paths that pass `watch_filter`, or an empty set after `secs` without a change.
 
@@ -90,12 +90,12 @@ async def batches(
     """
     from watchfiles import awatch  # noqa: PLC0415  (not needed to draw the first list)
 
-    stop = _Stop(folders, secs)
+    stop = _BlockingStopEvent(folders, secs)
     changes = awatch(
         *folders,
         watch_filter=watch_filter,
         step=step_ms if stop.events is None else STEP_MS,
-        debounce=most_ms,
+        debounce=debounce_ms,
         stop_event=stop,
         rust_timeout=int(secs * 1000),
         yield_on_timeout=True,

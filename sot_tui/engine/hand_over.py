@@ -13,8 +13,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
-from sot_tui.engine.rows.row import Phase
-from sot_tui.engine.upkeep import restart
+from sot_tui.engine.maintenance import restart
+from sot_tui.engine.rows.row import RowPhase
 from sot_tui.setup import services
 from sot_tui.wire import daemon_lock, endpoints
 
@@ -22,28 +22,30 @@ if TYPE_CHECKING:
     import subprocess
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
-    from sot_tui.engine.executors import InThread
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.executors import ThreadRunner
     from sot_tui.fleet.values import Fleet
 
-COME_SECS = 3.0
+DAEMON_START_SECS = 3.0
 """How long the daemon gets to take over; it usually needs one second."""
 POLL_SECS = 0.05
-GOES_ON = frozenset(phase.value for phase in (Phase.STARTING, Phase.READY, Phase.ENDING, Phase.UNREACHABLE))
+RUNNING_PHASES = frozenset(
+    phase.value for phase in (RowPhase.STARTING, RowPhase.READY, RowPhase.ENDING, RowPhase.UNREACHABLE)
+)
 """The phases in which a row has, or may have, a running agent."""
 
 
-def running_rows(fleet: Fleet) -> int:
+def count_running_rows(fleet: Fleet) -> int:
     """Return how many rows have, or may have, a running agent."""
-    return sum(row.phase in GOES_ON for row in fleet.rows.values())
+    return sum(row.phase in RUNNING_PHASES for row in fleet.rows.values())
 
 
 def needs_daemon(fleet: Fleet) -> bool:
     """Return whether an engine is needed without a window: for running agents, or for pushes while the user is away."""
-    return fleet.away or running_rows(fleet) > 0
+    return fleet.away or count_running_rows(fleet) > 0
 
 
-def _run_on(rows: int) -> str:
+def _describe_running_agents(rows: int) -> str:
     return (
         f"Your {rows} agents keep running"
         if rows > 1
@@ -53,71 +55,71 @@ def _run_on(rows: int) -> str:
     )
 
 
-class Leaving:
+class DaemonHandover:
     """Starts a background daemon when a dashboard exits, and composes the exit message."""
 
-    def __init__(self, home: Home, environ: Mapping[str, str], blocking: InThread) -> None:
+    def __init__(self, home: CommHome, environ: Mapping[str, str], blocking: ThreadRunner) -> None:
         self._home, self._environ, self._blocking = home, environ, blocking
         self._daemon: subprocess.Popen[bytes] | None = None
-        self._rows = ""
-        self.sentence = ""
+        self._status_text = ""
+        self.exit_message = ""
         """The message to print once the terminal is restored; empty if there is none."""
 
-    async def begin(self, fleet: Fleet, on_leave: str) -> None:
+    async def start_daemon_if_needed(self, fleet: Fleet, on_leave: str) -> None:
         """Start the daemon if `on_leave` calls for one. The value `rows` does so if a row runs or the user is away."""
-        running = running_rows(fleet)
-        self._rows = "Away mode stays on" if fleet.away and not running else _run_on(running)
+        running = count_running_rows(fleet)
+        self._status_text = "Away mode stays on" if fleet.away and not running else _describe_running_agents(running)
         if on_leave == "never" or (on_leave == "rows" and not needs_daemon(fleet)):
             if fleet.away:
-                self.sentence = (
-                    f'{self._rows}, but on_leave is "never": no push has buttons until you open sot-tui again'
+                self.exit_message = (
+                    f'{self._status_text}, but on_leave is "never": no push has buttons until you open sot-tui again'
                 )
             elif running:
-                self.sentence = f"{self._rows}, but new messages wake nobody until you open sot-tui again"
+                self.exit_message = f"{self._status_text}, but new messages wake nobody until you open sot-tui again"
             return
-        await self._blocking(partial(self._start, () if on_leave == "always" else ("--while-rows",)))
+        await self._blocking(partial(self._start_daemon, () if on_leave == "always" else ("--while-rows",)))
 
-    async def leave_to(self, fleet: Fleet) -> None:
+    async def set_client_exit_message(self, fleet: Fleet) -> None:
         """Set the exit message for a dashboard that was only a client of another process's engine."""
-        running = running_rows(fleet)
-        holder = await self._blocking(lambda: daemon_lock.last_holder(self._home, self._environ))
-        if running and holder.what == "daemon":
-            self.sentence = f"{_run_on(running)}. Run sot-tui to come back"
+        running = count_running_rows(fleet)
+        holder = await self._blocking(lambda: daemon_lock.read_last_holder(self._home, self._environ))
+        if running and holder.process_kind == "daemon":
+            self.exit_message = f"{_describe_running_agents(running)}. Run sot-tui to come back"
 
-    def _start(self, arguments: tuple[str, ...]) -> None:
-        command = services.daemon_command()
+    def _start_daemon(self, arguments: tuple[str, ...]) -> None:
+        command = services.find_daemon_command()
         if not command:
-            self.sentence = (
-                f"{self._rows}, but without the daemon: there is no `sotd` beside this program or on the search path"
-            )
+            self.exit_message = f"{self._status_text}, but without the daemon: there is no `sotd` beside this program or on the search path"
             return
         try:
             self._daemon = restart.start(self._home, self._environ, command, arguments)
         except OSError as error:
-            self.sentence = (
-                f"{self._rows}, but without the daemon: sotd run could not be started: {error.strerror or error}"
+            self.exit_message = (
+                f"{self._status_text}, but without the daemon: sotd run could not be started: {error.strerror or error}"
             )
 
-    async def settle(self) -> None:
+    async def wait_for_daemon(self) -> None:
         """Wait for the new daemon to take over, and set the exit message. Call this after releasing the lock."""
         daemon, log = self._daemon, paths.daemon_log(self._environ)
         if daemon is None:
             return
-        deadline = self._home.clock.monotonic() + COME_SECS
-        while not (is_ready := await self._blocking(lambda: self._holds(daemon.pid))):
+        deadline = self._home.clock.monotonic() + DAEMON_START_SECS
+        while not (is_ready := await self._blocking(lambda: self._is_daemon_ready(daemon.pid))):
             if daemon.poll() is not None or self._home.clock.monotonic() >= deadline:
                 break
             await asyncio.sleep(POLL_SECS)
         if is_ready:
-            self.sentence = f"{self._rows}. Run sot-tui to come back"
+            self.exit_message = f"{self._status_text}. Run sot-tui to come back"
         elif daemon.returncode is not None:
-            self.sentence = f"{self._rows}, but without the daemon: sotd run ended with {daemon.returncode}; why: {log}"
+            self.exit_message = (
+                f"{self._status_text}, but without the daemon: sotd run ended with {daemon.returncode}; why: {log}"
+            )
         else:
-            self.sentence = f"{self._rows}. The daemon is still starting (its log: {log})"
+            self.exit_message = f"{self._status_text}. The daemon is still starting (its log: {log})"
         if daemon.returncode is None:
             daemon.returncode = 0  # it outlives this process, which never waits for it
 
-    def _holds(self, pid: int) -> bool:
+    def _is_daemon_ready(self, pid: int) -> bool:
         """Return whether the daemon holds the lock and is listening, since the user's next command may need it."""
-        listens = bool(endpoints.of_running_engine(self._home, self._environ))
-        return listens and daemon_lock.last_holder(self._home, self._environ).pid == str(pid)
+        listens = bool(endpoints.find_running_engine(self._home, self._environ))
+        return listens and daemon_lock.read_last_holder(self._home, self._environ).pid == str(pid)

@@ -19,8 +19,8 @@ from sot_tui.engine import folder_changes
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
-    from sot_tui.comm.home import Home
-    from sot_tui.engine.executors import Executor
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.executors import SingleThreadExecutor
 
 STEP_MS = 25
 """The polling step where inotify is unavailable. The user waits for up to two steps."""
@@ -33,89 +33,99 @@ There is no pause when only the lock changed, because its holder's write is abou
 """
 CHECK_SECS = 2.0
 """How often to check that the folders have not been replaced."""
-IN_TURN = 64
+MAILBOXES_PER_SCAN = 64
 """How many mailboxes each scan checks in rotation, even without a file event for them."""
 
-_LOCAL_KINDS = mounts.FRESH_KINDS | {"overlay"}
-_NAMES = frozenset({"registry.json", ".registry.lock"})
-_ENDINGS = {"inbox": ".jsonl", "read": ".cursor"}
+_LOCAL_KINDS = mounts.FRESH_READ_TYPES | {"overlay"}
+_WATCHED_NAMES = frozenset({"registry.json", ".registry.lock"})
+_WATCHED_SUFFIXES = {"inbox": ".jsonl", "read": ".cursor"}
 
 
-def says_something(home: Home, path: str) -> bool:
+def affects_fleet(home: CommHome, path: str) -> bool:
     """Return whether a change to this path can change the fleet."""
     folder, name = os.path.split(path)
     if folder == home.path:
-        return name in _NAMES
-    return name.endswith(_ENDINGS.get(os.path.basename(folder), "/"))
+        return name in _WATCHED_NAMES
+    return name.endswith(_WATCHED_SUFFIXES.get(os.path.basename(folder), "/"))
 
 
-class Mailboxes:
+class MailboxChangeTracker:
     """Tracks which mailboxes a scan must check: all, unless the kernel reliably reports every write (decision 0055)."""
 
     def __init__(self) -> None:
-        self._reported = False
+        self._events_reliable = False
         self._unchanged: set[str] = set()
-        self._turn = 0
+        self._rotation_offset = 0
 
-    def start_over(self, *, reported: bool) -> None:
+    def reset(self, *, reliable: bool) -> None:
         """Make the next scan check all mailboxes. `reliable` says whether file events can be trusted from now on."""
-        self._reported, self._unchanged = reported, set()
+        self._events_reliable, self._unchanged = reliable, set()
 
-    def changed(self, paths: Collection[str]) -> None:
+    def mark_changed(self, paths: Collection[str]) -> None:
         """Mark the mailboxes with these paths for the next scan."""
         self._unchanged -= {os.path.basename(path).rpartition(".")[0] for path in paths}
 
-    def due(self, handles: Collection[str]) -> set[str]:
+    def take_handles_to_check(self, handles: Collection[str]) -> set[str]:
         """Return the handles whose mailboxes must be checked now, and mark them as checked."""
-        self._turn = self._turn + IN_TURN if self._turn + IN_TURN < len(handles) else 0
+        self._rotation_offset = (
+            self._rotation_offset + MAILBOXES_PER_SCAN
+            if self._rotation_offset + MAILBOXES_PER_SCAN < len(handles)
+            else 0
+        )
         all_handles = set(handles)
-        due = (all_handles - self._unchanged).union(list(handles)[self._turn : self._turn + IN_TURN])
-        self._unchanged = all_handles if self._reported else set()
+        due = (all_handles - self._unchanged).union(
+            list(handles)[self._rotation_offset : self._rotation_offset + MAILBOXES_PER_SCAN]
+        )
+        self._unchanged = all_handles if self._events_reliable else set()
         return due
 
 
-async def watch(
-    home: Home,
-    disk: Executor,
+async def watch_comm_home(
+    home: CommHome,
+    disk: SingleThreadExecutor,
     changed: Callable[[], None],
     mark_healthy: Callable[[], None],
-    mailboxes: Mailboxes | None = None,
+    mailboxes: MailboxChangeTracker | None = None,
 ) -> None:
     """Call `changed` after each change. Returns, to be restarted, when a folder is replaced or the watcher ends."""
-    folders, mailboxes, started = (home.path, home.inboxes, home.cursors), mailboxes or Mailboxes(), False
-    folder_ids, local = await disk.run(lambda: (_which(folders), all(_is_local(home, folder) for folder in folders)))
-    batches = folder_changes.batches(
+    folders, mailboxes, started = (home.path, home.inboxes, home.cursors), mailboxes or MailboxChangeTracker(), False
+    folder_ids, local = await disk.run(
+        lambda: (_get_folder_ids(folders), all(_is_on_local_disk(home, folder) for folder in folders))
+    )
+    batches = folder_changes.watch_folders(
         folders,
-        lambda change, path: change is change.deleted if path in folders else says_something(home, path),
+        lambda change, path: change is change.deleted if path in folders else affects_fleet(home, path),
         secs=CHECK_SECS,
         step_ms=STEP_MS,
-        most_ms=DEBOUNCE_MS,
+        debounce_ms=DEBOUNCE_MS,
     )
     try:
         async with aclosing(batches):
             async for paths in batches:
                 if not started:
                     started = True
-                    mailboxes.start_over(reported=local)
+                    mailboxes.reset(reliable=local)
                 if paths:
-                    mailboxes.changed(paths)
+                    mailboxes.mark_changed(paths)
                     changed()
                     if paths != {home.lock}:
                         await asyncio.sleep(PAUSE_SECS)
-                if paths.intersection(folders) or await disk.run(lambda: _which(folders)) != folder_ids:
+                if paths.intersection(folders) or await disk.run(lambda: _get_folder_ids(folders)) != folder_ids:
                     break
                 mark_healthy()
-        await disk.run(lambda: _which(folders))  # raises if a folder is gone, which is an error, unlike a replaced one
+        await disk.run(
+            lambda: _get_folder_ids(folders)
+        )  # raises if a folder is gone, which is an error, unlike a replaced one
     finally:
-        mailboxes.start_over(reported=False)
+        mailboxes.reset(reliable=False)
         changed()
 
 
-def _is_local(home: Home, folder: str) -> bool:
-    mount = mounts.mount_under(home, folder)
-    return mount is not None and mount.kind in _LOCAL_KINDS
+def _is_on_local_disk(home: CommHome, folder: str) -> bool:
+    mount = mounts.mount_for_path(home, folder)
+    return mount is not None and mount.fs_type in _LOCAL_KINDS
 
 
-def _which(folders: tuple[str, ...]) -> list[tuple[int, int]]:
+def _get_folder_ids(folders: tuple[str, ...]) -> list[tuple[int, int]]:
     """Return the device and inode of each folder. Raises FileNotFoundError if one is gone."""
     return [(file_stat.st_dev, file_stat.st_ino) for file_stat in map(os.stat, folders)]

@@ -11,51 +11,51 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base import machine_name, paths, stored_format
-from sot_tui.base.errors import Refused, SotError
-from sot_tui.base.text import visible
+from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.base.text import sanitize
 from sot_tui.comm import names
 from sot_tui.engine.control import listener
-from sot_tui.engine.next_fleet import StanceIs
-from sot_tui.fleet.values import Stance
+from sot_tui.engine.fleet_events import EngineRoleDecided
+from sot_tui.fleet.values import EngineRole
 from sot_tui.session import ancestry
 from sot_tui.wire import client as wire, daemon_lock, endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 HOST_TRY_SECS = 1.0
 """How often a read-only engine tries to take over. A takeover must take at most three seconds."""
-ASK_SECS = 1.0
+QUERY_SECS = 1.0
 """The timeout for asking another program's daemon for its version."""
 READ_ONLY = "this dashboard was opened read-only (--readonly)"
 """The reason shown when the user asked for read-only mode."""
 
 
-def why_only_look(home: Home, *, asked: bool) -> str:
+def get_read_only_reason(home: CommHome, *, requested: bool) -> str:
     """Return why a dashboard in this process must be read-only; empty if it may host.
 
     A dashboard started by an agent is read-only, because it would otherwise act as the operator without the user's
     consent (SUB-03).
     """
-    if asked:
+    if requested:
         return READ_ONLY
-    verdict = ancestry.judge(ancestry.lineage(home, home.procs.pid()), "")
+    verdict = ancestry.analyze_ancestry(ancestry.read_full_lineage(home, home.procs.pid()), "")
     if verdict.agents:
         return f"this dashboard was started by {verdict.agents[0]}, an agent, so it is read-only"
-    if verdict.verdict is ancestry.Verdict.UNREAD:
+    if verdict.verdict is ancestry.CapsuleCheckResult.UNREAD:
         return "it is not clear who started this dashboard, so it is read-only"
-    reason = ancestry.not_a_person(home, home.procs.pid())
+    reason = ancestry.non_user_reason(home, home.procs.pid())
     return f"this dashboard is read-only: {reason}" if reason else ""
 
 
-class Hosting:
+class HostLock:
     """Acquires and holds the daemon lock, which entitles one engine to run the services that write."""
 
     def __init__(
         self,
-        home: Home,
+        home: CommHome,
         environ: Mapping[str, str],
         read_only_reason: str,
         socket: str = "",
@@ -65,65 +65,67 @@ class Hosting:
         """`what` is "dashboard" or "daemon". Other processes see it when they find the lock held."""
         self._home = home
         self._environ = environ
-        self._only_look = read_only_reason
-        self._held: daemon_lock.Held | None = None
-        self.path = socket or endpoints.session_socket(home, environ, label(environ))
+        self._read_only_reason = read_only_reason
+        self._held: daemon_lock.HeldDaemonLock | None = None
+        self.path = socket or endpoints.socket_path_for_label(home, environ, get_daemon_label(environ))
         """The path of the hosting engine's control socket."""
-        self._what = what
-        self._then = "; stop it first" if what == "daemon" else "; this one is read-only until it ends"
-        self._foreign = ""
-        self.unserved = ""
+        self._process_kind = what
+        self._advice = "; stop it first" if what == "daemon" else "; this one is read-only until it ends"
+        self._other_daemon = ""
+        self.rejection_reason = ""
         """Why the hosting engine rejects this process's window; empty if it was not asked."""
 
     @property
     def is_served_by_another(self) -> bool:
         """Return whether a daemon that does not hold our lock was found listening at the socket."""
-        return bool(self._foreign)
+        return bool(self._other_daemon)
 
-    def settle(self) -> StanceIs:
+    def try_to_host(self) -> EngineRoleDecided:
         """Try once to take the daemon lock, and return this engine's resulting role."""
-        if self._only_look:
-            return StanceIs(Stance.READ_ONLY, self._only_look)
+        if self._read_only_reason:
+            return EngineRoleDecided(EngineRole.READ_ONLY, self._read_only_reason)
         if self._held is None:
-            lock = daemon_lock.take(self._home, self._environ, self._what)
-            if isinstance(lock, daemon_lock.NotHere):
-                prefix = "" if self._what == "daemon" else "this dashboard is read-only: "
-                return StanceIs(Stance.READ_ONLY, f"{prefix}{lock.why}")
-            if isinstance(lock, daemon_lock.HeldBy):
-                return StanceIs(Stance.VIEWER, self._viewer_words(lock))
-            other_daemon = self._served_by_another()
+            lock = daemon_lock.try_acquire(self._home, self._environ, self._process_kind)
+            if isinstance(lock, daemon_lock.DaemonLockUnavailable):
+                prefix = "" if self._process_kind == "daemon" else "this dashboard is read-only: "
+                return EngineRoleDecided(EngineRole.READ_ONLY, f"{prefix}{lock.reason}")
+            if isinstance(lock, daemon_lock.DaemonLockHolder):
+                return EngineRoleDecided(EngineRole.VIEWER, self._describe_lock_holder(lock))
+            other_daemon = self._check_for_other_daemon()
             if other_daemon:
                 daemon_lock.release(self._home, lock)
-                return StanceIs(Stance.VIEWER, other_daemon)
+                return EngineRoleDecided(EngineRole.VIEWER, other_daemon)
             try:
-                machine_name.keep(self._home.disk, self._environ, self._home.procs)
-            except stored_format.Newer as error:
+                machine_name.store_name(self._home.disk, self._environ, self._home.procs)
+            except stored_format.NewerFormatError as error:
                 daemon_lock.release(self._home, lock)
-                return StanceIs(Stance.READ_ONLY, f"{paths.state_root(self._environ)} is left alone: {error.strerror}")
+                return EngineRoleDecided(
+                    EngineRole.READ_ONLY, f"{paths.state_root(self._environ)} is left alone: {error.strerror}"
+                )
             except (OSError, UnicodeError):
                 pass  # a full disk must not keep the engine from starting; the next start tries again
             self._held = lock
-        return StanceIs(Stance.HOST)
+        return EngineRoleDecided(EngineRole.HOST)
 
-    def _served_by_another(self) -> str:
+    def _check_for_other_daemon(self) -> str:
         """Describe a daemon that serves the socket without holding the lock; empty if there is none.
 
         That is another program's daemon, or one with another state root. It was there first and has its own rows, so
         this engine does not host beside it.
         """
         try:
-            state = listener.look(self._home, self.path)
-        except Refused:
+            state = listener.probe_socket(self._home, self.path)
+        except RefusedError:
             return ""  # the socket service reports the error
-        if state is not listener.Found.LIVE:
-            self._foreign = ""
+        if state is not listener.ControlSocketState.LIVE:
+            self._other_daemon = ""
             return ""
-        self._foreign = self._foreign or _who_serves(self._home, self._environ, self.path)
-        return f"{self._foreign}{self._then}"
+        self._other_daemon = self._other_daemon or _describe_other_daemon(self._home, self._environ, self.path)
+        return f"{self._other_daemon}{self._advice}"
 
-    def still_hosts(self) -> bool:
+    def is_still_held(self) -> bool:
         """Return whether the lock is held and still excludes others, which it does not once its file is deleted."""
-        return self._held is not None and daemon_lock.still_counts(self._home, self._environ, self._held)
+        return self._held is not None and daemon_lock.is_still_valid(self._home, self._environ, self._held)
 
     def release(self) -> None:
         """Release the daemon lock, so that another dashboard can host."""
@@ -131,29 +133,29 @@ class Hosting:
             daemon_lock.release(self._home, self._held)
             self._held = None
 
-    def _viewer_words(self, holder: daemon_lock.HeldBy) -> str:
-        if not holder.pid and (other_daemon := self._served_by_another()):
+    def _describe_lock_holder(self, holder: daemon_lock.DaemonLockHolder) -> str:
+        if not holder.pid and (other_daemon := self._check_for_other_daemon()):
             return other_daemon  # another program's daemon holds the lock
-        what = "daemon" if holder.what == "daemon" else "dashboard"
+        what = "daemon" if holder.process_kind == "daemon" else "dashboard"
         who = f"the {what} of pid {holder.pid}" if holder.pid else "another dashboard"
         what = "hosts" if holder.home in {"", self._home.path} else f"hosts {holder.home}"
-        rejection = f" and serves no window here: {self.unserved}" if self.unserved else ""
-        return f"{who} {what}{rejection}{self._then}"
+        rejection = f" and serves no window here: {self.rejection_reason}" if self.rejection_reason else ""
+        return f"{who} {what}{rejection}{self._advice}"
 
 
-def label(environ: Mapping[str, str]) -> str:
+def get_daemon_label(environ: Mapping[str, str]) -> str:
     """Return the daemon label that this environment selects (docs/reference/socket.md)."""
     return environ.get("SOT_BACKEND_LABEL") or endpoints.DEFAULT_LABEL
 
 
-def _who_serves(home: Home, environ: Mapping[str, str], path: str) -> str:
+def _describe_other_daemon(home: CommHome, environ: Mapping[str, str], path: str) -> str:
     """Ask the daemon at a socket who it is and describe it, with advice if it serves another comm home."""
     try:
-        caller = wire.Caller(names.declared_host(environ, home.procs), "", "cli")
+        caller = wire.ClientIdentity(names.declared_host(environ, home.procs), "", "cli")
     except SotError:
         return f"another daemon serves {path}"
-    answer = wire.ask(home.clock, f"unix:{path}", caller, "version.query", {}, ASK_SECS)
-    about = answer.payload.get("daemon") if isinstance(answer, wire.Answer) else None
+    answer = wire.send_request(home.clock, f"unix:{path}", caller, "version.query", {}, QUERY_SECS)
+    about = answer.payload.get("daemon") if isinstance(answer, wire.DaemonResponse) else None
     if not isinstance(about, dict):
         return f"another daemon serves {path}"
     message = f"another daemon ({about.get('program') or 'sotd'} {about.get('app_version')}) serves {path}"
@@ -162,4 +164,4 @@ def _who_serves(home: Home, environ: Mapping[str, str], path: str) -> str:
         message += (
             f" for the message folder {other_home} (give this one an XDG_STATE_HOME and an XDG_RUNTIME_DIR of its own)"
         )
-    return visible(message)
+    return sanitize(message)

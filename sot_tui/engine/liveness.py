@@ -10,30 +10,30 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import registry
-from sot_tui.comm.registry_lock import Wait
+from sot_tui.comm.registry_lock import RegistryTimeout
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.base.clock import Clock
-    from sot_tui.comm.home import Home
-    from sot_tui.comm.registry_text import Registry
+    from sot_tui.comm.home import CommHome
+    from sot_tui.comm.registry_json import Registry
     from sot_tui.fleet.values import Fleet
 
 TICK_SECS = 2.0
 """How often to check which rows are running (docs/reference/socket.md)."""
 PASS_SECS = 60.0
 """How often `last_seen` is updated while the set of handles stays the same (LIV-04)."""
-FAILED = (
+UPDATE_FAILED_WARNING = (
     "row liveness stamp failed: the comm registry could not be locked, read or written; once a row's last stamp is ten "
     "minutes old, sends to it fail as no live session"
 )
 """The warning, worded exactly as other daemons log it (LIV-06)."""
 
 
-class Passes:
+class LastSeenSchedule:
     """Decides when to update `last_seen`: when the set of handles changes, or after a minute.
 
     Both clocks are checked, because the monotonic one stops while the machine sleeps, and ages use the wall clock.
@@ -42,41 +42,41 @@ class Passes:
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._handles: tuple[str, ...] = ()
-        self._at = self._stamped = float("-inf")
+        self._last_monotonic = self._last_wall_time = float("-inf")
 
     def is_due(self, handles: tuple[str, ...]) -> bool:
         """Return whether `last_seen` should be updated now for these handles."""
         if not handles and not self._handles:
             return False
-        elapsed = max(self._clock.monotonic() - self._at, abs(self._clock.now() - self._stamped))
+        elapsed = max(self._clock.monotonic() - self._last_monotonic, abs(self._clock.now() - self._last_wall_time))
         return handles != self._handles or elapsed >= PASS_SECS
 
-    def done(self, handles: tuple[str, ...]) -> None:
+    def record_pass(self, handles: tuple[str, ...]) -> None:
         """Record an update pass. A failed pass counts too, and is retried when the next one is due."""
-        self._handles, self._at, self._stamped = handles, self._clock.monotonic(), self._clock.now()
+        self._handles, self._last_monotonic, self._last_wall_time = handles, self._clock.monotonic(), self._clock.now()
 
 
-def askers(fleet: Fleet) -> list[str]:
+def find_sessions_awaiting_answer(fleet: Fleet) -> list[str]:
     """Return the handles of running sessions outside rows that are waiting for the user to answer a question."""
-    return sorted({question.session for question in fleet.mail_of(fleet.operator).questions} & fleet.sessions.keys())
+    return sorted({question.session for question in fleet.get_mail(fleet.operator).questions} & fleet.sessions.keys())
 
 
-def stamp_rows(home: Home, handles: Sequence[str], host: str) -> str:
+def update_last_seen(home: CommHome, handles: Sequence[str], host: str) -> str:
     """Update `last_seen` for those of the handles that belong to this machine. Return a warning, or "" on success."""
 
     def change(contents: Registry) -> bool:
-        now = stamp(home.clock.now())
+        now = format_timestamp(home.clock.now())
         changed = False
         for handle in handles:
             entry = contents.entry(handle)
-            if entry is not None and registry.is_of_host(entry, host):
+            if entry is not None and registry.belongs_to_host(entry, host):
                 contents.agents[handle] = {**entry, "last_seen": now}
                 changed = True
         return changed
 
     if not handles:
         return ""
-    result = registry.replace(home, change, Wait.TOUCH)
-    if not isinstance(result, registry.NotWritten):
+    result = registry.update(home, change, RegistryTimeout.TOUCH)
+    if not isinstance(result, registry.RegistryWriteFailed):
         return ""
-    return f"{FAILED} (handles: {', '.join(handles)}). {result.sentence}"
+    return f"{UPDATE_FAILED_WARNING} (handles: {', '.join(handles)}). {result.message}"

@@ -9,65 +9,72 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.comm import names, registry
-from sot_tui.engine.client import Outcome
+from sot_tui.engine.client import CommandOutcome
 from sot_tui.session import identity, joining, operators
-from sot_tui.session.identity import Pin
+from sot_tui.session.identity import PinnedIdentity
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
-    from sot_tui.session.identity import Context
+    from sot_tui.comm.home import CommHome
+    from sot_tui.session.identity import SessionIdentity
 
 
-class Operator(NamedTuple):
+class OperatorIdentity(NamedTuple):
     """The user's handle, and the self file and project that it is pinned to."""
 
     handle: str
-    pin: Pin
+    pin: PinnedIdentity
 
 
-def operator_of(home: Home, environ: Mapping[str, str], configured_handle: str) -> Operator:
+def get_operator(home: CommHome, environ: Mapping[str, str], configured_handle: str) -> OperatorIdentity:
     """Return this machine's operator, with the handle from the settings or else `operator-<host>`.
 
     Raises Refused if the configured name is not a valid handle.
     """
     host = names.declared_host(environ, home.procs)
-    host_part = names.host_piece(host)
-    return Operator(
+    host_part = names.host_suffix(host)
+    return OperatorIdentity(
         names.operator_handle(host, configured_handle),
         # Use the real path, so that the same folder reached through a symlink is the same project.
-        Pin(f"{home.selves}/{operators.PREFIX}{host_part}.txt", identity.make_project(home.disk.real_path(home.path))),
+        PinnedIdentity(
+            f"{home.self_folder}/{operators.PREFIX}{host_part}.txt",
+            identity.make_project(home.disk.real_path(home.path)),
+        ),
     )
 
 
-def join(home: Home, environ: Mapping[str, str], operator: Operator) -> str:
+def join_as_operator(home: CommHome, environ: Mapping[str, str], operator: OperatorIdentity) -> str:
     """Join as the operator and return the handle. Raises Refused with the join's error message."""
     # The self file belongs to sot-tui and is inside the comm home. If it names another root, the comm home has moved,
     # so it is overwritten.
-    request = joining.Wish(name=operator.handle, repin=True)
+    request = joining.JoinRequest(name=operator.handle, repin=True)
     outcome = joining.join(home, environ, home.path, request, operator.pin)
-    if isinstance(outcome, joining.NotJoined):
-        raise Refused(outcome.notes[-1] if outcome.notes else f"@{operator.handle} could not join")
+    if isinstance(outcome, joining.JoinFailure):
+        raise RefusedError(outcome.notes[-1] if outcome.notes else f"@{operator.handle} could not join")
     return outcome.handle
 
 
-def remove_stale(home: Home, environ: Mapping[str, str], operator: Operator, handle: str) -> Outcome:
+def remove_stale_handle(
+    home: CommHome, environ: Mapping[str, str], operator: OperatorIdentity, handle: str
+) -> CommandOutcome:
     """Remove the registry entry of a handle that is not live, as the `leave` verb does for an orphan."""
-    caller = verified(home, environ, operator)
+    caller = verify_operator(home, environ, operator)
     if caller.refusal:
-        return Outcome(good=False, sentence=caller.refusal)
+        return CommandOutcome(good=False, sentence=caller.refusal)
     if handle == operator.handle:
-        return Outcome(good=False, sentence="this is you; nothing was removed")
+        return CommandOutcome(good=False, sentence="this is you; nothing was removed")
     contents = registry.read(home)
-    if not isinstance(contents, registry.Unread) and registry.is_live(contents.entry(handle), home.clock.now()):
-        return Outcome(good=False, sentence=f"@{handle} is live again; nothing was removed")
-    outcome = joining.remove(home, caller, handle, environ)
-    return Outcome(good=isinstance(outcome, joining.Left), sentence=outcome.sentence)
+    if not isinstance(contents, registry.RegistryReadFailed) and registry.is_live(
+        contents.entry(handle), home.clock.now()
+    ):
+        return CommandOutcome(good=False, sentence=f"@{handle} is live again; nothing was removed")
+    outcome = joining.remove_entry(home, caller, handle, environ)
+    return CommandOutcome(good=isinstance(outcome, joining.LeaveSuccess), sentence=outcome.message)
 
 
-def verified(home: Home, environ: Mapping[str, str], operator: Operator) -> Context:
+def verify_operator(home: CommHome, environ: Mapping[str, str], operator: OperatorIdentity) -> SessionIdentity:
     """Resolve the operator's identity again, because a message may only be sent under a verified handle."""
-    return identity.who_am_i(home, environ, home.path, operator.pin)
+    return identity.resolve_identity(home, environ, home.path, operator.pin)

@@ -15,15 +15,15 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.base import jsonline, paths
-from sot_tui.base.errors import Refused, Unreadable
-from sot_tui.base.json_file import Damaged, JsonFile
+from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.json_file import DamagedFileError, JsonFile
 from sot_tui.comm import cursor, inbox, inbox_pages, questions
-from sot_tui.engine.duties import until
-from sot_tui.engine.executors import Executor
+from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.rows import launch
-from sot_tui.fleet import untold_changes
-from sot_tui.fleet.own_marks import MarksFile
-from sot_tui.fleet.values import MailCount
+from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.fleet import state_changes
+from sot_tui.fleet.user_marks import MarksFile
+from sot_tui.fleet.values import MailCountStatus
 from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import (
     decision_log,
@@ -37,17 +37,17 @@ from sot_tui.notify import (
     settings,
     unhooked_needs,
 )
-from sot_tui.notify.decide import BLOCKED, Notice
+from sot_tui.notify.decide import BLOCKED, PushNotification
 from sot_tui.notify.phone import switch
-from sot_tui.notify.phone.budget import Budget
+from sot_tui.notify.phone.budget import PushRateLimiter
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.fleet.values import Fleet
-    from sot_tui.notify.engine_pushes import Book, Found
-    from sot_tui.notify.server import Listening
+    from sot_tui.notify.engine_pushes import PushLedger, ScannedInboxLine
+    from sot_tui.notify.server import NotifySocket
 
 DRAIN_SECS = 6.0
 """How long shutdown waits for accepted pushes.
@@ -56,21 +56,21 @@ One attempt takes up to 5 s, and the next engine waits 10 s for the whole shutdo
 """
 TAKE_OVER_SECS = 1.0
 """How often to retry binding the hooks' socket while a `notifyd` has it."""
-STANDS_SECS = 5.0
+SOCKET_CHECK_SECS = 5.0
 """How often to check that the socket file has not been replaced."""
 TICK_SECS = 5.0
 """The interval between rounds when nothing changes, needed because a held lock ages without any event."""
-MOST_LINES = 2000
+MAX_INBOX_LINES = 2000
 """The most lines of the user's inbox that one scan reads."""
-BOOK = "pushes.json"
+RECORD_FILE = "pushes.json"
 """The file in `tui/` that records which pushes were sent, keyed by the real path of the comm home."""
-BOOK_BYTES = 1 << 22
+RECORD_BYTES = 1 << 22
 
-_TOLD = ("notify handler failed", "notify frame rejected", "notify ack failed", "decision log append failed")
+_LOGGED_ERRORS = ("notify handler failed", "notify frame rejected", "notify ack failed", "decision log append failed")
 """The hook server's messages that go to the engine's event log; the others belong to the decision log."""
 
 
-class Pusher:
+class PushService:
     """Sends the hosting engine's push notifications. It exists only if a sender is configured.
 
     Its services are `serve_hooks` and `push_engine_events`. The result of each push goes to the decision log, which
@@ -79,85 +79,93 @@ class Pusher:
 
     def __init__(  # noqa: PLR0913  (dependencies, and overrides for tests)
         self,
-        home: Home,
+        home: CommHome,
         environ: Mapping[str, str],
-        target: settings.Target,
+        target: settings.PushTarget,
         *,
         what: str,
         fleet: Callable[[], Fleet],
-        told: Callable[[str, bool], None],
-        stands: Callable[[str], None],
+        log_push: Callable[[str, bool], None],
+        log_status: Callable[[str], None],
         tick_s: float = TICK_SECS,
         wedged_s: float = engine_pushes.WEDGED_SECS,
     ) -> None:
         """`what` is `dashboard` or `daemon`. `log_push` logs a line about a push, and `log_status` about the engine."""
         self._home, self._environ, self._what = home, environ, what
-        self._fleet, self._told, self._stands = fleet, told, stands
+        self._fleet, self._log_push, self._log_status = fleet, log_push, log_status
         self._tick_s, self._wedged_s = tick_s, wedged_s
-        self.host, self._base = settings.host(home), settings.state_base(environ)
+        self.host, self._base = settings.short_host_name(home), settings.notify_state_dir(environ)
         self._path = settings.socket_path(environ)
-        self._gate = quiet_queue.gate_of(home, environ, self._base)
-        self.sender = sender.Sender.sharing(home, self._base, target, self.host)
-        self.budget = Budget(home, self._base, self.sender)
-        self._send = partial(self._gate.send, self._post)
-        self.switch: switch.Switch | None = None
+        self._gate = quiet_queue.open_held_push_queue(home, environ, self._base)
+        self.sender = sender.PushSender.with_shared_rate_limit(home, self._base, target, self.host)
+        self.budget = PushRateLimiter(home, self._base, self.sender)
+        self._send = partial(self._gate.send, self._send_notification)
+        self.switch: switch.PhoneAnswerSettings | None = None
         self.switched = asyncio.Event()
         """Set when answering from the phone was switched on or off."""
         self.buttons_fail = False
         """While the service that receives answers is failing, needs are pushed without buttons."""
         self._paused_until, self._started = 0.0, home.clock.now()
-        self._listens, self._works, self._disk = Executor("notify"), Executor("push"), Executor("notify-disk")
-        self._book: Book | None = None
+        self._server_thread, self._push_thread, self._disk = (
+            SingleThreadExecutor("notify"),
+            SingleThreadExecutor("push"),
+            SingleThreadExecutor("notify-disk"),
+        )
+        self._record: PushLedger | None = None
         self._seen: object = None
         self._release_at = 0.0
-        self._refused = 0
-        self._over = False
-        self._standing = ""
+        self._digest_failures = 0
+        self._stopped = False
+        self._last_status = ""
 
     async def close(self, within: float) -> None:
         """Stop the worker threads, waiting up to `within` seconds for their work."""
-        await asyncio.gather(*(executor.close(within) for executor in (self._listens, self._works, self._disk)))
+        await asyncio.gather(
+            *(executor.close(within) for executor in (self._server_thread, self._push_thread, self._disk))
+        )
 
     # -- the hooks' socket -------------------------------------------------------------------------------------------
 
-    async def serve(self, mark_healthy: Callable[[], None]) -> None:
+    async def serve_hooks(self, mark_healthy: Callable[[], None]) -> None:
         """Accept push requests from hooks, unless a `notifyd` already does."""
-        listening = await self._listening(mark_healthy)
+        listening = await self._bind_hook_socket(mark_healthy)
         loop = asyncio.get_running_loop()
 
         def log(line: str) -> None:
-            if any(word in line for word in _TOLD):
+            if any(word in line for word in _LOGGED_ERRORS):
                 with suppress(RuntimeError):  # the loop is closed, so nobody would read the line
-                    loop.call_soon_threadsafe(self._told, line, False)
+                    loop.call_soon_threadsafe(self._log_push, line, False)
 
         def discard(_line: str) -> None:
             """Discard a line that only a dry run would print."""
 
-        served = delivery.served(self._home, self._environ, self._base, self.host, self._send, say=discard, warn=log)
+        served = delivery.create_server_delivery(
+            self._home, self._environ, self._base, self.host, self._send, say=discard, warn=log
+        )
         channel = served.channel._replace(has_buttons=self._has_buttons)
-        serving = server.Server(channel, log, cancel=served.cancel, drain_secs=DRAIN_SECS)
-        work = asyncio.ensure_future(self._listens.run(partial(serving.serve, listening.listener)))
+        serving = server.NotifyServer(channel, log, cancel=served.cancel, drain_secs=DRAIN_SECS)
+        work = asyncio.ensure_future(self._server_thread.run(partial(serving.serve, listening.listener)))
         try:
-            self._stand(f"the hooks' pushes are taken at {self._path}")
-            error = await self._until_over(work, listening, mark_healthy)
+            self._log_status_once(f"the hooks' pushes are taken at {self._path}")
+            error = await self._wait_until_server_stops(work, listening, mark_healthy)
         finally:
             serving.stop()
             await asyncio.wait({work}, timeout=DRAIN_SECS + 1)
             await self._disk.run(partial(server.close, self._home, listening))
-        raise Unreadable(error or f"the socket {self._path} was taken away")
+        raise UnreadableError(error or f"the socket {self._path} was taken away")
 
-    async def _until_over(
-        self, work: asyncio.Future[str], listening: Listening, mark_healthy: Callable[[], None]
+    async def _wait_until_server_stops(
+        self, work: asyncio.Future[str], listening: NotifySocket, mark_healthy: Callable[[], None]
     ) -> str:
         """Wait until the hook server stops or its socket file is gone. Return the server's error, if any."""
         while not work.done():
-            if not await self._disk.run(partial(server.stands, self._home, listening)):
+            if not await self._disk.run(partial(server.is_socket_intact, self._home, listening)):
                 return ""
             mark_healthy()
-            await asyncio.wait({work}, timeout=STANDS_SECS)
+            await asyncio.wait({work}, timeout=SOCKET_CHECK_SECS)
         return work.result()
 
-    async def _listening(self, mark_healthy: Callable[[], None]) -> Listening:
+    async def _bind_hook_socket(self, mark_healthy: Callable[[], None]) -> NotifySocket:
         """Bind the hooks' socket, waiting while another daemon has it. That daemon is logged once."""
         while True:
             # Pass no environment: a socket inherited from the service manager is for the control socket.
@@ -169,33 +177,33 @@ class Pusher:
                 with suppress(server.CannotListen):  # the engine stopped during the bind, so close the socket here
                     await self._disk.run(partial(server.close, self._home, await binding))
                 raise
-            except server.Taken as taken:
-                self._stand(f"{taken.sentence}: this engine serves no hooks until it ends ({self._path})")
+            except server.NotifySocketInUse as taken:
+                self._log_status_once(f"{taken.message}: this engine serves no hooks until it ends ({self._path})")
             mark_healthy()
             await asyncio.sleep(TAKE_OVER_SECS)
 
-    def _stand(self, message: str) -> None:
-        if message != self._standing:
-            self._standing = message
-            self._stands(message)
+    def _log_status_once(self, message: str) -> None:
+        if message != self._last_status:
+            self._last_status = message
+            self._log_status(message)
 
     # -- answers from the phone ----------------------------------------------------------------------------------------
 
     @property
-    def _with_buttons(self) -> bool:
+    def _buttons_enabled(self) -> bool:
         return bool(self.switch) and not self.buttons_fail
 
-    def _has_buttons(self, event: events.Event) -> bool:
-        return self._with_buttons and event.session_id in unhooked_needs.waiting_sessions(self._fleet())
+    def _has_buttons(self, event: events.NotifyEvent) -> bool:
+        return self._buttons_enabled and event.session_id in unhooked_needs.sessions_with_buttons(self._fleet())
 
-    def _post(self, notice: Notice) -> decision_log.Sent:
-        return self.budget.post(notice) if self._with_buttons else self.sender.send(notice)
+    def _send_notification(self, notice: PushNotification) -> decision_log.SendResult:
+        return self.budget.send_or_queue(notice) if self._buttons_enabled else self.sender.send(notice)
 
     def is_quiet_for_needs(self) -> bool:
         """Return whether quiet hours currently delay pushes about needs. Reads the settings."""
-        return self._gate.holds(BLOCKED)
+        return self._gate.should_hold(BLOCKED)
 
-    async def send_now(self, about: str, notice: Notice, actions: str, sequence: str = "") -> bool:
+    async def send_now(self, about: str, notice: PushNotification, actions: str, sequence: str = "") -> bool:
         """Send a push that the budget has already allowed.
 
         Its buttons and body, which may hold a command, are not logged.
@@ -204,193 +212,199 @@ class Pusher:
 
         def send() -> bool:
             is_on = expected_switch == switch.read(self._home, self._environ, self.sender.target)
-            sent = self.sender.send(notice, actions, sequence) if is_on else decision_log.Sent(delivered=False)
-            decision_log.append_own(self._home, self._base, about, notice._replace(body=""), sent)
+            sent = self.sender.send(notice, actions, sequence) if is_on else decision_log.SendResult(delivered=False)
+            decision_log.append_engine_push(self._home, self._base, about, notice._replace(body=""), sent)
             return sent.delivered
 
-        return await self._works.run(send)
+        return await self._push_thread.run(send)
 
-    async def remove(self, sequence: str) -> bool:
+    async def remove_notification(self, sequence: str) -> bool:
         """Remove a notification from the phone, if the budget allows. Return False if this should be retried."""
-        return await self._works.run(lambda: self.budget.spend(need=False) and self.sender.remove(sequence))
+        return await self._push_thread.run(lambda: self.budget.try_acquire(need=False) and self.sender.remove(sequence))
 
     # -- engine events, and the end of quiet hours ---------------------------------------------------------------------
 
-    async def push(self, changed: asyncio.Event, mark_healthy: Callable[[], None]) -> None:
+    async def push_engine_events(self, changed: asyncio.Event, mark_healthy: Callable[[], None]) -> None:
         """Push new fleet events, and the digest after quiet hours. Runs when `changed` is set, and on every tick."""
         while True:
             changed.clear()
-            if (current_switch := await self._works.run(self._follow_topic)) != self.switch:
+            if (current_switch := await self._push_thread.run(self._reload_topic)) != self.switch:
                 self.switch = current_switch
                 self.switched.set()
-            for message in await self._works.run(self._open):
-                self._told(message, False)
-            await self._works.run(partial(self._take_in, self._fleet()))
-            while (warning := await self._under_way(self._push_one)) is not None:
+            for message in await self._push_thread.run(self._load_record):
+                self._log_push(message, False)
+            await self._push_thread.run(partial(self._queue_new_pushes, self._fleet()))
+            while (warning := await self._run_shielded(self._send_next_push)) is not None:
                 if warning:
-                    self._told(warning, False)
+                    self._log_push(warning, False)
             if self._home.clock.monotonic() >= self._release_at:
                 self._release_at = self._home.clock.monotonic() + quiet_queue.RELEASE_SECS
-                await self._under_way(self._release)
-            pause, now = await self._works.run(self.sender.pause), self._home.clock.now()
+                await self._run_shielded(self._send_quiet_hours_digest)
+            pause, now = await self._push_thread.run(self.sender.current_pause), self._home.clock.now()
             if pause.refusals and pause.until != self._paused_until:
                 self._paused_until = pause.until
-                self._told(pause.sentence(now), False)
+                self._log_push(pause.format_warning(now), False)
             mark_healthy()
-            await until(changed, self._tick_s)
+            await wait_for_event(changed, self._tick_s)
 
-    def _follow_topic(self) -> switch.Switch | None:
+    def _reload_topic(self) -> switch.PhoneAnswerSettings | None:
         """Switch to a topic that was changed in a dashboard. Return its settings for phone answers, if they are on."""
-        saved_topic = settings.kept_topic(self._home, self._environ)
-        if saved_topic and (target := running_senders.engines_target(self._home, self._environ, self._what)):
-            self.sender.turn_to(self._home, self._base, target)
+        saved_topic = settings.read_saved_topic(self._home, self._environ)
+        if saved_topic and (target := running_senders.resolve_engine_target(self._home, self._environ, self._what)):
+            self.sender.switch_target(self._home, self._base, target)
         return switch.read(self._home, self._environ, self.sender.target)
 
-    async def _under_way(self, work: Callable[[], str | None]) -> str | None:
+    async def _run_shielded(self, work: Callable[[], str | None]) -> str | None:
         """Run a send in the worker thread. At shutdown, a push in progress still gets its first attempt."""
-        sending = asyncio.ensure_future(self._works.run(work))
+        sending = asyncio.ensure_future(self._push_thread.run(work))
         try:
             return await asyncio.shield(sending)
         except asyncio.CancelledError:
             await asyncio.wait({sending}, timeout=DRAIN_SECS)
             if sending.done():
                 sending.exception()  # retrieve it, so that asyncio does not warn
-            self._over = True  # the push record now belongs to the next engine
+            self._stopped = True  # the push record now belongs to the next engine
             raise
 
-    def _open(self) -> list[str]:
+    def _load_record(self) -> list[str]:
         """Load the push record on the first call. Return warnings to log about interrupted pushes."""
-        if self._book is not None:
+        if self._record is not None:
             return []
-        stored = self._whole().get(self._key())
+        stored = self._read_record_file().get(self._get_home_key())
         try:
-            self._book, lost = engine_pushes.cut_short(
-                engine_pushes.decode(stored) if stored is not None else engine_pushes.Book()
+            self._record, lost = engine_pushes.drop_interrupted_pushes(
+                engine_pushes.decode_ledger(stored) if stored is not None else engine_pushes.PushLedger()
             )
-        except jsonline.NotStrict as error:
-            raise Unreadable(f"{self._book_path()} cannot be used ({error.sentence}); move it aside") from error
+        except jsonline.StrictJsonError as error:
+            raise UnreadableError(
+                f"{self._get_record_path()} cannot be used ({error.message}); move it aside"
+            ) from error
         return [f"{lost} of our own pushes were under way when the engine ended; none is sent twice"] if lost else []
 
-    def _take_in(self, fleet: Fleet) -> None:
+    def _queue_new_pushes(self, fleet: Fleet) -> None:
         """Add pushes for new fleet events to the push record, which is saved before any of them is sent."""
-        record, now = self._opened(), self._home.clock.now()
-        handle, mail = fleet.operator, fleet.mail_of(fleet.operator)
-        counted = bool(handle) and mail.trust is MailCount.COUNTED
+        record, now = self._require_record(), self._home.clock.now()
+        handle, mail = fleet.operator, fleet.get_mail(fleet.operator)
+        counted = bool(handle) and mail.trust is MailCountStatus.COUNTED
         if counted and (handle, mail) != self._seen:
-            new, marks = self._new_lines(record, handle, mail.total)
-            new = [line for line in new if not (self._with_buttons and questions.question_in(line.line, handle))]
-            record = engine_pushes.with_mail(record, handle, new, marks, self.host, now)
-        record = engine_pushes.with_lock(record, fleet.lock, self.host, now, self._wedged_s)
+            new, marks = self._find_new_inbox_lines(record, handle, mail.total)
+            new = [line for line in new if not (self._buttons_enabled and questions.parse_question(line.line, handle))]
+            record = engine_pushes.queue_mail_pushes(record, handle, new, marks, self.host, now)
+        record = engine_pushes.queue_stuck_lock_push(record, fleet.lock, self.host, now, self._wedged_s)
         read_marks = cache(MarksFile(self._home, self._environ).read)
-        needs = unhooked_needs.pushes(
+        needs = unhooked_needs.build_need_pushes(
             fleet,
             self.host,
             now,
-            cache(self._hooks_push),
-            dialogs=not self._with_buttons,
+            cache(self._is_pushed_by_hooks),
+            dialogs=not self._buttons_enabled,
             read_marks=read_marks,
             started=self._started,
         )
-        dialogs = list(unhooked_needs.server_dialogs(fleet, now))
-        record = engine_pushes.with_dialogs(record, dialogs, has_buttons=self._with_buttons)
-        record = engine_pushes.with_needs(record, needs, unhooked_needs.over(fleet))
-        record = engine_pushes.with_dialogs(
-            record, dialogs, has_buttons=self._with_buttons
+        dialogs = list(unhooked_needs.server_dialog_keys(fleet, now))
+        record = engine_pushes.record_pushed_dialogs(record, dialogs, has_buttons=self._buttons_enabled)
+        record = engine_pushes.queue_need_pushes(record, needs, unhooked_needs.closed_dialog_keys(fleet))
+        record = engine_pushes.record_pushed_dialogs(
+            record, dialogs, has_buttons=self._buttons_enabled
         )  # again, for the needs just added
-        for key, _, title, body in untold_changes.limits(fleet, now, record.needs):
-            push = engine_pushes.Push(key, engine_pushes.NEED, f"{title} · {self.host}", body, now)
-            record = engine_pushes.with_needs(record, [push], set())
-        if record != self._book:
-            self._keep(record)
+        for key, _, title, body in state_changes.find_new_limits(fleet, now, record.needs):
+            push = engine_pushes.QueuedPush(key, engine_pushes.NEED, f"{title} · {self.host}", body, now)
+            record = engine_pushes.queue_need_pushes(record, [push], set())
+        if record != self._record:
+            self._save_record(record)
         if counted:
             self._seen = (handle, mail)
 
-    def _hooks_push(self, event: str) -> bool:
+    def _is_pushed_by_hooks(self, event: str) -> bool:
         """Return whether Claude Code's hooks send a push for this event, in any account."""
-        for _, folder in launch.accounts(self._environ):
-            with suppress(Refused, Unreadable):  # the agent cannot use such a file either
-                read = hook_settings.read(self._home, f"{folder}/{catalog.DEFAULT.hooks_file}")
-                if hook_entries.pushes_at(read.settings, event):
+        for _, folder in launch.list_accounts(self._environ):
+            with suppress(RefusedError, UnreadableError):  # the agent cannot use such a file either
+                read = hook_settings.read_settings(self._home, f"{folder}/{catalog.DEFAULT.hooks_file}")
+                if hook_entries.has_push_hook(read.settings, event):
                     return True
         return False
 
-    def _new_lines(self, record: Book, handle: str, total: int) -> tuple[list[Found], list[engine_pushes.Mark]]:
+    def _find_new_inbox_lines(
+        self, record: PushLedger, handle: str, total: int
+    ) -> tuple[list[ScannedInboxLine], list[engine_pushes.InboxLineMark]]:
         """Return the inbox lines that no scan has seen, and the marks to remember. `total` counts complete lines."""
         seen = record.mail.get(handle, ())
         first = seen[0].line if seen else 0
         back = total - first + 1 if first <= total else total
-        lines = self._lines(handle, total, back if handle in record.mail else engine_pushes.MARKS)
-        new = engine_pushes.unseen(seen, lines)
+        lines = self._read_inbox_lines(handle, total, back if handle in record.mail else engine_pushes.MAX_MARKS)
+        new = engine_pushes.find_unseen_lines(seen, lines)
         if new is None:  # the inbox was truncated or replaced
-            lines = new = self._lines(handle, total, total)
+            lines = new = self._read_inbox_lines(handle, total, total)
         return new, [line.at for line in lines]
 
-    def _lines(self, handle: str, total: int, newest: int) -> list[Found]:
-        newest = min(newest, MOST_LINES)
+    def _read_inbox_lines(self, handle: str, total: int, newest: int) -> list[ScannedInboxLine]:
+        newest = min(newest, MAX_INBOX_LINES)
         if not total or newest <= 0:
             return []
-        peeked = inbox_pages.peek(self._home, handle, newest, total + 1)
-        if isinstance(peeked, inbox.Failed):
-            raise Unreadable(f"the inbox of @{handle} could not be read: {peeked.why}")
+        peeked = inbox_pages.peek_inbox(self._home, handle, newest, total + 1)
+        if isinstance(peeked, inbox.InboxReadFailed):
+            raise UnreadableError(f"the inbox of @{handle} could not be read: {peeked.why}")
         return [
-            engine_pushes.Found(engine_pushes.Mark(line.number, cursor.line_hash(line.line)), line.line, line.read)
+            engine_pushes.ScannedInboxLine(
+                engine_pushes.InboxLineMark(line.number, cursor.line_hash(line.line)), line.line, line.read
+            )
             for line in peeked.lines
         ]
 
-    def _push_one(self) -> str | None:
+    def _send_next_push(self) -> str | None:
         """Send the next due push. Return None if none is due, else a warning to log, which is "" if all went well."""
-        record = self._opened()
-        push = engine_pushes.due(record, self._home.clock.now())
-        if push is None or self._over:
+        record = self._require_record()
+        push = engine_pushes.next_due_push(record, self._home.clock.now())
+        if push is None or self._stopped:
             return None
-        self._keep(engine_pushes.begun(record, push))
+        self._save_record(engine_pushes.mark_sending(record, push))
         if (sent := self._send(push.notice)).delivered or sent.postponed:
-            after = engine_pushes.settled(self._opened(), push)
+            after = engine_pushes.remove_push(self._require_record(), push)
         else:
-            after = engine_pushes.failed(self._opened(), push, self._home.clock.now())
-        logged = decision_log.append_own(self._home, self._base, push.about, push.notice, sent, push.key)
-        self._book = after  # even if saving fails, so that a sent push is not sent again
-        if not self._over:
-            self._keep(after)
+            after = engine_pushes.schedule_retry(self._require_record(), push, self._home.clock.now())
+        logged = decision_log.append_engine_push(self._home, self._base, push.about, push.notice, sent, push.key)
+        self._record = after  # even if saving fails, so that a sent push is not sent again
+        if not self._stopped:
+            self._save_record(after)
         reason = engine_pushes.REASONS[push.about] + sent.log_suffix
         return "" if logged else f"{reason}: the decision log could not be written"
 
-    def _release(self) -> None:
+    def _send_quiet_hours_digest(self) -> None:
         try:
-            released = self._gate.release(self.host, self.sender.send)
+            released = self._gate.send_digest(self.host, self.sender.send)
             if self.switch and not self._gate.is_quiet():
-                self.budget.release(self.host)
+                self.budget.send_digest(self.host)
         except OSError as error:
-            raise Unreadable(f"{self._gate.path} could not be read: {error.strerror}") from error
+            raise UnreadableError(f"{self._gate.path} could not be read: {error.strerror}") from error
         if released is not None and not released.delivered:
-            self._release_at = self._home.clock.monotonic() + engine_pushes.pause(self._refused)
-        self._refused = self._refused + 1 if released is not None and not released.delivered else 0
+            self._release_at = self._home.clock.monotonic() + engine_pushes.retry_delay(self._digest_failures)
+        self._digest_failures = self._digest_failures + 1 if released is not None and not released.delivered else 0
 
     # -- the push record -----------------------------------------------------------------------------------------------
 
-    def _opened(self) -> Book:
-        if self._book is None:
-            raise Unreadable("the book of pushes is not read yet")
-        return self._book
+    def _require_record(self) -> PushLedger:
+        if self._record is None:
+            raise UnreadableError("the book of pushes is not read yet")
+        return self._record
 
-    def _book_path(self) -> str:
-        return f"{paths.own_state(self._environ)}/{BOOK}"
+    def _get_record_path(self) -> str:
+        return f"{paths.tui_state_folder(self._environ)}/{RECORD_FILE}"
 
-    def _key(self) -> str:
+    def _get_home_key(self) -> str:
         return self._home.disk.real_path(self._home.path)
 
-    def _whole(self) -> dict[str, object]:
-        path = self._book_path()
+    def _read_record_file(self) -> dict[str, object]:
+        path = self._get_record_path()
         try:
-            return JsonFile(self._home.disk, path, BOOK_BYTES).load(dict, {})
-        except Unreadable as error:
-            if isinstance(error.__cause__, Damaged):
-                raise Unreadable(f"{path} cannot be used (it is damaged); move it aside") from error
+            return JsonFile(self._home.disk, path, RECORD_BYTES).load(dict, {})
+        except UnreadableError as error:
+            if isinstance(error.__cause__, DamagedFileError):
+                raise UnreadableError(f"{path} cannot be used (it is damaged); move it aside") from error
             raise
 
-    def _keep(self, record: Book) -> None:
+    def _save_record(self, record: PushLedger) -> None:
         """Save this comm home's part of the push record, and use the new record once it is written."""
-        path, by_home = self._book_path(), self._whole()
-        by_home[self._key()] = engine_pushes.encode(record)
+        path, by_home = self._get_record_path(), self._read_record_file()
+        by_home[self._get_home_key()] = engine_pushes.encode_ledger(record)
         JsonFile(self._home.disk, path).save(by_home)
-        self._book = record
+        self._record = record

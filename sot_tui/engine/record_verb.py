@@ -17,12 +17,12 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from sot_tui.base import options, paths, typed_values
+from sot_tui.base import options, paths, user_input
 from sot_tui.base.disk import FILE_MODE
-from sot_tui.base.errors import Exit, SotError
+from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.comm import names, registry
-from sot_tui.comm.home import home_here
-from sot_tui.comm.registry_text import Registry
+from sot_tui.comm.home import current_home
+from sot_tui.comm.registry_json import Registry
 from sot_tui.engine import screen_verb
 from sot_tui.engine.rows import run_folder
 from sot_tui.session import handle_spelling
@@ -30,8 +30,8 @@ from sot_tui.session import handle_spelling
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from sot_tui.comm.home import Home
-    from sot_tui.wake.replay import Event
+    from sot_tui.comm.home import CommHome
+    from sot_tui.wake.replay import RecordedEvent
 
 USAGE = """\
 Examples:
@@ -48,22 +48,22 @@ Read the file before you share it: it contains everything that was on the screen
 
 _FILLER = "demosample"
 """The text that placeholders are cut from."""
-_SHORTEST = 3
+_MIN_WORD_CHARS = 3
 """The shortest word that is replaced; shorter ones occur inside too many other words."""
 _SECRETS = re.compile(r"[\w.+-]+@[\w-]+\.[\w.-]+|\b(?:sk|ghp|gho|xox[bp])[-_][\w-]{8,}")
 """Patterns that are always replaced: email addresses, and API keys of well-known services."""
 
 
-class NotRecorded(SotError):
+class RecordingFailed(SotError):
     """There is nothing to record, or the output file cannot be written."""
 
 
-class _Cast(NamedTuple):
+class _TerminalRecording(NamedTuple):
     """A terminal recording: its size and its events."""
 
     columns: int
     lines: int
-    events: list[Event]
+    events: list[RecordedEvent]
 
 
 def main(argv: list[str]) -> int:
@@ -72,32 +72,37 @@ def main(argv: list[str]) -> int:
     if "--" in arguments:
         index = arguments.index("--")
         arguments, program = arguments[:index], arguments[index + 1 :]
-    flags, arguments, error = options.read(arguments, USAGE)
+    flags, arguments, error = options.parse_args(arguments, USAGE)
     extra_words = [value for _, value in flags]
     is_row = not program
     if error or len(arguments) != (2 if is_row else 1) or (is_row and arguments[0].endswith(".cast")):
         error = error or "give an agent and a file, or a file and a program"
         sys.stderr.write(f"sot-tui record: {error}\n{USAGE}")
-        return Exit.USAGE
-    home = home_here()
-    file = typed_values.path(arguments[-1], os.environ)
+        return ExitCode.USAGE
+    home = current_home()
+    file = user_input.parse_path(arguments[-1], os.environ)
     if os.path.lexists(file):
-        raise NotRecorded(f"{file} is there already; nothing was recorded")
-    cast = _of_row(home, arguments[0]) if is_row else _of_program(program)
-    write(file, cast.columns, cast.lines, scrubbed(cast.events, [*_own_names(home, os.environ), *extra_words]))
+        raise RecordingFailed(f"{file} is there already; nothing was recorded")
+    cast = _read_row_recording(home, arguments[0]) if is_row else _record_program(program)
+    write_recording(
+        file,
+        cast.columns,
+        cast.lines,
+        scrub_events(cast.events, [*_list_identifying_names(home, os.environ), *extra_words]),
+    )
     sys.stderr.write(f"{file}: {len(cast.events)} events. Read it before you share it.\n")
-    return Exit.OK
+    return ExitCode.OK
 
 
-def scrubbed(events: Iterable[Event], words: Iterable[str]) -> list[Event]:
+def scrub_events(events: Iterable[RecordedEvent], words: Iterable[str]) -> list[RecordedEvent]:
     """Replace each word with a placeholder of the same length, even where a word is split across two events."""
     originals = list(events)
-    longest_first = sorted({word for word in words if len(word) >= _SHORTEST}, key=len, reverse=True)
+    longest_first = sorted({word for word in words if len(word) >= _MIN_WORD_CHARS}, key=len, reverse=True)
     pattern = re.compile("|".join([*map(re.escape, longest_first), _SECRETS.pattern]), re.IGNORECASE)
     scrubbed_data: dict[int, str] = {}
     for kind in ("o", "i"):
         of_kind = [(index, data) for index, (_, event_kind, data) in enumerate(originals) if event_kind == kind]
-        text = pattern.sub(lambda match: _placeholder(match[0]), "".join(data for _, data in of_kind))
+        text = pattern.sub(lambda match: _make_placeholder(match[0]), "".join(data for _, data in of_kind))
         start = 0
         for index, data in of_kind:
             scrubbed_data[index] = text[start : start + len(data)]
@@ -105,7 +110,7 @@ def scrubbed(events: Iterable[Event], words: Iterable[str]) -> list[Event]:
     return [(at, kind, scrubbed_data.get(index, data)) for index, (at, kind, data) in enumerate(originals)]
 
 
-def write(file: str, columns: int, lines: int, events: list[Event]) -> None:
+def write_recording(file: str, columns: int, lines: int, events: list[RecordedEvent]) -> None:
     """Write a recording with an end marker to a new file. Fails if the file exists."""
     end = events[-1][0] if events else 0.0
     header = {"version": 2, "width": columns, "height": lines, "duration": round(end, 3)}
@@ -114,56 +119,58 @@ def write(file: str, columns: int, lines: int, events: list[Event]) -> None:
         with open(file, "x", encoding="utf-8", opener=lambda path, flags: os.open(path, flags, FILE_MODE)) as out:
             out.writelines(json.dumps(line, ensure_ascii=True) + "\n" for line in records)
     except OSError as error:
-        raise NotRecorded(f"{file} could not be written: {error.strerror}") from error
+        raise RecordingFailed(f"{file} could not be written: {error.strerror}") from error
 
 
-def _placeholder(word: str) -> str:
+def _make_placeholder(word: str) -> str:
     return (_FILLER * (len(word) // len(_FILLER) + 1))[: len(word)]
 
 
-def _own_names(home: Home, environ: Mapping[str, str]) -> list[str]:
+def _list_identifying_names(home: CommHome, environ: Mapping[str, str]) -> list[str]:
     """Return the names that could identify the user or the machine."""
     candidates = [environ.get("USER", ""), environ.get("LOGNAME", ""), *paths.home_folder(environ).split("/")]
     with suppress(SotError):
-        candidates += [names.declared_host(environ, home.procs), names.raw_host(environ, home.procs)]
+        candidates += [names.declared_host(environ, home.procs), names.raw_host_name(environ, home.procs)]
     return [word for word in candidates if word and word not in {"home", "Users", "root", "tmp"}]
 
 
-def _of_row(home: Home, handle: str) -> _Cast:
+def _read_row_recording(home: CommHome, handle: str) -> _TerminalRecording:
     """Return the recording that a row's capsule has made of its current run."""
     contents = registry.read(home)
-    handle = handle_spelling.listed(home, contents, handle)
+    handle = handle_spelling.resolve_spelling(home, contents, handle)
     entry = contents.entry(handle) if isinstance(contents, Registry) else None
     row = entry.get("workspace_id") if entry else None
     if not isinstance(row, str) or not names.is_file_safe(row):
-        raise NotRecorded(f"no agent that sot-tui started on this machine is @{handle}; nothing was recorded")
+        raise RecordingFailed(f"no agent that sot-tui started on this machine is @{handle}; nothing was recorded")
     folder = paths.row_folder(os.environ, row)
-    run = run_folder.pointer(home.disk, folder)
+    run = run_folder.read_current_run_id(home.disk, folder)
     if not run:
-        raise NotRecorded(f"@{handle} has never run; nothing was recorded")
-    if not run_folder.is_recorded(home.disk) and not home.disk.exists(run_folder.cast_file(folder, run)):
-        raise NotRecorded(f"recordings are off by {paths.settings_file(os.environ)}; nothing was recorded")
-    columns, lines, events = screen_verb.read(run_folder.cast_file(folder, run))
+        raise RecordingFailed(f"@{handle} has never run; nothing was recorded")
+    if not run_folder.is_recording_enabled(home.disk) and not home.disk.exists(run_folder.cast_file(folder, run)):
+        raise RecordingFailed(f"recordings are off by {paths.settings_file(os.environ)}; nothing was recorded")
+    columns, lines, events = screen_verb.read_recording(run_folder.cast_file(folder, run))
     if events and not any("\x1b[2J" in data or "\x1bc" in data for _, kind, data in events if kind == "o"):
         sys.stderr.write("note: the recording begins in the middle of the run; its first screen may not be whole\n")
     # The current time on the recording's clock is unknown, but the file's mtime tells how long it has been quiet.
     end = events[-1][0] if events else 0.0
-    return _Cast(columns, lines, [*events, (end + _quiet_secs(run_folder.cast_file(folder, run)), "m", "asked")])
+    return _TerminalRecording(
+        columns, lines, [*events, (end + _seconds_since_modified(run_folder.cast_file(folder, run)), "m", "asked")]
+    )
 
 
-def _quiet_secs(path: str) -> float:
+def _seconds_since_modified(path: str) -> float:
     with suppress(OSError):
         return max(0.0, time.time() - os.stat(path).st_mtime)
     return 0.0
 
 
-def _of_program(argv: list[str]) -> _Cast:
+def _record_program(argv: list[str]) -> _TerminalRecording:
     """Run a program in a terminal of the same size as this one, forward keys to it, and record its input and output."""
     import pexpect  # noqa: PLC0415  (only needed here)
 
     columns, lines = os.get_terminal_size(1) if os.isatty(1) else (80, 24)
     started = time.monotonic()
-    events: list[Event] = []
+    events: list[RecordedEvent] = []
     decode = {kind: codecs.getincrementaldecoder("utf-8")("replace").decode for kind in ("o", "i")}
 
     def record(kind: str, data: bytes) -> bytes:
@@ -174,7 +181,7 @@ def _of_program(argv: list[str]) -> _Cast:
         # The type stubs say str, but without an encoding everything is bytes.
         child: Any = pexpect.spawn(argv[0], argv[1:], dimensions=(lines, columns), timeout=None)
     except pexpect.ExceptionPexpect as error:
-        raise NotRecorded(f"{argv[0]} could not be run; nothing was recorded") from error
+        raise RecordingFailed(f"{argv[0]} could not be run; nothing was recorded") from error
     if os.isatty(0):
         child.interact(
             escape_character=None,
@@ -186,4 +193,4 @@ def _of_program(argv: list[str]) -> _Cast:
             while True:
                 record("o", child.read_nonblocking(65536))
     child.close()
-    return _Cast(columns, lines, [*events, (time.monotonic() - started, "m", "ended")])
+    return _TerminalRecording(columns, lines, [*events, (time.monotonic() - started, "m", "ended")])

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import What
-from sot_tui.engine.event_log import Said, describe_origin
+from sot_tui.engine.client import EventTopic
+from sot_tui.engine.event_log import LogMessage, describe_origin
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import Origin
+    from sot_tui.engine.client import CommandOrigin
 
 BURST, REFILL_SECS = 20, 600.0
 """`BURST` refusals are logged in a row, and after that one every `REFILL_SECS`."""
@@ -20,7 +20,7 @@ class RefusalLog:
     def __init__(self) -> None:
         self._tokens, self._updated, self._omitted = float(BURST), 0.0, 0
 
-    def line(self, action: str, origin: Origin, reason: str, now: float) -> Said | None:
+    def build_line(self, action: str, origin: CommandOrigin, reason: str, now: float) -> LogMessage | None:
         """Return the line for a refusal, or None if it is only counted. `now` is monotonic."""
         self._tokens, self._updated = min(BURST, self._tokens + (now - self._updated) / REFILL_SECS), now
         if self._tokens < 1:
@@ -32,4 +32,4 @@ class RefusalLog:
             notes.append("further refusals are only counted for a while")
         self._omitted = 0
         text = "; ".join((f"{describe_origin(origin)}: refused {action}: {reason}", *notes))
-        return Said(What.WIRE, text, good=False)
+        return LogMessage(EventTopic.WIRE, text, good=False)

@@ -1,7 +1,7 @@
 """Reads the registry and its lock into fleet events, and recovers a dead holder's lock on request.
 
 Reading takes no lock and writes nothing. A recovery verifies again that the holder is dead, and then reclaims the lock
-through `registry_lock.clear` (FLD-12).
+through `registry_lock.clear_stale_lock` (FLD-12).
 """
 
 from __future__ import annotations
@@ -9,47 +9,47 @@ from __future__ import annotations
 import stat
 from typing import TYPE_CHECKING
 
-from sot_tui.comm import lock_look, registry as book_of, registry_lock
-from sot_tui.comm.lock_files import LockIs
-from sot_tui.engine.client import ANOTHER_WRITER, Locks, Recovered, Recovery
-from sot_tui.engine.next_fleet import LockLooked, RegistryRead, RegistryUnread
-from sot_tui.fleet import from_registry, look as looks, proc_locks
+from sot_tui.comm import lock_inspection, registry as registry_file, registry_lock
+from sot_tui.comm.lock_files import LockFileState
+from sot_tui.engine.client import ANOTHER_WRITER, AllLockStates, LockRecoveryResult, LockRecoveryStatus
+from sot_tui.engine.fleet_events import LockInspected, RegistryLoaded, RegistryLoadFailed
+from sot_tui.fleet import from_registry, proc_locks, scan as fleet_scan
 from sot_tui.fleet.values import LockCleared
 
 if TYPE_CHECKING:
-    from sot_tui.base.process_proof import Record
-    from sot_tui.comm.home import Home
+    from sot_tui.base.process_proof import ProcessRecord
+    from sot_tui.comm.home import CommHome
 
 
-class Observer:
+class RegistryObserver:
     """Reads the registry and the locks of one comm home."""
 
-    def __init__(self, home: Home) -> None:
+    def __init__(self, home: CommHome) -> None:
         self._home = home
-        self._last_read: tuple[bytes, RegistryRead] | None = None
-        self._named = from_registry.Named()
+        self._last_read: tuple[bytes, RegistryLoaded] | None = None
+        self._named = from_registry.ParsedAgents()
         self._inboxes = proc_locks.InboxLocks()
-        self._dead: Record | None = None
+        self._dead_holder: ProcessRecord | None = None
         self._recovering = ""
 
-    def registry(self) -> RegistryRead | RegistryUnread:
+    def read_registry(self) -> RegistryLoaded | RegistryLoadFailed:
         """Read the registry. Parsing is skipped if the bytes have not changed."""
         now = self._home.clock.now()
-        data = book_of.registry_bytes(self._home)
-        if isinstance(data, book_of.Unread):
-            no_home = self._no_home()
-            return RegistryUnread(data.missing, no_home or data.why, bool(no_home))
+        data = registry_file.read_bytes(self._home)
+        if isinstance(data, registry_file.RegistryReadFailed):
+            no_home = self._check_home_exists()
+            return RegistryLoadFailed(data.missing, no_home or data.why, bool(no_home))
         if self._last_read is not None and self._last_read[0] == data:
-            return RegistryRead(self._last_read[1].agents, self._last_read[1].version, now)
-        contents = book_of.parse(data)
+            return RegistryLoaded(self._last_read[1].agents, self._last_read[1].version, now)
+        contents = registry_file.parse(data)
         if contents is None:
-            return RegistryUnread(missing=False, why="it is not one JSON document with an object .agents")
-        self._named = from_registry.agents_in(contents, self._named)
-        event = RegistryRead(self._named.agents, contents.version, now)
+            return RegistryLoadFailed(missing=False, reason="it is not one JSON document with an object .agents")
+        self._named = from_registry.parse_agents(contents, self._named)
+        event = RegistryLoaded(self._named.agents, contents.version, now)
         self._last_read = (data, event)
         return event
 
-    def _no_home(self) -> str:
+    def _check_home_exists(self) -> str:
         """Return an error message if the comm home is missing or is not a folder; otherwise ""."""
         try:
             mode = self._home.disk.target_stat(self._home.path).st_mode
@@ -59,24 +59,28 @@ class Observer:
             return ""  # the registry's own error explains it
         return "" if stat.S_ISDIR(mode) else f"{self._home.path} is no folder, and has to be moved aside first"
 
-    def locks(self) -> Locks:
+    def inspect_all_locks(self) -> AllLockStates:
         """Inspect the registry lock, its reclaim markers and the inbox locks."""
-        inspection = lock_look.look(self._home)
-        self._inboxes = proc_locks.since(self._inboxes, proc_locks.look(self._home))
-        markers = lock_look.markers(self._home, inspection.record)
-        return Locks(looks.lock_state(self._home, inspection), markers, self._inboxes)
+        inspection = lock_inspection.inspect_lock(self._home)
+        self._inboxes = proc_locks.keep_first_seen_times(self._inboxes, proc_locks.scan_inbox_locks(self._home))
+        markers = lock_inspection.inspect_markers(self._home, inspection.record)
+        return AllLockStates(fleet_scan.to_lock_state(self._home, inspection), markers, self._inboxes)
 
-    def lock(self) -> LockLooked:
-        inspection, cleared = lock_look.look(self._home), None
-        if self._dead and inspection.record != self._dead and (inspection.record or inspection.state is LockIs.FREE):
-            cleared, self._dead = self._cleared(self._dead), None
+    def inspect_registry_lock(self) -> LockInspected:
+        inspection, cleared = lock_inspection.inspect_lock(self._home), None
+        if (
+            self._dead_holder
+            and inspection.record != self._dead_holder
+            and (inspection.record or inspection.state is LockFileState.FREE)
+        ):
+            cleared, self._dead_holder = self._find_who_cleared_lock(self._dead_holder), None
         if inspection.provable:
-            self._dead = inspection.record
-        return LockLooked(looks.lock_state(self._home, inspection), self._home.clock.monotonic(), cleared)
+            self._dead_holder = inspection.record
+        return LockInspected(fleet_scan.to_lock_state(self._home, inspection), self._home.clock.monotonic(), cleared)
 
-    def _cleared(self, dead: Record) -> LockCleared:
+    def _find_who_cleared_lock(self, dead: ProcessRecord) -> LockCleared:
         """Work out who cleared a dead holder's lock, from the last marker in its reclaim chain (RCL-06)."""
-        chain, record = lock_look.markers(self._home, dead).chain, dead.line.rstrip("\n")
+        chain, record = lock_inspection.inspect_markers(self._home, dead).chain, dead.line.rstrip("\n")
         if not chain:
             by = "hand"
         elif (who := chain[-1].by) is None:
@@ -87,22 +91,22 @@ class Observer:
             by = f"another process ({who.name} pid {who.pid})"
         return LockCleared(record, by, self._home.clock.now())
 
-    def recover(self, record: str) -> Recovered:
+    def recover_lock(self, record: str) -> LockRecoveryResult:
         """Clear the lock if it still holds `record` and this machine can still prove that the holder is dead."""
-        inspection = lock_look.look(self._home)
-        if inspection.state is LockIs.FREE:
-            return Recovered(Recovery.ANOTHER, f"{ANOTHER_WRITER}: the registry lock is free")
-        state = looks.lock_state(self._home, inspection)
+        inspection = lock_inspection.inspect_lock(self._home)
+        if inspection.state is LockFileState.FREE:
+            return LockRecoveryResult(LockRecoveryStatus.ANOTHER, f"{ANOTHER_WRITER}: the registry lock is free")
+        state = fleet_scan.to_lock_state(self._home, inspection)
         if state.record != record:
             holder = state.holder or "someone else"
-            return Recovered(Recovery.ANOTHER, f"{ANOTHER_WRITER}: it is held by {holder} now")
+            return LockRecoveryResult(LockRecoveryStatus.ANOTHER, f"{ANOTHER_WRITER}: it is held by {holder} now")
         if not inspection.provable:
-            return Recovered(Recovery.REFUSED, inspection.sentence)
+            return LockRecoveryResult(LockRecoveryStatus.REFUSED, inspection.message)
         self._recovering = record
-        outcome = registry_lock.clear(self._home)
-        if isinstance(outcome, registry_lock.NotCleared):
+        outcome = registry_lock.clear_stale_lock(self._home)
+        if isinstance(outcome, registry_lock.LockNotCleared):
             self._recovering = ""
-            return Recovered(Recovery.REFUSED, outcome.sentence)
-        if isinstance(outcome, registry_lock.Free) or outcome.by_another:
-            return Recovered(Recovery.ANOTHER, f"{ANOTHER_WRITER}: {outcome.sentence}")
-        return Recovered(Recovery.CLEARED, outcome.sentence)
+            return LockRecoveryResult(LockRecoveryStatus.REFUSED, outcome.message)
+        if isinstance(outcome, registry_lock.LockAlreadyFree) or outcome.by_another:
+            return LockRecoveryResult(LockRecoveryStatus.ANOTHER, f"{ANOTHER_WRITER}: {outcome.message}")
+        return LockRecoveryResult(LockRecoveryStatus.CLEARED, outcome.message)

@@ -9,86 +9,90 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.base.text import visible
-from sot_tui.engine.client import FarScreen, Outcome
-from sot_tui.engine.executors import Pool
-from sot_tui.fleet.state import OTHER_BOX
-from sot_tui.fleet.values import Stance
+from sot_tui.base.text import sanitize
+from sot_tui.engine.client import CommandOutcome, RemoteScreen
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.fleet.state import DONE_ON_OTHER_MACHINE
+from sot_tui.fleet.values import EngineRole
 from sot_tui.wire import client as wire, endpoints
-from sot_tui.wire.topology import Unlisted
+from sot_tui.wire.topology import NoRoute
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.fleet.values import Agent, Fleet
 
-ASK_SECS = 5.0
+REQUEST_SECS = 5.0
 """How long another machine has to reply. Opening an ssh connection takes one or two seconds."""
-AT_ONCE = 8
+MAX_CONCURRENT = 8
 """How many machines are queried concurrently, so that a dead one does not delay the others."""
 LINES_LIMIT, LINE_CHARS = 500, 1000
 """The largest remote screen that is shown; a row's panel is far smaller."""
 
 
-class Elsewhere:
+class RemoteRowClient:
     """Sends requests about rows to the daemons on other machines."""
 
-    def __init__(self, home: Home, environ: Mapping[str, str]) -> None:
+    def __init__(self, home: CommHome, environ: Mapping[str, str]) -> None:
         self._home, self._environ = home, environ
-        self._work = Pool("far", AT_ONCE)
+        self._work = GrowingThreadPool("far", MAX_CONCURRENT)
 
     def close(self) -> None:
         """Let the worker threads exit once their current work is done."""
         self._work.close()
 
-    async def look(self, fleet: Fleet, handle: str, *, viewed: bool) -> FarScreen:
+    async def fetch_screen(self, fleet: Fleet, handle: str, *, viewed: bool) -> RemoteScreen:
         """Fetch the screen of a handle's row. `viewed` means that the user opened it, which marks its turn as seen."""
         agent = fleet.agents.get(handle)
         if agent is None:
-            return FarScreen(fault=f"@{handle} is not in the registry any more")
-        answer = await self._asked(fleet, agent, "pty.screen", {})
+            return RemoteScreen(fault=f"@{handle} is not in the registry any more")
+        answer = await self._request_in_thread(fleet, agent, "pty.screen", {})
         if isinstance(answer, str):
-            return FarScreen(fault=answer)
+            return RemoteScreen(fault=answer)
         lines = answer.payload.get("lines")
         if not isinstance(lines, list) or not all(isinstance(line, str) for line in lines):
-            return FarScreen(
-                fault=f"{_box(agent)} sent something other than a screen: {visible(wire.shown(answer.payload))}"
+            return RemoteScreen(
+                fault=f"{_format_host(agent)} sent something other than a screen: {sanitize(wire.format_payload(answer.payload))}"
             )
-        if viewed and agent.done and fleet.stance is Stance.HOST:
-            await self.clear_done(fleet, handle)  # the result shows up in the registry
-        return FarScreen(tuple(line[:LINE_CHARS] for line in lines[:LINES_LIMIT]))
+        if viewed and agent.done and fleet.stance is EngineRole.HOST:
+            await self.mark_turn_seen(fleet, handle)  # the result shows up in the registry
+        return RemoteScreen(tuple(line[:LINE_CHARS] for line in lines[:LINES_LIMIT]))
 
-    async def clear_done(self, fleet: Fleet, handle: str) -> Outcome:
+    async def mark_turn_seen(self, fleet: Fleet, handle: str) -> CommandOutcome:
         """Ask a handle's machine to clear its `done` flag, by reporting that the user has viewed the row."""
         agent = fleet.agents[handle]
-        reply = await self._asked(fleet, agent, "workspace.activate", {"read": True})
+        reply = await self._request_in_thread(fleet, agent, "workspace.activate", {"read": True})
         if not isinstance(reply, str):
             if reply.payload.get("workspace_id"):
-                return Outcome(good=True, sentence=f"Asked {_box(agent)} to mark @{handle} as seen")
-            reply = f"{_box(agent)} runs no such agent"
-        return Outcome(good=False, sentence=f"@{handle}: {OTHER_BOX}; {reply}")
+                return CommandOutcome(good=True, sentence=f"Asked {_format_host(agent)} to mark @{handle} as seen")
+            reply = f"{_format_host(agent)} runs no such agent"
+        return CommandOutcome(good=False, sentence=f"@{handle}: {DONE_ON_OTHER_MACHINE}; {reply}")
 
-    async def _asked(self, fleet: Fleet, agent: Agent, op: str, payload: dict[str, object]) -> wire.Answer | str:
-        return await self._work.run(lambda: _ask(self._home, self._environ, fleet.host, agent, op, payload))
+    async def _request_in_thread(
+        self, fleet: Fleet, agent: Agent, op: str, payload: dict[str, object]
+    ) -> wire.DaemonResponse | str:
+        return await self._work.run(lambda: _send_request(self._home, self._environ, fleet.host, agent, op, payload))
 
 
-def _ask(
-    home: Home, environ: Mapping[str, str], host: str, agent: Agent, op: str, payload: dict[str, object]
-) -> wire.Answer | str:
+def _send_request(
+    home: CommHome, environ: Mapping[str, str], host: str, agent: Agent, op: str, payload: dict[str, object]
+) -> wire.DaemonResponse | str:
     """Send a request about an agent's row to the daemon on its machine. Return the reply, or an error message."""
     if not agent.workspace_id:
-        return f"it was not started from a dashboard, so {_box(agent)} has nothing to show of it"
-    endpoint = endpoints.way_to_box(home, environ, host, agent.host)
-    if isinstance(endpoint, Unlisted):
-        return f"{_box(agent)} cannot be reached: {visible(endpoint.why)}"
-    caller = wire.Caller(host, f"sotd-{host}", "cli", home.path)
+        return f"it was not started from a dashboard, so {_format_host(agent)} has nothing to show of it"
+    endpoint = endpoints.read_route_to_machine(home, environ, host, agent.host)
+    if isinstance(endpoint, NoRoute):
+        return f"{_format_host(agent)} cannot be reached: {sanitize(endpoint.reason)}"
+    caller = wire.ClientIdentity(host, f"sotd-{host}", "cli", home.path)
     request = {"workspace_id": agent.workspace_id, **payload}
-    answer = wire.ask(home.clock, endpoint, caller, op, request, ASK_SECS, who=f"the daemon on {_box(agent)}")
-    if isinstance(answer, wire.NoAnswer):
-        return visible(answer.why)
-    return visible(f"{_box(agent)}: {answer.error}") if answer.error else answer
+    answer = wire.send_request(
+        home.clock, endpoint, caller, op, request, REQUEST_SECS, daemon_name=f"the daemon on {_format_host(agent)}"
+    )
+    if isinstance(answer, wire.NoResponse):
+        return sanitize(answer.reason)
+    return sanitize(f"{_format_host(agent)}: {answer.error}") if answer.error else answer
 
 
-def _box(agent: Agent) -> str:
-    return visible(agent.host) or "an unnamed machine"
+def _format_host(agent: Agent) -> str:
+    return sanitize(agent.host) or "an unnamed machine"

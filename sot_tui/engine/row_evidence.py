@@ -13,137 +13,151 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog, custom_agents, terminal_signs
-from sot_tui.agents.report import NOTHING, REPORT, SCREEN, WORKING, Report
-from sot_tui.agents.terminal_signs import ANY_AGENT, NO_SIGNS, Signs
-from sot_tui.engine.duties import give_up, until
-from sot_tui.engine.rows.lane_client import Lane, LaneGone
-from sot_tui.engine.rows.row import RUNS, Phase, Row
+from sot_tui.agents import catalog, custom_agents, terminal_status
+from sot_tui.agents.report import NO_REPORT, REPORT, SCREEN, WORKING, StatusReport
+from sot_tui.agents.terminal_status import ANY_AGENT, NO_TERMINAL_STATUS, TerminalStatus
+from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
+from sot_tui.engine.rows.row import RUNNING_PHASES, Row, RowPhase
+from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.unfinished_turns import UnfinishedTurns
-from sot_tui.fleet.values import RowSeen
+from sot_tui.fleet.values import RowSnapshot
 from sot_tui.wake import dialog, prompt
-from sot_tui.wake.dialog import AGAIN_SECS, Looks
+from sot_tui.wake.dialog import RECHECK_SECS, DialogDebouncer
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.agents.table import Table
-    from sot_tui.comm.home import Home
-    from sot_tui.engine.executors import InThread
-    from sot_tui.engine.rows.supervisor import Rows
-    from sot_tui.engine.rows.terminal_values import Snapshot
+    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.rows.terminal_values import TerminalSnapshot
 
 READ_SECS = 5.0
 """The interval between reads of a screen that keeps changing."""
 
-_NO_DIALOG = Report(source=SCREEN)
+_NO_DIALOG = StatusReport(source=SCREEN)
 
 
 @dataclass(slots=True)
-class _Followed:
+class _TrackedRun:
     """The latest signals and screen state of one run of a row."""
 
     id: str
-    table: Table = ANY_AGENT
-    signs: Signs = NO_SIGNS
+    table: AgentDefinition = ANY_AGENT
+    signs: TerminalStatus = NO_TERMINAL_STATUS
     running: str | None = None
     since: float = 0.0
-    report: Report = NOTHING
-    screen: Report = NOTHING
-    looks: Looks = field(default_factory=Looks)
-    drawn: asyncio.Event = field(default_factory=asyncio.Event)
+    report: StatusReport = NO_REPORT
+    screen: StatusReport = NO_REPORT
+    dialog_reads: DialogDebouncer = field(default_factory=DialogDebouncer)
+    needs_read: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when the screen needs to be read."""
     urgent: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when the read cannot wait for the end of the pause."""
 
 
-class RowEvidence:
+class RowStateTracker:
     """Tracks every row whose capsule socket is open, and calls `changed` when the state of one changes."""
 
     def __init__(
-        self, home: Home, environ: Mapping[str, str], rows: Rows, blocking: InThread, changed: Callable[[], None]
+        self,
+        home: CommHome,
+        environ: Mapping[str, str],
+        rows: RowManager,
+        blocking: ThreadRunner,
+        changed: Callable[[], None],
     ) -> None:
         self._home, self._environ, self._rows = home, environ, rows
         self._blocking, self._changed = blocking, changed
-        self._tables = custom_agents.Known().tables
-        self._followed: dict[str, _Followed] = {}
+        self._tables = custom_agents.LoadedAgents().tables
+        self._runs: dict[str, _TrackedRun] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self.turns = UnfinishedTurns(home, environ, blocking)
-        rows.on_lane = self._opened
+        rows.on_connected = self._start_tracking
 
     async def close(self) -> None:
         """Stop tracking all rows."""
-        await give_up(*self._tasks)
+        await cancel_and_wait(*self._tasks)
         await self.turns.close()
 
-    def seen(self) -> tuple[RowSeen, ...]:
+    def get_row_states(self) -> tuple[RowSnapshot, ...]:
         """Return the current state of every row, in the form that the fleet stores."""
-        rows = self._rows.listed()
-        for row_id in self._followed.keys() - {row.id for row in rows if not row.ended}:
-            del self._followed[row_id]
-        if self._rows.began:
+        rows = self._rows.list_rows()
+        for row_id in self._runs.keys() - {row.id for row in rows if not row.ended}:
+            del self._runs[row_id]
+        if self._rows.has_started:
             self.turns.keep_only({row.id for row in rows})
-        return tuple(self._seen(row)._replace(interrupted=self.turns.cut_off_at(row)) for row in rows)
+        return tuple(
+            self._build_row_state(row)._replace(interrupted=self.turns.get_interrupted_turn_start(row)) for row in rows
+        )
 
-    def _seen(self, row: Row) -> RowSeen:
+    def _build_row_state(self, row: Row) -> RowSnapshot:
         agent = os.path.basename(row.command[0]) if row.command else row.agent
-        identity = (row.id, row.slug, row.label, row.root, agent, row.phase.value, self._rows.handle_of(row))
+        identity = (row.id, row.slug, row.label, row.root, agent, row.phase.value, self._rows.row_handle(row))
         ending = (row.ended, row.activation_error, row.crashed)
-        run, is_agent = self._followed.get(row.id), row.agent != catalog.SHELL.key
-        if run is None or (row.phase not in RUNS and row.phase is not Phase.ENDING):
-            return RowSeen(*identity, *ending, row.ended_at, folder=row.folder, beside=row.beside, is_agent=is_agent)
+        run, is_agent = self._runs.get(row.id), row.agent != catalog.SHELL.key
+        if run is None or (row.phase not in RUNNING_PHASES and row.phase is not RowPhase.ENDING):
+            return RowSnapshot(
+                *identity, *ending, row.ended_at, folder=row.folder, beside=row.beside, is_agent=is_agent
+            )
         if is_agent and run.id == row.run:
-            self.turns.observe(row, run.report.state or run.screen.state)
+            self.turns.record_state(row, run.report.state or run.screen.state)
         runs = "" if run.table is ANY_AGENT or run.running is not None else run.table.key
-        state = RowSeen(*identity, *ending, run.since, run.running, run.report, run.screen, row.folder, row.beside)
+        state = RowSnapshot(*identity, *ending, run.since, run.running, run.report, run.screen, row.folder, row.beside)
         return state._replace(is_agent=is_agent, runs=runs)
 
-    def _opened(self, row_id: str, capsule: Lane) -> None:
+    def _start_tracking(self, row_id: str, capsule: CapsuleClient) -> None:
         row = self._rows.find(row_id)
-        run = self._followed[row_id] = _Followed(row.run if row else "")
-        task = asyncio.create_task(self._follow(row_id, capsule, run), name=f"sot-evidence-{row_id}")
+        run = self._runs[row_id] = _TrackedRun(row.run if row else "")
+        task = asyncio.create_task(self._track_run(row_id, capsule, run), name=f"sot-evidence-{row_id}")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
-        capsule.on_closed(run.drawn.set)
+        capsule.on_closed(run.needs_read.set)
 
-    async def _follow(self, row_id: str, capsule: Lane, run: _Followed) -> None:
-        self._tables = (await self._blocking(partial(custom_agents.read, self._home.disk, self._environ))).tables
+    async def _track_run(self, row_id: str, capsule: CapsuleClient, run: _TrackedRun) -> None:
+        self._tables = (await self._blocking(partial(custom_agents.load_agents, self._home.disk, self._environ))).tables
         row = self._rows.find(row_id)
         if row is None:
             return
-        with suppress(LaneGone):
-            sends_signals = await capsule.follow(partial(self._told, row, run))
-            capsule.on_changed(run.drawn.set)
+        with suppress(CapsuleUnreachable):
+            sends_signals = await capsule.subscribe_to_status(partial(self._apply_signals, row, run))
+            capsule.on_changed(run.needs_read.set)
             while not capsule.closed.is_set():
-                await run.drawn.wait()
-                run.drawn.clear()
+                await run.needs_read.wait()
+                run.needs_read.clear()
                 run.urgent.clear()
-                if sends_signals and not _is_read(row, run):
+                if sends_signals and not _needs_screen_read(row, run):
                     continue
                 snapshot = await capsule.snapshot()
                 # An older capsule does not report the foreground program. In a shell, the sender may have exited long
                 # ago.
                 if not sends_signals and (row.command or row.agent != catalog.SHELL.key):
-                    self._told(row, run, snapshot.signs)
-                read_again_soon = self._read(run, snapshot) or run.screen.asks or run.report.asks or run.table.screen
-                await asyncio.sleep(AGAIN_SECS)
+                    self._apply_signals(row, run, snapshot.signs)
+                read_again_soon = (
+                    self._apply_snapshot(run, snapshot)
+                    or run.screen.is_blocked
+                    or run.report.is_blocked
+                    or run.table.screen
+                )
+                await asyncio.sleep(RECHECK_SECS)
                 if not read_again_soon:
-                    await until(run.urgent, READ_SECS - AGAIN_SECS)
+                    await wait_for_event(run.urgent, READ_SECS - RECHECK_SECS)
 
-    def _told(self, row: Row, run: _Followed, signs: Signs) -> None:
+    def _apply_signals(self, row: Row, run: _TrackedRun, signs: TerminalStatus) -> None:
         """Update a run's state from the terminal signals that its capsule reported."""
         is_agent = row.agent != catalog.SHELL.key
-        table = self._tables.get(row.agent) if is_agent else catalog.running(signs.program, self._tables)
-        report = terminal_signs.meaning(signs, table or ANY_AGENT)
+        table = self._tables.get(row.agent) if is_agent else catalog.find_by_program(signs.program, self._tables)
+        report = terminal_status.interpret_terminal_status(signs, table or ANY_AGENT)
         if report.source != REPORT and report.state == run.report.state:  # a spinner in the title is not a change
             report = report._replace(since=run.report.since)
         running = "" if signs.at_prompt else None if is_agent or table else signs.program or "a program"
-        is_new_state = signs.program != run.signs.program or _asking(report) != _asking(run.report)
+        is_new_state = signs.program != run.signs.program or _get_dialog_key(report) != _get_dialog_key(run.report)
         if is_new_state:
-            run.screen, run.looks = NOTHING, Looks()
+            run.screen, run.dialog_reads = NO_REPORT, DialogDebouncer()
         if is_new_state or report.state != run.report.state:
-            run.drawn.set()
-            if report.asks or report.source != REPORT:
+            run.needs_read.set()
+            if report.is_blocked or report.source != REPORT:
                 run.urgent.set()
         run.table, run.signs = table or ANY_AGENT, signs
         if is_new_state or (report, running) != (run.report, run.running):
@@ -151,35 +165,39 @@ class RowEvidence:
             run.report, run.running = report, running
             self._changed()
 
-    def _read(self, run: _Followed, snapshot: Snapshot) -> bool:
+    def _apply_snapshot(self, run: _TrackedRun, snapshot: TerminalSnapshot) -> bool:
         """Update a run's state from a screen snapshot. Return whether the screen must be read again soon."""
         if not (snapshot.lag or snapshot.synchronizing):
-            open_dialog, now = dialog.read(snapshot.screen), self._home.clock.now()
-            run.looks = Looks(open_dialog, open_dialog) if run.report.asks else run.looks.after(open_dialog)
-            if run.looks.last == run.looks.settled:
+            open_dialog, now = dialog.detect_dialog(snapshot.screen), self._home.clock.now()
+            run.dialog_reads = (
+                DialogDebouncer(open_dialog, open_dialog)
+                if run.report.is_blocked
+                else run.dialog_reads.with_reading(open_dialog)
+            )
+            if run.dialog_reads.last == run.dialog_reads.settled:
                 hints = (
-                    terminal_signs.on_screen(prompt.text_of(snapshot.screen), run.table, now)
+                    terminal_status.read_state_from_screen(prompt.screen_lines(snapshot.screen), run.table, now)
                     if run.table.screen
-                    else NOTHING
+                    else NO_REPORT
                 )
                 shown = open_dialog.as_report(now) if open_dialog else hints if hints.state else _NO_DIALOG
                 if shown._replace(since=0.0) != run.screen._replace(since=0.0):
                     run.screen = shown
                     self._changed()
                 return False
-        run.drawn.set()
-        return bool(run.looks.last or run.looks.settled)
+        run.needs_read.set()
+        return bool(run.dialog_reads.last or run.dialog_reads.settled)
 
 
-def _asking(report: Report) -> tuple[object, ...]:
+def _get_dialog_key(report: StatusReport) -> tuple[object, ...]:
     """Return a key that identifies the reported dialog; empty if there is none."""
-    return (report.says, *(part.id for part in report.parts if part.state == "blocked")) if report.asks else ()
+    return (report.says, *(part.id for part in report.parts if part.state == "blocked")) if report.is_blocked else ()
 
 
-def _is_read(row: Row, run: _Followed) -> bool:
+def _needs_screen_read(row: Row, run: _TrackedRun) -> bool:
     """Return whether a row's screen can reveal more than its terminal signals do."""
     if run.report.source == REPORT:
         # Codex reports the end of a turn, but not the menu that follows a plan.
         may_show_plan = run.report.state != WORKING and "plan" in dict(run.table.headings)
-        return run.report.asks or run.table.woken or run.screen.asks or may_show_plan
+        return run.report.is_blocked or run.table.woken or run.screen.is_blocked or may_show_plan
     return run.running is None or bool(run.report.state) or bool(run.running and row.command)

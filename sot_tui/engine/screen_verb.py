@@ -12,13 +12,13 @@ import os
 import sys
 from typing import TYPE_CHECKING
 
-from sot_tui.base import options, typed_values
-from sot_tui.base.errors import Exit, SotError
-from sot_tui.base.text import visible
+from sot_tui.base import options, user_input
+from sot_tui.base.errors import ExitCode, SotError
+from sot_tui.base.text import sanitize
 from sot_tui.wake import asciicast, prompt, replay
 
 if TYPE_CHECKING:
-    from sot_tui.wake.replay import Event, Moment
+    from sot_tui.wake.replay import RecordedEvent, ReplaySnapshot
 
 USAGE = """\
 Examples:
@@ -35,77 +35,77 @@ It reads recordings made by sot-tui record or by asciinema (formats 1, 2 and 3).
 _FILE_LIMIT = 256 << 20
 
 
-class NoCast(SotError):
+class InvalidRecording(SotError):
     """The file is not a readable terminal recording."""
 
 
 def main(argv: list[str]) -> int:
     """Replay a recording; the exit code is 0, 1 (no readable recording) or 2 (usage)."""
-    parsed = options.read(argv, USAGE)
-    if parsed.wrong or len(parsed.words) != 1:
-        return _misused(parsed.wrong or "one recording is needed")
+    parsed = options.parse_args(argv, USAGE)
+    if parsed.error or len(parsed.positionals) != 1:
+        return _report_usage_error(parsed.error or "one recording is needed")
     as_json, every = parsed.has("--json"), parsed.has("--every")
     try:
         at = float(parsed.values["--at"].removesuffix("s")) if parsed.has("--at") else None
     except ValueError:
         at = math.nan
     if not math.isfinite(at or 0):
-        return _misused("--at wants a number of seconds, like 4.2")
+        return _report_usage_error("--at wants a number of seconds, like 4.2")
     if every and at is not None:
-        return _misused("--at and --every exclude each other")
-    columns, lines, events = read(typed_values.path(parsed.words[0], os.environ))
+        return _report_usage_error("--at and --every exclude each other")
+    columns, lines, events = read_recording(user_input.parse_path(parsed.positionals[0], os.environ))
     if every:
         last = None
-        for last in replay.moments(columns, lines, events):
+        for last in replay.replay_snapshots(columns, lines, events):
             _print_json(last)
         if last is not None:
             _print_json(last)
-        return Exit.OK
-    state = moment_at(columns, lines, events, at)
+        return ExitCode.OK
+    state = replay_until(columns, lines, events, at)
     if as_json:
         _print_json(state)
     else:
-        sys.stdout.write(_for_a_person(state))
-    return Exit.OK
+        sys.stdout.write(_format_as_text(state))
+    return ExitCode.OK
 
 
-def read(path: str) -> tuple[int, int, list[Event]]:
+def read_recording(path: str) -> tuple[int, int, list[RecordedEvent]]:
     """Return a recording's columns, lines and events. Raises InvalidRecording if it cannot be read."""
     try:
         with open(path, "rb") as file:
             data = file.read(_FILE_LIMIT + 1)
         if len(data) > _FILE_LIMIT:
-            raise NoCast(f"{path} is larger than {_FILE_LIMIT >> 20} MiB, too large to replay")
+            raise InvalidRecording(f"{path} is larger than {_FILE_LIMIT >> 20} MiB, too large to replay")
         return asciicast.parse(data)
     except OSError as error:
-        raise NoCast(f"{path}: {error.strerror}") from error
+        raise InvalidRecording(f"{path}: {error.strerror}") from error
     except ValueError as error:
-        raise NoCast(f"{path} is no recording: {error}") from error
+        raise InvalidRecording(f"{path} is no recording: {error}") from error
 
 
-def moment_at(columns: int, lines: int, events: list[Event], at: float | None) -> Moment:
+def replay_until(columns: int, lines: int, events: list[RecordedEvent], at: float | None) -> ReplaySnapshot:
     """Replay a recording up to `at` seconds, or to its end if None, and return the state at that time."""
-    player = replay.Replay(columns, lines)
+    player = replay.RecordingPlayer(columns, lines)
     end = 0.0
     for event in events:
         if at is not None and event[0] > at:
             break
-        player.take(event)
+        player.feed_event(event)
         end = event[0]
-    return player.look(end if at is None else at)
+    return player.snapshot_at(end if at is None else at)
 
 
-def _misused(reason: str) -> int:
+def _report_usage_error(reason: str) -> int:
     sys.stderr.write(f"sot-tui screen: {reason}\n{USAGE}")
-    return Exit.USAGE
+    return ExitCode.USAGE
 
 
-def _print_json(state: Moment) -> None:
-    sys.stdout.write(json.dumps(replay.told(state), ensure_ascii=False) + "\n")
+def _print_json(state: ReplaySnapshot) -> None:
+    sys.stdout.write(json.dumps(replay.snapshot_as_json(state), ensure_ascii=False) + "\n")
 
 
-def _for_a_person(state: Moment) -> str:
-    fields = replay.told(state)
+def _format_as_text(state: ReplaySnapshot) -> str:
+    fields = replay.snapshot_as_json(state)
     dialog = f"{fields['dialog']}: {fields['dialog_line']}" if fields["dialog"] else "none"
     rows = {
         "at": f"{state.at:g} s",
@@ -116,6 +116,6 @@ def _for_a_person(state: Moment) -> str:
         "wake": fields["wake"],
         "cursor": f"row {state.screen.cursor_y}, column {state.screen.cursor_x}",
     }
-    lines = [f"{name:<7} {visible(str(value))}" for name, value in rows.items()]
-    shown = [f"{row:>4} │{visible(line)}" for row, line in enumerate(prompt.text_of(state.screen))]
+    lines = [f"{name:<7} {sanitize(str(value))}" for name, value in rows.items()]
+    shown = [f"{row:>4} │{sanitize(line)}" for row, line in enumerate(prompt.screen_lines(state.screen))]
     return "\n".join([*lines, "", *shown]) + "\n"

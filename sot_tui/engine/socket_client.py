@@ -16,25 +16,25 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from sot_tui.base import about, peers
 from sot_tui.base.errors import SotError
-from sot_tui.base.text import visible
+from sot_tui.base.text import sanitize
 from sot_tui.comm import names
-from sot_tui.engine.duties import give_up, until
 from sot_tui.engine.ops import fleet_deltas, json_values
-from sot_tui.fleet.values import Fault, Fleet, Stance
+from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.fleet.values import EngineRole, Fleet, ServiceFailure
 from sot_tui.wire import client as wire, versions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import Command
-    from sot_tui.engine.executors import InThread
+    from sot_tui.engine.executors import ThreadRunner
 
 T = TypeVar("T")
 
-GREET_SECS = 3.0
+HANDSHAKE_SECS = 3.0
 """Timeout for the handshake and the first fleet, which usually take 0.1 s."""
-ANSWER_SECS = 60.0
+RESPONSE_SECS = 60.0
 """Timeout for a response. It covers the longest lock wait that the user can configure."""
 FETCH_PAUSE_SECS = 0.05
 """Minimum pause between two fetches of the fleet."""
@@ -45,16 +45,16 @@ LATE_SECS = 5.0
 
 
 @cache
-def _own_version() -> str:
+def _get_startup_version() -> str:
     """Return the version that this window started with. Cached, because an upgrade changes the installed version."""
     return about.version()
 
 
-class Unserved(NamedTuple):
+class EngineConnectFailure(NamedTuple):
     """Why this window could not connect to an engine."""
 
-    why: str
-    yet: bool = False
+    reason: str
+    may_start_soon: bool = False
     """Whether nobody is listening yet, but an engine may be about to."""
 
 
@@ -66,46 +66,48 @@ class _NoResponse(Exception):
         self.unsent = unsent
 
 
-async def connect(home: Home, environ: Mapping[str, str], path: str, blocking: InThread) -> SocketClient | Unserved:
+async def connect(
+    home: CommHome, environ: Mapping[str, str], path: str, blocking: ThreadRunner
+) -> EngineSocketClient | EngineConnectFailure:
     """Connect to the engine that listens at `path` on this machine, and fetch its fleet."""
     try:
-        async with asyncio.timeout(GREET_SECS):
+        async with asyncio.timeout(HANDSHAKE_SECS):
             host = await blocking(lambda: names.declared_host(environ, home.procs))
             reader, writer = await asyncio.open_unix_connection(path, limit=wire.FRAME_LIMIT + 1)
-            client = SocketClient(home, environ, reader, writer, blocking)
+            client = EngineSocketClient(home, environ, reader, writer, blocking)
             try:
-                peers.require_own(socket := writer.get_extra_info("socket"))
-                client.why_stopped = partial(wire.stopped_engine, peers.process_of(socket))
-                refusal = await client.greet(host)
+                peers.require_same_user(socket := writer.get_extra_info("socket"))
+                client.why_stopped = partial(wire.stopped_engine_message, peers.get_peer_pid(socket))
+                refusal = await client.handshake(host)
             except BaseException:
                 await client.close()
                 raise
             if refusal is not None:
                 await client.close()
-                return Unserved(visible(refusal))
+                return EngineConnectFailure(sanitize(refusal))
             return client
     except (FileNotFoundError, ConnectionRefusedError, BlockingIOError):
-        return Unserved(f"nobody answers at {path}", yet=True)
+        return EngineConnectFailure(f"nobody answers at {path}", may_start_soon=True)
     except TimeoutError:
-        return Unserved(f"it does not answer within {GREET_SECS:g} s")
-    except (_NoResponse, json_values.BadValue, ValueError) as error:
-        return Unserved(visible(f"what it says is not understood: {error}"))
+        return EngineConnectFailure(f"it does not answer within {HANDSHAKE_SECS:g} s")
+    except (_NoResponse, json_values.JsonDecodingError, ValueError) as error:
+        return EngineConnectFailure(sanitize(f"what it says is not understood: {error}"))
     except OSError as error:
-        return Unserved(f"{path}: {error.strerror or error}")
+        return EngineConnectFailure(f"{path}: {error.strerror or error}")
     except SotError as error:
-        return Unserved(error.sentence)
+        return EngineConnectFailure(error.message)
 
 
-class SocketClient:
+class EngineSocketClient:
     """One connection to a hosting engine. Call `handshake` first."""
 
     def __init__(
         self,
-        home: Home,
+        home: CommHome,
         environ: Mapping[str, str],
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
-        blocking: InThread,
+        blocking: ThreadRunner,
     ) -> None:
         self._home, self._environ, self._blocking = home, environ, blocking
         self._reader, self._writer = reader, writer
@@ -120,7 +122,7 @@ class SocketClient:
         self._changed = asyncio.Event()
         self._why_lost = ""
         self._version_warning = ""
-        self._own_faults: tuple[Fault, ...] = ()
+        self._own_warnings: tuple[ServiceFailure, ...] = ()
         self._tasks = [asyncio.create_task(self._read_frames(), name="sot-remote-in")]
 
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
@@ -128,63 +130,65 @@ class SocketClient:
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
-    async def do(self, command: Command[T]) -> T:
+    async def run_command(self, command: Command[T]) -> T:
         """Have the engine run a command, and return its result."""
         if stopped := self.why_stopped():
             return command.refused(f"the engine cannot answer: {stopped}")
-        fields = json.dumps(json_values.given(command), separators=(",", ":"))
+        fields = json.dumps(json_values.encode_command(command), separators=(",", ":"))
         try:
             result = json.loads(await self._request_text("tui.do", {"command": command.spec.name, "json": fields}))
-            return cast("T", json_values.decoded(command.spec.result, result, lenient=True))
+            return cast("T", json_values.decode_value(command.spec.result, result, lenient=True))
         except _NoResponse as error:
             return command.refused(str(error)) if error.unsent else command.failed(str(error))
-        except (json_values.BadValue, ValueError) as error:
+        except (json_values.JsonDecodingError, ValueError) as error:
             return command.failed(f"the answer is not understood: {self._version_warning or error}")
 
     async def close(self) -> None:
         self._disconnect("it was closed here")
-        await give_up(*self._tasks)
+        await cancel_and_wait(*self._tasks)
         with suppress(OSError, TimeoutError):
             async with asyncio.timeout(1):
                 await self._writer.wait_closed()
 
-    async def greet(self, host: str) -> str | None:
+    async def handshake(self, host: str) -> str | None:
         """Do the handshake, register as a window, and fetch the fleet. Return the reason if the engine refuses."""
         hello = {
             "client_id": "sot-tui",
             "instance": str(self._home.procs.pid()),
             "last_seen_revision": 0,
             "protocol": wire.PROTOCOL,
-            "app_version": _own_version(),
+            "app_version": _get_startup_version(),
             "lenient": True,
             "host": host,
             "os_user": f"uid:{os.geteuid()}",
             "role": "fe",
-            "name": about.window_name(self._home.procs.pid()),
+            "name": about.dashboard_name(self._home.procs.pid()),
             "comm_home": self._home.path,
         }
-        welcome = await self._request("hello", hello)
-        if refusal := wire.Answer(welcome).error:
+        welcome = await self._send_request("hello", hello)
+        if refusal := wire.DaemonResponse(welcome).error:
             return refusal
         if not isinstance(comm_home := welcome.get("comm_home"), str):
             return "it is another daemon, which serves no window"
         if comm_home != self._home.path:
             return f"it serves the comm home {comm_home}"
-        if refusal := wire.Answer(await self._request("tui.window", {})).error:
+        if refusal := wire.DaemonResponse(await self._send_request("tui.window", {})).error:
             return refusal
-        advice = await self._blocking(lambda: versions.advice(self._home, self._environ))
-        if (version := welcome.get("app_version")) != _own_version():
-            self._version_warning = visible(f"versions {version} and {_own_version()} are both running: {advice}")
-            self._own_faults = (Fault("upgrade", self._version_warning, self._home.clock.now()),)
+        advice = await self._blocking(lambda: versions.upgrade_advice(self._home, self._environ))
+        if (version := welcome.get("app_version")) != _get_startup_version():
+            self._version_warning = sanitize(
+                f"versions {version} and {_get_startup_version()} are both running: {advice}"
+            )
+            self._own_warnings = (ServiceFailure("upgrade", self._version_warning, self._home.clock.now()),)
         try:
             await self._fetch_fleet()
-        except json_values.BadValue as error:
+        except json_values.JsonDecodingError as error:
             return self._version_warning or f"what it says is not understood ({error}): {advice}"
-        self._publish()
+        self._publish_fleet()
         self._tasks.append(asyncio.create_task(self._follow_fleet(), name="sot-remote-fleet"))
         return None
 
-    async def _request(self, op: str, payload: Mapping[str, Any]) -> dict[str, Any]:
+    async def _send_request(self, op: str, payload: Mapping[str, Any]) -> dict[str, Any]:
         """Send a request and return the payload of its response. Raises _NoResponse."""
         if self.lost.is_set():
             raise _NoResponse(self._why_lost, unsent=True)
@@ -195,12 +199,12 @@ class SocketClient:
         response: asyncio.Future[dict[str, Any]] = asyncio.get_running_loop().create_future()
         self._pending[request_id] = response
         try:
-            async with asyncio.timeout(ANSWER_SECS):
+            async with asyncio.timeout(RESPONSE_SECS):
                 self._writer.write(data)
                 await self._writer.drain()
                 return await response
         except TimeoutError as error:
-            raise _NoResponse(f"the engine did not answer within {ANSWER_SECS:g} s") from error
+            raise _NoResponse(f"the engine did not answer within {RESPONSE_SECS:g} s") from error
         except OSError as error:
             raise _NoResponse(self._why_lost or "the engine is gone") from error
         finally:
@@ -210,9 +214,9 @@ class SocketClient:
         """Send a request and return its JSON text, which may come in several parts. Raises _NoResponse."""
         parts: list[str] = []
         while True:
-            response = await self._request(op, payload)
-            error, part = wire.Answer(response).error, response.get("json")
-            if str(response.get("code")) in versions.NOT_UNDERSTOOD:
+            response = await self._send_request(op, payload)
+            error, part = wire.DaemonResponse(response).error, response.get("json")
+            if str(response.get("code")) in versions.UNKNOWN_COMMAND_CODES:
                 raise _NoResponse(self._version_warning or error, unsent=True)
             if error or not isinstance(part, str):
                 raise _NoResponse(error or "the answer holds no text")
@@ -236,7 +240,7 @@ class SocketClient:
     async def _follow_fleet(self) -> None:
         try:
             while True:
-                await until(self._changed, FETCH_SECS)
+                await wait_for_event(self._changed, FETCH_SECS)
                 self._changed.clear()
                 warning = asyncio.create_task(self._warn_while_late(), name="sot-remote-late")
                 try:
@@ -244,24 +248,24 @@ class SocketClient:
                 finally:
                     warning.cancel()
                 if not self.lost.is_set():
-                    self._publish()
+                    self._publish_fleet()
                 await asyncio.sleep(FETCH_PAUSE_SECS)
-        except (_NoResponse, json_values.BadValue, ValueError) as error:
+        except (_NoResponse, json_values.JsonDecodingError, ValueError) as error:
             self._disconnect(f"its fleet is not understood: {error}")
 
     async def _warn_while_late(self) -> None:
         waited = 0
-        while not await until(self.lost, 1):
+        while not await wait_for_event(self.lost, 1):
             waited += 1
             if stopped := self.why_stopped():
-                self._publish(f"the engine cannot answer: {stopped}")
+                self._publish_fleet(f"the engine cannot answer: {stopped}")
             elif waited >= LATE_SECS:
                 late = f"the engine has not answered for {LATE_SECS:g} s"
-                self._publish(f"{late}: what is shown may be old, and nothing is written")
+                self._publish_fleet(f"{late}: what is shown may be old, and nothing is written")
 
     async def _fetch_fleet(self) -> None:
         delta = json.loads(await self._request_text("tui.state", {}))
-        self._received = fleet_deltas.applied(self._received, delta)
+        self._received = fleet_deltas.apply_delta(self._received, delta)
 
     def _disconnect(self, reason: str) -> None:
         """End the connection, and fail every pending request."""
@@ -274,15 +278,15 @@ class SocketClient:
             if not response.done():
                 response.set_exception(_NoResponse(reason))
         self._received = self._received._replace(revision=self._received.revision + 1)
-        self._publish(visible(f"{reason}; this dashboard takes over, or joins the one that does"))
+        self._publish_fleet(sanitize(f"{reason}; this dashboard takes over, or joins the one that does"))
 
-    def _publish(self, why_read_only: str | None = None) -> None:
+    def _publish_fleet(self, why_read_only: str | None = None) -> None:
         """Make the received fleet the current one, and notify the listeners if it visibly differs."""
         before, fleet = self.fleet, self._received
-        if self._own_faults:
-            fleet = fleet._replace(faults=fleet.faults + self._own_faults)
+        if self._own_warnings:
+            fleet = fleet._replace(faults=fleet.faults + self._own_warnings)
         if why_read_only is not None:
-            fleet = fleet._replace(stance=Stance.VIEWER, stance_why=why_read_only)
+            fleet = fleet._replace(stance=EngineRole.VIEWER, stance_why=why_read_only)
         self.fleet = fleet
         if (fleet.revision, fleet.stance_why) != (before.revision, before.stance_why):
             for changed in tuple(self._listeners):

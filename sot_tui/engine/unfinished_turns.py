@@ -10,22 +10,22 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.agents.report import DONE, ERROR, IDLE, WORKING
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
-from sot_tui.engine.rows.row import LATCHED, Phase
+from sot_tui.engine.rows.row import FINAL_PHASES, RowPhase
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
-    from sot_tui.comm.home import Home
-    from sot_tui.engine.executors import InThread
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.rows.row import Row
 
 
 class UnfinishedTurns:
     """For each row in a turn, stores the run and the time at which the turn began, in `tui/turns.json`."""
 
-    def __init__(self, home: Home, environ: Mapping[str, str], blocking: InThread) -> None:
+    def __init__(self, home: CommHome, environ: Mapping[str, str], blocking: ThreadRunner) -> None:
         self._home, self._blocking = home, blocking
-        self._file = JsonFile(home.disk, f"{paths.own_state(environ)}/turns.json")
+        self._file = JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/turns.json")
         self._turns: dict[str, tuple[str, float]] = {}
         self._saving: asyncio.Task[None] | None = None
 
@@ -38,31 +38,31 @@ class UnfinishedTurns:
         if self._saving:
             await self._saving
 
-    def observe(self, row: Row, state: str) -> None:
+    def record_state(self, row: Row, state: str) -> None:
         """Record the start or end of a turn, based on the state that a row's agent reports."""
-        if row.phase is not Phase.READY:
+        if row.phase is not RowPhase.READY:
             return
         in_this_run = row.id in self._turns and self._turns[row.id][0] == row.run
         if state == WORKING and not in_this_run:
-            self._replace({**self._turns, row.id: (row.run, self._home.clock.now())})
+            self._set_and_save({**self._turns, row.id: (row.run, self._home.clock.now())})
         elif state == DONE or (state in {IDLE, ERROR} and in_this_run):  # a quick turn may never show as working
             self.keep_only(self._turns.keys() - {row.id})
 
-    def forget_cut_off(self, row: Row | None) -> None:
+    def forget_interrupted_turn(self, row: Row | None) -> None:
         """Forget a row's interrupted turn. A turn that is still running is kept."""
-        if row and self.cut_off_at(row):
+        if row and self.get_interrupted_turn_start(row):
             self.keep_only(self._turns.keys() - {row.id})
 
     def keep_only(self, row_ids: Collection[str]) -> None:
         """Forget the turns of all rows except these."""
-        self._replace({row: turn for row, turn in self._turns.items() if row in row_ids})
+        self._set_and_save({row: turn for row, turn in self._turns.items() if row in row_ids})
 
-    def cut_off_at(self, row: Row) -> float:
+    def get_interrupted_turn_start(self, row: Row) -> float:
         """Return the start time of the turn that was interrupted when the row's run ended; 0 if there is none."""
         run, since = self._turns.get(row.id, ("", 0.0))
-        return since if row.run and (run != row.run or row.phase in LATCHED) else 0.0
+        return since if row.run and (run != row.run or row.phase in FINAL_PHASES) else 0.0
 
-    def _replace(self, turns: dict[str, tuple[str, float]]) -> None:
+    def _set_and_save(self, turns: dict[str, tuple[str, float]]) -> None:
         if turns != self._turns:
             self._turns = turns
             if self._saving is None or self._saving.done():

@@ -6,62 +6,64 @@ null, and so is a count that failed (never 0).
 
 from __future__ import annotations
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import explanation, labels, prompts, state as rules, usage
-from sot_tui.fleet.values import LockPhase, MailCount
+from sot_tui.fleet.values import LockPhase, MailCountStatus
 
 if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.own_marks import Marks
     from sot_tui.fleet.state import Need
-    from sot_tui.fleet.values import Agent, Fleet, LockState, Mail, RowSeen
+    from sot_tui.fleet.user_marks import UserMarks
+    from sot_tui.fleet.values import Agent, Fleet, LockState, Mail, RowSnapshot
 
 _VERSION_LIMIT = 1 << 53
 """Larger integers lose precision in many JSON parsers, and are not valid protocol versions."""
 
 
-def fleet_object(fleet: Fleet, now: float, marks: Marks | None = None) -> dict[str, Any]:
+def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) -> dict[str, Any]:
     """Serialize the whole fleet. Agents are in list order, with those that need the user first."""
-    counts = rules.counts(fleet, now)
-    agents = [agent for key in rules.order(fleet, now) if (agent := rules.line_of(fleet, key))]
+    counts = rules.count_fleet(fleet, now)
+    agents = [agent for key in rules.sorted_agent_keys(fleet, now) if (agent := rules.find_agent(fleet, key))]
     version = fleet.registry.version
     is_valid_version = isinstance(version, int) and not isinstance(version, bool) and abs(version) < _VERSION_LIMIT
     return {
         "home": fleet.home,
         "host": fleet.host,
         "operator": fleet.operator or None,
-        "at": stamp(now),
+        "at": format_timestamp(now),
         "protocol_version": version if is_valid_version else None,
         "counts": {
             "needs_you": counts.needs,
-            "mail": counts.mail if fleet.mail_of(fleet.operator).trust is MailCount.COUNTED else None,
+            "mail": counts.mail if fleet.get_mail(fleet.operator).trust is MailCountStatus.COUNTED else None,
             **{state.value: number for state, number in counts.by_state.items()},
             "working?": counts.doubted,
         },
-        "needs_you": [need_object(fleet, need) for need in rules.needs_you(fleet, now)],
-        "registry_lock": _lock_object(fleet.lock, now),
-        "agents": [agent_object(fleet, agent, now, marks) for agent in agents if not rules.is_session(agent)],
+        "needs_you": [serialize_need(fleet, need) for need in rules.collect_needs(fleet, now)],
+        "registry_lock": _serialize_lock(fleet.lock, now),
+        "agents": [
+            serialize_agent(fleet, agent, now, marks) for agent in agents if not rules.is_standalone_session(agent)
+        ],
         "sessions": [
-            {**agent_object(fleet, agent, now, marks), **_session_object(fleet.sessions[agent.handle])}
+            {**serialize_agent(fleet, agent, now, marks), **_serialize_session(fleet.sessions[agent.handle])}
             for agent in agents
-            if rules.is_session(agent)
+            if rules.is_standalone_session(agent)
         ],
     }
 
 
-def agent_object(fleet: Fleet, agent: Agent, now: float, marks: Marks | None = None) -> dict[str, Any]:
+def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | None = None) -> dict[str, Any]:
     """Serialize one agent. `handle` is null for a row or session that is not in the registry."""
-    row = rules.row_of(fleet, agent)
+    row = rules.find_row(fleet, agent)
     status, verdict, session = (
-        rules.derive(fleet, agent, now),
-        rules.verdict(fleet, agent, now),
-        rules.session_of(fleet, agent),
+        rules.display_status(fleet, agent, now),
+        rules.get_verdict(fleet, agent, now),
+        rules.find_session(fleet, agent),
     )
-    need, queue = rules.need(fleet, agent, now), prompts.queue_of(fleet, agent)
-    label = labels.label_of(fleet, agent, marks)
+    need, queue = rules.get_need(fleet, agent, now), prompts.get_prompt_queue(fleet, agent)
+    label = labels.build_label(fleet, agent, marks)
     return {
         "handle": None if agent.label else agent.handle,
         "listed_as": label.name,
@@ -69,47 +71,47 @@ def agent_object(fleet: Fleet, agent: Agent, now: float, marks: Marks | None = N
         "agent": label.agent or None,
         "place": label.place or None,
         "host": agent.host or None,
-        "here": rules.is_here(fleet, agent),
+        "here": rules.is_local(fleet, agent),
         "state": status.state.value,
         "word": status.word,
         "summary": status.summary,
         "evidence": verdict.source,
         "doubtful": status.doubtful,
-        "since": _moment(status.since),
-        "age_s": _age(status.since, now),
+        "since": _format_timestamp(status.since),
+        "age_s": _age_seconds(status.since, now),
         "needs_you": need.why.name.lower() if need else None,
-        "set_aside": rules.is_set_aside(fleet, agent),
+        "set_aside": rules.is_snoozed(fleet, agent),
         "live": rules.is_live(fleet, agent, now),
         "last_seen": agent.last_seen or None,
         "done": agent.done,
         "fact": verdict.fact or (agent.fact if agent.state is verdict.state else "") or None,
         "turn_by": agent.by or None,
-        "mail": _mail_object(fleet.mail_of(agent.handle)),
+        "mail": _serialize_mail(fleet.get_mail(agent.handle)),
         "queue": {"count": len(queue.prompts), "paused": queue.paused or None},
         "row": agent.workspace_id or (row.id if row else None),
-        "run": _run_object(row),
-        "session": session and _session_object(session),
-        "usage": session and usage.as_object(session.usage, now),
-        "limited_until": _moment(verdict.until or None),
+        "run": _serialize_run(row),
+        "session": session and _serialize_session(session),
+        "usage": session and usage.serialize_usage(session.usage, now),
+        "limited_until": _format_timestamp(verdict.until or None),
         "repo": agent.repo or None,
         "root": agent.root or None,
         "expertise": list(agent.expertise),
     }
 
 
-def _run_object(row: RowSeen | None) -> dict[str, Any] | None:
+def _serialize_run(row: RowSnapshot | None) -> dict[str, Any] | None:
     if row is None:
         return None
     return {
         "label": row.label,
-        "program": rules.program_of(row),
+        "program": rules.program_name(row),
         "phase": row.phase,
         "ended": row.ended or None,
         "error": row.error or None,
     }
 
 
-def _session_object(session: Session) -> dict[str, Any]:
+def _serialize_session(session: Session) -> dict[str, Any]:
     return {
         "agent": session.agent,
         "session_id": session.id,
@@ -118,7 +120,7 @@ def _session_object(session: Session) -> dict[str, Any]:
         "pid": session.pid or None,
         "terminal": session.terminal or None,
         "tmux_pane": session.pane or None,
-        "where": explanation.where(session),
+        "where": explanation.describe_location(session),
         "activity": session.activity or None,
         "answer": session.answer or None,
         "attach": session.attach or None,
@@ -126,45 +128,45 @@ def _session_object(session: Session) -> dict[str, Any]:
     }
 
 
-def need_object(fleet: Fleet, need: Need) -> dict[str, Any]:
-    agent = rules.line_of(fleet, need.handle)
-    session = agent and rules.session_of(fleet, agent)
+def serialize_need(fleet: Fleet, need: Need) -> dict[str, Any]:
+    agent = rules.find_agent(fleet, need.handle)
+    session = agent and rules.find_session(fleet, agent)
     return {
         "kind": need.why.name.lower(),
         "handle": agent.handle if agent and not agent.label else None,
         "row": (agent and agent.workspace_id) or None,
         "session_id": session.id if session else None,
         "words": need.why.value,
-        "since": _moment(need.since),
+        "since": _format_timestamp(need.since),
     }
 
 
-def _mail_object(mail: Mail) -> dict[str, Any]:
+def _serialize_mail(mail: Mail) -> dict[str, Any]:
     return {
-        "counted": mail.trust is MailCount.COUNTED,
-        "unread": mail.unread if mail.trust is MailCount.COUNTED else None,
+        "counted": mail.trust is MailCountStatus.COUNTED,
+        "unread": mail.unread if mail.trust is MailCountStatus.COUNTED else None,
         "waiting": mail.waiting,
         "oldest": mail.oldest or None,
-        "words": mail.words or (None if mail.trust is MailCount.COUNTED else mail.trust.value),
+        "words": mail.words or (None if mail.trust is MailCountStatus.COUNTED else mail.trust.value),
     }
 
 
-def _lock_object(lock: LockState, now: float) -> dict[str, Any]:
+def _serialize_lock(lock: LockState, now: float) -> dict[str, Any]:
     held = lock.phase is not LockPhase.FREE
     return {
         "state": lock.phase.value,
         "record": lock.record or None,
         "holder": lock.holder or None,
-        "age_s": int(lock.held_s(now)) if held else None,
+        "age_s": int(lock.held_seconds(now)) if held else None,
         "dead": lock.dead,
         "verdict": lock.verdict or None,
         "recovery": lock.recovery or None,
     }
 
 
-def _moment(at: float | None) -> str | None:
-    return None if at is None else stamp(at)
+def _format_timestamp(at: float | None) -> str | None:
+    return None if at is None else format_timestamp(at)
 
 
-def _age(since: float | None, now: float) -> int | None:
+def _age_seconds(since: float | None, now: float) -> int | None:
     return None if since is None else max(0, int(now - since))

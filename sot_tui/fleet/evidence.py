@@ -8,12 +8,12 @@ screen. A failure or dialog caused by a usage limit becomes `limited`. No I/O: t
 
 from __future__ import annotations
 
-from sot_tui.agents import limit_words
-from sot_tui.agents.report import BLOCKED, DONE, ERROR, IDLE, NOTHING, REPORT, WORKING, Part, Report
-from sot_tui.agents.sessions.handle_links import QUESTION_CHARS, Link
+from sot_tui.agents import limit_messages
+from sot_tui.agents.report import BLOCKED, DONE, ERROR, IDLE, NO_REPORT, REPORT, WORKING, BackgroundTask, StatusReport
+from sot_tui.agents.sessions.handle_links import QUESTION_CHARS, HandleLink
 from sot_tui.agents.sessions.session import Session
-from sot_tui.agents.sessions.usage import NO_USAGE, Usage
-from sot_tui.base.clock import seconds_of
+from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
+from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.values import Agent, State
 
@@ -27,27 +27,27 @@ NO_STATUS = "no status reported yet"
 NO_REASON = "its turn failed; its terminal says why"
 SESSION_ENDED = "its session has ended"
 CUT_OFF = "its turn was cut off when its terminal ended"
-NO_LINK, NO_SESSION = Link(), Session("", "")
+NO_LINK, NO_SESSION = HandleLink(), Session("", "")
 
-_ASKS = {"permission": "asks for a permission", "question": "asks a question"}
+_DIALOG_SUMMARIES = {"permission": "asks for a permission", "question": "asks a question"}
 
 
-class Evidence(NamedTuple):
+class StateEvidence(NamedTuple):
     """All inputs from which one agent's state is derived."""
 
     entry: Agent = Agent("")
     """The registry entry. It has no facts if its state is None."""
-    link: Link = NO_LINK
-    written: Report = NOTHING
+    link: HandleLink = NO_LINK
+    session_report: StatusReport = NO_REPORT
     """The status from the agent's session file or server."""
-    report: Report = NOTHING
-    screen: Report = NOTHING
+    report: StatusReport = NO_REPORT
+    screen: StatusReport = NO_REPORT
     ended: str = ""
     """How the row's run ended."""
     running: str | None = None
     since: float = 0.0
     in_row: bool = False
-    usage: Usage = NO_USAGE
+    usage: SessionUsage = NO_USAGE
     interrupted: float = 0.0
     session: Session = NO_SESSION
     """Provides the transcript's text, and whether the user has seen the last answer."""
@@ -58,21 +58,21 @@ class Evidence(NamedTuple):
         return "" if self.session.transcript else self.entry.note
 
     @property
-    def spoken(self) -> Report:
+    def best_report(self) -> StatusReport:
         """The agent's status from the best available source: terminal report, session file, then screen."""
         if self.report.state or self.report.parts:
-            return _with_ports(self.report, self.written)
-        return self.written if self.written.state else self.screen
+            return _copy_ports(self.report, self.session_report)
+        return self.session_report if self.session_report.state else self.screen
 
 
-class Verdict(NamedTuple):
+class StateVerdict(NamedTuple):
     """An agent's derived state, with its summary and the source of the evidence."""
 
     state: State
     summary: str
     source: str
     since: float | None
-    says: str = ""
+    agent_text: str = ""
     """The part of the summary that is the agent's own text."""
     fact: str = ""
     """The registry fact that determined the state."""
@@ -85,23 +85,25 @@ class Verdict(NamedTuple):
         return 0 < self.until <= now
 
 
-def weigh(evidence: Evidence, now: float) -> Verdict:
+def derive_verdict(evidence: StateEvidence, now: float) -> StateVerdict:
     """Derive an agent's state from the evidence, including whether it has hit a usage limit."""
-    verdict, session_report = _weigh(evidence, now), evidence.written
+    verdict, session_report = _derive_base_verdict(evidence, now), evidence.session_report
     if (
         verdict.state is State.BLOCKED
-        and evidence.spoken.vague
+        and evidence.best_report.vague
         and session_report.state == ERROR
         and evidence.usage.refused_until
     ):
-        verdict = Verdict(
+        verdict = StateVerdict(
             State.ERROR, session_report.says, session_report.source, session_report.since
         )  # the limit caused the dialog
     if verdict.state is State.ERROR or verdict.fact == "question":  # a hook can only record a failure as a question
-        is_limit = limit_words.is_limit(verdict.summary)
+        is_limit = limit_messages.is_limit_message(verdict.summary)
     else:
         is_limit = (
-            verdict.state is State.BLOCKED and evidence.screen.kind == limit_words.DIALOG and not evidence.spoken.kind
+            verdict.state is State.BLOCKED
+            and evidence.screen.kind == limit_messages.DIALOG
+            and not evidence.best_report.kind
         )
     if not is_limit:
         return verdict
@@ -110,49 +112,55 @@ def weigh(evidence: Evidence, now: float) -> Verdict:
         (window.resets for window in evidence.usage.windows if window.used >= 100 and window.resets > since),
         default=0.0,
     )
-    until = evidence.usage.refused_until or spent or limit_words.reset_in(verdict.summary, since)
+    until = evidence.usage.refused_until or spent or limit_messages.parse_reset_time(verdict.summary, since)
     return verdict._replace(state=State.LIMITED, until=until, fact="")
 
 
-def _weigh(evidence: Evidence, now: float) -> Verdict:
-    entry, report = evidence.entry, evidence.spoken
+def _derive_base_verdict(evidence: StateEvidence, now: float) -> StateVerdict:
+    entry, report = evidence.entry, evidence.best_report
     if evidence.ended:
         summary = f"{evidence.ended}, in the middle of a turn" if evidence.interrupted else evidence.ended
-        return Verdict(State.ENDED, summary, PROCESS, evidence.since or None)
-    if report.asks or evidence.screen.asks:
-        return _blocked(report, evidence.screen, entry)
-    if report.state == IDLE and report.source != REPORT and evidence.written.state == ERROR:
-        report = evidence.written  # a window title or progress bar does not show how a turn ended
+        return StateVerdict(State.ENDED, summary, PROCESS, evidence.since or None)
+    if report.is_blocked or evidence.screen.is_blocked:
+        return _blocked_verdict(report, evidence.screen, entry)
+    if report.state == IDLE and report.source != REPORT and evidence.session_report.state == ERROR:
+        report = evidence.session_report  # a window title or progress bar does not show how a turn ended
     if report.state == ERROR:
-        return Verdict(
-            State.ERROR, report.says or _failure(evidence.written), report.source, report.since or None, report.says
+        return StateVerdict(
+            State.ERROR,
+            report.says or _failure_reason(evidence.session_report),
+            report.source,
+            report.since or None,
+            report.says,
         )
-    busy = at_work(report, now)
+    busy = active_background_tasks(report, now)
     # If the session file cannot distinguish work from a permission prompt, the hook's `dialog` fact decides.
     if (report.state == WORKING and not (report.unsure and entry.fact == "dialog")) or busy:
-        return _working(evidence, report, busy)
+        return _working_verdict(evidence, report, busy)
     if evidence.interrupted:
-        return Verdict(State.INTERRUPTED, CUT_OFF, PROCESS, evidence.interrupted)
+        return StateVerdict(State.INTERRUPTED, CUT_OFF, PROCESS, evidence.interrupted)
     if report.state and report.state != WORKING:
-        return _over(evidence, report)
+        return _verdict_after_turn(evidence, report)
     if evidence.link.gone:
-        return _gone(evidence)
+        return _verdict_after_exit(evidence)
     if entry.state is not None:
-        return Verdict(entry.state, entry.summary, REGISTRY, seconds_of(entry.status_at), "", entry.fact, False)
-    return _without_facts(evidence)
+        return StateVerdict(
+            entry.state, entry.summary, REGISTRY, parse_timestamp(entry.status_at), "", entry.fact, False
+        )
+    return _verdict_without_facts(evidence)
 
 
-def main_turn(report: Report) -> State:
+def main_turn_state(report: StatusReport) -> State:
     """Return the state of the main turn, ignoring background work, which does not delay a wake."""
-    return _weigh(Evidence(report=report._replace(parts=())), report.since).state
+    return _derive_base_verdict(StateEvidence(report=report._replace(parts=())), report.since).state
 
 
-def at_work(report: Report, now: float) -> list[Part]:
+def active_background_tasks(report: StatusReport, now: float) -> list[BackgroundTask]:
     """Return the background tasks that count as work: sub-agents, and recent commands that are not servers."""
     return [part for part in report.parts if not part.command or (not part.port and now - part.since < COMMAND_SECS)]
 
 
-def _with_ports(report: Report, session_report: Report) -> Report:
+def _copy_ports(report: StatusReport, session_report: StatusReport) -> StatusReport:
     """Copy listening ports from the session's report to the terminal report.
 
     The terminal report has no pids, so the ports are assigned to its oldest commands.
@@ -165,32 +173,32 @@ def _with_ports(report: Report, session_report: Report) -> Report:
     return report._replace(parts=tuple(part._replace(port=port_by_id.get(part.id, 0)) for part in report.parts))
 
 
-def _blocked(report: Report, screen: Report, entry: Agent) -> Verdict:
-    if not report.asks:
+def _blocked_verdict(report: StatusReport, screen: StatusReport, entry: Agent) -> StateVerdict:
+    if not report.is_blocked:
         report = screen
     asker = report if report.state == BLOCKED else next(part for part in report.parts if part.state == BLOCKED)
-    fallback = screen.says if screen.asks else entry.summary if entry.state is State.BLOCKED else ""
+    fallback = screen.says if screen.is_blocked else entry.summary if entry.state is State.BLOCKED else ""
     summary = (fallback or asker.says) if asker is report and report.vague else (asker.says or fallback)
-    summary = summary or _ASKS.get(report.kind, "waits for your answer")
-    return Verdict(State.BLOCKED, summary, report.source, asker.since or None, asker.says)
+    summary = summary or _DIALOG_SUMMARIES.get(report.kind, "waits for your answer")
+    return StateVerdict(State.BLOCKED, summary, report.source, asker.since or None, asker.says)
 
 
-def _failure(session_report: Report) -> str:
+def _failure_reason(session_report: StatusReport) -> str:
     return (session_report.says if session_report.state == ERROR else "") or NO_REASON
 
 
-def _working(evidence: Evidence, report: Report, busy: list[Part]) -> Verdict:
+def _working_verdict(evidence: StateEvidence, report: StatusReport, busy: list[BackgroundTask]) -> StateVerdict:
     if report.unsure:
         summary = f"running, or asking to run: {report.says}"
     elif report.state == WORKING:
-        summary = report.says or evidence.session.activity or _named(busy) or evidence.note
+        summary = report.says or evidence.session.activity or _describe_background_tasks(busy) or evidence.note
     else:
-        summary = ": ".join(filter(None, (report.says, _named(busy))))
+        summary = ": ".join(filter(None, (report.says, _describe_background_tasks(busy))))
     since = report.since if report.state == WORKING else min(part.since for part in busy)
-    return Verdict(State.WORKING, summary, report.source, since or None, report.says, unsure=report.unsure)
+    return StateVerdict(State.WORKING, summary, report.source, since or None, report.says, unsure=report.unsure)
 
 
-def _over(evidence: Evidence, report: Report) -> Verdict:
+def _verdict_after_turn(evidence: StateEvidence, report: StatusReport) -> StateVerdict:
     """Derive the state after a turn has ended.
 
     Without registry facts, the state is DONE if the agent reports that or its answer is unseen.
@@ -199,44 +207,48 @@ def _over(evidence: Evidence, report: Report) -> Verdict:
     state = State.DONE if (report.state == DONE or session.unseen) and evidence.entry.state is None else State.IDLE
     summary = session.answer or ("" if report.parts else report.says) or evidence.note
     since = session.finished if session.unseen else report.since
-    verdict = _left(evidence, report.source) or Verdict(state, summary, report.source, since or None, report.says)
+    verdict = _verdict_from_lasting_facts(evidence, report.source) or StateVerdict(
+        state, summary, report.source, since or None, report.says
+    )
     servers = [f"serving on port {part.port}" for part in report.parts if part.port]
     others = [part for part in report.parts if not part.port]
-    rest = [f"still running: {_named(others)}"] if others else []
+    rest = [f"still running: {_describe_background_tasks(others)}"] if others else []
     return verdict._replace(summary=" · ".join(filter(None, (verdict.summary, *servers, *rest))))
 
 
-def _left(evidence: Evidence, source: str) -> Verdict | None:
+def _verdict_from_lasting_facts(evidence: StateEvidence, source: str) -> StateVerdict | None:
     """Derive a state from the registry facts that outlast a turn, or return None if there are none.
 
     A question that was asked in a dialog is ignored once the dialog has closed, answered or not.
     """
-    entry, since = evidence.entry, seconds_of(evidence.entry.status_at)
+    entry, since = evidence.entry, parse_timestamp(evidence.entry.status_at)
     if entry.question is not None and (
         not evidence.link.asked or entry.question[:QUESTION_CHARS] != evidence.link.asked
     ):
-        return Verdict(State.BLOCKED, entry.question, source, since, fact="question")
+        return StateVerdict(State.BLOCKED, entry.question, source, since, fact="question")
     if entry.waiting is not None:
-        return Verdict(State.WAITING, entry.waiting, source, since, fact="waiting")
+        return StateVerdict(State.WAITING, entry.waiting, source, since, fact="waiting")
     return (
-        Verdict(State.DONE, evidence.session.answer or evidence.note, source, since, fact="done")
+        StateVerdict(State.DONE, evidence.session.answer or evidence.note, source, since, fact="done")
         if entry.done
         else None
     )
 
 
-def _gone(evidence: Evidence) -> Verdict:
+def _verdict_after_exit(evidence: StateEvidence) -> StateVerdict:
     """Derive the state of a handle whose agent has exited, either outside a row or in a row that still runs."""
-    ended = Verdict(State.ENDED, SESSION_ENDED, PROCESS, seconds_of(evidence.entry.last_seen))
-    return _left(evidence, REGISTRY) or (_without_facts(evidence) if evidence.in_row else ended)
+    ended = StateVerdict(State.ENDED, SESSION_ENDED, PROCESS, parse_timestamp(evidence.entry.last_seen))
+    return _verdict_from_lasting_facts(evidence, REGISTRY) or (
+        _verdict_without_facts(evidence) if evidence.in_row else ended
+    )
 
 
-def _without_facts(evidence: Evidence) -> Verdict:
+def _verdict_without_facts(evidence: StateEvidence) -> StateVerdict:
     if evidence.running is None:
-        return Verdict(State.SILENT, NO_STATUS, NONE, seconds_of(evidence.entry.joined))
+        return StateVerdict(State.SILENT, NO_STATUS, NONE, parse_timestamp(evidence.entry.joined))
     summary = f"running {evidence.running}" if evidence.running else "at its prompt"
-    return Verdict(State.SHELL, summary, PROCESS, evidence.since or None)
+    return StateVerdict(State.SHELL, summary, PROCESS, evidence.since or None)
 
 
-def _named(parts: list[Part] | tuple[Part, ...]) -> str:
+def _describe_background_tasks(parts: list[BackgroundTask] | tuple[BackgroundTask, ...]) -> str:
     return ", ".join(part.says or "work in the background" for part in parts)

@@ -5,36 +5,36 @@ from __future__ import annotations
 import time
 
 from sot_tui.agents import catalog, report
-from sot_tui.base.clock import CLOCK_SLACK_SECS, age_text, seconds_of
+from sot_tui.base.clock import CLOCK_SLACK_SECS, format_age, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts
 from sot_tui.fleet import notice_policy, usage
-from sot_tui.fleet.evidence import NONE, PROCESS, REGISTRY, Verdict
+from sot_tui.fleet.evidence import NONE, PROCESS, REGISTRY, StateVerdict
 from sot_tui.fleet.state import (
-    OTHER_BOX,
-    end_of,
-    is_doubted,
-    is_here,
+    DONE_ON_OTHER_MACHINE,
+    describe_row_end,
+    find_row,
+    find_session,
+    get_need_ignoring_snooze,
+    get_state,
+    get_verdict,
     is_live,
-    is_set_aside,
-    need_or_aside,
-    program_of,
-    row_of,
-    session_of,
-    state_of,
-    verdict,
+    is_local,
+    is_snoozed,
+    is_working_uncertain,
+    program_name,
 )
-from sot_tui.fleet.values import MAIL, Agent, Fleet, Mail, MailCount, State, Unwoken
+from sot_tui.fleet.values import MAIL, Agent, Fleet, Mail, MailCountStatus, State, WakeFailure
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
 
-_TIMES = "%H:%M:%S"
+_TIME_FORMAT = "%H:%M:%S"
 
 
 READER_ENDED = "unread, and the agent has ended"
 
-_SPEAKS = {
+_SOURCE_PHRASES = {
     report.REPORT: "its agent reports",
     report.TITLE: "its window title says",
     report.PROGRESS: "its progress report says",
@@ -44,7 +44,7 @@ _SPEAKS = {
     MAIL: "its question says",
     report.SERVER: "its agent's server says",
 }
-_THAT = {
+_STATE_PHRASES = {
     State.BLOCKED: "that it is waiting for you",
     State.ERROR: "that its turn failed",
     State.LIMITED: "that a limit has stopped it",
@@ -64,35 +64,45 @@ _DISPLAY_LABELS = {
 }
 
 
-class Reason(NamedTuple):
+class ExplanationLine(NamedTuple):
     """One labelled line in the explanation of an agent's state."""
 
     label: str
     text: str
 
 
-def explain(fleet: Fleet, agent: Agent, now: float) -> tuple[Reason, ...]:
+def explain_agent(fleet: Fleet, agent: Agent, now: float) -> tuple[ExplanationLine, ...]:
     """Explain an agent's state, followed by details such as its liveness, mail, usage and location."""
-    reasons = [Reason("why", _why(fleet, agent, now))]
-    need = need_or_aside(fleet, agent, now)
-    if need is not None and is_set_aside(fleet, agent):
-        reasons.append(Reason("set aside", f"by you, until something changes: {need.why.value}"))
+    reasons = [ExplanationLine("why", _explain_state(fleet, agent, now))]
+    need = get_need_ignoring_snooze(fleet, agent, now)
+    if need is not None and is_snoozed(fleet, agent):
+        reasons.append(ExplanationLine("set aside", f"by you, until something changes: {need.why.value}"))
     elif need is not None:
-        reasons.append(Reason("needs you", need.why.value))
+        reasons.append(ExplanationLine("needs you", need.why.value))
     if not agent.label:
-        reasons.append(Reason("live", _live(fleet, agent, now)))
-        reasons.append(Reason("mail", _mail(fleet.mail_of(agent.handle), ended=has_ended(fleet, agent.handle, now))))
-    session = session_of(fleet, agent)
-    reasons += map(Reason._make, usage.details(session.usage, now) if session else ())
-    if agent.handle in fleet.unwoken and (notice_policy.is_typed(fleet, agent) or not (session and session.door)):
-        reasons.append(Reason("wake", _wake(fleet.unwoken[agent.handle], now)))
-    if agent.workspace_id or row_of(fleet, agent) is not None:
-        reasons.append(Reason("row", _row(fleet, agent)))
+        reasons.append(ExplanationLine("live", _describe_liveness(fleet, agent, now)))
+        reasons.append(
+            ExplanationLine(
+                "mail", _describe_mail(fleet.get_mail(agent.handle), ended=has_session_ended(fleet, agent.handle, now))
+            )
+        )
+    session = find_session(fleet, agent)
+    reasons += map(ExplanationLine._make, usage.describe_usage(session.usage, now) if session else ())
+    if agent.handle in fleet.unwoken and (
+        notice_policy.uses_typed_wake(fleet, agent) or not (session and session.door)
+    ):
+        reasons.append(ExplanationLine("wake", _describe_wake_failure(fleet.unwoken[agent.handle], now)))
+    if agent.workspace_id or find_row(fleet, agent) is not None:
+        reasons.append(ExplanationLine("row", _describe_row(fleet, agent)))
     elif session is not None:
-        reasons.append(Reason("runs", where(session)))
-    reasons.append(Reason("root", agent.root or "unknown"))
-    if not agent.label and not has_ended(fleet, agent.handle, now) and (way := notice_policy.way(fleet, agent)):
-        reasons.append(Reason("told by", way))
+        reasons.append(ExplanationLine("runs", describe_location(session)))
+    reasons.append(ExplanationLine("root", agent.root or "unknown"))
+    if (
+        not agent.label
+        and not has_session_ended(fleet, agent.handle, now)
+        and (way := notice_policy.describe_notification_method(fleet, agent))
+    ):
+        reasons.append(ExplanationLine("told by", way))
     return tuple(reasons)
 
 
@@ -101,14 +111,14 @@ def display_label(label: str) -> str:
     return _DISPLAY_LABELS.get(label, label)
 
 
-def has_ended(fleet: Fleet, handle: str, now: float) -> bool:
+def has_session_ended(fleet: Fleet, handle: str, now: float) -> bool:
     """Return whether the session that reads a handle's mail is known to have ended."""
-    return handle in fleet.agents and verdict(fleet, fleet.agents[handle], now).state is State.ENDED
+    return handle in fleet.agents and get_verdict(fleet, fleet.agents[handle], now).state is State.ENDED
 
 
-def where(session: Session) -> str:
+def describe_location(session: Session) -> str:
     """Describe where a session runs, so that the user can find its terminal."""
-    name = catalog.SHIPPED[session.agent].name if session.agent in catalog.SHIPPED else session.agent
+    name = catalog.BUILT_IN[session.agent].name if session.agent in catalog.BUILT_IN else session.agent
     if session.elsewhere:
         return f"{name}, in a container or on another machine"
     if session.attach:
@@ -120,42 +130,46 @@ def where(session: Session) -> str:
     return f"{name} {place} (pid {session.pid})"
 
 
-def _wake(unwoken: Unwoken, now: float) -> str:
-    return f"not woken: {unwoken.reason}, for {age_text(max(0.0, now - unwoken.since))}"
+def _describe_wake_failure(unwoken: WakeFailure, now: float) -> str:
+    return f"not woken: {unwoken.reason}, for {format_age(max(0.0, now - unwoken.since))}"
 
 
-def _why(fleet: Fleet, agent: Agent, now: float) -> str:
+def _explain_state(fleet: Fleet, agent: Agent, now: float) -> str:
     if agent.malformed:
         return "its registry entry is not a JSON object"
     if agent.handle == fleet.operator:
         return "this is your own address"
-    derived = verdict(fleet, agent, now)
+    derived = get_verdict(fleet, agent, now)
     if derived.source == NONE:
         return "no status has come from its terminal, its session file or a hook"
-    evidence, since = _spoke(agent, derived), derived.since
-    if state_of(fleet, agent, now) is State.STALE:
+    evidence, since = _describe_evidence(agent, derived), derived.since
+    if get_state(fleet, agent, now) is State.STALE:
         return f"it was not seen for ten minutes or more; before that: {evidence}"
     source = f"{derived.source} and {REGISTRY}" if derived.fact and derived.source != REGISTRY else derived.source
-    when = f"{age_text(now - since)} ago ({source}, {_clock(since)})" if since is not None else "at an unknown time"
+    when = (
+        f"{format_age(now - since)} ago ({source}, {_format_local_time(since)})"
+        if since is not None
+        else "at an unknown time"
+    )
     if since is None and derived.source == PROCESS:
         return evidence
     caveat = ""
-    if is_doubted(fleet, derived, now):
+    if is_working_uncertain(fleet, derived, now):
         caveat = (
             "; it does not log requests for permission"
             if derived.unsure
             else "; no heartbeat since, so it may have stopped"
         )
-    if derived.state is State.DONE and not is_here(fleet, agent):
-        caveat = f"; {OTHER_BOX}"
+    if derived.state is State.DONE and not is_local(fleet, agent):
+        caveat = f"; {DONE_ON_OTHER_MACHINE}"
     return f"{evidence}, {when}{caveat}"
 
 
-def _spoke(agent: Agent, derived: Verdict) -> str:
+def _describe_evidence(agent: Agent, derived: StateVerdict) -> str:
     if derived.source == PROCESS:
         return "its process is gone" if derived.state is State.ENDED else "no agent runs in its terminal"
-    if derived.source in _SPEAKS and not derived.fact:
-        return f"{_SPEAKS[derived.source]} {_THAT[derived.state]}"
+    if derived.source in _SOURCE_PHRASES and not derived.fact:
+        return f"{_SOURCE_PHRASES[derived.source]} {_STATE_PHRASES[derived.state]}"
     return {
         "dialog": "its agent shows a dialog",
         "question": "it asked a question",
@@ -165,39 +179,41 @@ def _spoke(agent: Agent, derived: Verdict) -> str:
     }.get(derived.fact, f"it reported the status {derived.state.value}")
 
 
-def _row(fleet: Fleet, agent: Agent) -> str:
-    row = row_of(fleet, agent)
+def _describe_row(fleet: Fleet, agent: Agent) -> str:
+    row = find_row(fleet, agent)
     if row is None:
         return agent.workspace_id
     handle = f"address @{row.handle}" if agent.label and row.handle else ""
-    status = () if end_of(row) else (row.phase, row.ended, row.error)  # the summary already describes an ended row
-    parts = (row.id, f"'{row.label or row.slug}'", program_of(row), *status, handle)
+    status = (
+        () if describe_row_end(row) else (row.phase, row.ended, row.error)
+    )  # the summary already describes an ended row
+    parts = (row.id, f"'{row.label or row.slug}'", program_name(row), *status, handle)
     return " · ".join(part for part in parts if part)
 
 
-def _clock(at: float) -> str:
-    return time.strftime(_TIMES, time.localtime(at))
+def _format_local_time(at: float) -> str:
+    return time.strftime(_TIME_FORMAT, time.localtime(at))
 
 
-def _live(fleet: Fleet, agent: Agent, now: float) -> str:
-    last_seen = seconds_of(agent.last_seen)
+def _describe_liveness(fleet: Fleet, agent: Agent, now: float) -> str:
+    last_seen = parse_timestamp(agent.last_seen)
     if last_seen is None:
         return "no: it has never been seen, so messages to it fail"
     if last_seen - now > CLOCK_SLACK_SECS:
-        skew = age_text(last_seen - now)
+        skew = format_age(last_seen - now)
         return f"probably: it was last seen {skew} in the future, so its clock or this machine's is wrong"
-    ago = f"{age_text(now - last_seen)} ago"
+    ago = f"{format_age(now - last_seen)} ago"
     if is_live(fleet, agent, now):
-        if has_ended(fleet, agent.handle, now):
+        if has_session_ended(fleet, agent.handle, now):
             return f"it has ended; messages are accepted until ten minutes after it was last seen ({ago})"
         return f"yes, seen {ago}"
     return f"no: last seen {ago}, so messages to it fail"
 
 
-def _mail(mail: Mail, *, ended: bool) -> str:
-    if mail.trust is MailCount.COUNTED:
+def _describe_mail(mail: Mail, *, ended: bool) -> str:
+    if mail.trust is MailCountStatus.COUNTED:
         text = f"{mail.unread} {READER_ENDED if ended else 'unread'}" if mail.unread else "nothing unread"
         return f"{text} · {mail.waiting} listed, not opened yet" if mail.waiting else text
-    if mail.trust is MailCount.FAULT:
+    if mail.trust is MailCountStatus.FAULT:
         return f"could not be counted: {mail.words}"
     return str(mail.trust.value)

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from sot_tui.base import typed_values
+from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.glance import WORDS, Line
-from sot_tui.fleet.state import Shown, derive
+from sot_tui.fleet.overview import STATE_LABELS, AgentListEntry
+from sot_tui.fleet.state import DisplayStatus, display_status
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 _FILTER_FIELDS = frozenset({"state", "host", "is"})
 
 
-class Term(NamedTuple):
+class FilterTerm(NamedTuple):
     """One whitespace-separated term of a filter."""
 
     field: str
@@ -24,20 +24,20 @@ class Term(NamedTuple):
     negated: bool = False
 
 
-def terms(text: str, fields: frozenset[str] = _FILTER_FIELDS) -> tuple[Term, ...]:
+def parse_filter(text: str, fields: frozenset[str] = _FILTER_FIELDS) -> tuple[FilterTerm, ...]:
     """Parse a filter into terms: `state:blocked`, `host:atlas` or plain text. A leading `!` negates a term."""
     parsed = []
     for word in text.casefold().split():
-        bare = typed_values.handle(word.removeprefix("!"))
+        bare = user_input.parse_handle(word.removeprefix("!"))
         field, colon, value = bare.partition(":")
         has_field = bool(colon) and field in fields
         # An incomplete term (`!`, `state:`) is ignored, because the user is still typing it.
         if value if has_field else bare:
-            parsed.append(Term(field if has_field else "", value if has_field else bare, word.startswith("!")))
+            parsed.append(FilterTerm(field if has_field else "", value if has_field else bare, word.startswith("!")))
     return tuple(parsed)
 
 
-def no_fields(text: str, fields: frozenset[str] = _FILTER_FIELDS) -> str:
+def unknown_field_warning(text: str, fields: frozenset[str] = _FILTER_FIELDS) -> str:
     """Return a warning if the filter uses an unknown `field:` prefix, otherwise "".
 
     Such a term is matched as plain text, so a typo would otherwise empty the list without explanation.
@@ -48,29 +48,34 @@ def no_fields(text: str, fields: frozenset[str] = _FILTER_FIELDS) -> str:
     return f"Unknown filter {unknown[0]}; try {known}" if unknown else ""
 
 
-def filtered(fleet: Fleet, entries: Iterable[Line], text: str, now: float) -> list[Line]:
+def filter_entries(fleet: Fleet, entries: Iterable[AgentListEntry], text: str, now: float) -> list[AgentListEntry]:
     """Return the list entries that match every term of the filter, preserving their order."""
-    filter_terms = terms(text)
+    filter_terms = parse_filter(text)
     return [
         entry
         for entry in entries
-        if not filter_terms or _lets_through(filter_terms, entry, derive(fleet, entry.one, now))
+        if not filter_terms or _matches_all_terms(filter_terms, entry, display_status(fleet, entry.agent, now))
     ]
 
 
-def _lets_through(filter_terms: tuple[Term, ...], entry: Line, status: Shown) -> bool:
-    return all(_fits(term, entry, status) is not term.negated for term in filter_terms)
+def _matches_all_terms(filter_terms: tuple[FilterTerm, ...], entry: AgentListEntry, status: DisplayStatus) -> bool:
+    return all(_matches_term(term, entry, status) is not term.negated for term in filter_terms)
 
 
-def _fits(term: Term, entry: Line, status: Shown) -> bool:
-    agent = entry.one
+def _matches_term(term: FilterTerm, entry: AgentListEntry, status: DisplayStatus) -> bool:
+    agent = entry.agent
     if term.field == "host":
         return agent.host.casefold().startswith(term.text)
     if term.field == "is":
-        return entry.place[0].name.lower().startswith(term.text)
-    states = (entry.state.value, status.word, WORDS[entry.state].lower())
+        return entry.sort_key[0].name.lower().startswith(term.text)
+    states = (entry.state.value, status.word, STATE_LABELS[entry.state].lower())
     if term.field == "state":
         return any(word.startswith(term.text) for word in states)
-    names = (entry.label.heading, entry.label.runs, entry.label.agent, "" if agent.label else f"@{agent.handle}")
+    names = (
+        entry.label.heading,
+        entry.label.kind_and_location,
+        entry.label.agent,
+        "" if agent.label else f"@{agent.handle}",
+    )
     texts = (*names, *states, status.summary, agent.host, agent.repo, entry.mark.note)
     return any(term.text in text.casefold() for text in texts)

@@ -21,7 +21,7 @@ from sot_tui.fleet import state as rules
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.fleet.own_marks import Marks
+    from sot_tui.fleet.user_marks import UserMarks
     from sot_tui.fleet.values import Agent, Fleet
 
 YOU = "You"
@@ -31,7 +31,7 @@ _GENERATED = re.compile(r"term\d*|[0-9a-f]{6}")
 """The infix that a join adds between project and machine to make a handle unique."""
 
 
-class Label(NamedTuple):
+class AgentLabel(NamedTuple):
     """The strings that identify an agent to the user. All of them are untrusted."""
 
     name: str
@@ -50,58 +50,58 @@ class Label(NamedTuple):
         return SEPARATOR.join(filter(None, (self.name, self.title)))
 
     @property
-    def runs(self) -> str:
+    def kind_and_location(self) -> str:
         """The agent's kind and location, such as "Codex in tmux 2:api"."""
-        kind = catalog.SHIPPED[self.agent].name if self.agent in catalog.SHIPPED else self.agent
+        kind = catalog.BUILT_IN[self.agent].name if self.agent in catalog.BUILT_IN else self.agent
         return " ".join(filter(None, (kind, self.place and f"in {self.place}", self.machine and f"on {self.machine}")))
 
     @property
-    def runs_briefly(self) -> str:
+    def short_kind_and_location(self) -> str:
         """The agent's kind and location, shortened for a narrow list: "codex tmux"."""
         place = self.place.removeprefix("the ").removeprefix("a ").partition(" ")[0]
         return " ".join(filter(None, (self.agent, place, self.machine and f"on {self.machine}")))
 
 
-def label_of(fleet: Fleet, agent: Agent, marks: Marks | None = None) -> Label:
+def build_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None) -> AgentLabel:
     """Build an agent's label. Without `marks`, a name that the user assigned is ignored."""
-    row, session = rules.row_of(fleet, agent), rules.session_of(fleet, agent)
-    own_name = marks.of(identity(fleet, agent)).name if marks else ""
+    row, session = rules.find_row(fleet, agent), rules.find_session(fleet, agent)
+    own_name = marks.for_agent(stable_key(fleet, agent)).name if marks else ""
     kind = session.agent if session else (row.runs or row.agent * row.is_agent) if row else ""
-    return Label(
-        name_of(fleet, agent),
+    return AgentLabel(
+        display_name(fleet, agent),
         own_name or (session.title if session else ""),
         kind,
         session.place if session and not row else "",
-        "" if rules.is_here(fleet, agent) else _machine(agent),
+        "" if rules.is_local(fleet, agent) else _short_host_name(agent),
     )
 
 
-def identity(fleet: Fleet, agent: Agent) -> str:
+def stable_key(fleet: Fleet, agent: Agent) -> str:
     """Return a key for the agent that does not change when sessions join or leave its row."""
-    row = rules.row_of(fleet, agent) if fleet.rows else None
+    row = rules.find_row(fleet, agent) if fleet.rows else None
     return rules.row_key(row.id) if row else agent.handle
 
 
-def name_of(fleet: Fleet, agent: Agent) -> str:
+def display_name(fleet: Fleet, agent: Agent) -> str:
     """Return the unique name under which an agent is listed."""
-    return all_names(fleet).get(agent.handle) or project_of(fleet, agent)
+    return display_names(fleet).get(agent.handle) or project_name(fleet, agent)
 
 
 _cached: list[tuple[Fleet, Mapping[str, str]]] = []
 
 
-def all_names(fleet: Fleet) -> Mapping[str, str]:
+def display_names(fleet: Fleet) -> Mapping[str, str]:
     """Return every agent's unique name by key. The last result is cached, because this is called once per agent."""
     for cached_fleet, unique_names in _cached:
         if cached_fleet is fleet:
             return unique_names
-    agents = rules.lines(fleet)
+    agents = rules.list_agents(fleet)
     groups: dict[str, list[Agent]] = {}
     for agent in agents:
-        groups.setdefault(project_of(fleet, agent), []).append(agent)
+        groups.setdefault(project_name(fleet, agent), []).append(agent)
     unique_names = {}
     for project, group in groups.items():
-        unique_names |= _tell_apart(fleet, project, group) if group[1:] else {group[0].handle: project}
+        unique_names |= _disambiguate_names(fleet, project, group) if group[1:] else {group[0].handle: project}
     # A qualified name can still equal another project's name. Fall back to the key, which is unique.
     uses = Counter(unique_names.values())
     unique_names = {
@@ -111,41 +111,43 @@ def all_names(fleet: Fleet) -> Mapping[str, str]:
     return unique_names
 
 
-def project_of(fleet: Fleet, agent: Agent) -> str:
+def project_name(fleet: Fleet, agent: Agent) -> str:
     """Return an agent's name before clashes are resolved. A worktree is named `repository/name`."""
     if agent.handle == fleet.operator:
         return YOU
-    row = rules.row_of(fleet, agent) if fleet.rows else None
+    row = rules.find_row(fleet, agent) if fleet.rows else None
     if row and row.beside:
-        owner = rules.line_of(fleet, rules.row_key(row.beside))
-        return f"{project_of(fleet, owner) if owner else os.path.basename(row.beside)}/shell"
+        owner = rules.find_agent(fleet, rules.row_key(row.beside))
+        return f"{project_name(fleet, owner) if owner else os.path.basename(row.beside)}/shell"
     if row:
         handle = row.handle if agent.label else agent.handle
-        is_chosen = handle and _without_host(handle, agent.host) == handle
-        return _with_repository(handle if is_chosen else row.label or row.slug, row.root)
-    session = rules.session_of(fleet, agent)
-    if session and (agent.label or _is_generated(agent.handle, agent.host, agent.root)):
+        is_chosen = handle and _strip_host(handle, agent.host) == handle
+        return _prefix_repository(handle if is_chosen else row.label or row.slug, row.root)
+    session = rules.find_session(fleet, agent)
+    if session and (agent.label or _is_generated_handle(agent.handle, agent.host, agent.root)):
         folder = session.folder or agent.root
-        return _with_repository(os.path.basename(folder) or session.agent, folder)
-    if _is_generated(agent.handle, agent.host, agent.root):
-        return _with_repository(os.path.basename(agent.root), agent.root)
-    return _with_repository(_without_host(agent.handle, agent.host), agent.root)
+        return _prefix_repository(os.path.basename(folder) or session.agent, folder)
+    if _is_generated_handle(agent.handle, agent.host, agent.root):
+        return _prefix_repository(os.path.basename(agent.root), agent.root)
+    return _prefix_repository(_strip_host(agent.handle, agent.host), agent.root)
 
 
 @lru_cache(8192)
-def _without_host(handle: str, host: str) -> str:
+def _strip_host(handle: str, host: str) -> str:
     """Strip the host suffix from a handle. A long or unusual host name appears truncated and followed by a hash."""
-    pieces = {names.reduced(name, names.HOST_LIMIT) for name in (host, host.partition(".")[0])}
+    pieces = {names.sanitize_name(name, names.HOST_LIMIT) for name in (host, host.partition(".")[0])}
     endings = "|".join(map(re.escape, sorted({host, host.partition(".")[0], *pieces})))
     match = re.fullmatch(rf"(.+?)-(?:{endings})(?:-[0-9a-f]{{6}})?", handle, re.IGNORECASE) if host else None
     return match[1] if match else handle
 
 
 @lru_cache(8192)
-def _is_generated(handle: str, host: str, root: str) -> bool:
+def _is_generated_handle(handle: str, host: str, root: str) -> bool:
     """Return whether a handle was generated from its folder name rather than chosen by the user."""
-    stem = _without_host(handle, host)
-    parent, base = (names.reduced(os.path.basename(path), names.BASE_LIMIT) for path in (os.path.dirname(root), root))
+    stem = _strip_host(handle, host)
+    parent, base = (
+        names.sanitize_name(os.path.basename(path), names.BASE_LIMIT) for path in (os.path.dirname(root), root)
+    )
     if stem == handle or not os.path.basename(root) or not f"{stem}-".startswith(f"{base}-"):
         return False
     middle = stem[len(base) + 1 :]
@@ -153,24 +155,24 @@ def _is_generated(handle: str, host: str, root: str) -> bool:
 
 
 @lru_cache(8192)
-def _with_repository(name: str, root: str) -> str:
+def _prefix_repository(name: str, root: str) -> str:
     inner = _INNER_WORKTREE.search(root)
     return f"{inner[1]}/{name}" if inner and name.startswith(inner[2]) else name.replace("-wt-", "/", 1)
 
 
-def _machine(agent: Agent) -> str:
+def _short_host_name(agent: Agent) -> str:
     return agent.host.partition(".")[0] or "another machine"
 
 
-def _tell_apart(fleet: Fleet, project: str, group: list[Agent]) -> dict[str, str]:
+def _disambiguate_names(fleet: Fleet, project: str, group: list[Agent]) -> dict[str, str]:
     """Assign unique names to agents that share a project name."""
-    local_roots = {agent.root for agent in group if rules.is_here(fleet, agent) and agent.root}
+    local_roots = {agent.root for agent in group if rules.is_local(fleet, agent) and agent.root}
     by_name: dict[str, list[Agent]] = {}
     for agent in group:
         if agent.handle in {project, fleet.operator}:  # commands match handles first, so this name cannot change
             name = project
-        elif not rules.is_here(fleet, agent):
-            name = f"{project}@{_machine(agent)}" if agent.host else agent.handle
+        elif not rules.is_local(fleet, agent):
+            name = f"{project}@{_short_host_name(agent)}" if agent.host else agent.handle
         elif len(local_roots) > 1:
             name = os.path.join(os.path.basename(os.path.dirname(agent.root)), project)
         else:
@@ -178,35 +180,40 @@ def _tell_apart(fleet: Fleet, project: str, group: list[Agent]) -> dict[str, str
         by_name.setdefault(name, []).append(agent)
     unique_names: dict[str, str] = {}
     for name, alike in by_name.items():
-        first, *others = sorted(alike, key=lambda agent: _precedence(fleet, agent, name))
-        if not others or _precedence(fleet, first, name) < _precedence(fleet, others[0], name):
+        first, *others = sorted(alike, key=lambda agent: _name_precedence(fleet, agent, name))
+        if not others or _name_precedence(fleet, first, name) < _name_precedence(fleet, others[0], name):
             unique_names[first.handle] = name
         else:
             others.append(first)
-        unique_names |= _with_suffixes(fleet, name, others)
+        unique_names |= _add_unique_suffixes(fleet, name, others)
     return unique_names
 
 
-def _precedence(fleet: Fleet, agent: Agent, name: str) -> int:
+def _name_precedence(fleet: Fleet, agent: Agent, name: str) -> int:
     """Rank an agent's claim to the unqualified name; lower wins.
 
     The order is: a matching handle, one of our terminals, a running session, a leftover registry entry.
     """
-    claims = (agent.handle in {name, fleet.operator}, rules.row_of(fleet, agent), rules.session_of(fleet, agent), True)
+    claims = (
+        agent.handle in {name, fleet.operator},
+        rules.find_row(fleet, agent),
+        rules.find_session(fleet, agent),
+        True,
+    )
     return next(rank for rank, claim in enumerate(claims) if claim)
 
 
-def _with_suffixes(fleet: Fleet, name: str, agents: list[Agent]) -> dict[str, str]:
+def _add_unique_suffixes(fleet: Fleet, name: str, agents: list[Agent]) -> dict[str, str]:
     """Make names unique by appending the agent's kind, the end of its id, or its whole id, whichever suffices.
 
     If none is unique, the agent's key is used as its name.
     """
 
     def kind(agent: Agent) -> str:
-        return session.agent if (session := rules.session_of(fleet, agent)) else ""
+        return session.agent if (session := rules.find_session(fleet, agent)) else ""
 
     def lasting_id(agent: Agent) -> str:
-        row, session = rules.row_of(fleet, agent), rules.session_of(fleet, agent)
+        row, session = rules.find_row(fleet, agent), rules.find_session(fleet, agent)
         if row:
             return row.id
         # Claude Code gets a new session id on /clear but keeps its pid. Threads of one server share a pid.

@@ -6,12 +6,12 @@ import os
 import re
 from hashlib import sha256
 
-from sot_tui.agents.doors.effects import CHOICE, effect_of_label
+from sot_tui.agents.doors.effects import CHOICE, classify_label
 from sot_tui.agents.doors.request_form import QUESTION
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import explanation, labels, state as rules
-from sot_tui.fleet.state import Why
+from sot_tui.fleet.state import NeedReason
 from sot_tui.fleet.values import MAIL, Agent, Request
 
 if TYPE_CHECKING:
@@ -29,71 +29,87 @@ UNLISTED_SECS = 86400
 """How long a question that was read stays listed if its sender is not in the list and may have left for good."""
 
 
-def id_of(*facts: object) -> str:
+def make_need_id(*facts: object) -> str:
     """Hash the identifying facts into a short id that is stable across engine restarts."""
     return sha256(ascii(facts).encode()).hexdigest()[:8]
 
 
-def subject_of(command: str, paths: Sequence[str]) -> str:
+def request_subject(command: str, paths: Sequence[str]) -> str:
     """Return the text that identifies a request on screen: its command, its first file's name, or ""."""
     return command[:_SUBJECT_CHARS] or (os.path.basename(paths[0]) if paths else "")
 
 
-def is_about(lines: Sequence[str], subject: str) -> bool:
+def dialog_mentions(lines: Sequence[str], subject: str) -> bool:
     """Return whether a dialog's lines contain `subject`, ignoring line wrapping and borders."""
     return re.sub(r"[\s│]", "", subject) in re.sub(r"[\s│]", "", "".join(lines))
 
 
-def listed(fleet: Fleet, by_keys: Mapping[str, Request], now: float) -> list[dict[str, Any]]:
+def list_needs(fleet: Fleet, by_keys: Mapping[str, Request], now: float) -> list[dict[str, Any]]:
     """Return all needs as JSON objects, answerable ones first. `by_keys` maps agent keys to on-screen dialogs."""
     needs = []
-    for need in rules.needs_you(fleet, now):
-        agent = rules.line_of(fleet, need.handle)
-        requests = _with_dialog(rules.all_requests_of(fleet, agent), by_keys.get(need.handle)) if agent else []
-        if not requests and not (agent and rules.verdict(fleet, agent, now).source == MAIL):
-            summary = (rules.derive(fleet, agent, now).summary if agent else "") or need.why.value
-            need_id = id_of(need.handle, need.why.name, agent and need.since)
+    for need in rules.collect_needs(fleet, now):
+        agent = rules.find_agent(fleet, need.handle)
+        requests = _merge_dialog(rules.all_pending_requests(fleet, agent), by_keys.get(need.handle)) if agent else []
+        if not requests and not (agent and rules.get_verdict(fleet, agent, now).source == MAIL):
+            summary = (rules.display_status(fleet, agent, now).summary if agent else "") or need.why.value
+            need_id = make_need_id(need.handle, need.why.name, agent and need.since)
             plain = Request(need_id, "", "", need.since or 0.0, need.why.name.lower(), summary, (summary,), ())
             requests = [by_keys.get(need.handle, plain)]
-        requests += rules.questions_of(fleet, agent) if agent else []
-        needs += [_object(fleet, agent, request, is_blocked=need.why is Why.BLOCKED) for request in requests]
+        requests += rules.mailed_questions(fleet, agent) if agent else []
+        needs += [
+            _serialize_request(fleet, agent, request, is_blocked=need.why is NeedReason.BLOCKED) for request in requests
+        ]
     if operator := fleet.agents.get(fleet.operator):
         listed_ids = {need["id"] for need in needs}
-        recent = (question for question in rules.questions_of(fleet, operator) if now - question.since < UNLISTED_SECS)
+        recent = (
+            question for question in rules.mailed_questions(fleet, operator) if now - question.since < UNLISTED_SECS
+        )
         needs += [
-            _object(fleet, operator, question, is_blocked=False) for question in recent if question.id not in listed_ids
+            _serialize_request(fleet, operator, question, is_blocked=False)
+            for question in recent
+            if question.id not in listed_ids
         ]
     return sorted(needs, key=lambda need: not need["door"])
 
 
-def _with_dialog(requests: list[Request], dialog: Request | None) -> list[Request]:
+def _merge_dialog(requests: list[Request], dialog: Request | None) -> list[Request]:
     """Replace the request that matches the on-screen dialog with that dialog, so that it is not listed twice."""
     if dialog is None or not requests:
         return requests
-    matches = [request for request in requests if is_about(dialog.lines, subject_of(request.command, request.paths))]
-    same = max(matches, key=lambda request: len(subject_of(request.command, request.paths)), default=requests[0])
+    matches = [
+        request
+        for request in requests
+        if dialog_mentions(dialog.lines, request_subject(request.command, request.paths))
+    ]
+    same = max(matches, key=lambda request: len(request_subject(request.command, request.paths)), default=requests[0])
     return [dialog._replace(asker=same.asker), *(request for request in requests if request is not same)]
 
 
-def _object(fleet: Fleet, agent: Agent | None, request: Request, *, is_blocked: bool) -> dict[str, Any]:
+def _serialize_request(fleet: Fleet, agent: Agent | None, request: Request, *, is_blocked: bool) -> dict[str, Any]:
     if request.door == MAIL:
         agent = fleet.agents.get(request.session, Agent(request.session))
-    row, session = (rules.row_of(fleet, agent), rules.session_of(fleet, agent)) if agent else (None, None)
-    where = f"terminal '{row.label}'" if row else explanation.where(session) if session else agent and agent.host
+    row, session = (rules.find_row(fleet, agent), rules.find_session(fleet, agent)) if agent else (None, None)
+    where = (
+        f"terminal '{row.label}'"
+        if row
+        else explanation.describe_location(session)
+        if session
+        else agent and agent.host
+    )
     return {
         "id": request.id,
         "kind": request.kind,
-        "name": labels.name_of(fleet, agent) if agent else "the registry",
+        "name": labels.display_name(fleet, agent) if agent else "the registry",
         "handle": agent.handle if agent and not agent.label else None,
         "row": row.id if row else None,
-        "agent": session.agent if session else rules.program_of(row) or None,
+        "agent": session.agent if session else rules.program_name(row) or None,
         "session": session.id if session else None,
         "folder": (session.folder if session else agent and agent.root) or None,
         "subagent": request.asker or None,
-        "since": stamp(request.since) if request.since else None,
+        "since": format_timestamp(request.since) if request.since else None,
         "title": request.title,
         "text": "\n".join(line.replace("\n", "␊") for line in request.lines),
-        "answers": _answers(request),
+        "answers": _serialize_answers(request),
         "several": request.several,
         "words": request.words or None,
         "door": (request.door or None) if request.options or request.words else None,
@@ -101,9 +117,9 @@ def _object(fleet: Fleet, agent: Agent | None, request: Request, *, is_blocked: 
     }
 
 
-def _answers(request: Request) -> list[dict[str, Any]]:
+def _serialize_answers(request: Request) -> list[dict[str, Any]]:
     effects = request.effects or [
-        CHOICE if request.kind == QUESTION else effect_of_label(option) for option in request.options
+        CHOICE if request.kind == QUESTION else classify_label(option) for option in request.options
     ]
     numbered = enumerate(zip(request.options, effects, strict=False), 1)
     return [{"number": number, "label": label, "effect": effect} for number, (label, effect) in numbered]

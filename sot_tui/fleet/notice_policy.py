@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import ERROR, IDLE
-from sot_tui.agents.sessions.session import BY_BELL, BY_QUEUE, BY_SERVER, INTERRUPTED
+from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import state as rules
 
@@ -16,24 +16,24 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.values import Agent, Fleet
 
-HELD_BACK_SECS = 60.0
+FALLBACK_AFTER_SECS = 60.0
 
-_WORDS = {BY_BELL: "a hook", BY_SERVER: "its server", BY_QUEUE: "codex queue"}
+_CHANNEL_LABELS = {BY_SIGNAL_FILE: "a hook", BY_SERVER: "its server", BY_QUEUE: "codex queue"}
 
 
-def is_typed(fleet: Fleet, agent: Agent) -> bool:
+def uses_typed_wake(fleet: Fleet, agent: Agent) -> bool:
     """Return whether the agent is notified primarily by typing the wake line into its terminal."""
-    row = rules.row_of(fleet, agent)
-    return catalog.table_of(row.agent).woken if row else False
+    row = rules.find_row(fleet, agent)
+    return catalog.get_definition(row.agent).woken if row else False
 
 
-def reachable(fleet: Fleet) -> dict[str, Session]:
+def notifiable_sessions(fleet: Fleet) -> dict[str, Session]:
     """Return, by handle, the sessions that have a channel for mail notifications."""
-    pairs = ((agent, rules.session_of(fleet, agent)) for agent in (fleet.agents.values() if fleet.sessions else ()))
+    pairs = ((agent, rules.find_session(fleet, agent)) for agent in (fleet.agents.values() if fleet.sessions else ()))
     return {agent.handle: session for agent, session in pairs if session and session.door}
 
 
-def is_at_rest(session: Session, *, in_turn: bool) -> bool:
+def can_start_turn(session: Session, *, in_turn: bool) -> bool:
     """Return whether a mail notification may start a new turn.
 
     The main turn must have ended without interruption, the user must not have left the session, and no dialog may be
@@ -41,17 +41,17 @@ def is_at_rest(session: Session, *, in_turn: bool) -> bool:
     also reports `busy` while only sub-agents run.
     """
     report = session.report
-    is_over = report.state in {IDLE, ERROR} or catalog.table_of(session.agent).woken
-    return is_over and not in_turn and not report.asks and report.kind != INTERRUPTED and not session.maybe_left
+    is_over = report.state in {IDLE, ERROR} or catalog.get_definition(session.agent).woken
+    return is_over and not in_turn and not report.is_blocked and report.kind != INTERRUPTED and not session.maybe_left
 
 
-def way(fleet: Fleet, entry: Agent) -> str:
+def describe_notification_method(fleet: Fleet, entry: Agent) -> str:
     """Describe how an agent is notified of mail. Returns "" if nothing is known about its session."""
-    session, row = rules.session_of(fleet, entry), rules.row_of(fleet, entry)
-    channel = _WORDS.get(session.door, "") if session else ""
-    if is_typed(fleet, entry):
+    session, row = rules.find_session(fleet, entry), rules.find_row(fleet, entry)
+    channel = _CHANNEL_LABELS.get(session.door, "") if session else ""
+    if uses_typed_wake(fleet, entry):
         return f"a typed line; {channel} when its prompt has not been free for a minute" if channel else "a typed line"
     if channel:
         return f"{channel}, once its turn is over; after an Esc, not before your next prompt"
     agent_key = session.agent if session else row.agent if row else ""
-    return "its hooks, in its next turn; it cannot be woken while it is idle" if agent_key in catalog.HOOKED else ""
+    return "its hooks, in its next turn; it cannot be woken while it is idle" if agent_key in catalog.WITH_HOOKS else ""

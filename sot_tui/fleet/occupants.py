@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.agents.occupant import Occupant
+from sot_tui.agents.occupant import FolderOccupant
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import State
@@ -15,17 +15,17 @@ if TYPE_CHECKING:
 _AT_REST = frozenset({State.DONE, State.IDLE, State.ERROR, State.ENDED, State.STALE})
 
 
-def of(fleet: Fleet, now: float, names: Mapping[str, str]) -> list[Occupant]:
+def list_occupants(fleet: Fleet, now: float, names: Mapping[str, str]) -> list[FolderOccupant]:
     """Return every agent's folder and activity. Remote agents are included, because they may share the folder."""
     occupants = []
-    for agent in rules.lines(fleet):
-        row, state = rules.row_of(fleet, agent), rules.state_of(fleet, agent, now)
-        in_dialog = state is State.BLOCKED and rules.verdict(fleet, agent, now).fact != "question"
+    for agent in rules.list_agents(fleet):
+        row, state = rules.find_row(fleet, agent), rules.get_state(fleet, agent, now)
+        in_dialog = state is State.BLOCKED and rules.get_verdict(fleet, agent, now).fact != "question"
         at_prompt = state is State.SHELL and row is not None and not row.running
         if state is not State.YOU:
             occupants.append(
-                Occupant(
-                    names.get(agent.handle) or rules.named(agent),
+                FolderOccupant(
+                    names.get(agent.handle) or rules.format_agent_name(agent),
                     row.root if row else agent.root,
                     agent.handle,
                     row.id if row else "",

@@ -6,34 +6,36 @@ Each question is shown as a need of its sender, so it is not also counted as a n
 from __future__ import annotations
 
 from sot_tui.agents.doors.request_form import OWN_WORDS, QUESTION
-from sot_tui.base.errors import Unreadable
+from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import questions
-from sot_tui.fleet.values import MAIL, MailCount, Request
+from sot_tui.fleet.values import MAIL, MailCountStatus, Request
 
 if TYPE_CHECKING:
     from collections.abc import Container, Sequence
 
-    from sot_tui.comm.home import Home
-    from sot_tui.fleet.unopened_mail import Waits
+    from sot_tui.comm.home import CommHome
+    from sot_tui.fleet.unopened_mail import UnopenedMessage
     from sot_tui.fleet.values import Mail
 
 
-def counted(home: Home, operator: str, mail: Mail, unopened_messages: Sequence[Waits], listed: Container[str]) -> Mail:
+def add_open_questions(
+    home: CommHome, operator: str, mail: Mail, unopened_messages: Sequence[UnopenedMessage], listed: Container[str]
+) -> Mail:
     """Add the user's open questions to `mail`. A question whose sender is not in `listed` also counts as a message."""
     try:
-        asked, answered = questions.put_to(home, operator).values(), questions.marked(home, operator)
-    except Unreadable as error:
-        return mail._replace(trust=MailCount.FAULT, words=mail.words or error.sentence)
+        asked, answered = questions.read_questions(home, operator).values(), questions.read_replied_ids(home, operator)
+    except UnreadableError as error:
+        return mail._replace(trust=MailCountStatus.FAULT, words=mail.words or error.message)
     unopened = {item.line for item in unopened_messages}
     new = (item for item in asked if item.line in unopened or (not item.read and item.line <= mail.total))
     return mail._replace(
-        questions=tuple(as_request(item) for item in asked if item.id not in answered),
+        questions=tuple(question_to_request(item) for item in asked if item.id not in answered),
         not_news=sum(item.id in answered or item.asker in listed for item in new),
     )
 
 
-def as_request(question: questions.Question) -> Request:
+def question_to_request(question: questions.MailQuestion) -> Request:
     """Convert a mailed question to a `Request`, the type that also represents dialogs."""
     lines = tuple(question.text.split("\n"))
     return Request(
@@ -41,9 +43,9 @@ def as_request(question: questions.Question) -> Request:
     )
 
 
-def stamp(home: Home, operator: str) -> int:
+def answers_revision(home: CommHome, operator: str) -> int:
     """Return a number that changes whenever the user answers a question."""
     try:
-        return home.disk.stat(questions.marks_file(home, operator)).st_size
+        return home.disk.stat(questions.reply_log_path(home, operator)).st_size
     except OSError:
         return 0

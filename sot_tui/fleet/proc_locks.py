@@ -12,12 +12,12 @@ import os
 import sys
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.lock_table import Listed, parse
-from sot_tui.base.process_proof import UNREAD
-from sot_tui.comm.mounts import FRESH_KINDS, NETWORK_KINDS, mount_under
+from sot_tui.base.lock_table import KernelLockEntry, parse_proc_locks
+from sot_tui.base.process_proof import UNREADABLE_FIELD
+from sot_tui.comm.mounts import FRESH_READ_TYPES, NETWORK_TYPES, mount_for_path
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.comm.mounts import Mount
 
 PROC_LOCKS = "/proc/locks"
@@ -25,10 +25,10 @@ PROC_LOCKS = "/proc/locks"
 FIRST_PID_NAMESPACE = "4026531836"
 """The inode of the initial pid namespace, from which every lock holder on this machine is visible."""
 
-_ENDING = ".lock"
+_LOCK_SUFFIX = ".lock"
 
 
-class Process(NamedTuple):
+class LockProcess(NamedTuple):
     """A process that holds or waits for an inbox lock."""
 
     pid: int
@@ -42,11 +42,11 @@ class Process(NamedTuple):
     """The process has exited, so a child that inherited the lock still holds it."""
 
 
-class Hold(NamedTuple):
+class InboxLockHolders(NamedTuple):
     handle: str
-    holders: tuple[Process, ...]
+    holders: tuple[LockProcess, ...]
     """One writer, or any number of readers; empty when only a waiter was seen."""
-    waiters: tuple[Process, ...] = ()
+    waiters: tuple[LockProcess, ...] = ()
     first_mono: float = 0.0
     """The monotonic time at which these holders were first seen. They may have held the lock for longer."""
 
@@ -54,7 +54,7 @@ class Hold(NamedTuple):
 class InboxLocks(NamedTuple):
     """The result of one scan of the inbox locks."""
 
-    held: tuple[Hold, ...] = ()
+    held: tuple[InboxLockHolders, ...] = ()
     """Sorted by handle. Any other inbox is unlocked, as far as this machine can see."""
     unknown: str = ""
     """Why the scan failed; empty on success."""
@@ -63,26 +63,26 @@ class InboxLocks(NamedTuple):
     mono: float = 0.0
     """The monotonic time of the scan."""
 
-    def seen_s(self, lock: Hold) -> float:
+    def observed_seconds(self, lock: InboxLockHolders) -> float:
         """Return for how many seconds the lock has been observed with the same holders."""
         return max(0.0, self.mono - lock.first_mono)
 
 
-def look(home: Home) -> InboxLocks:
+def scan_inbox_locks(home: CommHome) -> InboxLocks:
     """Find the processes that hold or wait for a comm home's inbox locks."""
     mono = home.clock.monotonic()
     if sys.platform != "linux":
         return InboxLocks(unknown="this system does not tell who holds a file lock", mono=mono)
     try:
-        table = [line for line in parse(home.disk.read(PROC_LOCKS)) if line.kind == "FLOCK"]
-        mount = mount_under(home, home.inboxes)
-        held = _held(home, table, mount, mono) if table else ()
+        table = [line for line in parse_proc_locks(home.disk.read(PROC_LOCKS)) if line.kind == "FLOCK"]
+        mount = mount_for_path(home, home.inboxes)
+        held = _find_held_locks(home, table, mount, mono) if table else ()
     except OSError as error:
         return InboxLocks(unknown=f"the kernel's list could not be read: {error.strerror}", mono=mono)
-    return InboxLocks(held, unseen=_unseen(home, mount), mono=mono)
+    return InboxLocks(held, unseen=_describe_blind_spots(home, mount), mono=mono)
 
 
-def since(previous: InboxLocks, current: InboxLocks) -> InboxLocks:
+def keep_first_seen_times(previous: InboxLocks, current: InboxLocks) -> InboxLocks:
     """Copy first-seen times from the previous scan for locks whose holders have not changed."""
     previous_by_handle = {lock.handle: lock for lock in previous.held}
     locks = []
@@ -93,14 +93,14 @@ def since(previous: InboxLocks, current: InboxLocks) -> InboxLocks:
     return current._replace(held=tuple(locks))
 
 
-def who(process: Process) -> str:
+def describe_process(process: LockProcess) -> str:
     if process.pid <= 0:
         return "a process that the kernel does not name"
     name = f" {process.name}" if process.name else ""
     return f"pid {process.pid}{name}"
 
 
-def verdict(lock: Hold) -> str:
+def describe_holders(lock: InboxLockHolders) -> str:
     """Describe whether the lock's holders are still alive."""
     if not lock.holders:
         return "its holder is not shown; somebody waits for it"
@@ -110,7 +110,7 @@ def verdict(lock: Hold) -> str:
     return "alive: the kernel lets the lock go by itself when its holder ends"
 
 
-def next_step(lock: Hold) -> str:
+def suggest_next_step(lock: InboxLockHolders) -> str:
     """Return advice for the user about a lock that is not being released."""
     pids = " ".join(str(process.pid) for process in lock.holders if process.pid > 0 and not process.gone)
     if not pids:
@@ -118,30 +118,32 @@ def next_step(lock: Hold) -> str:
     return f"wait; if it hangs, end it (kill {pids}): nothing has to be cleared by hand"
 
 
-def _held(home: Home, table: list[Listed], mount: Mount | None, mono: float) -> tuple[Hold, ...]:
-    by_file: dict[tuple[tuple[int, int], int], list[Listed]] = {}
+def _find_held_locks(
+    home: CommHome, table: list[KernelLockEntry], mount: Mount | None, mono: float
+) -> tuple[InboxLockHolders, ...]:
+    by_file: dict[tuple[tuple[int, int], int], list[KernelLockEntry]] = {}
     for line in table:
         by_file.setdefault((line.device, line.inode), []).append(line)
     locks = []
-    for name in sorted(_names(home)):
-        lines = _of_file(home, f"{home.inboxes}/{name}", mount, by_file)
+    for name in sorted(_list_lock_files(home)):
+        lines = _locks_on_file(home, f"{home.inboxes}/{name}", mount, by_file)
         if lines:
-            holders = tuple(_process(home, line) for line in lines if not line.waits)
-            waiters = tuple(_process(home, line) for line in lines if line.waits)
-            locks.append(Hold(name.removesuffix(_ENDING), holders, waiters, mono))
+            holders = tuple(_inspect_process(home, line) for line in lines if not line.waiting)
+            waiters = tuple(_inspect_process(home, line) for line in lines if line.waiting)
+            locks.append(InboxLockHolders(name.removesuffix(_LOCK_SUFFIX), holders, waiters, mono))
     return tuple(locks)
 
 
-def _names(home: Home) -> list[str]:
+def _list_lock_files(home: CommHome) -> list[str]:
     try:
-        return [name for name in home.disk.listdir(home.inboxes) if name.endswith(_ENDING)]
+        return [name for name in home.disk.listdir(home.inboxes) if name.endswith(_LOCK_SUFFIX)]
     except FileNotFoundError:
         return []
 
 
-def _of_file(
-    home: Home, path: str, mount: Mount | None, by_file: dict[tuple[tuple[int, int], int], list[Listed]]
-) -> list[Listed]:
+def _locks_on_file(
+    home: CommHome, path: str, mount: Mount | None, by_file: dict[tuple[tuple[int, int], int], list[KernelLockEntry]]
+) -> list[KernelLockEntry]:
     try:
         status = home.disk.stat(path)
     except FileNotFoundError:
@@ -154,28 +156,28 @@ def _of_file(
     return [line for device in devices for line in by_file.get((device, status.st_ino), [])]
 
 
-def _process(home: Home, line: Listed) -> Process:
+def _inspect_process(home: CommHome, line: KernelLockEntry) -> LockProcess:
     if line.pid <= 0:
-        return Process(line.pid, line.writes)
-    start = home.procs.start_of(line.pid)
+        return LockProcess(line.pid, line.exclusive)
+    start = home.procs.start_time(line.pid)
     if start is None:
-        return Process(line.pid, line.writes, gone=True)
+        return LockProcess(line.pid, line.exclusive, gone=True)
     try:
         name = home.disk.read(f"/proc/{line.pid}/comm").decode("utf-8", "replace").rstrip("\n")
     except OSError:
         name = ""
-    return Process(line.pid, line.writes, "" if start == UNREAD else start, name)
+    return LockProcess(line.pid, line.exclusive, "" if start == UNREADABLE_FIELD else start, name)
 
 
-def _unseen(home: Home, mount: Mount | None) -> str:
+def _describe_blind_spots(home: CommHome, mount: Mount | None) -> str:
     """Describe the locks that are invisible here because of the file system type or the pid namespace."""
     caveats = []
     if mount is None:
         caveats.append("whether other machines use this folder is not known, and their locks are not shown")
-    elif mount.kind in NETWORK_KINDS:
-        caveats.append(f"this folder is on {mount.kind}: a lock that another machine holds is not shown")
-    elif mount.kind not in FRESH_KINDS:
-        caveats.append(f"this folder is on {mount.kind}: a lock that is held from elsewhere is not shown")
+    elif mount.fs_type in NETWORK_TYPES:
+        caveats.append(f"this folder is on {mount.fs_type}: a lock that another machine holds is not shown")
+    elif mount.fs_type not in FRESH_READ_TYPES:
+        caveats.append(f"this folder is on {mount.fs_type}: a lock that is held from elsewhere is not shown")
     if home.procs.pid_namespace() != FIRST_PID_NAMESPACE:
         caveats.append("a holder outside this pid namespace (a container) is not shown")
     return "; ".join(caveats)

@@ -9,46 +9,46 @@ from sot_tui.fleet.values import PromptQueue
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.values import Agent, Fleet, RowSeen
+    from sot_tui.fleet.values import Agent, Fleet, RowSnapshot
 
 PLUGIN, SERVER, KEYS = "plugin", "server", "keys"
-"""The values of `Table.prompts_by`."""
+"""The values of `AgentDefinition.prompts_by`."""
 
 NO_QUEUE = PromptQueue()
 
 
-def target_of(fleet: Fleet, agent: Agent) -> str:
+def queue_key(fleet: Fleet, agent: Agent) -> str:
     """Return the key of an agent's prompt queue, or "" if it only accepts mail.
 
     Unlike the agent's list key, this key does not change when the agent joins or clears its conversation.
     """
-    row, session = rules.row_of(fleet, agent), rules.session_of(fleet, agent)
+    row, session = rules.find_row(fleet, agent), rules.find_session(fleet, agent)
     if row is not None:
-        can_type = agent_in(row) in catalog.SHIPPED or row.runs in catalog.SHIPPED
+        can_type = agent_kind_in_row(row) in catalog.BUILT_IN or row.runs in catalog.BUILT_IN
         return rules.row_key(row.id) if session or can_type else ""
-    return session_target(session) if session else ""
+    return session_queue_key(session) if session else ""
 
 
-def agent_in(row: RowSeen | None) -> str:
+def agent_kind_in_row(row: RowSnapshot | None) -> str:
     """Return the kind of agent (such as `codex`) that runs in one of our terminals, or "" if there is none."""
     if row is None:
         return ""
-    reporting = catalog.reporting(row.report.app) if row.running != "" else None
+    reporting = catalog.find_by_app_name(row.report.app) if row.running != "" else None
     return row.agent if row.is_agent else row.runs or (reporting.key if reporting else "")
 
 
-def session_target(session: Session) -> str:
+def session_queue_key(session: Session) -> str:
     """Return the queue key of a session in another terminal, or an empty string if prompts cannot reach it."""
-    route = "" if session.elsewhere else catalog.table_of(session.agent).prompts_by
+    route = "" if session.elsewhere else catalog.get_definition(session.agent).prompts_by
     if route == PLUGIN:
         return f"process:{session.agent}:{session.pid}"
     return f"thread:{session.agent}:{session.id}" if route == SERVER else ""
 
 
-def takes_prompts(fleet: Fleet, agent: Agent) -> bool:
+def accepts_prompts(fleet: Fleet, agent: Agent) -> bool:
     """Return whether prompts can be sent to this entry. False for shells, the user, and peers with only an inbox."""
-    return bool(target_of(fleet, agent))
+    return bool(queue_key(fleet, agent))
 
 
-def queue_of(fleet: Fleet, agent: Agent) -> PromptQueue:
-    return fleet.queues.get(target_of(fleet, agent), NO_QUEUE) if fleet.queues else NO_QUEUE
+def get_prompt_queue(fleet: Fleet, agent: Agent) -> PromptQueue:
+    return fleet.queues.get(queue_key(fleet, agent), NO_QUEUE) if fleet.queues else NO_QUEUE

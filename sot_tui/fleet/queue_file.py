@@ -11,15 +11,15 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 BY_USER, AGENT_ENDED, UNDELIVERED = "user", "ended", "undelivered"
-"""The values of `Queue.hold`."""
+"""The values of `StoredQueue.hold`."""
 
 _FILE_BYTES = 1 << 25
 
 
-class Prompt(NamedTuple):
+class StoredPrompt(NamedTuple):
     id: str
     text: str
     queued_at: float = 0.0
@@ -30,10 +30,10 @@ class Prompt(NamedTuple):
     first_task: bool = False
 
 
-class Queue(NamedTuple):
+class StoredQueue(NamedTuple):
     """One agent's prompt queue, as stored on disk."""
 
-    prompts: tuple[Prompt, ...] = ()
+    prompts: tuple[StoredPrompt, ...] = ()
     name: str = ""
     """The agent's display name, used to label drafts that remain after it ends."""
     owner: str = ""
@@ -45,7 +45,7 @@ class Queue(NamedTuple):
     paused: str = ""
     """The displayed reason for the pause, whether it comes from `hold` or from a stopped turn."""
 
-    def shown(self, waiting: str = "", line: str = "", stuck: bool = False) -> PromptQueue:
+    def to_prompt_queue(self, waiting: str = "", line: str = "", stuck: bool = False) -> PromptQueue:
         """Convert to the `PromptQueue` that is published in the fleet."""
         prompts = tuple(
             QueuedPrompt(prompt.id, prompt.text, prompt.queued_at, bool(prompt.attempt)) for prompt in self.prompts
@@ -53,48 +53,50 @@ class Queue(NamedTuple):
         return PromptQueue(prompts, self.paused, waiting, line if stuck or self.hold == UNDELIVERED else "")
 
 
-class Stored(NamedTuple):
+class QueueFileContents(NamedTuple):
     """The contents of `tui/prompts.json`."""
 
-    queues: Mapping[str, Queue]
+    queues: Mapping[str, StoredQueue]
     delivered: tuple[str, ...] = ()
     """The ids of the latest delivered prompts, so that a repeated command is recognised."""
 
 
-def path(environ: Mapping[str, str]) -> str:
-    return f"{paths.own_state(environ)}/prompts.json"
+def queue_file_path(environ: Mapping[str, str]) -> str:
+    return f"{paths.tui_state_folder(environ)}/prompts.json"
 
 
-def read(home: Home, environ: Mapping[str, str]) -> Stored:
-    """Read the prompt queues from disk. Raises OSError, which includes `json_file.Damaged`."""
+def read(home: CommHome, environ: Mapping[str, str]) -> QueueFileContents:
+    """Read the prompt queues from disk. Raises OSError, which includes `json_file.DamagedFileError`."""
     try:
-        return JsonFile(home.disk, path(environ), _FILE_BYTES).read(_parse)
+        return JsonFile(home.disk, queue_file_path(environ), _FILE_BYTES).read(_parse_queue_file)
     except FileNotFoundError:
-        return Stored({})
+        return QueueFileContents({})
 
 
-def write(home: Home, environ: Mapping[str, str], stored: Stored) -> None:
+def write(home: CommHome, environ: Mapping[str, str], stored: QueueFileContents) -> None:
     """Write the prompt queues to disk atomically. Raises OSError."""
     queues = {
         key: {**queue._asdict(), "prompts": [prompt._asdict() for prompt in queue.prompts]}
         for key, queue in stored.queues.items()
     }
-    JsonFile(home.disk, path(environ)).write({"queues": queues, "delivered": list(stored.delivered)})
+    JsonFile(home.disk, queue_file_path(environ)).write({"queues": queues, "delivered": list(stored.delivered)})
 
 
-def _parse(fields: dict[str, Any]) -> Stored:
-    queues = {key: _queue(queue) for key, queue in fields["queues"].items()}
-    return Stored({key: queue for key, queue in queues.items() if queue.prompts}, tuple(map(str, fields["delivered"])))
+def _parse_queue_file(fields: dict[str, Any]) -> QueueFileContents:
+    queues = {key: _parse_queue(queue) for key, queue in fields["queues"].items()}
+    return QueueFileContents(
+        {key: queue for key, queue in queues.items() if queue.prompts}, tuple(map(str, fields["delivered"]))
+    )
 
 
-def _queue(fields: dict[str, Any]) -> Queue:
-    prompts = tuple(Prompt(**_known(prompt, Prompt("", ""))) for prompt in fields["prompts"])
+def _parse_queue(fields: dict[str, Any]) -> StoredQueue:
+    prompts = tuple(StoredPrompt(**_validate_fields(prompt, StoredPrompt("", ""))) for prompt in fields["prompts"])
     acknowledged = fields.get("acknowledged")
-    queue = Queue(**_known({**fields, "prompts": prompts, "acknowledged": None}, Queue()))
+    queue = StoredQueue(**_validate_fields({**fields, "prompts": prompts, "acknowledged": None}, StoredQueue()))
     return queue._replace(acknowledged=None if acknowledged is None else str(acknowledged))
 
 
-def _known(fields: dict[str, Any], example: Prompt | Queue) -> dict[str, Any]:
+def _validate_fields(fields: dict[str, Any], example: StoredPrompt | StoredQueue) -> dict[str, Any]:
     """Drop unknown fields. Raises TypeError if a field's type differs from its type in `example`."""
     known = {name: fields[name] for name in example._fields if name in fields}
     for name, value in known.items():

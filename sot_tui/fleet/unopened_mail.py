@@ -10,25 +10,25 @@ from __future__ import annotations
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import cursor, frames
-from sot_tui.fleet.values import MailCount
+from sot_tui.fleet.values import MailCountStatus
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from typing import Any
 
-    from sot_tui.comm.home import Home
-    from sot_tui.comm.inbox import Batch
+    from sot_tui.comm.home import CommHome
+    from sot_tui.comm.inbox import UnreadBatch
     from sot_tui.fleet.values import Mail
 
 FILE = "waiting.json"
-"""The file's name within `paths.own_state`."""
+"""The file's name within `paths.tui_state_folder`."""
 FILE_LIMIT = 1 << 22
 """The maximum file size in bytes. One message takes about 50."""
-MOST = 5000
+MAX_MESSAGES = 5000
 """Only this many of the newest messages are tracked per handle."""
 
 
-class Waits(NamedTuple):
+class UnopenedMessage(NamedTuple):
     """A reference to an inbox message that was listed but not opened."""
 
     line: int
@@ -38,51 +38,55 @@ class Waits(NamedTuple):
     """The sender's timestamp."""
 
 
-def read(home: Home, own_state: str) -> dict[str, tuple[Waits, ...]]:
+def read(home: CommHome, own_state: str) -> dict[str, tuple[UnopenedMessage, ...]]:
     """Read this comm home's unopened messages by handle, in inbox order."""
-    stored = _file(home, own_state).fields_or_empty().get(home.disk.real_path(home.path))
+    stored = _unopened_file(home, own_state).fields_or_empty().get(home.disk.real_path(home.path))
     if not isinstance(stored, dict):
         return {}
     return {
-        handle: tuple(message for row in rows if (message := _waits(row)) is not None)
+        handle: tuple(message for row in rows if (message := _parse_message(row)) is not None)
         for handle, rows in stored.items()
         if isinstance(rows, list)
     }
 
 
-def write(home: Home, own_state: str, by_handle: Mapping[str, Sequence[Waits]]) -> None:
+def write(home: CommHome, own_state: str, by_handle: Mapping[str, Sequence[UnopenedMessage]]) -> None:
     """Store this comm home's unopened messages, preserving those of others. Raises Unreadable."""
-    file = _file(home, own_state)
-    unopened = {handle: [list(message) for message in rows[-MOST:]] for handle, rows in by_handle.items() if rows}
+    file = _unopened_file(home, own_state)
+    unopened = {
+        handle: [list(message) for message in rows[-MAX_MESSAGES:]] for handle, rows in by_handle.items() if rows
+    }
     by_home = file.fields_or_empty() | {home.disk.real_path(home.path): unopened}
     file.save({home_path: rows for home_path, rows in by_home.items() if rows})
 
 
-def keep(home: Home, own_state: str, handle: str, batch: Batch) -> None:
+def record_batch(home: CommHome, own_state: str, handle: str, batch: UnreadBatch) -> None:
     """Record the messages that `poll` has just listed for the user as unopened. Raises Unreadable."""
     unopened = read(home, own_state)
     fresh = {
-        Waits(number, cursor.line_hash(line), frame.ts)
+        UnopenedMessage(number, cursor.line_hash(line), frame.ts)
         for number, line in enumerate(batch.lines, batch.start + 1)
-        if frames.counts(line, handle) and (frame := frames.parse_line(line))
+        if frames.is_mail_for(line, handle) and (frame := frames.parse_line(line))
     }
     if fresh:
         write(home, own_state, {**unopened, handle: sorted(fresh.union(unopened.get(handle, ())))})
 
 
-def counted(mail: Mail, messages: Sequence[Waits]) -> Mail:
+def add_unopened_count(mail: Mail, messages: Sequence[UnopenedMessage]) -> Mail:
     """Add the unopened messages to a mail count, ignoring those that are no longer in the inbox."""
-    present = [message for message in messages if mail.trust is not MailCount.COUNTED or message.line <= mail.total]
+    present = [
+        message for message in messages if mail.trust is not MailCountStatus.COUNTED or message.line <= mail.total
+    ]
     return mail._replace(waiting=len(present), waiting_since=present[0].at if present else "")
 
 
-def _file(home: Home, own_state: str) -> JsonFile:
+def _unopened_file(home: CommHome, own_state: str) -> JsonFile:
     return JsonFile(home.disk, f"{own_state}/{FILE}", FILE_LIMIT)
 
 
-def _waits(stored: Any) -> Waits | None:
-    if not isinstance(stored, list) or len(stored) != len(Waits._fields):
+def _parse_message(stored: Any) -> UnopenedMessage | None:
+    if not isinstance(stored, list) or len(stored) != len(UnopenedMessage._fields):
         return None
     line, mark, at = stored
     good = type(line) is int and line > 0 and isinstance(mark, str) and isinstance(at, str)
-    return Waits(line, mark, at) if good else None
+    return UnopenedMessage(line, mark, at) if good else None

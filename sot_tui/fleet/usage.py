@@ -10,7 +10,7 @@ import time
 
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions.usage import WEEK
-from sot_tui.base.clock import age_text, stamp
+from sot_tui.base.clock import format_age, format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -18,16 +18,16 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.agents.sessions.usage import Usage, Window
+    from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
     from sot_tui.fleet.values import Fleet
 
-HIGH = 80
+HIGH_PERCENT = 80
 """The percentage above which usage is highlighted."""
 FRESH_SECS = 60
 _HOURS_ALONE_SECS, _WEEKDAY_SECS = 12 * 3600, 6 * 86400
 
 
-class Plan(NamedTuple):
+class UsagePlan(NamedTuple):
     """A subscription plan. Agents that share a plan reach its usage limit together."""
 
     agent: str
@@ -39,83 +39,87 @@ class Plan(NamedTuple):
     @property
     def name(self) -> str:
         """The display name: the agent's name, plus the account if there is one."""
-        agent = catalog.SHIPPED[self.agent].name if self.agent in catalog.SHIPPED else self.agent
+        agent = catalog.BUILT_IN[self.agent].name if self.agent in catalog.BUILT_IN else self.agent
         return f"{agent} ({os.path.basename(self.account)})" if self.account else agent
 
 
-def when(timestamp: float, now: float) -> str:
+def format_local_time(timestamp: float, now: float) -> str:
     """Format a local time, adding the weekday or date only if it is not close to now."""
     distance, local = abs(timestamp - now), time.localtime(timestamp)
     near = distance < _HOURS_ALONE_SECS or local[:3] == time.localtime(now)[:3]
     return time.strftime("%H:%M" if near else "%a %H:%M" if distance < _WEEKDAY_SECS else "%b %d %H:%M", local)
 
 
-def limit_summary(until: float, text: str, now: float) -> str:
+def format_limit_summary(until: float, text: str, now: float) -> str:
     """Return the summary for an agent stopped by a usage limit. Uses the agent's text if the reset time is unknown."""
     if not until:
         return f"limited: {text}"
-    return f"limited until {when(until, now)}" if now < until else f"can continue since {when(until, now)}"
+    return (
+        f"limited until {format_local_time(until, now)}"
+        if now < until
+        else f"can continue since {format_local_time(until, now)}"
+    )
 
 
-def fullest(fleet: Fleet, now: float) -> dict[Plan, Window]:
+def most_used_windows(fleet: Fleet, now: float) -> dict[UsagePlan, RateLimitWindow]:
     """Return each plan's most used rate-limit window, sorted by ascending usage.
 
     The maximum is taken because idle sessions keep reporting old, lower figures.
     """
     windows = [
-        (Plan(session.agent, session.account), window)
+        (UsagePlan(session.agent, session.account), window)
         for session in fleet.sessions.values()
         for window in session.usage.windows
     ]
     by_plan = dict(
-        sorted((pair for pair in windows if pair[1].holds_at(now)), key=lambda pair: (pair[1].used, pair[1].at))
+        sorted((pair for pair in windows if pair[1].is_current(now)), key=lambda pair: (pair[1].used, pair[1].at))
     )
     return dict(sorted(by_plan.items(), key=lambda pair: pair[1].used))
 
 
-def headlines(fleet: Fleet, now: float) -> tuple[list[str], bool]:
+def format_usage_headlines(fleet: Fleet, now: float) -> tuple[list[str], bool]:
     """Return alternative usage texts for the top bar, longest first, and whether usage is high."""
-    plans = fullest(fleet, now)
+    plans = most_used_windows(fleet, now)
     if not plans:
         return [], False
     plan, window = plans.popitem()
-    age = f" ({age_text(now - window.at)} ago)" if now - window.at >= FRESH_SECS else ""
+    age = f" ({format_age(now - window.at)} ago)" if now - window.at >= FRESH_SECS else ""
     text = f"{int(window.used)}% of your {f'{plan.name} ' if plans else ''}plan used{age}"
-    high = window.used > HIGH
-    return [text + _reset(window, now) * high, text, f"plan {int(window.used)}%{age}"], high
+    high = window.used > HIGH_PERCENT
+    return [text + _format_reset_time(window, now) * high, text, f"plan {int(window.used)}%{age}"], high
 
 
-def full_context(session: Session | None, *, short: bool) -> str:
+def format_high_context(session: Session | None, *, short: bool) -> str:
     """Format a session's context usage if it is high, otherwise return ""."""
     used = session.usage.context if session else None
-    return f" {'' if short else 'context '}{int(used)}%" if used and used > HIGH else ""
+    return f" {'' if short else 'context '}{int(used)}%" if used and used > HIGH_PERCENT else ""
 
 
-def window_words(window: Window, now: float) -> str:
+def format_window_usage(window: RateLimitWindow, now: float) -> str:
     """Format a rate-limit window's usage, the figure's age and the reset time."""
-    if not window.holds_at(now):
+    if not window.is_current(now):
         return "not known since its reset"
-    return f"{int(window.used)}% used ({age_text(now - window.at)} ago){_reset(window, now)}"
+    return f"{int(window.used)}% used ({format_age(now - window.at)} ago){_format_reset_time(window, now)}"
 
 
-def details(usage: Usage, now: float) -> Iterator[tuple[str, str]]:
+def describe_usage(usage: SessionUsage, now: float) -> Iterator[tuple[str, str]]:
     """Yield a label and value for the model, context and each rate-limit window, if the agent reports usage."""
     if usage.at:
-        used = "" if usage.context is None else f"{int(usage.context)}% used ({age_text(now - usage.at)} ago)"
+        used = "" if usage.context is None else f"{int(usage.context)}% used ({format_age(now - usage.at)} ago)"
         yield from (("model", usage.model or "not known"), ("context", used or "not known"))
         for window in usage.windows:
             label = {0: "plan", WEEK: "week"}.get(window.minutes, f"{window.minutes / 60:.3g} hours")
-            yield label, window_words(window, now)
+            yield label, format_window_usage(window, now)
         if not usage.windows:
             yield "plan", "not known"
 
 
-def as_object(usage: Usage, now: float) -> dict[str, Any] | None:
+def serialize_usage(usage: SessionUsage, now: float) -> dict[str, Any] | None:
     windows = [
         {
             "minutes": window.minutes or None,
-            "used_percent": window.used if window.holds_at(now) else None,
-            "resets_at": stamp(window.resets) if window.resets else None,
+            "used_percent": window.used if window.is_current(now) else None,
+            "resets_at": format_timestamp(window.resets) if window.resets else None,
             "age_s": max(0, int(now - window.at)),
         }
         for window in usage.windows
@@ -124,5 +128,5 @@ def as_object(usage: Usage, now: float) -> dict[str, Any] | None:
     return {**fields, "windows": windows} if usage.at else None
 
 
-def _reset(window: Window, now: float) -> str:
-    return f" · resets {when(window.resets, now)}" if window.resets else ""
+def _format_reset_time(window: RateLimitWindow, now: float) -> str:
+    return f" · resets {format_local_time(window.resets, now)}" if window.resets else ""

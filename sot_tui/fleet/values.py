@@ -5,8 +5,8 @@ from __future__ import annotations
 from enum import Enum
 from types import MappingProxyType
 
-from sot_tui.agents.report import NOTHING, Report
-from sot_tui.agents.sessions.handle_links import Link  # noqa: TC001  (as below)
+from sot_tui.agents.report import NO_REPORT, StatusReport
+from sot_tui.agents.sessions.handle_links import HandleLink  # noqa: TC001  (as below)
 from sot_tui.agents.sessions.session import Session  # noqa: TC001  (decoding a fleet uses its annotations)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
@@ -21,7 +21,7 @@ DOUBT_SECS = 300
 MAIL = "mail"
 """The answer channel, and the evidence source, of a question sent with `sot-tui ask`."""
 
-WEDGED_SECS = 2.0
+STUCK_LOCK_SECS = 2.0
 """A registry lock held for longer than this is reported to the user."""
 
 
@@ -95,7 +95,7 @@ class Agent(NamedTuple):
     note: str = ""
 
 
-class RowSeen(NamedTuple):
+class RowSnapshot(NamedTuple):
     """A snapshot of one row (a terminal managed by the local daemon), for display."""
 
     id: str
@@ -118,9 +118,9 @@ class RowSeen(NamedTuple):
     """When the run ended, or when the `running` program started; 0 if unknown."""
     running: str | None = None
     """The foreground program's name if it is not an agent; empty for a shell at its prompt."""
-    report: Report = NOTHING
+    report: StatusReport = NO_REPORT
     """The status that the program has reported to the terminal."""
-    screen: Report = NOTHING
+    screen: StatusReport = NO_REPORT
     """The status read from the screen: a dialog, or hints from an agent that sends no reports.
 
     Has no source until read.
@@ -197,7 +197,7 @@ class Request(NamedTuple):
     """The agent's pid, to distinguish two terminals with the same conversation; 0 if either may show the request."""
 
 
-class MailCount(Enum):
+class MailCountStatus(Enum):
     """Whether counting an inbox's unread mail succeeded."""
 
     UNKNOWN = "not counted yet"
@@ -209,7 +209,7 @@ class MailCount(Enum):
 class Mail(NamedTuple):
     """The message counts and open questions of one inbox."""
 
-    trust: MailCount = MailCount.UNKNOWN
+    trust: MailCountStatus = MailCountStatus.UNKNOWN
     unread: int = 0
     """Lines past the cursor that are addressed to the handle by someone else; the last good number when not COUNTED."""
     oldest: str = ""
@@ -228,17 +228,17 @@ class Mail(NamedTuple):
     """How many of the unread and waiting messages are questions that are answered, or shown as needs."""
 
     @property
-    def for_person(self) -> int:
+    def unseen_count(self) -> int:
         """The number of messages that the recipient has not seen. A listed message counts until it is opened."""
         return max(0, self.unread + self.waiting - self.not_news)
 
     @property
-    def first(self) -> str:
+    def oldest_unseen_at(self) -> str:
         """The timestamp of the oldest unseen message. Listed messages are always older than unread ones."""
         return self.waiting_since or self.oldest
 
 
-class Reading(Enum):
+class RegistryReadStatus(Enum):
     """The outcome of the last attempt to read the registry."""
 
     NOT_YET = "not read yet"
@@ -249,7 +249,7 @@ class Reading(Enum):
 class RegistryState(NamedTuple):
     """Whether the registry could be read, and its protocol version."""
 
-    reading: Reading = Reading.NOT_YET
+    reading: RegistryReadStatus = RegistryReadStatus.NOT_YET
     read_at: float | None = None
     """The time of the last successful read, from which the fleet's agents date."""
     missing: bool = False
@@ -295,24 +295,26 @@ class LockState(NamedTuple):
     """The monotonic time of the first of those inspections."""
     looked_at: float = 0.0
 
-    def held_s(self, now: float) -> float:
+    def held_seconds(self, now: float) -> float:
         return max(self.age_s, self.age_s + now - self.looked_at)
 
     @property
-    def grip(self) -> str:
+    def status_word(self) -> str:
         """Either "held" or "unreadable". An unreadable lock is not known to be held."""
         return "unreadable" if self.phase is LockPhase.UNREADABLE else "held"
 
     @property
-    def wedged(self) -> bool:
+    def is_stuck(self) -> bool:
         """Whether the lock has been held for two seconds or more.
 
         This takes two inspections, because a single one may coincide with a brief write.
         """
-        return self.phase not in {LockPhase.UNKNOWN, LockPhase.FREE} and self.looks > 1 and self.age_s >= WEDGED_SECS
+        return (
+            self.phase not in {LockPhase.UNKNOWN, LockPhase.FREE} and self.looks > 1 and self.age_s >= STUCK_LOCK_SECS
+        )
 
 
-def looked(previous: LockState, current: LockState, mono: float) -> LockState:
+def merge_lock_inspection(previous: LockState, current: LockState, mono: float) -> LockState:
     """Merge a new inspection of the registry lock, made at monotonic time `mono`, into the previous state."""
     if current.phase is LockPhase.FREE:
         return current
@@ -333,7 +335,7 @@ class LockCleared(NamedTuple):
     at: float
 
 
-class Fault(NamedTuple):
+class ServiceFailure(NamedTuple):
     """An ongoing failure of one of the engine's services."""
 
     duty: str
@@ -341,7 +343,7 @@ class Fault(NamedTuple):
     since: float
 
 
-class Aside(NamedTuple):
+class Snooze(NamedTuple):
     """An agent's state and mail when the user snoozed it. The snooze lasts while they are unchanged."""
 
     state: str = ""
@@ -352,7 +354,7 @@ class Aside(NamedTuple):
     """The timestamp of the oldest unread message, so that the same number of new messages ends the snooze."""
 
 
-class Unwoken(NamedTuple):
+class WakeFailure(NamedTuple):
     """Why a row with unread mail has not been woken, and since when."""
 
     reason: str
@@ -360,7 +362,7 @@ class Unwoken(NamedTuple):
     """Seconds since the epoch."""
 
 
-class Stance(Enum):
+class EngineRole(Enum):
     """Whether an engine runs the services that write to the comm home, or only reads."""
 
     HOST = "host"
@@ -372,7 +374,7 @@ class Stance(Enum):
 
 
 class Fleet(NamedTuple):
-    """An immutable snapshot of everything the screens show. `engine.next_fleet` builds each new revision."""
+    """An immutable snapshot of everything the screens show. `engine.fleet_events` builds each new revision."""
 
     home: str = ""
     """Path of the comm home."""
@@ -386,23 +388,23 @@ class Fleet(NamedTuple):
     mail: Mapping[str, Mail] = MappingProxyType({})
     registry: RegistryState = RegistryState()
     lock: LockState = LockState()
-    faults: tuple[Fault, ...] = ()
+    faults: tuple[ServiceFailure, ...] = ()
     live_secs: float = LIVE_SECS
     doubt_secs: float = DOUBT_SECS
-    aside: Mapping[str, Aside] = MappingProxyType({})
+    aside: Mapping[str, Snooze] = MappingProxyType({})
     """Snoozes by handle. Each applies only while the agent's state and mail are unchanged."""
-    stance: Stance = Stance.HOST
+    stance: EngineRole = EngineRole.HOST
     stance_why: str = ""
     """Why this engine does not write, in one sentence; empty for the host."""
     events: int = 0
     """The number of events logged so far."""
-    rows: Mapping[str, RowSeen] = MappingProxyType({})
+    rows: Mapping[str, RowSnapshot] = MappingProxyType({})
     """The local daemon's rows by id, sorted by slug."""
-    unwoken: Mapping[str, Unwoken] = MappingProxyType({})
+    unwoken: Mapping[str, WakeFailure] = MappingProxyType({})
     """Why the rows with unread mail are not woken, by handle."""
     sessions: Mapping[str, Session] = MappingProxyType({})
     """The sessions discovered on this machine, by the list key of the entry that each belongs to."""
-    links: Mapping[str, Link] = MappingProxyType({})
+    links: Mapping[str, HandleLink] = MappingProxyType({})
     """The session and process linked to each handle."""
     requests: Mapping[str, Request] = MappingProxyType({})
     """Pending requests by id, oldest first."""
@@ -413,7 +415,7 @@ class Fleet(NamedTuple):
     queues: Mapping[str, PromptQueue] = MappingProxyType({})
     """The non-empty prompt queues, by `fleet.prompts.queue_key`."""
 
-    def mail_of(self, handle: str) -> Mail:
+    def get_mail(self, handle: str) -> Mail:
         """Return a handle's mail counts, or an empty `Mail` if its inbox has not been counted."""
         return self.mail.get(handle, _NO_MAIL)
 

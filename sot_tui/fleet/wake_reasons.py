@@ -10,39 +10,39 @@ from __future__ import annotations
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.values import Unwoken
+from sot_tui.fleet.values import WakeFailure
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 FILE_LIMIT = 1 << 20
 """The maximum file size in bytes. One reason takes about 100."""
 FRESH_SECS = 30.0
 """The age at which the file is ignored. The daemon rewrites it on every change and every ten seconds."""
-KEEP_SECS = 10.0
+REWRITE_SECS = 10.0
 """The interval between writes when nothing has changed."""
 
 
-def read(home: Home, environ: Mapping[str, str]) -> dict[str, Unwoken]:
+def read(home: CommHome, environ: Mapping[str, str]) -> dict[str, WakeFailure]:
     """Return, by handle, why rows have not been woken. Empty if the file is missing or out of date."""
     contents = JsonFile(home.disk, paths.wakes_file(environ), FILE_LIMIT).fields_or_empty()
     stored, at = contents.get(home.path), contents.get("at")
     if not isinstance(stored, dict) or not isinstance(at, (int, float)) or home.clock.now() - at > FRESH_SECS:
         return {}
-    return {handle: failure for handle, value in stored.items() if (failure := _unwoken(value)) is not None}
+    return {handle: failure for handle, value in stored.items() if (failure := _parse_wake_failure(value)) is not None}
 
 
-def write(home: Home, environ: Mapping[str, str], by_handle: Mapping[str, Unwoken]) -> None:
+def write(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, WakeFailure]) -> None:
     """Store why each handle's row has not been woken. Raises Unreadable."""
     contents = {"at": home.clock.now(), home.path: {handle: value._asdict() for handle, value in by_handle.items()}}
     JsonFile(home.disk, paths.wakes_file(environ)).save(contents)
 
 
-def _unwoken(stored: Any) -> Unwoken | None:
+def _parse_wake_failure(stored: Any) -> WakeFailure | None:
     if not isinstance(stored, dict):
         return None
     reason, since = stored.get("reason"), stored.get("since")
-    return Unwoken(reason, since) if isinstance(reason, str) and isinstance(since, (int, float)) else None
+    return WakeFailure(reason, since) if isinstance(reason, str) and isinstance(since, (int, float)) else None

@@ -13,42 +13,42 @@ import stat
 from itertools import compress, filterfalse
 from operator import attrgetter, not_
 
-from sot_tui.agents.sessions.codex_files import names_in
-from sot_tui.agents.sessions.discovery import Machine
-from sot_tui.agents.sessions.session import Files, object_in
+from sot_tui.agents.sessions.codex_files import parse_thread_names
+from sot_tui.agents.sessions.discovery import SessionScanner
+from sot_tui.agents.sessions.session import CachedFileReader, parse_json_object
 from sot_tui.agents.transcripts import claude_records, codex_records
 from sot_tui.agents.transcripts.events import SUBAGENT
 from sot_tui.base import config
 from sot_tui.base.disk import read_head
-from sot_tui.base.jsonline import text_at
+from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
     from typing import Self
 
-    from sot_tui.agents.transcripts.events import Format
-    from sot_tui.comm.home import Home
+    from sot_tui.agents.transcripts.events import TranscriptFormat
+    from sot_tui.comm.home import CommHome
 
 FORMATS = {entry.table.key: entry for entry in (claude_records.FORMAT, codex_records.FORMAT)}
-LINE_BYTES = 4 << 20
+MAX_LINE_BYTES = 4 << 20
 """The longest line that is read. Parsing one can take fifteen times its size."""
-_CHUNK, _SMALL_BYTES = 120 << 10, 1 << 20
+_CHUNK_BYTES, _SMALL_FILE_BYTES = 120 << 10, 1 << 20
 
 
-class Source(NamedTuple):
+class TranscriptSource(NamedTuple):
     """One agent's data folder, and the format of the transcripts in it."""
 
-    format: Format
+    format: TranscriptFormat
     folder: str
 
 
-class File(NamedTuple):
+class TranscriptFile(NamedTuple):
     """The transcript file of one conversation."""
 
-    source: Source
+    source: TranscriptSource
     path: str
-    written: float
+    modified_at: float
     size: int
     version: int
     """A fingerprint that changes whenever the file does."""
@@ -60,22 +60,22 @@ class File(NamedTuple):
         return match[1] if match else ""
 
 
-class Said(NamedTuple):
+class TranscriptEvent(NamedTuple):
     """One event in a transcript, such as a prompt or an answer, with its line number and timestamp."""
 
     kind: str
     text: str
     line: int
-    stamp: str
+    timestamp: str
 
 
-class Archive:
+class TranscriptArchive:
     """Reads the transcripts on this machine for one search or listing.
 
     Leaving its `with` block stops any thread that is still reading.
     """
 
-    def __init__(self, home: Home, environ: Mapping[str, str]) -> None:
+    def __init__(self, home: CommHome, environ: Mapping[str, str]) -> None:
         self.home, self.environ = home, environ
         self.skipped: dict[str, str] = {}
         """The paths that could not be read in full, with the reason for each."""
@@ -89,49 +89,55 @@ class Archive:
     def __exit__(self, *_: object) -> None:
         self.stopped = True
 
-    def files(self) -> list[File]:
+    def list_files(self) -> list[TranscriptFile]:
         """Return all transcript files, most recently modified first."""
-        files: list[File] = []
+        files: list[TranscriptFile] = []
         seen = set()  # accounts may share their conversations through a symlink
-        extra_folders = config.read(self.environ, self.home.disk).of("agent_folders")
-        for agent, folder in Machine(self.home, self.environ, extra_folders).folders():
+        extra_folders = config.load_config(self.environ, self.home.disk).get_str("agent_folders")
+        for agent, folder in SessionScanner(self.home, self.environ, extra_folders).find_config_folders():
             if transcript_format := FORMATS.get(agent):
-                self.names |= Files(self.home.disk).read(f"{folder}/{transcript_format.names}", names_in, end=True)
+                self.names |= CachedFileReader(self.home.disk).read(
+                    f"{folder}/{transcript_format.names}", parse_thread_names, end=True
+                )
                 for name, depth in transcript_format.trees:
                     if (real := os.path.realpath(f"{folder}/{name}")) not in seen:
                         seen.add(real)
-                        self._collect(files, Source(transcript_format, folder), f"{folder}/{name}", depth)
-        return sorted(files, key=attrgetter("written"), reverse=True)
+                        self._collect_files(
+                            files, TranscriptSource(transcript_format, folder), f"{folder}/{name}", depth
+                        )
+        return sorted(files, key=attrgetter("modified_at"), reverse=True)
 
-    def _collect(self, files: list[File], source: Source, folder: str, depth: int) -> None:
+    def _collect_files(self, files: list[TranscriptFile], source: TranscriptSource, folder: str, depth: int) -> None:
         try:
             names = os.listdir(folder)
             folder_fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)  # avoids resolving the full path for each file
         except OSError as error:
-            self._note(folder, error)
+            self._record_skipped(folder, error)
             return
         for name in names:
             try:
                 if depth:
-                    self._collect(files, source, f"{folder}/{name}", depth - 1)
+                    self._collect_files(files, source, f"{folder}/{name}", depth - 1)
                 elif name.endswith(".jsonl") and stat.S_ISREG((info := os.stat(name, dir_fd=folder_fd)).st_mode):
                     version = hash((info.st_ino, info.st_size, info.st_ctime_ns))
                     files.append(
-                        tuple.__new__(File, (source, f"{folder}/{name}", info.st_mtime, info.st_size, version))
+                        tuple.__new__(
+                            TranscriptFile, (source, f"{folder}/{name}", info.st_mtime, info.st_size, version)
+                        )
                     )
                 elif name.endswith(".jsonl.zst"):
                     self.skipped[f"{folder}/{name}"] = "it is compressed"
             except OSError as error:
-                self._note(f"{folder}/{name}", error)
+                self._record_skipped(f"{folder}/{name}", error)
         os.close(folder_fd)
 
-    def _note(self, path: str, error: OSError) -> None:
+    def _record_skipped(self, path: str, error: OSError) -> None:
         if not isinstance(error, FileNotFoundError | NotADirectoryError):
             self.skipped[path] = error.strerror or "it cannot be read"
 
-    def may_hold(self, file: File, needle: bytes) -> bool:
+    def may_contain(self, file: TranscriptFile, needle: bytes) -> bool:
         """Return False if a small file certainly does not contain `needle`. Faster than checking line by line."""
-        if not needle or file.size > _SMALL_BYTES:
+        if not needle or file.size > _SMALL_FILE_BYTES:
             return True
         try:
             data = read_head(self.home.disk, file.path, file.size)
@@ -145,12 +151,12 @@ class Archive:
             or needle in b"".join(filterfalse(re.compile(transcript_format.noise).match, lines)).lower()
         )
 
-    def is_headless(self, file: File) -> bool:
+    def is_headless(self, file: TranscriptFile) -> bool:
         """Return whether a script ran the conversation, as with `claude -p`, and nobody continued it in a terminal."""
         try:
             descriptor = self.home.disk.open(file.path, os.O_RDONLY)
             try:
-                ends = [os.pread(descriptor, _CHUNK, offset) for offset in {0, max(0, file.size - _CHUNK)}]
+                ends = [os.pread(descriptor, _CHUNK_BYTES, offset) for offset in {0, max(0, file.size - _CHUNK_BYTES)}]
             finally:
                 os.close(descriptor)
         except OSError:
@@ -158,32 +164,32 @@ class Archive:
         origins = [origin for data in ends for origin in re.findall(file.source.format.origin, data)]
         return bool(origins) and all(origins)
 
-    def lines(self, file: File, *, with_work: bool = False) -> Iterator[tuple[int, bytes]]:
+    def read_lines(self, file: TranscriptFile, *, with_work: bool = False) -> Iterator[tuple[int, bytes]]:
         """Yield the numbered lines that may contain a message. `with_work` adds those for edits and ends of turns."""
         is_noise, marks, number = re.compile(file.source.format.noise).match, file.source.format.work, 1
         try:
-            for lines in self._batches(file):
+            for lines in self._read_line_batches(file):
                 wanted: Iterator[bool] = map(not_, map(is_noise, lines))
                 if with_work:
                     wanted = (not is_noise(line) or any(mark in line for mark in marks) for line in lines)
                 yield from compress(enumerate(lines, number), wanted)
                 number += len(lines)
         except OSError as error:
-            self._note(file.path, error)
+            self._record_skipped(file.path, error)
 
-    def _batches(self, file: File) -> Iterator[list[bytes]]:
+    def _read_line_batches(self, file: TranscriptFile) -> Iterator[list[bytes]]:
         """Yield a file's lines in batches. A line that is too long is replaced by an empty one."""
         descriptor = self.home.disk.open(file.path, os.O_RDONLY)
         try:
             partial_line: list[bytes] = []
             while not self.stopped:
-                chunk = os.read(descriptor, _CHUNK)
+                chunk = os.read(descriptor, _CHUNK_BYTES)
                 lines = io.BytesIO(chunk or b"\n").readlines()  # several times faster than split
                 rest = b"" if lines[-1].endswith(b"\n") else lines.pop()
-                is_too_long = (len(partial_line) - 1) * _CHUNK > LINE_BYTES
+                is_too_long = (len(partial_line) - 1) * _CHUNK_BYTES > MAX_LINE_BYTES
                 if lines and partial_line:
                     if is_too_long and not re.match(file.source.format.noise, partial_line[0] + partial_line[1]):
-                        self.skipped[file.path] = f"it has a line of more than {LINE_BYTES >> 20} MB"
+                        self.skipped[file.path] = f"it has a line of more than {MAX_LINE_BYTES >> 20} MB"
                     lines[0], partial_line = b"" if is_too_long else b"".join([*partial_line, lines[0]]), []
                 elif not chunk:
                     return
@@ -193,7 +199,7 @@ class Archive:
         finally:
             os.close(descriptor)
 
-    def note(self) -> str:
+    def describe_skipped(self) -> str:
         """Return a message about the files that could not be read in full, or "" if there were none."""
         for path, reason in self.skipped.items():
             more = f" (and {len(self.skipped) - 1:,} more)" if len(self.skipped) > 1 else ""
@@ -201,13 +207,13 @@ class Archive:
         return ""
 
 
-def said_in(file: File, lines: Iterable[tuple[int, bytes]]) -> Iterator[Said]:
+def parse_events(file: TranscriptFile, lines: Iterable[tuple[int, bytes]]) -> Iterator[TranscriptEvent]:
     """Parse the given transcript lines into events. A sub-agent's transcript yields none."""
     for number, line in lines:
-        record = object_in(line)
+        record = parse_json_object(line)
         if not record and not line.isascii():
-            record = object_in(line.decode("utf-8", "replace").encode())
+            record = parse_json_object(line.decode("utf-8", "replace").encode())
         for kind, text in file.source.format.events(record):
             if kind == SUBAGENT:
                 return
-            yield Said(kind, text, number, text_at(record, "timestamp")[:40])
+            yield TranscriptEvent(kind, text, number, get_str(record, "timestamp")[:40])

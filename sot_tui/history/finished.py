@@ -10,28 +10,28 @@ import time
 from functools import cache, partial
 from itertools import groupby
 
-from sot_tui.agents.conversations import is_id
-from sot_tui.agents.sessions.session import moment
+from sot_tui.agents.conversations import is_valid_id
+from sot_tui.agents.sessions.session import parse_timestamp
 from sot_tui.agents.transcripts import events
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.history import in_git, search, wording
-from sot_tui.history.files import said_in
+from sot_tui.history import merge_status, search, wording
+from sot_tui.history.files import parse_events
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from sot_tui.history.files import Archive, File, Said
+    from sot_tui.history.files import TranscriptArchive, TranscriptEvent, TranscriptFile
 
 TODAY, THIS_WEEK = "Today", "Earlier this week"
 NO_PROMPT = "(went on without a prompt)"
-_TEXT_CHARS = 1000
+_MAX_TEXT_CHARS = 1000
 
 
-class Turn(NamedTuple):
+class FinishedTurn(NamedTuple):
     """One finished turn of an agent. `hit` points to its prompt."""
 
-    hit: search.Hit
-    answered: str
+    hit: search.ConversationHit
+    answer: str
     ended: float
     secs: float
     branch: str
@@ -39,46 +39,46 @@ class Turn(NamedTuple):
     state: str = ""
 
     @property
-    def facts(self) -> str:
+    def summary(self) -> str:
         """The turn's duration, number of changed files and merge status, on one line."""
         files = self.files and f"{len(self.files):,} file{'s' * (len(self.files) > 1)}"
-        state = "merge not known" if self.state == in_git.UNKNOWN else self.state
-        return " · ".join(part for part in (wording.duration(self.secs), files, state) if part)
+        state = "merge not known" if self.state == merge_status.UNKNOWN else self.state
+        return " · ".join(part for part in (wording.format_duration(self.secs), files, state) if part)
 
 
-class Group(NamedTuple):
+class TurnGroup(NamedTuple):
     """The finished turns of one project in one period, newest first."""
 
     period: str
     project: str
-    turns: list[Turn]
+    turns: list[FinishedTurn]
 
 
-def groups(archive: Archive, *, only_today: bool = False) -> list[Group]:
+def list_finished_turns(archive: TranscriptArchive, *, only_today: bool = False) -> list[TurnGroup]:
     """Return today's finished turns, then the earlier ones since Monday, each grouped by project."""
     day = time.localtime(archive.home.clock.now())
     today, monday = (time.mktime((*day[:2], day[2] - days_back, 0, 0, 0, 0, 0, -1)) for days_back in (0, day.tm_wday))
     since = today if only_today else monday
-    files = (file for file in archive.files() if file.written >= since and is_id(file.id))
+    files = (file for file in archive.list_files() if file.modified_at >= since and is_valid_id(file.id))
     # Deduplicate by key, because not every forked conversation marks the turns that it copied.
-    turns = {key: turn for file in files for key, turn in _turns(archive, file) if turn.ended >= since}
-    get_branch = cache(partial(in_git.Branch, since=since))
+    turns = {key: turn for file in files for key, turn in _read_turns(archive, file) if turn.ended >= since}
+    get_branch = cache(partial(merge_status.BranchHistory, since=since))
     keyed_turns = []
     for turn in sorted(turns.values(), key=lambda turn: -turn.ended):
         if not archive.stopped:
             branch = get_branch(turn.hit.folder, turn.branch)
-            changed, state = branch.judge(turn.files, turn.hit.at, turn.ended)
+            changed, state = branch.classify_turn(turn.files, turn.hit.at, turn.ended)
             keyed_turns.append(((turn.ended < today, branch.project), turn._replace(files=changed, state=state)))
     return [
-        Group(THIS_WEEK if earlier else TODAY, project, [turn for _, turn in members])
+        TurnGroup(THIS_WEEK if earlier else TODAY, project, [turn for _, turn in members])
         for (earlier, project), members in groupby(sorted(keyed_turns, key=lambda item: item[0]), lambda item: item[0])
     ]
 
 
-def _turns(archive: Archive, file: File) -> Iterator[tuple[object, Turn]]:
+def _read_turns(archive: TranscriptArchive, file: TranscriptFile) -> Iterator[tuple[object, FinishedTurn]]:
     folder = branch = ""
-    turn_events: list[Said] = []
-    for event in said_in(file, archive.lines(file, with_work=True)):
+    turn_events: list[TranscriptEvent] = []
+    for event in parse_events(file, archive.read_lines(file, with_work=True)):
         if event.kind == events.FOLDER:
             folder = event.text[:4096]
         elif event.kind == events.BRANCH:
@@ -88,14 +88,16 @@ def _turns(archive: Archive, file: File) -> Iterator[tuple[object, Turn]]:
                 turn_events[:-1] if turn_events and turn_events[-1].text.startswith(("/", "<")) else turn_events
             )
         elif event.kind != events.NAME:
-            turn_events.append(event._replace(text=search.cut(event.text, (), _TEXT_CHARS, 0)))
+            turn_events.append(event._replace(text=search.clip_around_match(event.text, (), _MAX_TEXT_CHARS, 0)))
         if event.kind == events.ENDED:
-            if turn := _turn(file, folder, branch, turn_events):
-                yield (event.stamp, turn.hit.text, turn.answered), turn
+            if turn := _build_turn(file, folder, branch, turn_events):
+                yield (event.timestamp, turn.hit.text, turn.answer), turn
             turn_events = []
 
 
-def _turn(file: File, folder: str, branch: str, turn_events: list[Said]) -> Turn | None:
+def _build_turn(
+    file: TranscriptFile, folder: str, branch: str, turn_events: list[TranscriptEvent]
+) -> FinishedTurn | None:
     prompts = [event for event in turn_events if event.kind in {events.USER, events.MAIL}]
     answers = [event.text for event in turn_events if event.kind == events.ASSISTANT]
     files = tuple({event.text for event in turn_events if event.kind == events.CHANGED and event.text})
@@ -103,9 +105,11 @@ def _turn(file: File, folder: str, branch: str, turn_events: list[Said]) -> Turn
         return None
     first, secs, last = (prompts or turn_events)[0], 0.0, 0.0
     for event in turn_events:
-        if event_time := moment(event.stamp):
+        if event_time := parse_timestamp(event.timestamp):
             secs += max(0.0, event_time - last) if last and event.kind not in {events.USER, events.WOKEN} else 0.0
             last = event_time
-    prompt = search.cut("\n".join(event.text for event in prompts), (), _TEXT_CHARS, 0)
-    hit = search.Hit(file, folder, "", events.USER, prompt, first.line, moment(first.stamp) or last)
-    return Turn(hit, "".join(answers[-1:]), last, secs, branch, files)
+    prompt = search.clip_around_match("\n".join(event.text for event in prompts), (), _MAX_TEXT_CHARS, 0)
+    hit = search.ConversationHit(
+        file, folder, "", events.USER, prompt, first.line, parse_timestamp(first.timestamp) or last
+    )
+    return FinishedTurn(hit, "".join(answers[-1:]), last, secs, branch, files)

@@ -13,25 +13,25 @@ import re
 import sys
 from contextlib import closing, suppress
 
-from sot_tui.agents.transcripts.events import FOLDER, SAID
+from sot_tui.agents.transcripts.events import FOLDER, SEARCHABLE_KINDS
 from sot_tui.base import paths
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import home_here
-from sot_tui.history.files import Archive, Said, said_in
+from sot_tui.comm.home import current_home
+from sot_tui.history.files import TranscriptArchive, TranscriptEvent, parse_events
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from sqlite3 import Connection
 
-    from sot_tui.history.files import File
+    from sot_tui.history.files import TranscriptFile
 
-WORTH_BYTES = 200 << 20
+UPDATE_THRESHOLD_BYTES = 200 << 20
 """A search that had to read more than this many bytes triggers an index update."""
-_SHORT_CHARS = 1 << 15
-_MOST_CHARS = 1 << 20
+_SHORT_CONVERSATION_CHARS = 1 << 15
+_MAX_WORD_CHARS = 1 << 20
 """A conversation whose distinct words total more characters than this is always read in full."""
-_ALWAYS = "***"
+_ALWAYS_READ = "***"
 """Stored in place of the words of a file that must always be read."""
 _WORD = re.compile(r"\w{3,}")
 _SCHEMA = """
@@ -43,43 +43,43 @@ create virtual table if not exists said using fts5(words, tokenize = 'trigram ca
 """
 
 
-def path_of(environ: Mapping[str, str]) -> str:
+def index_path(environ: Mapping[str, str]) -> str:
     """Return the path of the index file. Increase its number whenever the transcript parsers start to extract more."""
-    return f"{paths.own_state(environ)}/conversations-1.sqlite"
+    return f"{paths.tui_state_folder(environ)}/conversations-1.sqlite"
 
 
-class Reader:
+class SearchIndexReader:
     """One search's view of the full-text index."""
 
-    def __init__(self, archive: Archive, terms: tuple[str, ...]) -> None:
-        self.known: dict[int, int] = {}
+    def __init__(self, archive: TranscriptArchive, terms: tuple[str, ...]) -> None:
+        self.row_ids: dict[int, int] = {}
         """Maps each indexed file version to its row id."""
         self.ruled_out: set[int] = set()
         self._page: dict[int, str | None] = {}
         self._db: Connection | None = None
-        if os.path.isfile(path := path_of(archive.environ)):
+        if os.path.isfile(path := index_path(archive.environ)):
             import sqlite3  # noqa: PLC0415  (most users never need an index)
 
             with suppress(sqlite3.Error), sqlite3.connect(path, timeout=0.2, check_same_thread=False) as self._db:
                 self._db.execute("begin")
                 known = dict(self._db.execute("select version, id from files"))
                 if query := " ".join(f'"{part}"' for part in _WORD.findall(" ".join(terms))):
-                    matches = self._db.execute("select rowid from said(?)", [f'({query}) OR "{_ALWAYS}"'])
+                    matches = self._db.execute("select rowid from said(?)", [f'({query}) OR "{_ALWAYS_READ}"'])
                     rows = {row for (row,) in matches}
                     self.ruled_out = {version for version, row in known.items() if row not in rows}
-                self.known = known
+                self.row_ids = known
 
-    def messages(self, file: File) -> list[Said] | None:
+    def stored_messages(self, file: TranscriptFile) -> list[TranscriptEvent] | None:
         """Return the indexed folder and messages of a short conversation, or None if its file has to be read."""
-        if self._db and file.version in self.known:
+        if self._db and file.version in self.row_ids:
             try:
                 if file.version not in self._page:  # prefetch the following rows, which are usually needed next
                     query = "select version, messages from files where id >= ? limit 16"
-                    self._page = dict(self._db.execute(query, [self.known[file.version]]))
+                    self._page = dict(self._db.execute(query, [self.row_ids[file.version]]))
                 stored = self._page.get(file.version)
-                return [tuple.__new__(Said, fields) for fields in json.loads(stored)] if stored else None
+                return [tuple.__new__(TranscriptEvent, fields) for fields in json.loads(stored)] if stored else None
             except (self._db.Error, ValueError, TypeError):
-                self.known = {}
+                self.row_ids = {}
         return None
 
     def close(self) -> None:
@@ -87,9 +87,9 @@ class Reader:
             self._db.close()
 
 
-def catch_up(archive: Archive, unindexed_bytes: int) -> None:
+def update_in_background(archive: TranscriptArchive, unindexed_bytes: int) -> None:
     """Start a background process to update the index, if a search had to read enough unindexed data."""
-    if unindexed_bytes > WORTH_BYTES:
+    if unindexed_bytes > UPDATE_THRESHOLD_BYTES:
         import subprocess  # noqa: PLC0415  (most users never need an index)
 
         command = ["/bin/sh", "-c", 'nice "$0" -P -m "$1" >/dev/null 2>&1 &', sys.executable, __name__]
@@ -97,35 +97,35 @@ def catch_up(archive: Archive, unindexed_bytes: int) -> None:
             subprocess.run(command, env=archive.environ, check=False)
 
 
-def update(archive: Archive, *, wait: bool = True) -> int:
+def update_index(archive: TranscriptArchive, *, wait: bool = True) -> int:
     """Update the index and return the number of files in it. Raises Refused or OSError on failure."""
     import sqlite3  # noqa: PLC0415  (most users never need an index)
 
-    disk, path, reason = archive.home.disk, path_of(archive.environ), ""
-    paths.make_own_state(disk, archive.environ)
+    disk, path, reason = archive.home.disk, index_path(archive.environ), ""
+    paths.make_tui_state_folder(disk, archive.environ)
     with open(disk.open(f"{path}.lock", os.O_RDWR | os.O_CREAT), "rb") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
         for truncate_flag in (0, os.O_TRUNC):
             os.close(disk.open(path, os.O_RDWR | os.O_CREAT | truncate_flag))  # SQLite would make it readable by all
             try:
                 with closing(sqlite3.connect(path, timeout=60)) as db:
-                    return _fill(archive, db)
+                    return _sync_index(archive, db)
             except sqlite3.Error as error:
                 reason = str(error)
-    raise Refused(f"the index could not be written ({reason}); searches work without it")
+    raise RefusedError(f"the index could not be written ({reason}); searches work without it")
 
 
-def _fill(archive: Archive, db: Connection) -> int:
+def _sync_index(archive: TranscriptArchive, db: Connection) -> int:
     db.executescript(_SCHEMA)
     if db.execute("pragma quick_check").fetchone() != ("ok",):
         raise db.DatabaseError("it is damaged")
-    files = {file.version: file for file in archive.files()}
+    files = {file.version: file for file in archive.list_files()}
     known = dict(db.execute("select version, id from files"))
     stale_rows = [(row,) for version, row in known.items() if version not in files]
     db.executemany("delete from files where id = ?", stale_rows)
     db.executemany("delete from said where rowid = ?", stale_rows)
     for count, file in enumerate(file for file in files.values() if file.version not in known):
-        words, messages = _extract(archive, file)
+        words, messages = _extract_words(archive, file)
         row = db.execute("insert into files values (null, ?, ?)", [file.version, messages]).lastrowid
         db.execute("insert into said (rowid, words) values (?, ?)", [row, words])
         if count % 200 == 0:
@@ -134,25 +134,25 @@ def _fill(archive: Archive, db: Connection) -> int:
     return len(files)
 
 
-def _extract(archive: Archive, file: File) -> tuple[str, str | None]:
+def _extract_words(archive: TranscriptArchive, file: TranscriptFile) -> tuple[str, str | None]:
     """Return a transcript's distinct words and, if the conversation is short, its messages as JSON."""
     words: set[str] = set()
-    messages: list[Said] = []
-    word_chars, chars, kinds = 0, 0, {FOLDER, *SAID}
-    for event in said_in(file, archive.lines(file)):
+    messages: list[TranscriptEvent] = []
+    word_chars, chars, kinds = 0, 0, {FOLDER, *SEARCHABLE_KINDS}
+    for event in parse_events(file, archive.read_lines(file)):
         if event.kind in kinds:
-            if word_chars + len(event.text) > _MOST_CHARS:
-                return _ALWAYS, None
+            if word_chars + len(event.text) > _MAX_WORD_CHARS:
+                return _ALWAYS_READ, None
             kinds -= {FOLDER} & {event.kind}  # the first one is enough
             new = set(_WORD.findall(event.text.lower())) - words
             words |= new
             word_chars, chars = word_chars + sum(map(len, new)), chars + len(event.text) + 50
-            if chars <= _SHORT_CHARS:
+            if chars <= _SHORT_CONVERSATION_CHARS:
                 messages.append(event)
     if file.path in archive.skipped:
-        return _ALWAYS, None
-    return " ".join(words), json.dumps(messages) if chars <= _SHORT_CHARS else None
+        return _ALWAYS_READ, None
+    return " ".join(words), json.dumps(messages) if chars <= _SHORT_CONVERSATION_CHARS else None
 
 
 if __name__ == "__main__":
-    update(Archive(home_here(), os.environ), wait=False)
+    update_index(TranscriptArchive(current_home(), os.environ), wait=False)

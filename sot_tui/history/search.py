@@ -7,30 +7,30 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.agents.conversations import is_id
-from sot_tui.agents.sessions.session import moment
+from sot_tui.agents.conversations import is_valid_id
+from sot_tui.agents.sessions.session import parse_timestamp
 from sot_tui.agents.transcripts import events
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.history import index
-from sot_tui.history.files import Said, said_in
+from sot_tui.history.files import TranscriptEvent, parse_events
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from sot_tui.history.files import Archive, File
+    from sot_tui.history.files import TranscriptArchive, TranscriptFile
 
 EXCERPT_CHARS = 200
 _HEAD_BYTES = 1 << 18
 """How many bytes from the start of a file are kept to find its folder and first prompt."""
-_AHEAD_SHARE, _AHEAD_BYTES = 500, 5 << 20
+_DIRECT_READ_DIVISOR, _DIRECT_READ_BYTES = 500, 5 << 20
 """The newest 1/500 of the files, up to this size, are read directly: querying a large index would delay their hits."""
 _NEVER_ESCAPED = re.compile(r"[a-z0-9_.,:;!?()#%*=@-]+")
 
 
-class Hit(NamedTuple):
+class ConversationHit(NamedTuple):
     """A matching message, and the conversation that it is in."""
 
-    file: File
+    file: TranscriptFile
     folder: str
     title: str
     """The conversation's first prompt."""
@@ -40,59 +40,65 @@ class Hit(NamedTuple):
     at: float
 
 
-def words_in(query: str) -> tuple[str, ...]:
+def parse_query(query: str) -> tuple[str, ...]:
     """Split a search query into lower-case terms. Text in double quotes is one term."""
     matches = re.findall(r'"([^"]+)"(?!\S)|(\S+)', query.lower())
     return tuple(dict.fromkeys(quoted or word for quoted, word in matches))
 
 
-def hits(archive: Archive, terms: tuple[str, ...], *, may_index: bool = False) -> Iterator[Hit]:
+def search_conversations(
+    archive: TranscriptArchive, terms: tuple[str, ...], *, may_index: bool = False
+) -> Iterator[ConversationHit]:
     """Yield the first match in each conversation, newest first. With no terms, every conversation matches."""
-    files, seen = archive.files(), set()
+    files, seen = archive.list_files(), set()
     wanted_id = terms[0] if len(terms) == 1 and re.fullmatch(r"[0-9a-f]{8}[0-9a-f-]*", terms[0]) else ""
-    matching_names = {key: name for key, name in archive.names.items() if terms and holds(name, terms)}
-    index_reader, read_bytes, needle = None, 0, _needle(terms)
-    hit: Hit | None = None
+    matching_names = {key: name for key, name in archive.names.items() if terms and contains_all(name, terms)}
+    index_reader, read_bytes, needle = None, 0, _raw_search_bytes(terms)
+    hit: ConversationHit | None = None
     try:
         for number, file in enumerate(files):
             if archive.stopped:
                 return
-            if not index_reader and (number >= len(files) // _AHEAD_SHARE or read_bytes + file.size > _AHEAD_BYTES):
-                index_reader = index.Reader(archive, terms)
-            if not index_reader or file.version not in index_reader.known:
+            if not index_reader and (
+                number >= len(files) // _DIRECT_READ_DIVISOR or read_bytes + file.size > _DIRECT_READ_BYTES
+            ):
+                index_reader = index.SearchIndexReader(archive, terms)
+            if not index_reader or file.version not in index_reader.row_ids:
                 read_bytes += file.size
                 # After a hit another is likely, so the quick check would be wasted.
-                hit = _first(archive, file, terms) if hit or archive.may_hold(file, needle) else None
+                hit = _find_first_hit(archive, file, terms) if hit or archive.may_contain(file, needle) else None
             elif file.version in index_reader.ruled_out:
                 hit = None
             else:
-                hit = _first(archive, file, terms, index_reader.messages(file))
+                hit = _find_first_hit(archive, file, terms, index_reader.stored_messages(file))
             if not hit and wanted_id and wanted_id in file.path and file.id.startswith(wanted_id):
-                hit = _first(archive, file, ())
+                hit = _find_first_hit(archive, file, ())
             if (
                 not hit
                 and matching_names
                 and (name := matching_names.get(file.id))
-                and (hit := _first(archive, file, ()))
+                and (hit := _find_first_hit(archive, file, ()))
             ):
-                hit = hit._replace(role=events.NAME, text=excerpt(name, terms))
-            if hit and is_id(conversation := file.id) and conversation not in seen:  # two accounts may have a copy
+                hit = hit._replace(role=events.NAME, text=make_excerpt(name, terms))
+            if (
+                hit and is_valid_id(conversation := file.id) and conversation not in seen
+            ):  # two accounts may have a copy
                 seen.add(conversation)
                 yield hit
     finally:  # also when the caller stops early
         if index_reader:
             index_reader.close()
         if may_index and terms:
-            index.catch_up(archive, read_bytes)
+            index.update_in_background(archive, read_bytes)
 
 
-def holds(text: str, terms: tuple[str, ...]) -> bool:
+def contains_all(text: str, terms: tuple[str, ...]) -> bool:
     """Return whether `text` contains all of the search terms, ignoring case."""
     text = text.lower()
-    return bool(text) and all(term in text or _place(text, term) >= 0 for term in terms)
+    return bool(text) and all(term in text or _find_term(text, term) >= 0 for term in terms)
 
 
-def _place(text: str, term: str) -> int:
+def _find_term(text: str, term: str) -> int:
     """Return the index of a search term in `text`, or -1. A space in a phrase matches any whitespace."""
     if " " not in term.strip():
         return text.find(term)
@@ -100,29 +106,36 @@ def _place(text: str, term: str) -> int:
     return match.start() if match else -1
 
 
-def _first(archive: Archive, file: File, terms: tuple[str, ...], stored: list[Said] | None = None) -> Hit | None:
+def _find_first_hit(
+    archive: TranscriptArchive,
+    file: TranscriptFile,
+    terms: tuple[str, ...],
+    stored: list[TranscriptEvent] | None = None,
+) -> ConversationHit | None:
     head: list[tuple[int, bytes]] = []
-    for event in said_in(file, _likely(archive.lines(file), terms, head)) if stored is None else stored:
-        if event.kind in events.SAID and holds(event.text, terms):
-            header = _about(stored or said_in(file, head))
+    for event in (
+        parse_events(file, _candidate_lines(archive.read_lines(file), terms, head)) if stored is None else stored
+    ):
+        if event.kind in events.SEARCHABLE_KINDS and contains_all(event.text, terms):
+            header = _folder_and_first_prompt(stored or parse_events(file, head))
             if not stored and not all(header):
-                header = _about(said_in(file, archive.lines(file)))
-            details = (event.kind, excerpt(event.text, terms), event.line, moment(event.stamp))
-            return Hit(file, header[0], header[1], *details) if any(header) else None
+                header = _folder_and_first_prompt(parse_events(file, archive.read_lines(file)))
+            details = (event.kind, make_excerpt(event.text, terms), event.line, parse_timestamp(event.timestamp))
+            return ConversationHit(file, header[0], header[1], *details) if any(header) else None
     return None
 
 
-def _needle(terms: tuple[str, ...]) -> bytes:
+def _raw_search_bytes(terms: tuple[str, ...]) -> bytes:
     """Return the longest part of the search terms that JSON never escapes, for searching raw bytes."""
     parts: list[str] = _NEVER_ESCAPED.findall(" ".join(terms))
     return max(parts, key=len, default="").encode()
 
 
-def _likely(
+def _candidate_lines(
     lines: Iterable[tuple[int, bytes]], terms: tuple[str, ...], head: list[tuple[int, bytes]]
 ) -> Iterator[tuple[int, bytes]]:
     """Yield the lines that may contain the search terms, and append the file's first lines to `head`."""
-    needle = _needle(terms)
+    needle = _raw_search_bytes(terms)
     head_bytes_left, is_non_ascii = _HEAD_BYTES, not needle and not "".join(terms).isascii()
     for numbered in lines:
         line = numbered[1]
@@ -133,27 +146,27 @@ def _likely(
             yield numbered
 
 
-def _about(all_events: Iterable[Said]) -> tuple[str, str]:
+def _folder_and_first_prompt(all_events: Iterable[TranscriptEvent]) -> tuple[str, str]:
     """Return a conversation's folder and first prompt, skipping bare commands like `/clear`."""
     folder = ""
     for event in all_events:
         if event.kind == events.FOLDER:
             folder = folder or event.text[:4096]
         elif event.kind in {events.USER, events.MAIL} and not re.fullmatch(r"/\S+", event.text):
-            return folder, excerpt(event.text)
+            return folder, make_excerpt(event.text)
     return folder, ""
 
 
-def cut(text: str, terms: tuple[str, ...], chars: int, lead: int) -> str:
+def clip_around_match(text: str, terms: tuple[str, ...], chars: int, lead: int) -> str:
     """Return `chars` characters of `text`, starting at most `lead` before the first search term.
 
     Ellipses mark the cuts.
     """
-    position = _place(text.lower(), terms[0]) if terms else 0
+    position = _find_term(text.lower(), terms[0]) if terms else 0
     start = 0 if position <= lead else text.find(" ", position - lead, position) + 1 or position - lead
     return "…" * (start > 0) + text[start : start + chars] + "…" * (start + chars < len(text))
 
 
-def excerpt(text: str, terms: tuple[str, ...] = ()) -> str:
+def make_excerpt(text: str, terms: tuple[str, ...] = ()) -> str:
     """Return a one-line excerpt of `text` that includes the first search term."""
-    return " ".join(cut(text, terms if len(text) > EXCERPT_CHARS else (), EXCERPT_CHARS, 40).split())
+    return " ".join(clip_around_match(text, terms if len(text) > EXCERPT_CHARS else (), EXCERPT_CHARS, 40).split())

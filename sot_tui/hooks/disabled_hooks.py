@@ -9,46 +9,46 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base import config, typed_values
+from sot_tui.base import config, user_input
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.program import shell_word
+from sot_tui.base.program import shell_quote
 from sot_tui.hooks import settings
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.agents.table import Table
-    from sot_tui.comm.home import Home
+    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.comm.home import CommHome
 
-_VARIABLE = "SOT_COMM_HOOKS"
+_HOOKS_VARIABLE = "SOT_COMM_HOOKS"
 
 
-class Off(NamedTuple):
+class HookBlocker(NamedTuple):
     """A reason why hooks do not run, and how to fix it."""
 
-    why: str
-    step: str
+    reason: str
+    fix: str
 
 
-def off(home: Home, environ: Mapping[str, str], table: Table) -> list[Off]:
+def find_hook_blockers(home: CommHome, environ: Mapping[str, str], table: AgentDefinition) -> list[HookBlocker]:
     """Return every setting that disables an agent's hooks for a session started in the current folder."""
     from glob import glob  # noqa: PLC0415  (only this check needs it)
 
-    user_files = [f"{table.folder_in(environ)}/{name}" for name in table.settings]
+    user_files = [f"{table.config_folder(environ)}/{name}" for name in table.settings]
     user_files += [f"{folder}/{name}" for folder in _project_folders() for name in table.project_settings]
     managed = [path for pattern in table.managed_settings for path in sorted(glob(pattern))]
     blockers = [
-        Off(f"{key} in {path} switches hooks off", f"{fix_prefix}remove {key} from {shell_word(path)}")
+        HookBlocker(f"{key} in {path} switches hooks off", f"{fix_prefix}remove {key} from {shell_quote(path)}")
         for paths, extra_keys, fix_prefix in (
             (user_files, (), ""),
             (managed, table.managed_hooks_off, "ask your administrator to "),
         )
         for path in dict.fromkeys(paths)
-        for key in _set_in(home, path, (*table.hooks_off, *extra_keys))
+        for key in _find_disabling_keys(home, path, (*table.hooks_off, *extra_keys))
     ]
-    if typed_values.truth(environ.get(_VARIABLE, "")) is False:
-        blockers.append(Off(f"{_VARIABLE}=off switches hooks off", f"unset {_VARIABLE}"))
+    if user_input.parse_bool(environ.get(_HOOKS_VARIABLE, "")) is False:
+        blockers.append(HookBlocker(f"{_HOOKS_VARIABLE}=off switches hooks off", f"unset {_HOOKS_VARIABLE}"))
     return blockers
 
 
@@ -61,15 +61,19 @@ def _project_folders() -> list[str]:
     return [cwd, settings.project_root(cwd)]
 
 
-def _set_in(home: Home, path: str, switches: tuple[tuple[str, object], ...]) -> list[str]:
+def _find_disabling_keys(home: CommHome, path: str, switches: tuple[tuple[str, object], ...]) -> list[str]:
     """Return the dotted keys in `switches` that the settings file sets to the listed value."""
     contents: object = None
     with suppress(SotError):
-        contents = config.read_toml(path, home.disk)[0] if path.endswith(".toml") else settings.in_effect(home, path)
-    return [key for key, value in switches if _value_at(contents, key) == value]
+        contents = (
+            config.read_toml(path, home.disk)[0]
+            if path.endswith(".toml")
+            else settings.read_effective_settings(home, path)
+        )
+    return [key for key, value in switches if _get_dotted_key(contents, key) == value]
 
 
-def _value_at(contents: object, key: str) -> object:
+def _get_dotted_key(contents: object, key: str) -> object:
     for part in key.split("."):
         contents = contents.get(part) if isinstance(contents, dict) else None
     return contents

@@ -10,29 +10,29 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.session import scratch
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
-TICK_S = 10.0
+MIN_INTERVAL_SECS = 10.0
 """The minimum interval between registry checks (golden test `hook-heartbeat`)."""
 
 
-def is_due(home: Home, session: str) -> bool:
+def is_due(home: CommHome, session: str) -> bool:
     """Return whether this heartbeat should check the registry. Always True without a session key."""
-    age = scratch.age_s(home, _tick(session)) if session else None
-    return age is None or not 0 <= age < TICK_S
+    age = scratch.age_seconds(home, _tick_file_name(session)) if session else None
+    return age is None or not 0 <= age < MIN_INTERVAL_SECS
 
 
-def looked(home: Home, session: str) -> None:
+def record_check(home: CommHome, session: str) -> None:
     """Record that the session's heartbeat has just checked the registry."""
     if session:
-        scratch.write(home, _tick(session))
+        scratch.write(home, _tick_file_name(session))
 
 
-def look_next_time(home: Home, session: str) -> None:
+def force_next_check(home: CommHome, session: str) -> None:
     """Make the session's next heartbeat check the registry however soon it comes, because it must close a dialog."""
     if session:
-        scratch.remove(home, _tick(session))
+        scratch.remove(home, _tick_file_name(session))
 
 
-def _tick(session: str) -> str:
+def _tick_file_name(session: str) -> str:
     return f"hb-{session}.tick"

@@ -13,9 +13,9 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.agents.catalog import DEFAULT, HOOKED
-from sot_tui.agents.table import HOOK, NOTIFY, Entry
-from sot_tui.base.errors import Refused
+from sot_tui.agents.catalog import DEFAULT, WITH_HOOKS
+from sot_tui.agents.definition import HOOK, NOTIFY, HookSpec
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import NAME
 
@@ -26,53 +26,55 @@ if TYPE_CHECKING:
     Settings = dict[str, Any]
 
 
-_THEN_NOTIFY = " --notify"
+_NOTIFY_SUFFIX = " --notify"
 """The suffix of a hook command that replaces the plain one and also sends a push if the turn really ends."""
 
-_ELSE_SILENT = " || exit 0; exec "
-_WAKES = {"asyncRewake": True, "rewakeMessage": "A notice from sot-comm:", "rewakeSummary": "New mail"}
+_GUARD_SEPARATOR = " || exit 0; exec "
+_WAKE_FIELDS = {"asyncRewake": True, "rewakeMessage": "A notice from sot-comm:", "rewakeSummary": "New mail"}
 
-_ONE_WORD = re.compile(r"""(?:[^\s'";&|]|'[^']*'|"[^"]*")+""")
-_ANOTHER = "another"
-_PUSHES = re.compile(r"""(?:^|[\s/;&|])(?:steward|sot-tui)['"]?\s+notify(?:\s|$)""")
+_SHELL_WORD = re.compile(r"""(?:[^\s'";&|]|'[^']*'|"[^"]*")+""")
+_OTHER_PROGRAM = "another"
+_NOTIFY_COMMAND = re.compile(r"""(?:^|[\s/;&|])(?:steward|sot-tui)['"]?\s+notify(?:\s|$)""")
 """Matches a command that sends the same push: `steward notify`, or a `sot-tui notify` that the user wrote."""
 
 
-def wanted(settings: Settings, agent: str, *, notify: bool) -> tuple[Entry, ...]:
+def desired_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
     """Return the entries to install, with the notification entries if `notify` is set or one is already there.
 
     Ours is omitted for an event at which another entry already pushes. Raises RefusedError for malformed settings.
     """
-    push_owners = _notified(settings)
+    push_owners = _push_owners_by_event(settings)
     if not (notify or NAME in push_owners.values()):
-        return HOOKED[agent].hooks
-    push_entries = tuple(entry for entry in HOOKED[agent].push_hooks if push_owners.get(entry.event) != _ANOTHER)
-    replaced = {entry.words.removesuffix(_THEN_NOTIFY) for entry in push_entries if entry.verb == HOOK}
-    return tuple(entry for entry in HOOKED[agent].hooks if entry.words not in replaced) + push_entries
+        return WITH_HOOKS[agent].hooks
+    push_entries = tuple(
+        entry for entry in WITH_HOOKS[agent].push_hooks if push_owners.get(entry.event) != _OTHER_PROGRAM
+    )
+    replaced = {entry.words.removesuffix(_NOTIFY_SUFFIX) for entry in push_entries if entry.verb == HOOK}
+    return tuple(entry for entry in WITH_HOOKS[agent].hooks if entry.words not in replaced) + push_entries
 
 
-def required(settings: Settings, agent: str, *, notify: bool) -> tuple[Entry, ...]:
+def required_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
     """Return the desired entries, except optional ones that an existing install lacks."""
-    present = {entry.words for entry, _, _ in equivalents(settings, agent)}
-    excused = set(HOOKED[agent].optional_hooks) - present if present else set()
-    return tuple(entry for entry in wanted(settings, agent, notify=notify) if entry.words not in excused)
+    present = {entry.words for entry, _, _ in find_installed_entries(settings, agent)}
+    excused = set(WITH_HOOKS[agent].optional_hooks) - present if present else set()
+    return tuple(entry for entry in desired_entries(settings, agent, notify=notify) if entry.words not in excused)
 
 
-def is_complete(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
+def is_fully_installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
     """Return whether an install would change nothing, apart from adding optional entries."""
-    return _with_entries(settings, required(settings, agent, notify=notify), agent, program) == settings
+    return _with_entries(settings, required_entries(settings, agent, notify=notify), agent, program) == settings
 
 
-def installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> Settings:
+def with_hooks_installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> Settings:
     """Return a copy of `settings` with each desired entry exactly once. `program` is the shell-quoted executable.
 
     Existing entries keep their position. Raises RefusedError for malformed settings.
     """
-    return _with_entries(settings, wanted(settings, agent, notify=notify), agent, program)
+    return _with_entries(settings, desired_entries(settings, agent, notify=notify), agent, program)
 
 
-def _with_entries(settings: Settings, entries: Iterable[Entry], agent: str, program: str) -> Settings:
-    remaining = {entry: _handler(entry, agent, program) for entry in entries}
+def _with_entries(settings: Settings, entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
+    remaining = {entry: _build_handler(entry, agent, program) for entry in entries}
 
     def keep(event: str, matcher: str, handler: Settings) -> Settings | None:
         for entry, expected in remaining.items():
@@ -81,11 +83,11 @@ def _with_entries(settings: Settings, entries: Iterable[Entry], agent: str, prog
                 return handler
         return None
 
-    events = _filtered(settings, keep)
-    return {**settings, "hooks": _added(events, remaining)}
+    events = _map_handlers(settings, keep)
+    return {**settings, "hooks": _append_handlers(events, remaining)}
 
 
-def uninstalled(settings: Settings, *, only_notify: bool = False) -> Settings:
+def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Settings:
     """Return a copy of `settings` without our entries, and without any group, event or table that they leave empty.
 
     With `only_notify`, only the notification entries are removed, and combined entries lose their `--notify`. Raises
@@ -93,20 +95,22 @@ def uninstalled(settings: Settings, *, only_notify: bool = False) -> Settings:
     """
 
     def keep(_: str, __: str, handler: Settings) -> Settings | None:
-        if not only_notify or _verb_of(handler) == NOTIFY:
+        if not only_notify or _parse_handler_verb(handler) == NOTIFY:
             return None
-        return _silent(handler)
+        return _without_notify_option(handler)
 
-    events = _filtered(settings, keep)
+    events = _map_handlers(settings, keep)
     result = {**settings, "hooks": events}
     if not events and settings.get("hooks"):
         del result["hooks"]
     return result if "hooks" in settings else settings
 
 
-def missing(settings: Settings, agent: str, program: str, *, notify: bool = False) -> list[Entry]:
+def missing_entries(settings: Settings, agent: str, program: str, *, notify: bool = False) -> list[HookSpec]:
     """Return the required entries that are absent from the settings or differ from what an install would write."""
-    remaining = {entry: _handler(entry, agent, program) for entry in required(settings, agent, notify=notify)}
+    remaining = {
+        entry: _build_handler(entry, agent, program) for entry in required_entries(settings, agent, notify=notify)
+    }
 
     def visit(event: str, matcher: str, handler: Settings) -> Settings:
         for entry in [
@@ -117,98 +121,101 @@ def missing(settings: Settings, agent: str, program: str, *, notify: bool = Fals
             del remaining[entry]
         return handler
 
-    _filtered(settings, visit)
+    _map_handlers(settings, visit)
     return list(remaining)
 
 
 def is_older_install(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
     """Return whether the settings hold a complete install of stored format 1, which still works as before."""
-    older = dict(HOOKED[agent].newer_hooks)
+    older = dict(WITH_HOOKS[agent].newer_hooks)
     old_entries = [
-        entry._replace(words=older.get(entry.words, entry.words)) for entry in wanted(settings, agent, notify=notify)
+        entry._replace(words=older.get(entry.words, entry.words))
+        for entry in desired_entries(settings, agent, notify=notify)
     ]
     present: set[tuple[str, str]] = set()
-    _filtered(settings, lambda event, _, handler: present.add((event, handler["command"])))
+    _map_handlers(settings, lambda event, _, handler: present.add((event, handler["command"])))
     return present >= {(entry.event, f"{program} {entry.verb} {entry.words}") for entry in old_entries if entry.words}
 
 
-def as_settings(entries: Iterable[Entry], agent: str, program: str) -> Settings:
+def entries_to_settings(entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
     """Return settings that hold just these entries, exactly as an install writes them."""
-    return {"hooks": _added({}, {entry: _handler(entry, agent, program) for entry in entries})}
+    return {"hooks": _append_handlers({}, {entry: _build_handler(entry, agent, program) for entry in entries})}
 
 
-def equivalents(settings: Settings, agent: str) -> list[tuple[Entry, str, str]]:
+def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpec, str, str]]:
     """Find our hook entries of any version in the settings. Returns (entry, quoted program, command) for each.
 
     Raises RefusedError for malformed settings.
     """
-    older = dict(HOOKED[agent].newer_hooks)
-    matches: list[tuple[Entry, str, str]] = []
+    older = dict(WITH_HOOKS[agent].newer_hooks)
+    matches: list[tuple[HookSpec, str, str]] = []
 
     def visit(event: str, _: str, handler: Settings) -> Settings:
-        program, _, arguments = handler["command"].rpartition(_ELSE_SILENT)[2].rpartition(f" {HOOK} ")
+        program, _, arguments = handler["command"].rpartition(_GUARD_SEPARATOR)[2].rpartition(f" {HOOK} ")
         matches.extend(
             (entry, program, handler["command"])
-            for entry in HOOKED[agent].hooks
+            for entry in WITH_HOOKS[agent].hooks
             if program
             and entry.event == event
-            and arguments.removesuffix(_THEN_NOTIFY) in {entry.words, older.get(entry.words)}
+            and arguments.removesuffix(_NOTIFY_SUFFIX) in {entry.words, older.get(entry.words)}
         )
         return handler
 
-    _filtered(settings, visit)
+    _map_handlers(settings, visit)
     return matches
 
 
-def command_of(entry: Entry, program: str) -> str:
+def build_hook_command(entry: HookSpec, program: str) -> str:
     """Return an entry's shell command, which exits silently if the program is missing (decision 0038)."""
-    return f"test -x {program}{_ELSE_SILENT}{program} {entry.verb} {entry.words}"
+    return f"test -x {program}{_GUARD_SEPARATOR}{program} {entry.verb} {entry.words}"
 
 
-def _added(events: dict[str, list[Any]], handlers: dict[Entry, Settings]) -> dict[str, list[Any]]:
+def _append_handlers(events: dict[str, list[Any]], handlers: dict[HookSpec, Settings]) -> dict[str, list[Any]]:
     for entry, handler in handlers.items():
         group = {"matcher": entry.matcher} if entry.matcher else {}
         events.setdefault(entry.event, []).append({**group, "hooks": [handler]})
     return events
 
 
-def pushes_at(settings: Settings, event: str) -> bool:
+def has_push_hook(settings: Settings, event: str) -> bool:
     """Return whether any entry, ours or not, sends a push at `event`. Raises RefusedError for malformed settings."""
-    return event in _notified(settings)
+    return event in _push_owners_by_event(settings)
 
 
-def _notified(settings: Settings) -> dict[str, str]:
+def _push_owners_by_event(settings: Settings) -> dict[str, str]:
     """Map each event that sends a push to the owner of its entry. Another program's entry takes precedence."""
     owners: dict[str, str] = {}
 
     def visit(event: str, _: str, handler: Any) -> Any:
         command = handler.get("command") if isinstance(handler, dict) else None
-        if _verb_of(handler) == NOTIFY or (_verb_of(handler) and str(command).endswith(_THEN_NOTIFY)):
+        if _parse_handler_verb(handler) == NOTIFY or (
+            _parse_handler_verb(handler) and str(command).endswith(_NOTIFY_SUFFIX)
+        ):
             owners.setdefault(event, NAME)
-        elif isinstance(command, str) and _PUSHES.search(command) and "--dry-run" not in command:
-            owners[event] = _ANOTHER
+        elif isinstance(command, str) and _NOTIFY_COMMAND.search(command) and "--dry-run" not in command:
+            owners[event] = _OTHER_PROGRAM
         return handler
 
-    _filtered(settings, visit, is_ours=lambda _: True)
+    _map_handlers(settings, visit, is_ours=lambda _: True)
     return owners
 
 
-def _handler(entry: Entry, agent: str, program: str) -> Settings:
-    command = command_of(entry, program)
-    timeout = entry.timeout_s * HOOKED[agent].timeouts_per_second
-    return {"type": "command", "command": command, "timeout": timeout, **(_WAKES if entry.wakes else {})}
+def _build_handler(entry: HookSpec, agent: str, program: str) -> Settings:
+    command = build_hook_command(entry, program)
+    timeout = entry.timeout_s * WITH_HOOKS[agent].timeouts_per_second
+    return {"type": "command", "command": command, "timeout": timeout, **(_WAKE_FIELDS if entry.wakes else {})}
 
 
-def _silent(handler: Settings) -> Settings:
+def _without_notify_option(handler: Settings) -> Settings:
     """Return one of our handlers with its `--notify` option removed."""
     command = str(handler["command"])
-    if not command.endswith(_THEN_NOTIFY):
+    if not command.endswith(_NOTIFY_SUFFIX):
         return handler
     (plain,) = (entry for entry in DEFAULT.hooks if entry.event == "Stop")
-    return {**handler, "command": command.removesuffix(_THEN_NOTIFY), "timeout": plain.timeout_s}
+    return {**handler, "command": command.removesuffix(_NOTIFY_SUFFIX), "timeout": plain.timeout_s}
 
 
-def _filtered(settings: Settings, keep: Any, is_ours: Any = None) -> dict[str, list[Any]]:
+def _map_handlers(settings: Settings, keep: Any, is_ours: Any = None) -> dict[str, list[Any]]:
     """Return the settings' hooks by event, with each of our handlers replaced by `keep(event, matcher, handler)`.
 
     Handlers for which `keep` returns None are dropped, as is anything that this leaves empty. Pass `is_ours` to visit
@@ -216,23 +223,25 @@ def _filtered(settings: Settings, keep: Any, is_ours: Any = None) -> dict[str, l
     """
     table = settings.get("hooks", {})
     if not isinstance(table, dict):
-        raise Refused('its "hooks" are no object')
+        raise RefusedError('its "hooks" are no object')
     events: dict[str, list[Any]] = {}
     for event, groups in table.items():
         if not isinstance(groups, list):
-            raise Refused(f'its "hooks" have no list under "{event}"')
+            raise RefusedError(f'its "hooks" have no list under "{event}"')
         new_groups = [
-            new_group for group in groups if (new_group := _group(event, group, keep, is_ours or _verb_of)) is not None
+            new_group
+            for group in groups
+            if (new_group := _map_group_handlers(event, group, keep, is_ours or _parse_handler_verb)) is not None
         ]
         if new_groups or not groups:
             events[event] = new_groups
     return events
 
 
-def _group(event: str, group: Any, keep: Any, is_ours: Any) -> Any:
+def _map_group_handlers(event: str, group: Any, keep: Any, is_ours: Any) -> Any:
     """Apply `keep` to our handlers in one matcher group. Returns None if that leaves the group empty."""
     if not isinstance(group, dict) or not isinstance(handlers := group.get("hooks", []), list):
-        raise Refused(f'its "hooks" have a group under "{event}" that is none')
+        raise RefusedError(f'its "hooks" have a group under "{event}" that is none')
     matcher = group.get("matcher", "")
     mapped = [keep(event, matcher, handler) if is_ours(handler) else handler for handler in handlers]
     remaining = [new for new, handler in zip(mapped, handlers, strict=True) if new is not None or handler is None]
@@ -241,19 +250,19 @@ def _group(event: str, group: Any, keep: Any, is_ours: Any) -> Any:
     return {**group, "hooks": remaining} if remaining else None
 
 
-def _verb_of(handler: Any) -> str:
+def _parse_handler_verb(handler: Any) -> str:
     """Return `hook` or `notify` if the handler is one of ours, whatever the executable's path; otherwise empty."""
     command = handler.get("command") if isinstance(handler, dict) and handler.get("type") == "command" else None
     if not isinstance(command, str):
         return ""
-    guard, _, guarded = command.partition(_ELSE_SILENT)
+    guard, _, guarded = command.partition(_GUARD_SEPARATOR)
     if guard.startswith("test -x ") and guarded.startswith(guard.removeprefix("test -x ") + " "):
         command = guarded
-    for verb, accepts in ((HOOK, _is_hook), (NOTIFY, _is_notify)):
+    for verb, accepts in ((HOOK, _are_hook_arguments), (NOTIFY, _are_notify_arguments)):
         program, separator, arguments = command.rpartition(f" {verb} ")
         if (
             separator
-            and _ONE_WORD.fullmatch(program)
+            and _SHELL_WORD.fullmatch(program)
             and program.strip("'\"").rpartition("/")[2] == NAME
             and accepts(arguments)
         ):
@@ -261,15 +270,15 @@ def _verb_of(handler: Any) -> str:
     return ""
 
 
-def _is_hook(arguments: str) -> bool:
+def _are_hook_arguments(arguments: str) -> bool:
     """Return whether the arguments after `hook` are just an event name and our options, from any version."""
-    arguments = arguments.removesuffix(_THEN_NOTIFY)
+    arguments = arguments.removesuffix(_NOTIFY_SUFFIX)
     event, option, agent = (*arguments.split(" "), "", "")[:3]
     is_event_name = event.replace("-", "").isalpha() and event.isascii()
     return is_event_name and arguments == f"{event} {option} {agent}".rstrip() and option in {"", "--agent"}
 
 
-def _is_notify(arguments: str) -> bool:
+def _are_notify_arguments(arguments: str) -> bool:
     """Return whether the arguments after `notify` are just `--harness NAME`. A dry run is the user's own entry."""
     option, _, harness = arguments.partition(" ")
     return option == "--harness" and harness.isascii() and harness.replace("-", "").isalpha()

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base.jsonline import NotStrict, decode_object, text_at
+from sot_tui.base.jsonline import StrictJsonError, decode_object, get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -18,72 +18,72 @@ if TYPE_CHECKING:
 
     from sot_tui.base.clock import Clock
 
-INPUT_LIMIT = 16 << 20
+MAX_INPUT_BYTES = 16 << 20
 """The maximum input size. The input includes tool output, which agents truncate to far less."""
-INPUT_DEADLINE_S = 3.0
+INPUT_TIMEOUT_SECS = 3.0
 """How long to wait for the input. Agents have it ready before the hook starts."""
 
-_PART = 1 << 16
+_CHUNK_BYTES = 1 << 16
 _ESCAPES = rb"\\\\|\\u[dD][89abAB][0-9a-fA-F]{2}\\u[dD][c-fC-F][0-9a-fA-F]{2}|(\\u[dD][89a-fA-F][0-9a-fA-F]{2})"
 """Matches an escaped backslash, a surrogate pair, or (in group 1) a lone surrogate."""
 
 
-class Unfit(NamedTuple):
+class InvalidHookInput(NamedTuple):
     """Hook input that could not be read or parsed, so the hook does nothing."""
 
-    why: str
+    reason: str
 
 
-class Input(NamedTuple):
+class HookInput(NamedTuple):
     """The event that an agent passes to a hook. A field of the wrong type counts as missing."""
 
     fields: dict[str, Any]
 
-    def text(self, name: str) -> str:
+    def get_str(self, name: str) -> str:
         """Return a string field; empty if it is missing."""
-        return text_at(self.fields, name)
+        return get_str(self.fields, name)
 
     @property
     def session(self) -> str:
         """The session id, from `session_id` or `sessionId`."""
-        return self.text("session_id") or self.text("sessionId")
+        return self.get_str("session_id") or self.get_str("sessionId")
 
-    def tool_mark(self, environ: Mapping[str, str]) -> str:
+    def tool_call_hash(self, environ: Mapping[str, str]) -> str:
         """Return a hash that links a tool's permission request, which has no id, to its completion event."""
         from binascii import crc32  # noqa: PLC0415  (only these two events need it)
 
-        tool_input = self.below("tool_input").fields
+        tool_input = self.get_object("tool_input").fields
         identity = (
-            self.text("agent_id"),
-            self.text("tool_name"),
+            self.get_str("agent_id"),
+            self.get_str("tool_name"),
             tool_input.get("questions") or sorted(tool_input.items()),
         )
         process = environ.get("CLAUDE_PID")  # the same conversation may be open in two processes
         return f"{crc32(ascii((process, identity)).encode()):08x}"
 
-    def has_text(self, name: str) -> bool:
+    def has_str(self, name: str) -> bool:
         """Return whether a field is a string, even an empty one."""
         return isinstance(self.fields.get(name), str)
 
     def is_true(self, name: str) -> bool:
         return self.fields.get(name) is True
 
-    def below(self, name: str) -> Input:
+    def get_object(self, name: str) -> HookInput:
         """Return a nested object field; an empty object if it is missing."""
         value = self.fields.get(name)
-        return Input(value if isinstance(value, dict) else {})
+        return HookInput(value if isinstance(value, dict) else {})
 
-    def objects(self, name: str) -> list[Input]:
+    def get_objects(self, name: str) -> list[HookInput]:
         """Return the objects in a list field, skipping other items."""
         value = self.fields.get(name)
-        return [Input(item) for item in value if isinstance(item, dict)] if isinstance(value, list) else []
+        return [HookInput(item) for item in value if isinstance(item, dict)] if isinstance(value, list) else []
 
 
-def receive(descriptor: int, clock: Clock) -> bytes | Unfit:
+def read_input(descriptor: int, clock: Clock) -> bytes | InvalidHookInput:
     """Read from a descriptor until EOF or the deadline."""
     import select  # noqa: PLC0415  (a pipe that is never closed must not block the hook)
 
-    deadline = clock.monotonic() + INPUT_DEADLINE_S
+    deadline = clock.monotonic() + INPUT_TIMEOUT_SECS
     parts: list[bytes] = []
     size = 0
     try:
@@ -91,25 +91,25 @@ def receive(descriptor: int, clock: Clock) -> bytes | Unfit:
             remaining = deadline - clock.monotonic()
             if remaining <= 0 or not select.select([descriptor], [], [], remaining)[0]:
                 break
-            part = os.read(descriptor, _PART)
+            part = os.read(descriptor, _CHUNK_BYTES)
             if not part:
                 break
             size += len(part)
-            if size <= INPUT_LIMIT:
+            if size <= MAX_INPUT_BYTES:
                 parts.append(part)  # excess input is discarded, so that the agent can finish writing
     except (OSError, ValueError) as error:
-        return Unfit(f"it could not be read: {error}")
-    if size > INPUT_LIMIT:
-        return Unfit(f"more than {INPUT_LIMIT >> 20} MiB came in")
-    return b"".join(parts) if parts else Unfit("nothing came in")
+        return InvalidHookInput(f"it could not be read: {error}")
+    if size > MAX_INPUT_BYTES:
+        return InvalidHookInput(f"more than {MAX_INPUT_BYTES >> 20} MiB came in")
+    return b"".join(parts) if parts else InvalidHookInput("nothing came in")
 
 
-def read(data: bytes) -> Input | Unfit:
+def parse_input(data: bytes) -> HookInput | InvalidHookInput:
     if b"\\ud" in data or b"\\uD" in data:
         import re  # noqa: PLC0415  (only needed if the input has a surrogate escape)
 
         data = re.sub(_ESCAPES, lambda match: rb"\ufffd" if match[1] else match[0], data)
     try:
-        return Input(decode_object(data, unique_keys=True))
-    except NotStrict as error:
-        return Unfit(error.sentence)
+        return HookInput(decode_object(data, unique_keys=True))
+    except StrictJsonError as error:
+        return InvalidHookInput(error.message)

@@ -14,49 +14,55 @@ from sot_tui.hooks import hook_entries, plugin, settings
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.agents.table import Entry, Table
-    from sot_tui.comm.home import Home
+    from sot_tui.agents.definition import AgentDefinition, HookSpec
+    from sot_tui.comm.home import CommHome
 
-SOURCES = ("user", "project", "local")
+SETTING_SOURCES = ("user", "project", "local")
 
 
-def plugin_name(table: Table) -> str:
+def plugin_name(table: AgentDefinition) -> str:
     """Return the name of the plugin that supplies an agent's hooks when no command-line option can."""
     return f"sot-hooks-{table.key}"
 
 
-def find(
-    home: Home, table: Table, environ: Mapping[str, str], folder: str, sources: tuple[str, ...] = SOURCES
-) -> dict[Entry, str]:
+def find_installed_commands(
+    home: CommHome,
+    table: AgentDefinition,
+    environ: Mapping[str, str],
+    folder: str,
+    sources: tuple[str, ...] = SETTING_SOURCES,
+) -> dict[HookSpec, str]:
     """Map each of our hooks that is installed, in any version and with a runnable program, to its command."""
-    files = [("user", f"{table.folder_in(environ)}/{table.hooks_file}")]
-    files += zip(SOURCES[1:], (f"{folder}/{name}" for name in table.project_settings), strict=False)
+    files = [("user", f"{table.config_folder(environ)}/{table.hooks_file}")]
+    files += zip(SETTING_SOURCES[1:], (f"{folder}/{name}" for name in table.project_settings), strict=False)
     files += [("local", f"{settings.project_root(folder)}/{name}") for name in table.project_settings[1:]]
-    commands: dict[Entry, str] = {}
+    commands: dict[HookSpec, str] = {}
     for path in dict.fromkeys(path for source, path in files if source in sources):
         with suppress(SotError):  # the agent cannot use that file either
-            entries = hook_entries.equivalents(settings.in_effect(home, path), table.key)
+            entries = hook_entries.find_installed_entries(settings.read_effective_settings(home, path), table.key)
             commands |= {entry: command for entry, executable, command in entries if _can_run(executable, environ)}
     return commands
 
 
-def are_plugin_only(home: Home, table: Table, environ: Mapping[str, str]) -> bool:
+def only_plugin_hooks_allowed(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
     """Return whether an administrator allows hooks to run only from plugins."""
-    _, value = plugin.managed_setting(home, table, environ, start_options.of(table).plugin_hooks_only)
+    _, value = plugin.managed_setting(home, table, environ, start_options.get_start_options(table).plugin_hooks_only)
     return value is True or (isinstance(value, list) and "hooks" in value)
 
 
-def supersede(home: Home, table: Table, environ: Mapping[str, str], hook_args: str) -> bool:
+def is_hook_superseded(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], hook_args: str) -> bool:
     """Return whether the running `sot-tui hook` has been installed under another command since the agent started.
 
     Claude Code loads new hooks at once. It merges identical commands, but not with those of a plugin.
     """
-    path = f"{table.folder_in(environ)}/{table.hooks_file}"
+    path = f"{table.config_folder(environ)}/{table.hooks_file}"
     from_plugin = os.path.basename(environ.get("CLAUDE_PLUGIN_ROOT", "")) == plugin_name(table)
     with suppress(SotError):
         commands = [
             command
-            for entry, executable, command in hook_entries.equivalents(settings.in_effect(home, path), table.key)
+            for entry, executable, command in hook_entries.find_installed_entries(
+                settings.read_effective_settings(home, path), table.key
+            )
             if entry.words == hook_args and _can_run(executable, environ)
         ]
         is_other = bool(commands) and (from_plugin or all(command.endswith(" --notify") for command in commands))
@@ -64,14 +70,14 @@ def supersede(home: Home, table: Table, environ: Mapping[str, str], hook_args: s
     return False
 
 
-def _loads_user_hooks(home: Home, table: Table, environ: Mapping[str, str]) -> bool:
+def _loads_user_hooks(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
     from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (rarely needed)
     from sot_tui.base import processes  # noqa: PLC0415
 
-    option = start_options.of(table).sources
-    agent = handle_links.agent_above(home.procs.pid())[0]
-    is_limited = not agent or any(arg.partition("=")[0] == option for arg in processes.words_of(agent))
-    return bool(option) and not is_limited and not are_plugin_only(home, table, environ)
+    option = start_options.get_start_options(table).sources
+    agent = handle_links.find_ancestor_agent(home.procs.pid())[0]
+    is_limited = not agent or any(arg.partition("=")[0] == option for arg in processes.read_cmdline(agent))
+    return bool(option) and not is_limited and not only_plugin_hooks_allowed(home, table, environ)
 
 
 def _can_run(executable: str, environ: Mapping[str, str]) -> bool:
@@ -82,7 +88,7 @@ def _can_run(executable: str, environ: Mapping[str, str]) -> bool:
         return (
             "$" in executable
             or executable.startswith("~")
-            or bool(program.on_path(shlex.split(executable)[0], environ))
+            or bool(program.find_on_path(shlex.split(executable)[0], environ))
         )
     except ValueError:
         return False

@@ -6,28 +6,28 @@ import json
 import math
 import re
 
-from sot_tui.base import saved_text
+from sot_tui.base import text_encoding
 
 _LEXEME = r'(?P<string>"(?:[^"\\]|\\.)*+")(?P<colon>\s*:)?|(?P<number>-?(?:\d[\d.eE+-]*|NaN|Infinity))|[{}]'
 
 
-def explain(data: bytes) -> str | None:
+def explain_json_error(data: bytes) -> str | None:
     """Describe the first problem in the file; None if it is not one of the common mistakes."""
-    if (encoding := saved_text.encoding(data)) != "UTF-8":
+    if (encoding := text_encoding.detect_encoding(data)) != "UTF-8":
         return f"it is saved as {encoding}; save it as UTF-8"
     try:
-        text = saved_text.text(data)
+        text = text_encoding.decode_text(data)
         json.loads(text, parse_int=str)
     except json.JSONDecodeError as error:
-        return _syntax_problem(error)
+        return _describe_syntax_error(error)
     except ValueError as error:
         return str(error)
     except RecursionError:
         return None
-    return _lossy_value(text)
+    return _find_lossy_value(text)
 
 
-def _syntax_problem(error: json.JSONDecodeError) -> str:
+def _describe_syntax_error(error: json.JSONDecodeError) -> str:
     before, rest = error.doc[: error.pos].rstrip(), error.doc[error.pos :]
     if rest.startswith(("//", "/*", "#")):
         return f"not JSON: line {error.lineno} has a comment; remove it"
@@ -39,7 +39,7 @@ def _syntax_problem(error: json.JSONDecodeError) -> str:
     return f"not JSON: {error.msg} (line {error.lineno}, column {error.colno})"
 
 
-def _lossy_value(text: str) -> str | None:
+def _find_lossy_value(text: str) -> str | None:
     """Find a value that parses but would be lost or changed by a rewrite. The parser gives no position for these."""
     open_objects: list[dict[str, int]] = []
     key, line, position = '""', 1, 0

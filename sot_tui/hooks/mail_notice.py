@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog
-from sot_tui.agents.doors import bell_files
+from sot_tui.agents.doors import mail_signals
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -14,49 +14,53 @@ from sot_tui.session import announced_mail
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
-    from sot_tui.hooks.hook_input import Input
+    from sot_tui.comm.home import CommHome
+    from sot_tui.hooks.hook_input import HookInput
 
 
-def watch(home: Home, state: Mapping[str, str], event: Input) -> dict[str, object]:
+def watch_mail_signal(home: CommHome, state: Mapping[str, str], event: HookInput) -> dict[str, object]:
     """Create the session's mail signal file, and return the hook output that makes the agent watch it.
 
     The mark of a turn interrupted with Esc, and the record of announced mail, both survive a `/clear`.
     """
-    signal_file = bell_files.of(home, state, event.session)
-    previous_session = signal_file.hang(handle_links.agent_above(home.procs.pid())[0])
-    if previous_session and event.text("source") == "clear":
-        announced_mail.hand_on(home, previous_session, event.session)
-        if bell_files.of(home, state, previous_session).has(bell_files.TURN):
-            signal_file.mark(bell_files.TURN)
-    name = event.text("hook_event_name") or "SessionStart"
+    signal_file = mail_signals.get_signal_file(home, state, event.session)
+    previous_session = signal_file.create(handle_links.find_ancestor_agent(home.procs.pid())[0])
+    if previous_session and event.get_str("source") == "clear":
+        announced_mail.copy_notice_state(home, previous_session, event.session)
+        if mail_signals.get_signal_file(home, state, previous_session).has_flag(mail_signals.TURN):
+            signal_file.set_flag(mail_signals.TURN)
+    name = event.get_str("hook_event_name") or "SessionStart"
     return {"hookSpecificOutput": {"hookEventName": name, "watchPaths": [signal_file.path]}}
 
 
-def is_due(home: Home, handle: str, event: Input) -> bool:
+def claim_notice_if_due(home: CommHome, handle: str, event: HookInput) -> bool:
     """Claim any unannounced mail, and return whether to send a notice. Subagents and nested agents get none."""
-    if not event.session or event.text("agent_id") or event.text("agentId") or event.is_true("is_interrupt"):
+    if not event.session or event.get_str("agent_id") or event.get_str("agentId") or event.is_true("is_interrupt"):
         return False
-    count = announced_mail.untold(home, handle, event.session)
-    if count is None or _is_nested(home.procs.pid()) or handle_links.is_anothers(home, os.environ, handle):
+    count = announced_mail.count_if_unannounced(home, handle, event.session)
+    if (
+        count is None
+        or _is_nested_agent(home.procs.pid())
+        or handle_links.is_used_by_other_agent(home, os.environ, handle)
+    ):
         return False
-    return announced_mail.claim(home, event.session, count)
+    return announced_mail.claim_notice(home, event.session, count)
 
 
-def as_context(event: Input) -> dict[str, object]:
+def build_notice_output(event: HookInput) -> dict[str, object]:
     """Return hook output that adds the mail notice to the model's context. Copilot CLI sends no event name."""
-    name = event.text("hook_event_name")
+    name = event.get_str("hook_event_name")
     context: dict[str, object] = {"additionalContext": announced_mail.NOTICE}
     return {"hookSpecificOutput": {"hookEventName": name, **context}} if name else context
 
 
-def _is_nested(pid: int) -> bool:
+def _is_nested_agent(pid: int) -> bool:
     """Return whether two different agents are among the ancestors. The identity check knows only the protocol's."""
     kinds = set()
-    for ancestor in processes.above(pid):
-        name = catalog.program_in(processes.words_of(ancestor))
+    for ancestor in processes.iter_ancestors(pid):
+        name = catalog.program_name_from_argv(processes.read_cmdline(ancestor))
         if name == "sot-capsule":
             break
-        if catalog.running(name):
+        if catalog.find_by_program(name):
             kinds.add(name)
     return len(kinds) > 1

@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from sot_tui.agents import codex
 from sot_tui.agents.sessions import claude_files, handle_links
-from sot_tui.agents.sessions.session import Files
+from sot_tui.agents.sessions.session import CachedFileReader
 from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.wire import hook_to_engine
@@ -21,67 +21,80 @@ if TYPE_CHECKING:
     from _socket import socket
     from collections.abc import Callable, Mapping
 
-    from sot_tui.agents.doors.bell_files import Bell
-    from sot_tui.agents.table import Table
-    from sot_tui.comm.home import Home
-    from sot_tui.hooks.hook_input import Input
+    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.agents.doors.mail_signals import MailSignalFile
+    from sot_tui.comm.home import CommHome
+    from sot_tui.hooks.hook_input import HookInput
 
-LOOK_SECS = 0.2
-SHOW_SECS = 3.0
+POLL_SECS = 0.2
+DIALOG_TIMEOUT_SECS = 3.0
 """How long to wait for the dialog to appear. A session without a terminal shows none, and waits for the hook."""
-SUBAGENT_SECS = 0.5
+SUBAGENT_DIALOG_TIMEOUT_SECS = 0.5
 """How long to wait for a subagent's dialog. A background subagent shows it only after the hook has exited."""
-RETURN_SECS = 10.0
+RECONNECT_TIMEOUT_SECS = 10.0
 """How long to wait for the engine to come back while the hook is keeping the dialog hidden."""
 
 
-class Dialog:
+class PermissionDialogWatcher:
     """Tracks, from inside the hook, whether the agent's dialog for one request is open."""
 
-    def __init__(self, home: Home, environ: Mapping[str, str], table: Table, signal_file: Bell, event: Input) -> None:
-        self._home, self.table, self.event, self._bell = home, table, event, signal_file
-        self._files, self._folder = Files(home.disk), table.folder_in(environ)
-        self.began = self._opened = home.clock.now()
-        self._agent = handle_links.agent_above(home.procs.pid())[0]
-        self.is_hidden = table.hook_hides_dialog or event.text("hook_event_name") == "Elicitation"
-        self.is_served = codex.SERVER in processes.words_of(self._agent)
+    def __init__(
+        self,
+        home: CommHome,
+        environ: Mapping[str, str],
+        table: AgentDefinition,
+        signal_file: MailSignalFile,
+        event: HookInput,
+    ) -> None:
+        self._home, self.table, self.event, self._signal_file = home, table, event, signal_file
+        self._files, self._folder = CachedFileReader(home.disk), table.config_folder(environ)
+        self.started_at = self._opened_at = home.clock.now()
+        self._agent_pid = handle_links.find_ancestor_agent(home.procs.pid())[0]
+        self.is_hidden = table.hook_hides_dialog or event.get_str("hook_event_name") == "Elicitation"
+        self.has_agent_server = codex.SERVER in processes.read_cmdline(self._agent_pid)
         """Whether the agent runs as a server, which is a better answer channel than this hook."""
-        self._start = home.procs.start_of(self._agent) if self._agent else None
+        self._agent_start_time = home.procs.start_time(self._agent_pid) if self._agent_pid else None
         # If the session has several dialogs waiting, only this tool call's completion shows that this one was answered.
-        mark = event.tool_mark(environ)
-        if event.text("tool_name"):
-            signal_file.mark(mark)
-        self.mark = mark if signal_file.has(mark) else ""
+        mark = event.tool_call_hash(environ)
+        if event.get_str("tool_name"):
+            signal_file.set_flag(mark)
+        self.mark = mark if signal_file.has_flag(mark) else ""
 
-    def comes_up(self) -> bool:
+    def wait_for_dialog(self) -> bool:
         """Wait until the dialog is shown or known to be hidden. Returns False if there is no dialog."""
-        is_main = not self.event.text("agent_id")
-        deadline = self._home.clock.monotonic() + (SHOW_SECS if is_main else SUBAGENT_SECS)
+        is_main = not self.event.get_str("agent_id")
+        deadline = self._home.clock.monotonic() + (DIALOG_TIMEOUT_SECS if is_main else SUBAGENT_DIALOG_TIMEOUT_SECS)
         while not self.is_hidden:
-            report = claude_files.report_of(self._files, self._folder, self._agent)
+            report = claude_files.read_status(self._files, self._folder, self._agent_pid)
             is_late = self._home.clock.monotonic() > deadline
-            if report.asks:
-                self._opened = max(self.began, report.since)
+            if report.is_blocked:
+                self._opened_at = max(self.started_at, report.since)
                 break
-            if is_main and (report.since > self.began or is_late):
+            if is_main and (report.since > self.started_at or is_late):
                 return False
             self.is_hidden = is_late
-            self._home.clock.sleep(LOOK_SECS / 10)
+            self._home.clock.sleep(POLL_SECS / 10)
         return True
 
     def is_open(self) -> bool:
         """Return whether the dialog still needs an answer."""
-        if self._start is None or self._home.procs.start_of(self._agent) != self._start:
+        if self._agent_start_time is None or self._home.procs.start_time(self._agent_pid) != self._agent_start_time:
             return False
         if self.is_hidden:
             return True
-        tool_input = self.event.below("tool_input")
-        if tool_input.text("planFilePath") and not self._says(tool_input.text("planFilePath"), tool_input.text("plan")):
+        tool_input = self.event.get_object("tool_input")
+        if tool_input.get_str("planFilePath") and not self._file_matches_text(
+            tool_input.get_str("planFilePath"), tool_input.get_str("plan")
+        ):
             return False  # the plan file has changed, so a yes would approve a plan that was not shown
-        report = claude_files.report_of(self._files, self._folder, self._agent)
-        return bool(report.state) and report.since <= self._opened and (not self.mark or self._bell.has(self.mark))
+        report = claude_files.read_status(self._files, self._folder, self._agent_pid)
+        return (
+            bool(report.state)
+            and report.since <= self._opened_at
+            and (not self.mark or self._signal_file.has_flag(self.mark))
+        )
 
-    def _says(self, path: str, text: str) -> bool:
+    def _file_matches_text(self, path: str, text: str) -> bool:
         try:
             return (
                 self._home.disk.read_up_to(path, hook_to_engine.LINE_BYTES).decode("utf-8", "replace").split()
@@ -91,14 +104,16 @@ class Dialog:
             return False
 
 
-def ask(home: Home, state: Mapping[str, str], dialog: Dialog, write_answer: Callable[[bytes], None]) -> None:
+def forward_request(
+    home: CommHome, state: Mapping[str, str], dialog: PermissionDialogWatcher, write_answer: Callable[[bytes], None]
+) -> None:
     """Send the request to the engine, wait for the user's answer, and pass it to `write_answer`."""
-    connection = None if dialog.is_served else hook_to_engine.connect(home, state)
-    if connection is None or not dialog.comes_up():
+    connection = None if dialog.has_agent_server else hook_to_engine.connect(home, state)
+    if connection is None or not dialog.wait_for_dialog():
         return
     fields = {
         "agent": dialog.table.key,
-        "since": dialog.began,
+        "since": dialog.started_at,
         "hidden": dialog.is_hidden,
         "event": dialog.event.fields,
     }
@@ -106,22 +121,22 @@ def ask(home: Home, state: Mapping[str, str], dialog: Dialog, write_answer: Call
     while connection is not None and len(request) < hook_to_engine.LINE_BYTES:
         with suppress(OSError):
             connection.sendall(request + b"\n")
-            if answer := _answer(connection, dialog):
+            if answer := _wait_for_answer(connection, dialog):
                 write_answer(answer)
                 with suppress(OSError):
-                    connection.sendall(hook_to_engine.TAKEN)
+                    connection.sendall(hook_to_engine.ANSWER_CONFIRMED)
             return
         connection.close()
-        connection = _next_engine(home, state, dialog)
+        connection = _reconnect_to_engine(home, state, dialog)
 
 
-def _answer(connection: socket, dialog: Dialog) -> bytes:
+def _wait_for_answer(connection: socket, dialog: PermissionDialogWatcher) -> bytes:
     """Wait for the engine's answer; empty if the dialog closes first. Raises OSError if the connection is lost."""
     line = b""
     while dialog.is_open():
         if line.endswith(b"\n"):
             return line.lstrip()
-        if select.select([connection], [], [], LOOK_SECS)[0]:
+        if select.select([connection], [], [], POLL_SECS)[0]:
             part = connection.recv(hook_to_engine.LINE_BYTES)
             if not part:
                 raise ConnectionError
@@ -129,10 +144,10 @@ def _answer(connection: socket, dialog: Dialog) -> bytes:
     return b""
 
 
-def _next_engine(home: Home, state: Mapping[str, str], dialog: Dialog) -> socket | None:
-    deadline = home.clock.monotonic() + (RETURN_SECS if dialog.is_hidden else float("inf"))
+def _reconnect_to_engine(home: CommHome, state: Mapping[str, str], dialog: PermissionDialogWatcher) -> socket | None:
+    deadline = home.clock.monotonic() + (RECONNECT_TIMEOUT_SECS if dialog.is_hidden else float("inf"))
     while dialog.is_open() and home.clock.monotonic() < deadline:
-        home.clock.sleep(2 * LOOK_SECS)
+        home.clock.sleep(2 * POLL_SECS)
         if connection := hook_to_engine.connect(home, state):
             return connection
     return None

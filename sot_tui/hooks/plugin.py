@@ -7,7 +7,7 @@ import re
 from contextlib import suppress
 
 from sot_tui.agents import start_options
-from sot_tui.agents.table import expanded
+from sot_tui.agents.definition import expand_home
 from sot_tui.base import program
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -16,24 +16,24 @@ from sot_tui.hooks import settings, skills
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from sot_tui.agents.definition import AgentDefinition
     from sot_tui.agents.start_options import Version
-    from sot_tui.agents.table import Table
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 MANIFEST = ".claude-plugin/plugin.json"
-HOOKS = "hooks/hooks.json"
-FILES = ("hooks/bridge.ts", HOOKS, MANIFEST)
+HOOKS_FILE = "hooks/hooks.json"
+FILES = ("hooks/bridge.ts", HOOKS_FILE, MANIFEST)
 """In the order they are written. The manifest is last, because it makes the folder a plugin."""
 INSTALL_FOLDER = f"skills/{program.NAME}"
 """The folder, relative to an account's, from which all of that account's sessions load the plugin."""
 INSTALLED_FILES = tuple(f"{INSTALL_FOLDER}/{name}" for name in FILES)
 
-_VERSION = r"(\d{1,6})\.(\d{1,6})\.(\d{1,6})"
+_VERSION_PATTERN = r"(\d{1,6})\.(\d{1,6})\.(\d{1,6})"
 
 
-def is_for(table: Table) -> bool:
+def is_supported_by(table: AgentDefinition) -> bool:
     """Return whether an agent supports this plugin."""
-    return bool(start_options.of(table).modules_since)
+    return bool(start_options.get_start_options(table).modules_since)
 
 
 def is_installed(agent_folder: str) -> bool:
@@ -47,58 +47,64 @@ def is_name_taken(agent_folder: str) -> bool:
     return not is_installed(agent_folder) and any(os.path.lexists(f"{folder}/{name}") for name in (*FILES, "SKILL.md"))
 
 
-def is_current(home: Home, agent_folder: str) -> bool:
+def is_current(home: CommHome, agent_folder: str) -> bool:
     """Return whether the installed plugin is complete and up to date."""
     with suppress(SotError):
         return all(
-            skills.standing(home, f"{agent_folder}/{name}", name) is skills.Skill.OURS for name in INSTALLED_FILES
+            skills.check_file_state(home, f"{agent_folder}/{name}", name) is skills.SkillFileState.OURS
+            for name in INSTALLED_FILES
         )
     return False
 
 
-def agent_version(home: Home, table: Table, environ: Mapping[str, str]) -> Version:
+def agent_version(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> Version:
     """Return the agent's version from its npm package or install path, without running it; empty if unknown."""
-    search = [environ.get("PATH", os.defpath), *(expanded(folder, environ) for folder in table.search)]
-    executable = program.on_path(expanded(table.program, environ), {"PATH": os.pathsep.join(search)})
+    search = [environ.get("PATH", os.defpath), *(expand_home(folder, environ) for folder in table.search)]
+    executable = program.find_on_path(expand_home(table.program, environ), {"PATH": os.pathsep.join(search)})
     path = os.path.realpath(executable) if executable else ""
     prefix, package, _ = path.partition(f"/node_modules/{table.package}/")
-    match = re.search(rf"/(?:{re.escape(table.key)}/versions|Caskroom/[^/]+)/{_VERSION}", path)
+    match = re.search(rf"/(?:{re.escape(table.key)}/versions|Caskroom/[^/]+)/{_VERSION_PATTERN}", path)
     if package:
         with suppress(SotError):
             match = re.match(
-                _VERSION, str(settings.read(home, f"{prefix}{package}package.json").settings.get("version"))
+                _VERSION_PATTERN,
+                str(settings.read_settings(home, f"{prefix}{package}package.json").settings.get("version")),
             )
     return tuple(map(int, match.groups())) if match else ()
 
 
-def managed_setting(home: Home, table: Table, environ: Mapping[str, str], key: str) -> tuple[str, object]:
+def managed_setting(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], key: str) -> tuple[str, object]:
     """Return the path of the administrator's file that enables `key`, and the value. The path is empty if none does."""
     from glob import glob  # noqa: PLC0415  (no hook needs it)
 
-    cached = start_options.of(table).cached_policy
+    cached = start_options.get_start_options(table).cached_policy
     files = [path for pattern in table.managed_settings for path in sorted(glob(pattern))]
-    for path in (*files, f"{table.folder_in(environ)}/{cached}") if key else ():
+    for path in (*files, f"{table.config_folder(environ)}/{cached}") if key else ():
         with suppress(SotError):
-            if value := settings.in_effect(home, path).get(key):
+            if value := settings.read_effective_settings(home, path).get(key):
                 return path, value
     return "", None
 
 
-def why_no_plugins(home: Home, table: Table, environ: Mapping[str, str]) -> str:
+def plugin_option_blocker(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> str:
     """Return why the agent would refuse to start with a plugin on its command line; empty if it would not."""
-    options = start_options.of(table)
+    options = start_options.get_start_options(table)
     path, _ = managed_setting(home, table, environ, options.plugins_forbidden)
     if path:
         return f"{options.plugins_forbidden} in {path} forbids {options.plugin}"
-    return _too_old(home, table, environ, options.plugins_since, options.plugin)
+    return _version_too_old_error(home, table, environ, options.plugins_since, options.plugin)
 
 
-def why_no_module(home: Home, table: Table, environ: Mapping[str, str]) -> str:
+def plugin_unsupported_reason(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> str:
     """Return why the agent cannot run this plugin, however it is installed; empty if it can."""
-    return _too_old(home, table, environ, start_options.of(table).modules_since, "plugin modules")
+    return _version_too_old_error(
+        home, table, environ, start_options.get_start_options(table).modules_since, "plugin modules"
+    )
 
 
-def _too_old(home: Home, table: Table, environ: Mapping[str, str], min_version: Version, feature: str) -> str:
+def _version_too_old_error(
+    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], min_version: Version, feature: str
+) -> str:
     version = agent_version(home, table, environ)
     if not version or version >= min_version:
         return ""

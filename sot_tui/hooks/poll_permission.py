@@ -12,19 +12,21 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.hooks.hook_input import Input
+    from sot_tui.hooks.hook_input import HookInput
 
 
-def decision(event: Input, environ: Mapping[str, str]) -> dict[str, object] | None:
+def allow_poll_command(event: HookInput, environ: Mapping[str, str]) -> dict[str, object] | None:
     """Return hook output that allows the tool call if it only runs `poll`; otherwise None."""
-    is_copilot_form = event.has_text("toolName")
-    tool_input = event.below("toolArgs" if is_copilot_form else "tool_input")
-    tool = event.text("toolName") or event.text("tool_name")
-    if tool.lower() != "bash" or event.text("agent_id") or event.text("agentId"):
+    is_copilot_form = event.has_str("toolName")
+    tool_input = event.get_object("toolArgs" if is_copilot_form else "tool_input")
+    tool = event.get_str("toolName") or event.get_str("tool_name")
+    if tool.lower() != "bash" or event.get_str("agent_id") or event.get_str("agentId"):
         return None
-    if tool_input.is_true("dangerouslyDisableSandbox") or not poll_command.is_poll(tool_input.text("command"), environ):
+    if tool_input.is_true("dangerouslyDisableSandbox") or not poll_command.is_poll_command(
+        tool_input.get_str("command"), environ
+    ):
         return None
-    updated_input = {**tool_input.fields, "command": poll_command.by_path(environ)}
+    updated_input = {**tool_input.fields, "command": poll_command.absolute_poll_command(environ)}
     if is_copilot_form:
         return {"permissionDecision": "allow", "modifiedArgs": updated_input}
     return {

@@ -16,8 +16,8 @@ import re
 from itertools import pairwise
 
 from sot_tui.agents import poll_command, start_options
+from sot_tui.agents.definition import HookSpec
 from sot_tui.agents.sessions.claude_files import usage_folder
-from sot_tui.agents.table import Entry
 from sot_tui.base import paths, program
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.hooks import hook_entries, installed_hooks, plugin, settings, skills, status_line
@@ -26,146 +26,158 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
     from typing import Any
 
-    from sot_tui.agents.table import Table
-    from sot_tui.comm.home import Home
+    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.comm.home import CommHome
 
 _SKILLS_PLUGIN, _POLL_PLUGIN = "sot-skills", "sot-poll"
 _SKILL = "sot-comm"
 """The only skill that an agent in a row needs, because it has joined before its first turn."""
 
 
-def arguments(home: Home, table: Table, environ: Mapping[str, str], folder: str, session: str = "") -> tuple[str, ...]:
+def launch_arguments(
+    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str, session: str = ""
+) -> tuple[str, ...]:
     """Return the command-line options for an agent that starts in `folder`. Writes no files.
 
     The result includes `status_line.status_line_arguments`, because Claude Code accepts only one `--settings`.
     `session` is the conversation id, if known.
     """
-    options, argv = start_options.of(table), []
-    if options.plugin and not plugin.why_no_plugins(home, table, environ):
-        for name in _plugins(home, table, environ, folder):
-            argv += [options.plugin, f"{start_options.folder(environ)}/{name}"]
-    if options.settings and not _is_given(table, options.settings):
-        status_args = status_line.arguments(home, table, environ, folder, session)
+    options, argv = start_options.get_start_options(table), []
+    if options.plugin and not plugin.plugin_option_blocker(home, table, environ):
+        for name in _plugins_to_pass(home, table, environ, folder):
+            argv += [options.plugin, f"{start_options.setup_folder(environ)}/{name}"]
+    if options.settings and not _has_option(table, options.settings):
+        status_args = status_line.status_line_arguments(home, table, environ, folder, session)
         hooks = () if _hooks_need_plugin(home, table, environ) else _hooks_to_pass(home, table, environ, folder)
         argv += [
             options.settings,
-            json.dumps({**(json.loads(status_args[1]) if status_args else {}), **_hooks(table, environ, hooks)}),
+            json.dumps(
+                {**(json.loads(status_args[1]) if status_args else {}), **_build_hook_settings(table, environ, hooks)}
+            ),
         ]
-    if options.skill and not _is_given(table, *options.no_skills):
+    if options.skill and not _has_option(table, *options.no_skills):
         argv += [options.skill, start_options.skills_folder(environ)]
     if options.policy:
-        argv += [f"{options.policy}={path}" for path in _policies(home, table, environ, folder)]
+        argv += [f"{options.policy}={path}" for path in _policy_paths(home, table, environ, folder)]
     return tuple(argv)
 
 
-def variables(home: Home, table: Table, environ: Mapping[str, str]) -> dict[str, str]:  # noqa: ARG001
+def launch_variables(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:  # noqa: ARG001
     """Return the variables to add to the agent's environment. Never overrides one that the user has set."""
-    name = start_options.of(table).config_variable
-    return {name: f"{start_options.folder(environ)}/{table.key}.json"} if name and name not in environ else {}
+    name = start_options.get_start_options(table).config_variable
+    return {name: f"{start_options.setup_folder(environ)}/{table.key}.json"} if name and name not in environ else {}
 
 
-def prepare(home: Home, table: Table, environ: Mapping[str, str]) -> None:
+def write_launch_files(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> None:
     """Write the files that the launch arguments and variables refer to, under the state root. Raises OSError."""
-    for name, data in _files(table, environ).items():
-        path = f"{start_options.folder(environ)}/{name}"
+    for name, data in _build_launch_files(table, environ).items():
+        path = f"{start_options.setup_folder(environ)}/{name}"
         # Skip unchanged files, because an agent reloads a plugin whose files change.
         if not home.disk.exists(path) or home.disk.read(path) != data:
             paths.make_folder(home.disk, os.path.dirname(path))
-            home.disk.replace(f"{path}.{home.procs.pid()}.{home.procs.serial()}.tmp", path, data)
+            home.disk.replace(f"{path}.{home.procs.pid()}.{home.procs.next_serial()}.tmp", path, data)
     if table.status_line:
         paths.make_folder(home.disk, usage_folder(environ))
 
 
-def _files(table: Table, environ: Mapping[str, str]) -> dict[str, bytes]:
-    options = start_options.of(table)
+def _build_launch_files(table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, bytes]:
+    options = start_options.get_start_options(table)
     if not options.summary:
         return {}
-    files = {f"{_SKILLS_PLUGIN}/skills/{_SKILL}/SKILL.md": skills.text(_SKILL)}
-    files |= _manifest(_SKILLS_PLUGIN, "How to exchange messages with other agents")
-    if plugin.is_for(table):
-        files |= {f"{program.NAME}/{name}": skills.text(name) for name in plugin.FILES}
+    files = {f"{_SKILLS_PLUGIN}/skills/{_SKILL}/SKILL.md": skills.render_file(_SKILL)}
+    files |= _build_manifest(_SKILLS_PLUGIN, "How to exchange messages with other agents")
+    if plugin.is_supported_by(table):
+        files |= {f"{program.NAME}/{name}": skills.render_file(name) for name in plugin.FILES}
     if options.plugin:
         name = installed_hooks.plugin_name(table)
-        files[f"{name}/{plugin.HOOKS}"] = json.dumps(_hooks(table, environ, table.hooks)).encode()
-        files |= _manifest(name, "Reports this session's state to sot-tui")
+        files[f"{name}/{plugin.HOOKS_FILE}"] = json.dumps(_build_hook_settings(table, environ, table.hooks)).encode()
+        files |= _build_manifest(name, "Reports this session's state to sot-tui")
     if options.poll_event:
-        entry = Entry(options.poll_event, f"allow-poll --agent {table.key}", "bash", timeout_s=5)
-        files[f"{_POLL_PLUGIN}/{plugin.HOOKS}"] = json.dumps(_hooks(table, environ, [entry])).encode()
-        files |= _manifest(_POLL_PLUGIN, "Lets this session read its own messages")
+        entry = HookSpec(options.poll_event, f"allow-poll --agent {table.key}", "bash", timeout_s=5)
+        files[f"{_POLL_PLUGIN}/{plugin.HOOKS_FILE}"] = json.dumps(
+            _build_hook_settings(table, environ, [entry])
+        ).encode()
+        files |= _build_manifest(_POLL_PLUGIN, "Lets this session read its own messages")
     if options.policy:
-        files |= {_policy_name(line): _policy(line) for line in (*poll_command.BY_NAME, poll_command.by_path(environ))}
+        files |= {
+            _policy_file_name(line): _build_policy_rule(line)
+            for line in (*poll_command.BY_NAME, poll_command.absolute_poll_command(environ))
+        }
     if options.config_variable:
         files[f"{table.key}.json"] = json.dumps({"skills": {"paths": [start_options.skills_folder(environ)]}}).encode()
     return files
 
 
-def _manifest(name: str, description: str) -> dict[str, bytes]:
+def _build_manifest(name: str, description: str) -> dict[str, bytes]:
     manifest = {"name": name, "version": "1.0.0", "description": description}
     return {f"{name}/{plugin.MANIFEST}": json.dumps(manifest).encode()}
 
 
-def _hooks(table: Table, environ: Mapping[str, str], entries: Iterable[Entry]) -> dict[str, Any]:
-    return hook_entries.as_settings(entries, table.key, settings.program(environ))
+def _build_hook_settings(
+    table: AgentDefinition, environ: Mapping[str, str], entries: Iterable[HookSpec]
+) -> dict[str, Any]:
+    return hook_entries.entries_to_settings(entries, table.key, settings.quoted_executable(environ))
 
 
-def _plugins(home: Home, table: Table, environ: Mapping[str, str], folder: str) -> list[str]:
-    options, agent_folder = start_options.of(table), table.folder_in(environ)
-    loads_user_settings = "user" in _sources(table)
+def _plugins_to_pass(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str) -> list[str]:
+    options, agent_folder = start_options.get_start_options(table), table.config_folder(environ)
+    loads_user_settings = "user" in _setting_sources(table)
     wanted = {
-        program.NAME: plugin.is_for(table)
-        and not plugin.why_no_module(home, table, environ)
+        program.NAME: plugin.is_supported_by(table)
+        and not plugin.plugin_unsupported_reason(home, table, environ)
         and not (loads_user_settings and plugin.is_current(home, agent_folder)),
         _SKILLS_PLUGIN: not (loads_user_settings and os.path.exists(f"{agent_folder}/skills/{_SKILL}/SKILL.md")),
         installed_hooks.plugin_name(table): _hooks_need_plugin(home, table, environ)
         and not (
-            _files_count(home, table, environ) and installed_hooks.find(home, table, environ, folder, _sources(table))
+            _allows_settings_hooks(home, table, environ)
+            and installed_hooks.find_installed_commands(home, table, environ, folder, _setting_sources(table))
         ),
-        _POLL_PLUGIN: options.poll_event and not _is_given(table, options.deny),
+        _POLL_PLUGIN: options.poll_event and not _has_option(table, options.deny),
     }
     return [name for name, is_wanted in wanted.items() if is_wanted]
 
 
-def _hooks_need_plugin(home: Home, table: Table, environ: Mapping[str, str]) -> bool:
-    option = start_options.of(table).settings
-    return not option or _is_given(table, option) or not _files_count(home, table, environ)
+def _hooks_need_plugin(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
+    option = start_options.get_start_options(table).settings
+    return not option or _has_option(table, option) or not _allows_settings_hooks(home, table, environ)
 
 
-def _files_count(home: Home, table: Table, environ: Mapping[str, str]) -> bool:
+def _allows_settings_hooks(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
     """Return whether the agent is allowed to run hooks from settings files."""
-    return not installed_hooks.are_plugin_only(home, table, environ)
+    return not installed_hooks.only_plugin_hooks_allowed(home, table, environ)
 
 
-def _hooks_to_pass(home: Home, table: Table, environ: Mapping[str, str], folder: str) -> list[Entry]:
+def _hooks_to_pass(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str) -> list[HookSpec]:
     """Return the hooks to pass on the command line, omitting those already installed under a different command."""
     installed, executable = (
-        installed_hooks.find(home, table, environ, folder, _sources(table)),
-        settings.program(environ),
+        installed_hooks.find_installed_commands(home, table, environ, folder, _setting_sources(table)),
+        settings.quoted_executable(environ),
     )
     return [
         entry
-        for entry in start_options.known_hooks(table, plugin.agent_version(home, table, environ))
-        if installed.get(entry) in {None, hook_entries.command_of(entry, executable)}
+        for entry in start_options.supported_hooks(table, plugin.agent_version(home, table, environ))
+        if installed.get(entry) in {None, hook_entries.build_hook_command(entry, executable)}
     ]
 
 
-def _sources(table: Table) -> tuple[str, ...]:
+def _setting_sources(table: AgentDefinition) -> tuple[str, ...]:
     """Return which settings sources (user, project, local) the agent's command line tells it to load."""
-    option = start_options.of(table).sources
+    option = start_options.get_start_options(table).sources
     argv = [part for arg in table.start for part in arg.split("=", 1)]
     values = [value for arg, value in pairwise(argv) if option and arg == option]
-    return tuple(map(str.strip, values[-1].split(","))) if values else installed_hooks.SOURCES
+    return tuple(map(str.strip, values[-1].split(","))) if values else installed_hooks.SETTING_SOURCES
 
 
-def _is_given(table: Table, *options: str) -> bool:
+def _has_option(table: AgentDefinition, *options: str) -> bool:
     return any(arg.partition("=")[0] in options for arg in table.start)
 
 
-def _policies(home: Home, table: Table, environ: Mapping[str, str], folder: str) -> list[str]:
+def _policy_paths(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str) -> list[str]:
     """Return our policy files plus the user's policy folder, which the option would otherwise replace.
 
     Returns nothing if the user has configured other policies.
     """
-    options, agent_folder = start_options.of(table), table.folder_in(environ)
+    options, agent_folder = start_options.get_start_options(table), table.config_folder(environ)
     settings_files = [f"{agent_folder}/{name}" for name in table.settings] + [
         f"{folder}/{name}" for name in table.project_settings
     ]
@@ -178,18 +190,18 @@ def _policies(home: Home, table: Table, environ: Mapping[str, str], folder: str)
         except OSError:
             return []
     our_policies = [
-        f"{start_options.folder(environ)}/{_policy_name(command)}"
-        for command in poll_command.safe_spellings(environ, folder)
+        f"{start_options.setup_folder(environ)}/{_policy_file_name(command)}"
+        for command in poll_command.safe_poll_commands(environ, folder)
     ]
     files = [*our_policies, f"{agent_folder}/{options.policy_folder}"]
-    return [] if not our_policies or _is_given(table, options.policy) or "," in "".join(files) else files
+    return [] if not our_policies or _has_option(table, options.policy) or "," in "".join(files) else files
 
 
-def _policy_name(command: str) -> str:
+def _policy_file_name(command: str) -> str:
     return f"policies/{command.replace(' ', '-') if command in poll_command.BY_NAME else 'poll-by-path'}.toml"
 
 
-def _policy(command: str) -> bytes:
+def _build_policy_rule(command: str) -> bytes:
     """Return a policy rule that allows exactly this command, with lower priority than any of the user's rules."""
     pattern = re.sub(r"[^\w /-]", lambda match: f"\\{match[0]}", json.dumps(command)[1:-1]) + '"'
     rule = {"toolName": "run_shell_command", "commandRegex": pattern, "decision": "allow", "priority": 0}

@@ -13,28 +13,28 @@ import stat
 from codecs import BOM_UTF8
 from contextlib import suppress
 
-from sot_tui.agents.catalog import HOOKED
-from sot_tui.base import paths, saved_text
-from sot_tui.base.clock import stamp
-from sot_tui.base.errors import Refused, Unreadable
-from sot_tui.base.jsonline import NotStrict, decode_like_jq, decode_object
+from sot_tui.agents.catalog import WITH_HOOKS
+from sot_tui.base import paths, text_encoding
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.jsonline import StrictJsonError, decode_like_jq, decode_object
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.program import lasting_path, shell_word
+from sot_tui.base.program import shell_quote, stable_executable_path
 from sot_tui.hooks import json_problems
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from typing import Any
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
-_TRIES = 5
+_MAX_ATTEMPTS = 5
 """How many times to try editing a file that keeps changing."""
-_BACKUPS = 100
+_MAX_BACKUPS_PER_SECOND = 100
 """The most backups that can be made within one second."""
 
 
-class Read(NamedTuple):
+class SettingsFileContents(NamedTuple):
     """The parsed and raw contents of a settings file."""
 
     settings: dict[str, Any]
@@ -42,20 +42,20 @@ class Read(NamedTuple):
     """The raw bytes; None if the file does not exist."""
 
 
-class Changed(NamedTuple):
+class SettingsChanged(NamedTuple):
     """The settings file was rewritten."""
 
     backup: str
     """The path of the backup; empty if the file did not exist before."""
 
 
-class Unchanged(NamedTuple):
+class SettingsUnchanged(NamedTuple):
     """The settings file needed no change."""
 
 
-def place(environ: Mapping[str, str], agent: str) -> str:
+def user_settings_path(environ: Mapping[str, str], agent: str) -> str:
     """Return the path of an agent's user-level settings file."""
-    return f"{HOOKED[agent].folder_in(environ)}/{HOOKED[agent].hooks_file}"
+    return f"{WITH_HOOKS[agent].config_folder(environ)}/{WITH_HOOKS[agent].hooks_file}"
 
 
 def project_root(folder: str) -> str:
@@ -66,85 +66,89 @@ def project_root(folder: str) -> str:
     return root if root.strip("/") else folder
 
 
-def program(environ: Mapping[str, str]) -> str:
+def quoted_executable(environ: Mapping[str, str]) -> str:
     """Return this program's shell-quoted full path for hook commands, since it may not be on the agent's PATH."""
-    return shell_word(lasting_path(environ))
+    return shell_quote(stable_executable_path(environ))
 
 
-def read(home: Home, path: str) -> Read:
+def read_settings(home: CommHome, path: str) -> SettingsFileContents:
     """Read a settings file strictly, so that it can be rewritten without loss. A missing file is empty.
 
     Raises UnreadableError or RefusedError.
     """
-    data = _contents(home, path)
+    data = _read_regular_file(home, path)
     body = (data or b"").removeprefix(BOM_UTF8)
     try:
-        return Read(decode_object(body, unique_keys=True) if body.strip() else {}, data)
-    except NotStrict as error:
-        raise Refused(f"{path} is left alone: {json_problems.explain(body) or error.sentence}") from error
+        return SettingsFileContents(decode_object(body, unique_keys=True) if body.strip() else {}, data)
+    except StrictJsonError as error:
+        raise RefusedError(
+            f"{path} is left alone: {json_problems.explain_json_error(body) or error.message}"
+        ) from error
 
 
-def in_effect(home: Home, path: str) -> dict[str, Any]:
+def read_effective_settings(home: CommHome, path: str) -> dict[str, Any]:
     """Read settings leniently, as Claude Code does, for callers that do not write. Raises like `read_settings`.
 
     The last of a repeated key wins, UTF-16 is accepted, and invalid UTF-8 is replaced.
     """
-    data = _contents(home, path) or b""
-    settings = decode_like_jq(data.decode(saved_text.encoding(data), "replace").encode())
-    return settings if isinstance(settings, dict) else read(home, path).settings
+    data = _read_regular_file(home, path) or b""
+    settings = decode_like_jq(data.decode(text_encoding.detect_encoding(data), "replace").encode())
+    return settings if isinstance(settings, dict) else read_settings(home, path).settings
 
 
-def _contents(home: Home, path: str) -> bytes | None:
+def _read_regular_file(home: CommHome, path: str) -> bytes | None:
     try:
         if not stat.S_ISREG(home.disk.target_stat(path).st_mode):
-            raise Refused(f"{path} is left alone: it is no file")
+            raise RefusedError(f"{path} is left alone: it is no file")
         return home.disk.read(path)
     except FileNotFoundError:
         return None
     except OSError as error:
-        raise Unreadable(f"{path} could not be read: {error.strerror}") from error
+        raise UnreadableError(f"{path} could not be read: {error.strerror}") from error
 
 
-def change(
-    home: Home, path: str, edit: Callable[[dict[str, Any]], dict[str, Any]], *, make: bool = True
-) -> Changed | Unchanged:
+def edit_settings(
+    home: CommHome, path: str, edit: Callable[[dict[str, Any]], dict[str, Any]], *, create: bool = True
+) -> SettingsChanged | SettingsUnchanged:
     """Apply `edit` to a settings file and write the result. A missing file is created only if `create` is set.
 
     Raises RefusedError if `edit` or the parser rejects the settings, and UnreadableError on an I/O error. The file is
     then unchanged.
     """
-    for _ in range(_TRIES):
-        current = read(home, path)
+    for _ in range(_MAX_ATTEMPTS):
+        current = read_settings(home, path)
         try:
             edited = edit(current.settings)
-        except Refused as error:
-            raise Refused(f"{path} is left alone: {error.sentence}") from error
-        if edited == current.settings or (current.data is None and not make):
-            return Unchanged()
+        except RefusedError as error:
+            raise RefusedError(f"{path} is left alone: {error.message}") from error
+        if edited == current.settings or (current.data is None and not create):
+            return SettingsUnchanged()
         try:
             real = home.disk.real_path(path)
-            restored = None if make else _as_it_was(home, real, edited)
-            backup = _replace(home, real, current.data, text_of(edited, current.data) if restored is None else restored)
+            restored = None if create else _find_matching_backup(home, real, edited)
+            backup = _replace_with_backup(
+                home, real, current.data, serialize_settings(edited, current.data) if restored is None else restored
+            )
         except OSError as error:
-            raise Unreadable(f"{path} could not be written, and stands as before: {error.strerror}") from error
+            raise UnreadableError(f"{path} could not be written, and stands as before: {error.strerror}") from error
         if backup is not None:
-            return Changed(backup)
-    raise Unreadable(f"{path} is left alone: another program keeps changing it")
+            return SettingsChanged(backup)
+    raise UnreadableError(f"{path} is left alone: another program keeps changing it")
 
 
-def _as_it_was(home: Home, path: str, settings: dict[str, Any]) -> bytes | None:
+def _find_matching_backup(home: CommHome, path: str, settings: dict[str, Any]) -> bytes | None:
     """Return the newest backup with exactly these settings, so that an uninstall restores the user's formatting."""
     folder, name = os.path.split(path)
-    with suppress(OSError, Refused, Unreadable):
+    with suppress(OSError, RefusedError, UnreadableError):
         for file_name in sorted(home.disk.listdir(folder), reverse=True):
             if file_name.startswith(f"{name}.") and file_name.endswith(".bak"):
-                backup = read(home, f"{folder}/{file_name}")
+                backup = read_settings(home, f"{folder}/{file_name}")
                 if json.dumps(backup.settings) == json.dumps(settings):
                     return backup.data
     return None
 
 
-def text_of(settings: dict[str, Any], original: bytes | None) -> bytes:
+def serialize_settings(settings: dict[str, Any], original: bytes | None) -> bytes:
     """Serialize settings with the indentation, line endings, final newline and byte-order mark of `original`."""
     lines = original.split(b"\n") if original else []
     indented = [line for line in lines[1:] if line.strip()]
@@ -156,41 +160,41 @@ def text_of(settings: dict[str, Any], original: bytes | None) -> bytes:
     return bom + (data.replace(b"\n", b"\r\n") if original and b"\r\n" in original else data)
 
 
-def _replace(home: Home, path: str, original: bytes | None, data: bytes) -> str | None:
+def _replace_with_backup(home: CommHome, path: str, original: bytes | None, data: bytes) -> str | None:
     """Back up and replace a file. Returns the backup's path, or None if the file no longer contains `original`."""
     disk = home.disk
     folder = os.path.dirname(path)
     if original is None:
         paths.make_folder(disk, folder)
-    temp_path = f"{path}.{home.procs.pid()}.{home.procs.serial()}.tmp"
+    temp_path = f"{path}.{home.procs.pid()}.{home.procs.next_serial()}.tmp"
     backup = ""
     try:
-        disk.put(temp_path, data)
+        disk.write_new_file(temp_path, data)
         if original is not None:
             mode = stat.S_IMODE(disk.stat(path).st_mode)
-            backup = _back_up(home, path, original, mode)
+            backup = _write_backup(home, path, original, mode)
             disk.chmod(temp_path, mode)
-        if _bytes_of(home, path) != original:
-            _drop(home, backup)
-            _drop(home, temp_path)
+        if _read_if_exists(home, path) != original:
+            _remove_quietly(home, backup)
+            _remove_quietly(home, temp_path)
             return None
         disk.rename(temp_path, path)
     except OSError:
         # A file server may retry a rename that succeeded, and report the retry's error.
-        if not _stands(home, path, data):
-            _drop(home, temp_path)
-            _drop(home, backup)
+        if not _file_equals(home, path, data):
+            _remove_quietly(home, temp_path)
+            _remove_quietly(home, backup)
             raise
     with suppress(OSError):  # the rename is done; at worst a crash restores the old contents
         disk.flush_folder(folder)
     return backup
 
 
-def _back_up(home: Home, path: str, original: bytes, mode: int) -> str:
+def _write_backup(home: CommHome, path: str, original: bytes, mode: int) -> str:
     """Write `original` to a new timestamped backup next to the file, and return its path. Never overwrites."""
     disk = home.disk
-    base = f"{path}.{stamp(home.clock.now()).replace(':', '')}"
-    for number in range(_BACKUPS):
+    base = f"{path}.{format_timestamp(home.clock.now()).replace(':', '')}"
+    for number in range(_MAX_BACKUPS_PER_SECOND):
         backup = f"{base}.bak" if not number else f"{base}-{number}.bak"
         try:
             descriptor = disk.open(backup, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
@@ -204,27 +208,27 @@ def _back_up(home: Home, path: str, original: bytes, mode: int) -> str:
                 disk.close(descriptor)
             disk.chmod(backup, mode)
         except OSError:
-            _drop(home, backup)
+            _remove_quietly(home, backup)
             raise
         return backup
     raise FileExistsError(0, "its backups could not be told apart", base)
 
 
-def _bytes_of(home: Home, path: str) -> bytes | None:
+def _read_if_exists(home: CommHome, path: str) -> bytes | None:
     try:
         return home.disk.read(path)
     except FileNotFoundError:
         return None
 
 
-def _stands(home: Home, path: str, data: bytes) -> bool:
+def _file_equals(home: CommHome, path: str, data: bytes) -> bool:
     try:
         return home.disk.read(path) == data
     except OSError:
         return False
 
 
-def _drop(home: Home, path: str) -> None:
+def _remove_quietly(home: CommHome, path: str) -> None:
     if path:
         with suppress(OSError):  # a leftover file is harmless
             home.disk.unlink(path)

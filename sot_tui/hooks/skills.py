@@ -14,25 +14,25 @@ from contextlib import suppress
 from enum import Enum
 from hashlib import sha256
 
-from sot_tui.agents.catalog import HOOKED
+from sot_tui.agents.catalog import WITH_HOOKS
 from sot_tui.base import paths, program
-from sot_tui.base.errors import Unreadable
+from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 SKILLS = ("sot-comm", "sot-session-start")
 """The folder names of all our skills."""
 
-_SEAL = b"<!-- written by sot-tui hooks install; sha256 "
-_END = b" -->"
-_LIMIT = 1 << 20
+_SEAL_PREFIX = b"<!-- written by sot-tui hooks install; sha256 "
+_SEAL_SUFFIX = b" -->"
+_MAX_FILE_BYTES = 1 << 20
 
 
-class Skill(Enum):
+class SkillFileState(Enum):
     """The state of the file at a skill's install path. Each member's value describes it to the user."""
 
     MISSING = "is missing"
@@ -41,12 +41,12 @@ class Skill(Enum):
     FOREIGN = "is your own, and is left alone"
 
 
-def place(environ: Mapping[str, str], agent: str, name: str) -> str:
+def install_path(environ: Mapping[str, str], agent: str, name: str) -> str:
     """Return the install path of a skill, or of another file that the agent's table names."""
-    return f"{HOOKED[agent].folder_in(environ)}/{f'skills/{name}/SKILL.md' if name in SKILLS else name}"
+    return f"{WITH_HOOKS[agent].config_folder(environ)}/{f'skills/{name}/SKILL.md' if name in SKILLS else name}"
 
 
-def text(name: str) -> bytes:
+def render_file(name: str) -> bytes:
     """Return the contents to install for a skill or a file from `agents/files`, including the seal.
 
     In `agents/files`, `PATHS` is replaced by a list of this program's paths. JSON has no comments, so there the seal
@@ -56,15 +56,15 @@ def text(name: str) -> bytes:
 
     source = CONTENTS[os.path.basename(name)]
     if name in SKILLS:
-        return _sealed(source)
-    executable = program.lasting_path(os.environ)
+        return _add_seal(source)
+    executable = program.stable_executable_path(os.environ)
     if name.endswith(".json"):
-        quoted = os.fsencode(json.dumps(program.shell_word(executable), ensure_ascii=False)[1:-1])
+        quoted = os.fsencode(json.dumps(program.shell_quote(executable), ensure_ascii=False)[1:-1])
         head, tail = (part.replace(b"PROGRAM", quoted) for part in source.split(b"SEAL"))
-        return _sealed(head, tail)
+        return _add_seal(head, tail)
     path_list = json.dumps(list(dict.fromkeys((executable, os.path.realpath(executable)))), ensure_ascii=False)
     comment = b"\n// " if name.endswith(".ts") else b" "  # the other files end in an open comment
-    return _sealed(source.rstrip().replace(b"PATHS", os.fsencode(path_list)) + comment)
+    return _add_seal(source.rstrip().replace(b"PATHS", os.fsencode(path_list)) + comment)
 
 
 def has_seal(path: str) -> bool:
@@ -72,51 +72,53 @@ def has_seal(path: str) -> bool:
     with suppress(OSError):
         if os.path.isfile(path):
             with open(path, "rb") as file:
-                return _SEAL in file.read(_LIMIT)
+                return _SEAL_PREFIX in file.read(_MAX_FILE_BYTES)
     return False
 
 
-def standing(home: Home, path: str, name: str) -> Skill:
+def check_file_state(home: CommHome, path: str, name: str) -> SkillFileState:
     """Return whether the file is missing, current, from another version, or the user's own. Raises UnreadableError."""
     try:
         if not stat.S_ISREG(home.disk.stat(path).st_mode):
-            return Skill.FOREIGN
-        data = home.disk.read_up_to(path, _LIMIT)
+            return SkillFileState.FOREIGN
+        data = home.disk.read_up_to(path, _MAX_FILE_BYTES)
     except (FileNotFoundError, NotADirectoryError):
-        return Skill.MISSING
+        return SkillFileState.MISSING
     except OSError as error:
-        raise Unreadable(f"{path} could not be read: {error.strerror}") from error
-    expected = text(name)
+        raise UnreadableError(f"{path} could not be read: {error.strerror}") from error
+    expected = render_file(name)
     if data == expected:
-        return Skill.OURS
-    body, _, rest = data.rpartition(_SEAL)
-    return Skill.OTHER if _sealed(body, rest.partition(_END)[2]) == data else Skill.FOREIGN
+        return SkillFileState.OURS
+    body, _, rest = data.rpartition(_SEAL_PREFIX)
+    return SkillFileState.OTHER if _add_seal(body, rest.partition(_SEAL_SUFFIX)[2]) == data else SkillFileState.FOREIGN
 
 
-def install(home: Home, path: str, name: str) -> Skill:
+def install(home: CommHome, path: str, name: str) -> SkillFileState:
     """Install or update a skill unless the user has their own there. Returns the earlier state.
 
     Raises UnreadableError.
     """
-    state = standing(home, path, name)
-    if state in {Skill.MISSING, Skill.OTHER}:
+    state = check_file_state(home, path, name)
+    if state in {SkillFileState.MISSING, SkillFileState.OTHER}:
         folder = os.path.dirname(path)
         try:
             paths.make_folder(home.disk, folder)
-            home.disk.replace(f"{folder}/.{home.procs.pid()}.{home.procs.serial()}.tmp", path, text(name), mode=0o644)
+            home.disk.replace(
+                f"{folder}/.{home.procs.pid()}.{home.procs.next_serial()}.tmp", path, render_file(name), mode=0o644
+            )
         except OSError as error:
-            raise Unreadable(f"{path} could not be written: {error.strerror}") from error
+            raise UnreadableError(f"{path} could not be written: {error.strerror}") from error
     return state
 
 
-def uninstall(home: Home, path: str, name: str) -> Skill:
+def uninstall(home: CommHome, path: str, name: str) -> SkillFileState:
     """Remove a skill that we wrote, and any folders that this leaves empty. Returns the earlier state."""
-    state = standing(home, path, name)
-    if state in {Skill.OURS, Skill.OTHER}:
+    state = check_file_state(home, path, name)
+    if state in {SkillFileState.OURS, SkillFileState.OTHER}:
         try:
             home.disk.unlink(path)
         except OSError as error:
-            raise Unreadable(f"{path} could not be removed: {error.strerror}") from error
+            raise UnreadableError(f"{path} could not be removed: {error.strerror}") from error
         with suppress(OSError):  # the folder has other files in it
             for _ in range(2 if name in SKILLS else name.count("/")):
                 path = os.path.dirname(path)
@@ -124,6 +126,6 @@ def uninstall(home: Home, path: str, name: str) -> Skill:
     return state
 
 
-def _sealed(body: bytes, tail: bytes = b"\n") -> bytes:
+def _add_seal(body: bytes, tail: bytes = b"\n") -> bytes:
     hashed = body if tail == b"\n" else body + b"\0" + tail
-    return body + _SEAL + sha256(hashed).hexdigest().encode() + _END + tail
+    return body + _SEAL_PREFIX + sha256(hashed).hexdigest().encode() + _SEAL_SUFFIX + tail

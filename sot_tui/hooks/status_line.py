@@ -13,7 +13,7 @@ import shlex
 from contextlib import suppress
 
 from sot_tui.agents.sessions.claude_files import usage_folder
-from sot_tui.base.errors import Refused, SotError
+from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.hooks import settings
 
@@ -21,56 +21,59 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any
 
-    from sot_tui.agents.table import Table
-    from sot_tui.comm.home import Home
+    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.comm.home import CommHome
 
 KEY = "statusLine"
 
-_MARK = "{ : sot-tui usage; umask 077; "
+_COMMAND_PREFIX = "{ : sot-tui usage; umask 077; "
 # The file is overwritten in place: a rename needs a process, and ext4 flushes a file that was truncated.
-_KEEP = (
+_SAVE_INPUT_SCRIPT = (
     'j=; while IFS= read -r l; do j="$j$l\n"; done; j=$j$l; '
     r"""s=${j#*\"session_id\"*\"}; s=${s%%\"*}; case $s in ''|*[!0-9A-Za-z_-]*) ;; """
     '*) printf %s "$j" 2>/dev/null 1<>FOLDER/"$s";; esac; '
 )
 # If the session id is known and no other command needs the input, `cat` beats `read`, which reads byte by byte.
-_QUICKLY = (
+_FAST_SAVE_SCRIPT = (
     "s=${CLAUDE_CODE_SESSION_ID:-%s}; case $s in ''|*[!0-9A-Za-z_-]*) ;; "
     '*) test -w FOLDER && test -x /bin/cat && LC_ALL=C exec /bin/cat 1<>FOLDER/"$s";; esac; '
 )
-_ALONE, _THEN = ":; }", 'printf %s "$j" 2>/dev/null; } | /bin/sh -c '
+_END_WITHOUT_USER_COMMAND, _PIPE_TO_USER_COMMAND = ":; }", 'printf %s "$j" 2>/dev/null; } | /bin/sh -c '
 
 
 def is_installed(current: Mapping[str, Any]) -> bool:
     """Return whether the status line in these settings is ours."""
-    return isinstance(current.get(KEY), dict) and str(current[KEY].get("command")).startswith(_MARK)
+    return isinstance(current.get(KEY), dict) and str(current[KEY].get("command")).startswith(_COMMAND_PREFIX)
 
 
-def installed(current: dict[str, Any], environ: Mapping[str, str], session: str = "") -> dict[str, Any]:
+def with_status_line(current: dict[str, Any], environ: Mapping[str, str], session: str = "") -> dict[str, Any]:
     """Return settings in which our status line wraps the user's. Raises RefusedError if theirs is not a command."""
-    current = uninstalled(current)
-    script = _KEEP if KEY in current else _QUICKLY % session + _KEEP
-    command = _MARK + script.replace("FOLDER", shlex.quote(usage_folder(environ)))
+    current = without_status_line(current)
+    script = _SAVE_INPUT_SCRIPT if KEY in current else _FAST_SAVE_SCRIPT % session + _SAVE_INPUT_SCRIPT
+    command = _COMMAND_PREFIX + script.replace("FOLDER", shlex.quote(usage_folder(environ)))
     if KEY not in current:
-        return {**current, KEY: {"type": "command", "command": command + _ALONE}}
+        return {**current, KEY: {"type": "command", "command": command + _END_WITHOUT_USER_COMMAND}}
     user_line = current[KEY]
     if (
         not isinstance(user_line, dict)
         or user_line.get("type") != "command"
         or not isinstance(user_line.get("command"), str)
     ):
-        raise Refused(f'its "{KEY}" is not a command')
+        raise RefusedError(f'its "{KEY}" is not a command')
     if is_installed(current):
         return current
-    return {**current, KEY: {**user_line, "command": command + _THEN + shlex.quote(user_line["command"])}}
+    return {
+        **current,
+        KEY: {**user_line, "command": command + _PIPE_TO_USER_COMMAND + shlex.quote(user_line["command"])},
+    }
 
 
-def uninstalled(current: dict[str, Any]) -> dict[str, Any]:
+def without_status_line(current: dict[str, Any]) -> dict[str, Any]:
     """Return settings with the user's original status line restored. One that they extended by hand is kept."""
     if not is_installed(current):
         return current
-    ours, separator, user_command = current[KEY]["command"].partition(_THEN)
-    if not separator and ours.endswith(f"esac; {_ALONE}"):
+    ours, separator, user_command = current[KEY]["command"].partition(_PIPE_TO_USER_COMMAND)
+    if not separator and ours.endswith(f"esac; {_END_WITHOUT_USER_COMMAND}"):
         return {key: value for key, value in current.items() if key != KEY}
     with suppress(ValueError):
         (command,) = shlex.split(user_command)
@@ -78,23 +81,31 @@ def uninstalled(current: dict[str, Any]) -> dict[str, Any]:
     return current
 
 
-def arguments(home: Home, table: Table, environ: Mapping[str, str], folder: str, session: str = "") -> tuple[str, ...]:
+def status_line_arguments(
+    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str, session: str = ""
+) -> tuple[str, ...]:
     """Return the options that give a row our status line; none if that might hide the user's own."""
     if not table.status_line or any(arg.startswith("--setting") for arg in table.start):
         return ()
     shared, local = table.project_settings
     user_line: dict[str, Any] = {}
     try:
-        for path in (f"{table.folder_in(environ)}/{table.hooks_file}", f"{folder}/{shared}", f"{folder}/{local}"):
-            user_line |= uninstalled(settings.in_effect(home, path)).get(KEY, {})
-        if any(KEY in settings.in_effect(home, f"{root}/{local}") for root in _checkouts(home, folder) - {folder}):
+        for path in (f"{table.config_folder(environ)}/{table.hooks_file}", f"{folder}/{shared}", f"{folder}/{local}"):
+            user_line |= without_status_line(settings.read_effective_settings(home, path)).get(KEY, {})
+        if any(
+            KEY in settings.read_effective_settings(home, f"{root}/{local}")
+            for root in _checkout_roots(home, folder) - {folder}
+        ):
             return ()
-        return (table.status_line, json.dumps(installed({KEY: user_line} if user_line else {}, environ, session)))
+        return (
+            table.status_line,
+            json.dumps(with_status_line({KEY: user_line} if user_line else {}, environ, session)),
+        )
     except (SotError, TypeError, ValueError):
         return ()
 
 
-def _checkouts(home: Home, folder: str) -> set[str]:
+def _checkout_roots(home: CommHome, folder: str) -> set[str]:
     """Return the roots of a folder's checkout and of the main checkout, whose local settings may also apply."""
     root = settings.project_root(folder)
     with suppress(OSError):

@@ -15,16 +15,16 @@ from sot_tui.session import scratch
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
-_OPENINGS = ("Stop hook feedback:", "<hook_prompt")
+_NOTICE_PREFIXES = ("Stop hook feedback:", "<hook_prompt")
 """The prefixes with which Claude Code and Codex pass a Stop hook's notice to the model."""
 
 
-def told(home: Home, session: str) -> list[str]:
+def read_notices(home: CommHome, session: str) -> list[str]:
     """Return the notices sent during the session's current turn, oldest first."""
     notices = []
-    for line in scratch.read(home, _file(session)).splitlines() if session else ():
+    for line in scratch.read(home, _notices_file_name(session)).splitlines() if session else ():
         try:
             notice = json.loads(line)
         except ValueError:
@@ -34,21 +34,21 @@ def told(home: Home, session: str) -> list[str]:
     return notices
 
 
-def tell(home: Home, session: str, notice: str) -> None:
+def record_notice(home: CommHome, session: str, notice: str) -> None:
     """Record that the session's turn is held with `notice`. Call this before sending the notice."""
-    scratch.append(home, _file(session), json.dumps(notice, ensure_ascii=False))
+    scratch.append(home, _notices_file_name(session), json.dumps(notice, ensure_ascii=False))
 
 
-def forget(home: Home, session: str) -> None:
+def clear_notices(home: CommHome, session: str) -> None:
     """Clear the session's notices when its turn ends or a new one starts."""
     if session:
-        scratch.remove(home, _file(session))
+        scratch.remove(home, _notices_file_name(session))
 
 
 def is_notice(text: str, notices: Sequence[str] = ()) -> bool:
     """Return whether a prompt is really Stop hook feedback: it has a known prefix or contains one of `notices`."""
-    return text.startswith(_OPENINGS) or any(notice in text for notice in notices)
+    return text.startswith(_NOTICE_PREFIXES) or any(notice in text for notice in notices)
 
 
-def _file(session: str) -> str:
+def _notices_file_name(session: str) -> str:
     return f"stop-feedback-{session}.jsonl"

@@ -12,7 +12,7 @@ import re
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from sot_tui.hooks.hook_input import Input
+    from sot_tui.hooks.hook_input import HookInput
 
 SESSION_VERBS = (
     "join", "send", "poll", "list", "leave", "status", "context", "session-start", "self-audit", "lock-clear", "relay",
@@ -26,12 +26,12 @@ _COMM_COMMAND = re.compile(
 )
 
 
-def denial(event: Input) -> str | None:
+def subagent_denial_reason(event: HookInput) -> str | None:
     """Return why a subagent's command is denied; None if it is allowed or does not come from a subagent."""
     agent = event.fields.get("agent_id")
     if agent is None or agent == "":
         return None
-    match = _COMM_COMMAND.search(event.below("tool_input").text("command"))
+    match = _COMM_COMMAND.search(event.get_object("tool_input").get_str("command"))
     if match is None:
         return None
     return (

@@ -18,31 +18,31 @@ from contextlib import suppress
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import inbox, questions
-from sot_tui.comm.facts import Verb
-from sot_tui.comm.registry import NotWritten
-from sot_tui.comm.registry_lock import Wait
+from sot_tui.comm.facts import StatusVerb
+from sot_tui.comm.registry import RegistryWriteFailed
+from sot_tui.comm.registry_lock import RegistryTimeout
 from sot_tui.hooks import stop_feedback, turn_report
-from sot_tui.session import scratch, stamping, turns
-from sot_tui.session.announced_mail import mark_of
-from sot_tui.session.stamping import Said
+from sot_tui.session import entry_updates, scratch, turns
+from sot_tui.session.announced_mail import notice_file_name
+from sot_tui.session.entry_updates import StatusUpdate
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any
 
-    from sot_tui.base.clock import Stamp
-    from sot_tui.comm.home import Home
-    from sot_tui.session.identity import Context
-    from sot_tui.session.scratch import Draft
+    from sot_tui.base.clock import Timestamp
+    from sot_tui.comm.home import CommHome
+    from sot_tui.session.identity import SessionIdentity
+    from sot_tui.session.scratch import StagedScratchFile
 
-CAP = "CLAUDE_CODE_STOP_HOOK_BLOCK_CAP"
+HOLD_LIMIT_VARIABLE = "CLAUDE_CODE_STOP_HOOK_BLOCK_CAP"
 """The environment variable that sets how many times in a row Claude Code lets a hook hold a turn."""
-CAP_DEFAULT = 8
+DEFAULT_HOLD_LIMIT = 8
 """The default from Claude Code's manual. Beyond it, Claude Code ends the turn without our recording the end."""
-_NO_ANSWER = questions.Reply(questions.UNANSWERED, questions.NO_ANSWER)
+_NO_ANSWER = questions.QuestionReply(questions.UNANSWERED, questions.NO_ANSWER)
 
 
-class TurnEnd(NamedTuple):
+class TurnEndEvent(NamedTuple):
     """The Stop hook's information about the turn that is about to end."""
 
     session: str
@@ -52,90 +52,94 @@ class TurnEnd(NamedTuple):
     transcript: str
     """The path of the session's transcript; empty if there is none."""
     last_message: str
-    cap: int = CAP_DEFAULT
+    hold_limit: int = DEFAULT_HOLD_LIMIT
     """How many consecutive holds the agent allows; 0 or less means no limit."""
-    told_later: bool = False
+    notified_after_turn: bool = False
     """Whether another channel announces new mail after the turn, so that the turn need not be held for it."""
-    is_anothers: bool = False
+    is_other_agents_handle: bool = False
     """Whether the handle, and therefore the mail, belongs to another running agent."""
 
 
-class Hold(NamedTuple):
+class TurnHeld(NamedTuple):
     """The decision to keep the turn going instead of letting it end."""
 
     reason: str
     """The notice for the agent."""
-    drafts: tuple[Draft, ...]
+    staged_files: tuple[StagedScratchFile, ...]
     """Scratch files to commit once the notice has been printed."""
     notes: tuple[str, ...] = ()
     """Lines for stderr."""
 
 
-class Ended(NamedTuple):
+class TurnEndAllowed(NamedTuple):
     """The decision to let the turn end. If its end could not be recorded, `notes` gives the reason."""
 
     notes: tuple[str, ...] = ()
 
 
-class _Mail(NamedTuple):
+class _HoldNotice(NamedTuple):
     """A possible reason to hold the turn: new mail, an inbox error or an open question."""
 
     reason: str
     """The notice for the agent; empty if there is nothing new."""
-    memory: tuple[tuple[str, str], ...] = ()
+    state_files: tuple[tuple[str, str], ...] = ()
     """The (name, contents) of scratch files that prevent the same notice from holding another turn."""
     note: str = ""
-    told_up_to: int = 0
+    announced_up_to: int = 0
     """The last inbox line that the session has been notified of."""
 
 
-def cap_said(environ: Mapping[str, str]) -> int:
+def read_hold_limit(environ: Mapping[str, str]) -> int:
     """Return the limit on consecutive holds, parsing the environment variable as Claude Code does."""
     try:
-        return int(environ.get(CAP, ""))
+        return int(environ.get(HOLD_LIMIT_VARIABLE, ""))
     except ValueError:
-        return CAP_DEFAULT
+        return DEFAULT_HOLD_LIMIT
 
 
-def check(home: Home, context: Context, end: TurnEnd) -> Hold | Ended:
+def check_turn_end(home: CommHome, context: SessionIdentity, end: TurnEndEvent) -> TurnHeld | TurnEndAllowed:
     """Decide whether a joined session's turn is held or ends, and record the end if it does."""
-    _mark(home, context)
-    scratch.remove(home, _blind_file(end))
-    mail = _Mail("") if end.is_anothers else _mail(home, context.name, end.session)
+    _set_stop_at(home, context)
+    scratch.remove(home, _registry_error_file_name(end))
+    mail = _HoldNotice("") if end.is_other_agents_handle else _check_inbox(home, context.name, end.session)
     notes: tuple[str, ...] = (mail.note,) if mail.note else ()
-    earlier_notices = _told_in_this_turn(home, end)
-    is_deferred = end.told_later and [name for name, _ in mail.memory] == [mark_of(end.session)]
+    earlier_notices = _notices_in_this_turn(home, end)
+    is_deferred = end.notified_after_turn and [name for name, _ in mail.state_files] == [notice_file_name(end.session)]
     # A question that the session has not been notified of yet belongs to its next turn.
     open_questions = (
         []
-        if end.is_anothers
-        else [question for question in _owed(home, context.name) if question.read or question.line <= mail.told_up_to]
+        if end.is_other_agents_handle
+        else [
+            question
+            for question in _unanswered_questions(home, context.name)
+            if question.read or question.line <= mail.announced_up_to
+        ]
     )
-    notice = mail if mail.reason and not is_deferred else _reminder(home, context.name, open_questions)
-    if notice.reason and not 0 < end.cap <= len(earlier_notices):
-        hold = _hold(home, end, notice)
+    notice = mail if mail.reason and not is_deferred else _build_question_reminder(home, context.name, open_questions)
+    if notice.reason and not 0 < end.hold_limit <= len(earlier_notices):
+        hold = _prepare_hold(home, end, notice)
         if hold is not None:
             return hold._replace(notes=notes)
-    notes += _pass(home, context, end, earlier_notices)
+    notes += _record_turn_end(home, context, end, earlier_notices)
     for question in open_questions:
         from sot_tui.session import replying  # noqa: PLC0415  (most turns have no open question)
 
         with suppress(SotError):  # retried when the next turn ends
-            replying.send(home, os.environ, context.project.repo, question, _NO_ANSWER)
-    return Ended(notes)
+            replying.send_reply(home, os.environ, context.project.repo, question, _NO_ANSWER)
+    return TurnEndAllowed(notes)
 
 
-def _owed(home: Home, handle: str) -> list[questions.Question]:
+def _unanswered_questions(home: CommHome, handle: str) -> list[questions.MailQuestion]:
     """Return the questions to `handle` that have had no reply of any kind."""
     try:
-        received = questions.put_to(home, handle, recent=True)
-        replied = questions.marked(home, handle, (questions.ANSWER, questions.UNANSWERED)) if received else ()
+        received = questions.read_questions(home, handle, recent=True)
+        replied = questions.read_replied_ids(home, handle, (questions.ANSWER, questions.UNANSWERED)) if received else ()
     except SotError:
         return []
     return [question for question in received.values() if question.id not in replied]
 
 
-def _reminder(home: Home, handle: str, open_questions: list[questions.Question]) -> _Mail:
+def _build_question_reminder(home: CommHome, handle: str, open_questions: list[questions.MailQuestion]) -> _HoldNotice:
     """Build a one-time reminder for each question. It omits the text, because agents trust hooks more than mail."""
     ticks = {f"reminded-{handle}.{question.id}.tick": question for question in open_questions}
     new = {tick: question for tick, question in ticks.items() if not scratch.exists(home, tick)}
@@ -143,62 +147,64 @@ def _reminder(home: Home, handle: str, open_questions: list[questions.Question])
         f"@{question.asker} is waiting for your answer to question {question.id}: {question.command}"
         for question in new.values()
     )
-    return _Mail("\n".join(lines), tuple((tick, "") for tick in new))
+    return _HoldNotice("\n".join(lines), tuple((tick, "") for tick in new))
 
 
-def check_blind(home: Home, context: Context, end: TurnEnd) -> Hold | Ended:
+def check_turn_end_without_registry(
+    home: CommHome, context: SessionIdentity, end: TurnEndEvent
+) -> TurnHeld | TurnEndAllowed:
     """Check a turn's end while the registry is unreadable. Unread mail holds one turn end and stays unannounced."""
-    if end.is_anothers or scratch.exists(home, _blind_file(end)):
-        return Ended()
-    count = inbox.unread(home, context.name, most=1)
-    if not isinstance(count, inbox.Count) or not count.unread:
-        return Ended()
+    if end.is_other_agents_handle or scratch.exists(home, _registry_error_file_name(end)):
+        return TurnEndAllowed()
+    count = inbox.count_unread(home, context.name, limit=1)
+    if not isinstance(count, inbox.UnreadCount) or not count.unread:
+        return TurnEndAllowed()
     reason = (
         f"New sot-comm mail for @{context.name}, but the registry could not be read. The mail is kept, "
         "and comm-poll.sh shows it once the registry can be read. Tell the user (sot-tui doctor says what to do), "
         "then end the turn."
     )
-    return _hold(home, end, _Mail(reason, ((_blind_file(end), ""),))) or Ended()
+    return _prepare_hold(home, end, _HoldNotice(reason, ((_registry_error_file_name(end), ""),))) or TurnEndAllowed()
 
 
-def _blind_file(end: TurnEnd) -> str:
+def _registry_error_file_name(end: TurnEndEvent) -> str:
     return f"registry-fault-{end.session}.tick"
 
 
-def told(home: Home, hold: Hold) -> None:
+def commit_hold(home: CommHome, hold: TurnHeld) -> None:
     """Save a hold's state after its notice has been printed."""
-    for staged in hold.drafts:
-        scratch.settle(home, staged)
+    for staged in hold.staged_files:
+        scratch.commit_staged_file(home, staged)
 
 
-def untold(home: Home, hold: Hold) -> None:
+def discard_hold(home: CommHome, hold: TurnHeld) -> None:
     """Discard a hold's state if its notice could not be printed."""
-    for staged in hold.drafts:
-        scratch.drop(home, staged)
+    for staged in hold.staged_files:
+        scratch.discard_staged_file(home, staged)
 
 
-def _mark(home: Home, context: Context) -> None:
+def _set_stop_at(home: CommHome, context: SessionIdentity) -> None:
     """Set `stop_at`, so that no daemon types into the row during the check. A failure is ignored."""
 
-    def edit(entry: dict[str, Any], now: Stamp) -> dict[str, Any]:
+    def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
         return {**entry, "stop_at": now}
 
-    stamping.write(home, context.name, context.row, edit, Wait.TOUCH)
+    entry_updates.edit_entry(home, context.name, context.row, edit, RegistryTimeout.TOUCH)
 
 
-def _mail(home: Home, handle: str, session: str) -> _Mail:
+def _check_inbox(home: CommHome, handle: str, session: str) -> _HoldNotice:
     """Check the inbox for mail and errors that this session has not been told about."""
-    error_file, mail_file = f"lock-fault-{handle}.{session}.tick", mark_of(session)
-    count = inbox.unread(home, handle, most=1)  # one unread line is enough to hold the turn
-    if isinstance(count, inbox.Busy):
-        return _Mail(
+    error_file, mail_file = f"lock-fault-{handle}.{session}.tick", notice_file_name(session)
+    count = inbox.count_unread(home, handle, limit=1)  # one unread line is enough to hold the turn
+    if isinstance(count, inbox.InboxBusy):
+        return _HoldNotice(
             "",
             note=f"comm-status-idle: the inbox for @{handle} is being written; "
             "it will be checked again at the next turn end",
         )
-    if isinstance(count, inbox.Failed):
+    if isinstance(count, inbox.InboxReadFailed):
         # An unknown count is not zero, so the warning tells the session to check for itself.
-        warning, unread, total = inbox.count_failed(handle, count), 0, ""
+        warning, unread, total = inbox.format_count_error(handle, count), 0, ""
     else:
         warning, unread, total = count.warning, count.unread, str(count.total)
     reasons: list[str] = []
@@ -213,38 +219,42 @@ def _mail(home: Home, handle: str, session: str) -> _Mail:
             reasons.append(warning)
         reasons.append(f"New sot-comm mail for @{handle} — run comm-poll.sh now, act on it, then end the turn.")
         state_files.append((mail_file, total))
-    return _Mail("\n".join(reasons), tuple(state_files), told_up_to=0 if reasons else int(total or 0))
+    return _HoldNotice("\n".join(reasons), tuple(state_files), announced_up_to=0 if reasons else int(total or 0))
 
 
-def _hold(home: Home, end: TurnEnd, notice: _Mail) -> Hold | None:
+def _prepare_hold(home: CommHome, end: TurnEndEvent, notice: _HoldNotice) -> TurnHeld | None:
     """Prepare a hold. Returns None if the turn was already held and no state can be saved, to avoid an endless loop."""
-    attempts = [scratch.draft(home, name, text) for name, text in notice.memory] if end.session else []
+    attempts = [scratch.stage_file(home, name, text) for name, text in notice.state_files] if end.session else []
     staged_files = tuple(staged for staged in attempts if staged is not None)
-    if end.held_before and len(staged_files) < len(notice.memory):
+    if end.held_before and len(staged_files) < len(notice.state_files):
         for staged in staged_files:
-            scratch.drop(home, staged)
+            scratch.discard_staged_file(home, staged)
         return None
     if end.session and end.transcript:
         # Recorded first, so that the transcript reader does not take the notice for the start of a turn.
-        stop_feedback.tell(home, end.session, notice.reason)
-    return Hold(notice.reason, staged_files)
+        stop_feedback.record_notice(home, end.session, notice.reason)
+    return TurnHeld(notice.reason, staged_files)
 
 
-def _pass(home: Home, context: Context, end: TurnEnd, earlier_notices: list[str]) -> tuple[str, ...]:
+def _record_turn_end(
+    home: CommHome, context: SessionIdentity, end: TurnEndEvent, earlier_notices: list[str]
+) -> tuple[str, ...]:
     """Record the end of the turn in one registry write. Returns lines for stderr."""
-    turn = turns.running(home, context.self_file, end.session)
+    turn = turns.get_running_turn(home, context.self_file, end.session)
     since = turn.since if turn else ""
-    marker = turn_report.marker_of_turn(home, end.transcript, end.last_message, since, earlier_notices)
-    updates = [Said(marker.verb, marker.text)] if marker else []
-    result = stamping.say(home, context.name, context.row, [*updates, Said(Verb.STOP)], Wait.RULED)
-    turns.end(home, context.self_file)
-    stop_feedback.forget(home, end.session)
-    return (result.sentence,) if isinstance(result, NotWritten) else ()
+    marker = turn_report.find_turn_marker(home, end.transcript, end.last_message, since, earlier_notices)
+    updates = [StatusUpdate(marker.verb, marker.text)] if marker else []
+    result = entry_updates.apply_status_updates(
+        home, context.name, context.row, [*updates, StatusUpdate(StatusVerb.STOP)], RegistryTimeout.RULED
+    )
+    turns.record_turn_end(home, context.self_file)
+    stop_feedback.clear_notices(home, end.session)
+    return (result.message,) if isinstance(result, RegistryWriteFailed) else ()
 
 
-def _told_in_this_turn(home: Home, end: TurnEnd) -> list[str]:
+def _notices_in_this_turn(home: CommHome, end: TurnEndEvent) -> list[str]:
     """Return the notices that have held this turn so far, discarding any left by an earlier, unfinished turn."""
     if not end.held_before:
-        stop_feedback.forget(home, end.session)
+        stop_feedback.clear_notices(home, end.session)
         return []
-    return stop_feedback.told(home, end.session)
+    return stop_feedback.read_notices(home, end.session)

@@ -14,36 +14,36 @@ from contextlib import suppress
 
 from sot_tui.base.jsonline import decode_like_jq
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import LINE_LIMIT
-from sot_tui.comm.facts import Verb
+from sot_tui.base.text import MAX_LINE_CHARS
+from sot_tui.comm.facts import StatusVerb
 from sot_tui.hooks.stop_feedback import is_notice
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
     from typing import Any
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
-TRANSCRIPT_LIMIT = 32 << 20
+MAX_TRANSCRIPT_BYTES = 32 << 20
 """The most bytes read from the end of a transcript. Only the end of a longer turn is searched."""
-_BLOCK = 1 << 18
+_FIRST_BLOCK_BYTES = 1 << 18
 """The size of the first backward read. Each later read is twice as large."""
 
-_WORD = b"SITREP"
+_MARKER_KEYWORD = b"SITREP"
 _MARKER = re.compile(r"^[ \t#*_]*SITREP(|-QUESTION|-WAITING):[ \t]*(.*)$", re.MULTILINE)
-_VERBS = {"": Verb.DONE, "-QUESTION": Verb.BLOCKED, "-WAITING": Verb.WAITING}
-_HALF = re.compile("[\ud800-\udfff]")
+_VERBS = {"": StatusVerb.DONE, "-QUESTION": StatusVerb.BLOCKED, "-WAITING": StatusVerb.WAITING}
+_LONE_SURROGATE = re.compile("[\ud800-\udfff]")
 
 
-class Marker(NamedTuple):
+class TurnReportMarker(NamedTuple):
     """A parsed `SITREP` line: the status that it reports, and its text."""
 
-    verb: Verb
+    verb: StatusVerb
     text: str | None
     """The marker's text; None if nothing follows the marker."""
 
 
-class _Entry(NamedTuple):
+class _TranscriptMessage(NamedTuple):
     role: str
     text: str
     time: str
@@ -51,7 +51,7 @@ class _Entry(NamedTuple):
     starts_turn: bool
 
 
-def marker_in(text: str) -> Marker | None:
+def find_last_marker(text: str) -> TurnReportMarker | None:
     """Return the last `SITREP` marker in a message.
 
     A marker may be formatted as a heading or in bold. If it has no text, the next non-empty line is used.
@@ -64,32 +64,34 @@ def marker_in(text: str) -> Marker | None:
     summary = last[2].rstrip(" \t\r*")
     if not summary:
         summary = next((line.strip() for line in text[last.end() :].splitlines() if line.strip()), "")
-    summary = _HALF.sub("\ufffd", summary)
-    if len(summary) > LINE_LIMIT:
-        summary = summary[: LINE_LIMIT - 1] + "…"
-    return Marker(_VERBS[last[1]], summary or None)
+    summary = _LONE_SURROGATE.sub("\ufffd", summary)
+    if len(summary) > MAX_LINE_CHARS:
+        summary = summary[: MAX_LINE_CHARS - 1] + "…"
+    return TurnReportMarker(_VERBS[last[1]], summary or None)
 
 
-def marker_of_turn(home: Home, transcript: str, last_message: str, since: str, notices: Sequence[str]) -> Marker | None:
+def find_turn_marker(
+    home: CommHome, transcript: str, last_message: str, since: str, notices: Sequence[str]
+) -> TurnReportMarker | None:
     """Return the last `SITREP` marker of the turn that is about to end.
 
     `last_message` is the agent's final message, which may not be in the transcript yet. `since` is the timestamp of the
     turn's start, if known. `notices` are the notices that have held this turn.
     """
-    marker = marker_in(last_message)
+    marker = find_last_marker(last_message)
     if marker is not None or not transcript:
         return marker
-    for line in _lines_from_the_end(home, transcript):
-        if _WORD not in line and not _may_start_a_turn(line):
+    for line in _read_lines_reversed(home, transcript):
+        if _MARKER_KEYWORD not in line and not _may_start_a_turn(line):
             continue
-        entry = _entry(line, notices)
+        entry = _parse_transcript_line(line, notices)
         if entry is None:
             continue
         if entry.time and since and entry.time < since:
             return None
         if entry.starts_turn:
             return None
-        if entry.role == "assistant" and (marker := marker_in(entry.text)) is not None:
+        if entry.role == "assistant" and (marker := find_last_marker(entry.text)) is not None:
             return marker
     return None
 
@@ -105,7 +107,7 @@ def _may_start_a_turn(line: bytes) -> bool:
     return b'"user"' in line and b'"tool_result"' not in line
 
 
-def _entry(line: bytes, notices: Sequence[str]) -> _Entry | None:
+def _parse_transcript_line(line: bytes, notices: Sequence[str]) -> _TranscriptMessage | None:
     """Parse a line of a Claude Code or Codex transcript; None if it is not a user or assistant message."""
     record = decode_like_jq(line)
     if not isinstance(record, dict) or record.get("isSidechain") is True:
@@ -114,16 +116,18 @@ def _entry(line: bytes, notices: Sequence[str]) -> _Entry | None:
     if not isinstance(message, dict):
         return None
     role = message.get("role")
-    text = _text_of(message.get("content"))
+    text = _extract_text(message.get("content"))
     if role not in {"user", "assistant"} or text is None:
         return None
     time = record.get("timestamp")
     # Claude Code flags generated messages and compaction summaries, which can also appear in the middle of a turn.
     is_generated = record.get("isMeta") is True or record.get("isCompactSummary") is True or is_notice(text, notices)
-    return _Entry(role, text, f"{time[:19]}Z" if isinstance(time, str) else "", role == "user" and not is_generated)
+    return _TranscriptMessage(
+        role, text, f"{time[:19]}Z" if isinstance(time, str) else "", role == "user" and not is_generated
+    )
 
 
-def _text_of(content: Any) -> str | None:
+def _extract_text(content: Any) -> str | None:
     """Return a message's text; None if it is a tool result."""
     if isinstance(content, str):
         return content
@@ -140,7 +144,7 @@ def _text_of(content: Any) -> str | None:
     return "\n".join(texts)
 
 
-def _lines_from_the_end(home: Home, path: str) -> Iterator[bytes]:
+def _read_lines_reversed(home: CommHome, path: str) -> Iterator[bytes]:
     """Yield a file's lines in reverse, up to the size limit. Yields nothing if the file cannot be read."""
     disk = home.disk
     try:
@@ -149,8 +153,8 @@ def _lines_from_the_end(home: Home, path: str) -> Iterator[bytes]:
         return
     try:
         end = disk.size(descriptor)
-        min_offset = max(0, end - TRANSCRIPT_LIMIT)
-        block, rest = _BLOCK, b""
+        min_offset = max(0, end - MAX_TRANSCRIPT_BYTES)
+        block, rest = _FIRST_BLOCK_BYTES, b""
         while end > min_offset:
             start = max(min_offset, end - block)
             first, *lines = (disk.read_at(descriptor, end - start, start) + rest).split(b"\n")

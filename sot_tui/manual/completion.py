@@ -12,11 +12,11 @@ from contextlib import suppress
 
 from sot_tui import cli, sotd
 from sot_tui.agents import catalog
-from sot_tui.base.errors import Exit
+from sot_tui.base.errors import ExitCode
 from sot_tui.comm import names, registry
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.manual import usage
-from sot_tui.verbs.shared.console import ask, misused, say
+from sot_tui.verbs.shared.console import print_help_if_requested, report_usage_error, write_stdout
 
 USAGE = """\
 Examples:
@@ -35,35 +35,37 @@ SHELLS = ("bash", "zsh", "fish")
 def main(argv: list[str]) -> int:
     """Print a shell's completion script, or the completions for the command line that follows `--`."""
     if argv[:1] == ["--"] and len(argv) > 2:
-        say("".join(f"{line}\n" for line in candidates(os.path.basename(argv[1]), argv[2:-1], argv[-1])))
+        write_stdout("".join(f"{line}\n" for line in list_completions(os.path.basename(argv[1]), argv[2:-1], argv[-1])))
     elif len(argv) == 1 and argv[0] in SHELLS:
-        say(script(argv[0]))
-    elif not ask(argv[-1:], USAGE):
-        return misused(USAGE, "sot-tui completion: name one shell: bash, zsh or fish")
-    return Exit.OK
+        write_stdout(read_completion_script(argv[0]))
+    elif not print_help_if_requested(argv[-1:], USAGE):
+        return report_usage_error(USAGE, "sot-tui completion: name one shell: bash, zsh or fish")
+    return ExitCode.OK
 
 
-def script(shell: str) -> str:
+def read_completion_script(shell: str) -> str:
     with open(f"{os.path.dirname(__file__)}/complete.{shell}", encoding="utf-8") as file:
         return file.read()
 
 
-def candidates(program: str, before: list[str], word: str) -> list[str]:
+def list_completions(program: str, before: list[str], word: str) -> list[str]:
     """Return the completions of `word`, given the arguments `before` it."""
     option, equals, value = word.partition("=")
     if equals and option.startswith("--"):
         return [
             candidate if candidate[0] == ":" else f"{option}={candidate}"
-            for candidate in candidates(program, [*before, option], value)
+            for candidate in list_completions(program, [*before, option], value)
         ]
-    all_candidates = _after_verb(program, before, word) if before not in ([], ["help"]) else _verbs(program)
+    all_candidates = (
+        _complete_argument(program, before, word) if before not in ([], ["help"]) else _complete_verb(program)
+    )
     visible = (candidate for candidate in dict.fromkeys(all_candidates) if word or candidate[0] != "-")
     return [candidate for candidate in visible if candidate[0] == ":" or candidate.lower().startswith(word.lower())]
 
 
-def _verbs(program: str) -> list[str]:
+def _complete_verb(program: str) -> list[str]:
     if program == "sotd":
-        return [*(form.split()[0] for form in usage.forms(sotd.USAGE, program)), "--help"]
+        return [*(form.split()[0] for form in usage.usage_forms(sotd.USAGE, program)), "--help"]
     return [
         *(f"{verb}\t{description}" for verb, description in cli.VERBS.items()),
         cli.READ_ONLY,
@@ -73,43 +75,43 @@ def _verbs(program: str) -> list[str]:
     ]
 
 
-def _after_verb(program: str, before: list[str], word: str) -> list[str]:
+def _complete_argument(program: str, before: list[str], word: str) -> list[str]:
     verb = before[0]
     if "--" in before or (program != "sotd" and verb not in cli.VERBS):
         return []
     syntax = (
-        usage.syntax(sotd.USAGE, f"sotd {verb}")
+        usage.parse_syntax(sotd.USAGE, f"sotd {verb}")
         if program == "sotd"
-        else usage.syntax(usage.of(verb), f"sot-tui {verb}")
+        else usage.parse_syntax(usage.load_help(verb), f"sot-tui {verb}")
     )
     if value := syntax.options.get(before[-1]):
-        return _values("ACCOUNT" if before[-1] == "--account" else value, word)
+        return _complete_placeholder("ACCOUNT" if before[-1] == "--account" else value, word)
     if word.startswith("-"):
         return [*syntax.options, "--help"]
-    if syntax.words and set(syntax.words).isdisjoint(before[1:]):
-        return syntax.words
-    if choices := syntax.second.get(before[-1]):
-        return _values(choices, word)
-    handles = {name.lower() for name in _values("HANDLE", "")}
+    if syntax.subcommands and set(syntax.subcommands).isdisjoint(before[1:]):
+        return syntax.subcommands
+    if choices := syntax.subcommand_choices.get(before[-1]):
+        return _complete_placeholder(choices, word)
+    handles = {name.lower() for name in _complete_placeholder("HANDLE", "")}
     has_handle = any(item.startswith("@") or item.lower() in handles for item in before[1:])
     placeholders = (item for item in syntax.placeholders if not (has_handle and "HANDLE" in item))
-    return [value for item in placeholders for value in _values(item, word)]
+    return [value for item in placeholders for value in _complete_placeholder(item, word)]
 
 
-def _values(placeholder: str, word: str) -> list[str]:
+def _complete_placeholder(placeholder: str, word: str) -> list[str]:
     """Return the completions for a placeholder such as HANDLE, omitting names with shell metacharacters."""
     if placeholder.startswith(("FILE", "PATH", "FOLDER")):
         return [":folders" if placeholder == "FOLDER" else ":files"]
     values = placeholder.split("|") if placeholder.islower() else []
     if placeholder.endswith("HANDLE"):
-        sessions = registry.read(home_here())
+        sessions = registry.read(current_home())
         values = sorted(sessions.agents) if isinstance(sessions, registry.Registry) else []
     elif placeholder == "ACCOUNT":
-        values = list(catalog.accounts(catalog.DEFAULT, os.environ))
+        values = list(catalog.list_accounts(catalog.DEFAULT, os.environ))
     elif placeholder == "AGENT":
-        values = list(catalog.SHIPPED)
+        values = list(catalog.BUILT_IN)
         with suppress(OSError):
-            custom_files = os.listdir(catalog.own_folder(os.environ))
+            custom_files = os.listdir(catalog.custom_agents_folder(os.environ))
             values += [name.removesuffix(".toml") for name in custom_files if name.endswith(".toml")]
     prefix = "@" * (placeholder.endswith("HANDLE") and (word or placeholder)[0] == "@")
     return [prefix + name for name in values if names.is_file_safe(name)]

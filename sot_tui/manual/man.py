@@ -9,9 +9,9 @@ import tempfile
 
 from sot_tui import cli, sotd
 from sot_tui.base import about, program
-from sot_tui.base.errors import Exit
+from sot_tui.base.errors import ExitCode
 from sot_tui.manual import usage
-from sot_tui.verbs.shared.console import ask, failed, misused, say
+from sot_tui.verbs.shared.console import print_help_if_requested, report_failure, report_usage_error, write_stdout
 
 USAGE = """\
 Examples:
@@ -55,49 +55,53 @@ Recordings, drafts and logs; $XDG_STATE_HOME moves it.
 0 on success, 1 on failure, 2 for wrong usage,
 3 if the identity belongs to another project, 75 if the inbox is busy.
 """
-_SIGNS = {"\\": r"\e", "-": r"\-", "'": r"\(aq", "`": r"\(ga", "~": r"\(ti", "^": r"\(ha"}
+_ROFF_ESCAPES = {"\\": r"\e", "-": r"\-", "'": r"\(aq", "`": r"\(ga", "~": r"\(ti", "^": r"\(ha"}
 
 
 def main(argv: list[str]) -> int:
     """Open the man page, or print its roff source if stdout is not a terminal."""
     if argv:
-        return Exit.OK if ask(argv, USAGE) else misused(USAGE, "sot-tui man: it takes no arguments")
+        return (
+            ExitCode.OK
+            if print_help_if_requested(argv, USAGE)
+            else report_usage_error(USAGE, "sot-tui man: it takes no arguments")
+        )
     if not os.isatty(1):
-        say(page())
-        return Exit.OK
-    if not program.on_path("man", os.environ):
-        return failed("sot-tui man: man is not installed; sot-tui COMMAND --help has the same text")
+        write_stdout(render_man_page())
+        return ExitCode.OK
+    if not program.find_on_path("man", os.environ):
+        return report_failure("sot-tui man: man is not installed; sot-tui COMMAND --help has the same text")
     with tempfile.NamedTemporaryFile("w", encoding="ascii", prefix="sot-tui-", suffix=".1") as file:
-        file.write(page())
+        file.write(render_man_page())
         file.flush()
-        return Exit.FAILED if subprocess.call(["man", file.name]) else Exit.OK
+        return ExitCode.FAILED if subprocess.call(["man", file.name]) else ExitCode.OK
 
 
-def page() -> str:
+def render_man_page() -> str:
     """Return the man page's roff source."""
     helps = {
-        f"sot-tui {verb}": f"{description[0].upper()}{description[1:]}.\n\n{usage.of(verb)}"
+        f"sot-tui {verb}": f"{description[0].upper()}{description[1:]}.\n\n{usage.load_help(verb)}"
         for verb, description in cli.VERBS.items()
     }
     sections = (
-        f".SS {_escaped(name)}\n" + ".PP\n".join(map(_paragraph, text.strip().split("\n\n")))
+        f".SS {_escape_roff(name)}\n" + ".PP\n".join(map(_render_paragraph, text.strip().split("\n\n")))
         for name, text in {**helps, "sotd": sotd.USAGE}.items()
     )
     return _HEAD.format(version=about.version()) + "".join(sections) + _FOOT
 
 
-def _paragraph(text: str) -> str:
+def _render_paragraph(text: str) -> str:
     """Convert a paragraph of help text to roff that reflows. Indented two-column lines become a tagged list."""
     lines = []
     for line in text.splitlines():
         if re.match(r"  \S", line):
             tag, _, rest = line.strip().partition("  ")
-            lines += [".TP", rf"\fB{_escaped(tag)}\fR", _escaped(rest.strip())]
+            lines += [".TP", rf"\fB{_escape_roff(tag)}\fR", _escape_roff(rest.strip())]
         else:
-            lines += [".br" if re.match(r" +sot(-tui|d) ", line) else "", _escaped(line.strip())]
+            lines += [".br" if re.match(r" +sot(-tui|d) ", line) else "", _escape_roff(line.strip())]
     return "".join(f"{line}\n" for line in lines if line)
 
 
-def _escaped(text: str) -> str:
-    escaped = (_SIGNS.get(char, char) if char.isascii() else rf"\[u{ord(char):04X}]" for char in text)
+def _escape_roff(text: str) -> str:
+    escaped = (_ROFF_ESCAPES.get(char, char) if char.isascii() else rf"\[u{ord(char):04X}]" for char in text)
     return (r"\&" if text.startswith(".") else "") + "".join(escaped)

@@ -15,28 +15,28 @@ from sot_tui import cli
 from sot_tui.base.light_typing import NamedTuple
 
 _OPTION = re.compile(r"(?<![\w-])(--?[a-z][a-z-]*)(?: ('[^']*'|@?\w[\w:.|-]*))?")
-_LISTS = {"VERB": r"(?m)^VERB is ([a-z][^.]*)", "EVENT": r"(?m)^  ([a-z-]+(?:, [a-z-]+)*)  "}
+_PLACEHOLDER_VALUES = {"VERB": r"(?m)^VERB is ([a-z][^.]*)", "EVENT": r"(?m)^  ([a-z-]+(?:, [a-z-]+)*)  "}
 """Patterns that find a placeholder's values: in "VERB is a, b or c.", or in the first column of a table."""
-_SECOND = re.compile(r"(?m)^([a-z-]+) \[([a-z|]+)\]")
+_SUBCOMMAND_CHOICES = re.compile(r"(?m)^([a-z-]+) \[([a-z|]+)\]")
 
 
-class Syntax(NamedTuple):
+class VerbSyntax(NamedTuple):
     """The options, subcommands and placeholders that a verb accepts."""
 
     options: dict[str, str]
     """Maps each option to its placeholder or choices (`a|b`), or to "" if it takes no value."""
-    words: list[str]
+    subcommands: list[str]
     placeholders: list[str]
-    second: dict[str, str]
+    subcommand_choices: dict[str, str]
     """Maps a subcommand to the choices (`a|b`) that follow it."""
 
 
-def of(verb: str) -> str:
+def load_help(verb: str) -> str:
     """Return a verb's help text.
 
     A literal `USAGE` is read from the source without importing it, because our dependencies are absent during a build.
     """
-    module = cli.module_of(verb)
+    module = cli.verb_module_name(verb)
     with open(os.path.join(os.path.dirname(cli.__file__), *module.split(".")[1:]) + ".py", "rb") as file:
         for statement in ast.parse(file.read()).body:
             match statement:
@@ -45,19 +45,19 @@ def of(verb: str) -> str:
     return str(import_module(module).USAGE)
 
 
-def forms(usage: str, command: str) -> list[str]:
+def usage_forms(usage: str, command: str) -> list[str]:
     """Return the text that follows `command` in each `Usage:` line of a help text."""
     block = re.sub(r"\n +(?=[\[|-])", " ", usage.partition("Usage:")[2].partition("\n\n")[0])
     return re.findall(rf"(?m)^ *{re.escape(command)} (\S+(?: \S+)*)", block)
 
 
-def syntax(usage: str, command: str) -> Syntax:
+def parse_syntax(usage: str, command: str) -> VerbSyntax:
     """Parse a help text for the arguments that may follow a command such as `sot-tui hooks`."""
-    text = "\n".join(forms(usage, command))
-    rest = re.findall(r"@?\w[\w.-]*", _OPTION.sub("", _SECOND.sub(r"\1", text)))
+    text = "\n".join(usage_forms(usage, command))
+    rest = re.findall(r"@?\w[\w.-]*", _OPTION.sub("", _SUBCOMMAND_CHOICES.sub(r"\1", text)))
     words = [word for word in rest if word.islower()]
-    for placeholder in _LISTS.keys() & rest:
-        for listed in re.findall(_LISTS[placeholder], usage):
+    for placeholder in _PLACEHOLDER_VALUES.keys() & rest:
+        for listed in re.findall(_PLACEHOLDER_VALUES[placeholder], usage):
             words += [word for word in re.split(r",\s+|\s(?:and|or)\s", listed) if re.fullmatch(r"[a-z-]+", word)]
     placeholders = [word for word in rest if not word.islower()]
-    return Syntax(dict(_OPTION.findall(text)), words, placeholders, dict(_SECOND.findall(text)))
+    return VerbSyntax(dict(_OPTION.findall(text)), words, placeholders, dict(_SUBCOMMAND_CHOICES.findall(text)))

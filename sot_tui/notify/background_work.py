@@ -7,27 +7,27 @@ turn.
 
 from __future__ import annotations
 
-from sot_tui.agents.report import WORKING, Part, Report
+from sot_tui.agents.report import WORKING, BackgroundTask, StatusReport
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import evidence
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
-    from sot_tui.notify.hook import Payload
+    from sot_tui.comm.home import CommHome
+    from sot_tui.notify.hook import NotifyHookPayload
 
 REASON = "work goes on in the background"
 
-_LIMIT = 1 << 16
+_MAX_FILE_BYTES = 1 << 16
 
 
-def goes_on(home: Home, path: str, payload: Payload) -> bool:
+def has_background_work(home: CommHome, path: str, payload: NotifyHookPayload) -> bool:
     """Return whether the background tasks in a Stop payload still count as work. `path` is the session's file."""
     now = home.clock.now()
-    file = JsonFile(home.disk, path, _LIMIT)
+    file = JsonFile(home.disk, path, _MAX_FILE_BYTES)
     first_seen = file.fields_or_empty()
     parts = [
-        Part(
+        BackgroundTask(
             name, WORKING, "", at if isinstance(at := first_seen.get(name), float) else now, command=kind != "subagent"
         )
         for name, kind in payload.background
@@ -36,4 +36,4 @@ def goes_on(home: Home, path: str, payload: Payload) -> bool:
         file.write({part.id: part.since for part in parts})
     except OSError:
         parts = [part for part in parts if not part.command]
-    return bool(evidence.at_work(Report(parts=tuple(parts)), now))
+    return bool(evidence.active_background_tasks(StatusReport(parts=tuple(parts)), now))

@@ -13,15 +13,15 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
-    from sot_tui.notify.event import Event
+    from sot_tui.notify.event import NotifyEvent
 
-LIFE_SECS = 24 * 3600.0
+CLAIM_TTL_SECS = 24 * 3600.0
 """Counted from the first claim (NCL-05)."""
 CAPACITY = 10_000
 """The maximum number of claims (NCL-07)."""
 
 
-class Key(NamedTuple):
+class CompletionKey(NamedTuple):
     """The fields that identify a finished turn for deduplication."""
 
     harness: str
@@ -35,52 +35,52 @@ class _Claim(NamedTuple):
     token: int
 
 
-def key_of(event: Event) -> Key:
-    return Key(event.harness, event.session_id, event.kind, event.completion_id)
+def completion_key(event: NotifyEvent) -> CompletionKey:
+    return CompletionKey(event.harness, event.session_id, event.kind, event.completion_id)
 
 
-class Claims:
+class CompletionClaims:
     """A thread-safe record of the finished turns that the notify server has already accepted."""
 
     def __init__(self, clock: Clock, capacity: int = CAPACITY) -> None:
         self._clock = clock
         self._capacity = capacity
         self._lock = Lock()
-        self._tokens = 0
+        self._last_token = 0
         # Insertion order is also age order, so the oldest claim is always first.
-        self._held: dict[Key, _Claim] = {}
+        self._claims: dict[CompletionKey, _Claim] = {}
 
     def __len__(self) -> int:
         with self._lock:
-            return len(self._held)
+            return len(self._claims)
 
-    def claim(self, key: Key) -> int | None:
+    def claim(self, key: CompletionKey) -> int | None:
         """Claim a completion and return a token for `release`. Return None if it is already claimed."""
         with self._lock:
             now = self._clock.monotonic()
-            for old in _expired(self._held, now):
-                del self._held[old]
-            if key in self._held:
+            for old in _expired_keys(self._claims, now):
+                del self._claims[old]
+            if key in self._claims:
                 return None
-            if len(self._held) >= self._capacity:
-                del self._held[next(iter(self._held))]
-            self._tokens += 1
-            self._held[key] = _Claim(now, self._tokens)
-            return self._tokens
+            if len(self._claims) >= self._capacity:
+                del self._claims[next(iter(self._claims))]
+            self._last_token += 1
+            self._claims[key] = _Claim(now, self._last_token)
+            return self._last_token
 
-    def release(self, key: Key, token: int) -> None:
+    def release(self, key: CompletionKey, token: int) -> None:
         """Release a claim so that a later event can retry. Does nothing if the token does not match."""
         with self._lock:
-            claim = self._held.get(key)
+            claim = self._claims.get(key)
             if claim is not None and claim.token == token:
-                del self._held[key]
+                del self._claims[key]
 
 
-def _expired(claims: dict[Key, _Claim], now: float) -> list[Key]:
+def _expired_keys(claims: dict[CompletionKey, _Claim], now: float) -> list[CompletionKey]:
     """Return the keys of the expired claims, oldest first."""
     expired = []
     for key, claim in claims.items():
-        if now - claim.since < LIFE_SECS:
+        if now - claim.since < CLAIM_TTL_SECS:
             break
         expired.append(key)
     return expired

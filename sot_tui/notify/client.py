@@ -15,14 +15,14 @@ from sot_tui.notify import socket_lines as frames
 
 if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
-    from sot_tui.notify.socket_lines import Frame
+    from sot_tui.notify.socket_lines import NotifyFrame
 
 BUDGET_SECS = 0.25
 """The total time for connecting, sending and reading the reply (NAK-07)."""
 
 
-def hand_over(
-    frame: Frame, path: str, clock: Clock, budget: float = BUDGET_SECS, deadline: float | None = None
+def submit_event(
+    frame: NotifyFrame, path: str, clock: Clock, budget: float = BUDGET_SECS, deadline: float | None = None
 ) -> bool:
     """Send an event to the notify daemon at `path`, and return whether it took responsibility for delivery.
 
@@ -34,21 +34,21 @@ def hand_over(
     try:
         line = frames.encode(frame)
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as peer:
-            _limit(peer, end, clock)
+            _set_remaining_timeout(peer, end, clock)
             peer.connect(path)
-            peers.require_own(peer)
-            _limit(peer, end, clock)
+            peers.require_same_user(peer)
+            _set_remaining_timeout(peer, end, clock)
             peer.sendall(line)
-            return frames.decode_ack(_answer(peer, end, clock)) in {frames.ACCEPTED, frames.DUPLICATE}
+            return frames.decode_ack(_read_ack_line(peer, end, clock)) in {frames.ACCEPTED, frames.DUPLICATE}
     except (OSError, frames.InvalidFrame, frames.InvalidAck):
         return False
 
 
-def _answer(peer: socket.socket, end: float, clock: Clock) -> bytes:
+def _read_ack_line(peer: socket.socket, end: float, clock: Clock) -> bytes:
     """Read the acknowledgement line. An unterminated or oversized reply is returned as received."""
     data = b""
     while b"\n" not in data and len(data) <= frames.ACK_BYTES:
-        _limit(peer, end, clock)
+        _set_remaining_timeout(peer, end, clock)
         chunk = peer.recv(frames.ACK_BYTES + 1)
         if not chunk:
             return data
@@ -56,7 +56,7 @@ def _answer(peer: socket.socket, end: float, clock: Clock) -> bytes:
     return data[: data.find(b"\n") + 1] or data
 
 
-def _limit(peer: socket.socket, end: float, clock: Clock) -> None:
+def _set_remaining_timeout(peer: socket.socket, end: float, clock: Clock) -> None:
     """Set the socket's timeout to the time left until `end`. Raises TimeoutError if there is none."""
     remaining = end - clock.monotonic()
     if remaining <= 0:

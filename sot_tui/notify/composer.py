@@ -17,32 +17,32 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.notify import event as events, generated_text, socket_lines as frames, text
-from sot_tui.notify.labels import Plan, Unavailable
-from sot_tui.notify.push_wording import BAD_CONFIGURATION, NO_HELPER, Words
+from sot_tui.notify.labels import LabelsUnavailable, LabelUpdatePlan
+from sot_tui.notify.push_wording import BAD_CONFIGURATION, NO_HELPER, GeneratedPushText
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.base.clock import Clock
-    from sot_tui.notify.event import Event
-    from sot_tui.notify.labels import Labels
+    from sot_tui.notify.event import NotifyEvent
+    from sot_tui.notify.labels import SessionLabelStore
 
 COMPOSE_SECS = 15.0
 """The timeout for one run of the helper."""
 OUTPUT_BYTES = 4096
 """The helper is killed if it prints more than this."""
-CURRENT_BYTES = 120
+MAX_CURRENT_LABEL_BYTES = 120
 """The maximum size of the current session label that is sent to the helper."""
 
-THINKING = ("minimal", "low", "medium", "high", "xhigh", "max")
-NO_REQUEST = "invalid compose request"
+THINKING_LEVELS = ("minimal", "low", "medium", "high", "xhigh", "max")
+INVALID_REQUEST = "invalid compose request"
 FAILED = "helper execution failed"
 TIMED_OUT = "helper timed out"
 CANCELED = "helper canceled"
-NO_PROTOCOL = "invalid helper protocol"
-NO_RESULT = "invalid compose result"
+INVALID_PROTOCOL = "invalid helper protocol"
+INVALID_RESULT = "invalid compose result"
 
-_SAID = {
+_HELPER_ERRORS = {
     "invalid_request": "helper rejected request",
     "unavailable_model": "helper model unavailable",
     "generation_failed": "helper generation failed",
@@ -53,7 +53,7 @@ _KEYS = frozenset({"version", "ok", "body"})
 _SECRET_PREFIXES = ("STEWARD_NTFY_", "LISTEN_")
 
 
-class Model(NamedTuple):
+class ComposerConfig(NamedTuple):
     """The helper program and the language model that it should use."""
 
     program: str
@@ -62,7 +62,7 @@ class Model(NamedTuple):
     thinking: str
 
 
-class Composed(NamedTuple):
+class ComposeResult(NamedTuple):
     """The push body that the helper generated, or an error."""
 
     body: str = ""
@@ -71,19 +71,23 @@ class Composed(NamedTuple):
     error: str = ""
 
 
-def configured(environ: Mapping[str, str]) -> Model | None:
+def read_composer_config(environ: Mapping[str, str]) -> ComposerConfig | None:
     """Read the helper's settings from the environment, with defaults. Return None if any is invalid."""
     program = environ.get("STEWARD_HELPER_BIN", "steward-pi-helper")
     provider = environ.get("STEWARD_MODEL_PROVIDER", "openai-codex")
     name = environ.get("STEWARD_MODEL_ID", "gpt-5.6-luna")
     thinking = environ.get("STEWARD_MODEL_THINKING", "low")
-    is_program = bool(program) and events.is_metadata(program, events.CWD_BYTES)
-    if not (is_program and events.is_identifier(provider) and events.is_identifier(name) and thinking in THINKING):
+    is_program = bool(program) and events.is_valid_metadata(program, events.CWD_BYTES)
+    if not (
+        is_program and events.is_identifier(provider) and events.is_identifier(name) and thinking in THINKING_LEVELS
+    ):
         return None
-    return Model(program, provider, name, thinking)
+    return ComposerConfig(program, provider, name, thinking)
 
 
-def request(model: Model, event: Event, label: str = "", *, refresh: bool = False) -> bytes | None:
+def encode_request(
+    model: ComposerConfig, event: NotifyEvent, label: str = "", *, refresh: bool = False
+) -> bytes | None:
     """Encode the JSON line for the helper's stdin. Return None if the text is invalid or too long.
 
     `label` is the session's current label.
@@ -91,11 +95,11 @@ def request(model: Model, event: Event, label: str = "", *, refresh: bool = Fals
     try:
         event.user.encode("utf-8")
         event.assistant.encode("utf-8")
-        if len(label.encode("utf-8")) > CURRENT_BYTES:
+        if len(label.encode("utf-8")) > MAX_CURRENT_LABEL_BYTES:
             return None
     except UnicodeEncodeError:
         return None
-    user, assistant = text.shared(event.user, event.assistant)
+    user, assistant = text.trim_to_shared_budget(event.user, event.assistant)
     fields = {
         "version": 1,
         "operation": "compose",
@@ -107,68 +111,74 @@ def request(model: Model, event: Event, label: str = "", *, refresh: bool = Fals
     return line if len(line) <= 65536 else None
 
 
-def answer(data: bytes, status: int, label: str = "", *, refresh: bool = False) -> Composed:
+def parse_response(data: bytes, status: int, label: str = "", *, refresh: bool = False) -> ComposeResult:
     """Parse the helper's output and exit status. Anything unexpected becomes an error result.
 
     A label is allowed only if `refresh` asked for one. It may then be omitted if the session already has a label.
     """
-    fields = frames.object_of(data, len(data))
+    fields = frames.parse_json_line(data, len(data))
     if fields is None or type(fields.get("version")) is not int or fields["version"] != 1:
-        return Composed(error=NO_PROTOCOL)
+        return ComposeResult(error=INVALID_PROTOCOL)
     if fields.get("ok") is False and fields.keys() == {"version", "ok", "error"} and status != 0:
         error = fields["error"]
-        return Composed(error=_SAID.get(error, NO_PROTOCOL) if isinstance(error, str) else NO_PROTOCOL)
+        return ComposeResult(
+            error=_HELPER_ERRORS.get(error, INVALID_PROTOCOL) if isinstance(error, str) else INVALID_PROTOCOL
+        )
     allowed = [_KEYS | {"label"}] if refresh else []
     if not refresh or label:
         allowed.append(_KEYS)
     if fields.get("ok") is not True or fields.keys() not in allowed or status != 0:
-        return Composed(error=NO_PROTOCOL)
+        return ComposeResult(error=INVALID_PROTOCOL)
     body, new_label = fields["body"], fields.get("label", "")
     if not isinstance(body, str) or not isinstance(new_label, str):
-        return Composed(error=NO_PROTOCOL)
-    if not generated_text.is_body(body) or ("label" in fields and not generated_text.is_label(new_label)):
-        return Composed(error=NO_RESULT)
-    return Composed(body, new_label)
+        return ComposeResult(error=INVALID_PROTOCOL)
+    if not generated_text.is_valid_body(body) or ("label" in fields and not generated_text.is_valid_label(new_label)):
+        return ComposeResult(error=INVALID_RESULT)
+    return ComposeResult(body, new_label)
 
 
-def words_by(composer: Composer | None, labels: Labels) -> Callable[[Event], Words]:
+def make_text_generator(
+    composer: SummaryComposer | None, labels: SessionLabelStore
+) -> Callable[[NotifyEvent], GeneratedPushText]:
     """Return a function that looks up an event's session label and generates its push body.
 
     `composer` is None if its settings are invalid. Only composed completions update the label store.
     """
 
-    def generate_text(event: Event) -> Words:
+    def generate_text(event: NotifyEvent) -> GeneratedPushText:
         if event.kind != events.COMPLETION or composer is None:
             error = BAD_CONFIGURATION if event.kind == events.COMPLETION else ""
             try:
-                return Words(labels.of(event), error=error)
-            except Unavailable:
-                return Words(error=error, labels_failed=True)
+                return GeneratedPushText(labels.get_label(event), error=error)
+            except LabelsUnavailable:
+                return GeneratedPushText(error=error, labels_failed=True)
         failed = False
         try:
-            plan = labels.plan(event)
-        except Unavailable:
-            plan, failed = Plan(), True
+            plan = labels.begin_update(event)
+        except LabelsUnavailable:
+            plan, failed = LabelUpdatePlan(), True
         result = composer.compose(event, plan.label, refresh=plan.refresh)
         label = plan.label
         if plan.refresh and not result.error:
             try:
-                label = labels.finish(plan, result.label)
-            except Unavailable:
+                label = labels.finish_update(plan, result.label)
+            except LabelsUnavailable:
                 failed = True  # the push keeps the previous label
-        return Words(label, result.body, result.error, failed)
+        return GeneratedPushText(label, result.body, result.error, failed)
 
     return generate_text
 
 
-class Composer:
+class SummaryComposer:
     """Runs the helper program that summarises a finished turn. May be called from several threads."""
 
-    def __init__(self, model: Model, environ: Mapping[str, str], clock: Clock, timeout: float = COMPOSE_SECS) -> None:
+    def __init__(
+        self, model: ComposerConfig, environ: Mapping[str, str], clock: Clock, timeout: float = COMPOSE_SECS
+    ) -> None:
         self._model = model
         self._environ = {name: value for name, value in environ.items() if not name.startswith(_SECRET_PREFIXES)}
         self._clock = clock
-        self._limit = timeout
+        self._timeout = timeout
         # Closing the write end of this pipe wakes every current and future run.
         self._canceled, self._cancel = os.pipe()
         self._is_canceled = False
@@ -179,14 +189,14 @@ class Composer:
             self._is_canceled = True
             os.close(self._cancel)
 
-    def compose(self, event: Event, label: str = "", *, refresh: bool = False) -> Composed:
+    def compose(self, event: NotifyEvent, label: str = "", *, refresh: bool = False) -> ComposeResult:
         """Generate a push body for a finished turn, and a new session label if `refresh` is set."""
-        line = request(self._model, event, label, refresh=refresh)
+        line = encode_request(self._model, event, label, refresh=refresh)
         if line is None:
-            return Composed(error=NO_REQUEST)
+            return ComposeResult(error=INVALID_REQUEST)
         if self._is_canceled:
-            return Composed(error=CANCELED)
-        deadline = self._clock.monotonic() + self._limit
+            return ComposeResult(error=CANCELED)
+        deadline = self._clock.monotonic() + self._timeout
         try:
             process = subprocess.Popen(
                 [self._model.program],
@@ -197,20 +207,22 @@ class Composer:
                 start_new_session=True,  # so that the whole process group can be killed
             )
         except FileNotFoundError:
-            return Composed(error=NO_HELPER)
+            return ComposeResult(error=NO_HELPER)
         except (OSError, ValueError):
-            return Composed(error=FAILED)
+            return ComposeResult(error=FAILED)
         with process:
             try:
-                result = self._talk(process, line, deadline)
-                return result if isinstance(result, Composed) else answer(*result, label, refresh=refresh)
+                result = self._communicate(process, line, deadline)
+                return result if isinstance(result, ComposeResult) else parse_response(*result, label, refresh=refresh)
             except OSError:
-                return Composed(error=FAILED)
+                return ComposeResult(error=FAILED)
             finally:
                 with suppress(OSError):  # the group has already exited
                     os.killpg(process.pid, signal.SIGKILL)
 
-    def _talk(self, process: subprocess.Popen[bytes], line: bytes, deadline: float) -> Composed | tuple[bytes, int]:
+    def _communicate(
+        self, process: subprocess.Popen[bytes], line: bytes, deadline: float
+    ) -> ComposeResult | tuple[bytes, int]:
         """Send the request line and return the helper's output and exit status, or an error result."""
         assert process.stdin is not None  # noqa: S101  (both were opened as pipes)
         assert process.stdout is not None  # noqa: S101
@@ -226,11 +238,11 @@ class Composer:
             remaining = deadline - self._clock.monotonic()
             ready = dict(poll.poll(max(0, int(remaining * 1000) + 1))) if remaining > 0 else {}
             if self._canceled in ready:
-                return Composed(error=CANCELED)
+                return ComposeResult(error=CANCELED)
             if remaining <= 0:
-                return Composed(error=TIMED_OUT)
+                return ComposeResult(error=TIMED_OUT)
             if stdin_fd in ready:
-                unsent = _written(stdin_fd, unsent)
+                unsent = _write_available(stdin_fd, unsent)
                 if not unsent:
                     poll.unregister(stdin_fd)
                     process.stdin.close()
@@ -238,17 +250,17 @@ class Composer:
                 chunk = os.read(stdout_fd, OUTPUT_BYTES + 1)
                 output += chunk
                 if len(output) > OUTPUT_BYTES:
-                    return Composed(error=NO_PROTOCOL)
+                    return ComposeResult(error=INVALID_PROTOCOL)
                 if not chunk:
                     break
         try:
             status = process.wait(max(0.0, deadline - self._clock.monotonic()))
         except subprocess.TimeoutExpired:
-            return Composed(error=TIMED_OUT)
+            return ComposeResult(error=TIMED_OUT)
         return output, status
 
 
-def _written(descriptor: int, data: bytes) -> bytes:
+def _write_available(descriptor: int, data: bytes) -> bytes:
     """Write as much as possible and return the rest. A closed pipe is no error: the helper may have answered."""
     try:
         return data[os.write(descriptor, data) :]

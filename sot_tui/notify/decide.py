@@ -11,7 +11,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events
 
 if TYPE_CHECKING:
-    from sot_tui.notify.event import Event
+    from sot_tui.notify.event import NotifyEvent
 
 SEND = "send"
 SILENT = "silent"
@@ -25,7 +25,7 @@ WARNING = "warning"
 """Urgency: a tap on a push button did not work."""
 
 
-class Decision(NamedTuple):
+class PushDecision(NamedTuple):
     """Whether to push an event, with the urgency and the reason for the log."""
 
     outcome: str
@@ -34,7 +34,7 @@ class Decision(NamedTuple):
     reason: str
 
 
-class Notice(NamedTuple):
+class PushNotification(NamedTuple):
     """A push notification that is ready to send."""
 
     title: str
@@ -42,34 +42,34 @@ class Notice(NamedTuple):
     urgency: str
 
 
-def decide(event: Event) -> Decision:
+def decide_push(event: NotifyEvent) -> PushDecision:
     """Decide whether to push an event, and how urgently."""
     if event.agent_id or event.agent_type:
-        return _silent("agent context")
+        return _silent_decision("agent context")
     if event.source_event == events.SESSION_END:
-        return _silent("session end")
+        return _silent_decision("session end")
     if event.kind == events.COMPLETION:
         if event.goal_active:
-            return _silent("goal active: deferring to built-in /goal")
-        return Decision(SEND, DONE, "root completion")
+            return _silent_decision("goal active: deferring to built-in /goal")
+        return PushDecision(SEND, DONE, "root completion")
     if event.kind == events.INPUT:
-        return Decision(SEND, BLOCKED, _asked(event.notification_type))
+        return PushDecision(SEND, BLOCKED, _input_reason(event.notification_type))
     if event.source_event == events.NOTIFICATION:
-        return _silent(f"unhandled notification type: {event.notification_type}")
-    return _silent(f"unhandled event: {event.source_event}")
+        return _silent_decision(f"unhandled notification type: {event.notification_type}")
+    return _silent_decision(f"unhandled event: {event.source_event}")
 
 
-def is_claimable(event: Event) -> bool:
+def is_claimable(event: NotifyEvent) -> bool:
     """Return whether the event is a completion that will be pushed and has the ids needed to deduplicate it."""
     has_ids = bool(event.session_id and event.completion_id)
-    return has_ids and event.kind == events.COMPLETION and decide(event).outcome == SEND
+    return has_ids and event.kind == events.COMPLETION and decide_push(event).outcome == SEND
 
 
-def _asked(notification_type: str) -> str:
+def _input_reason(notification_type: str) -> str:
     if notification_type == events.PERMISSION:
         return "permission prompt"
     return "background session needs input" if notification_type == events.NEEDS_INPUT else "elicitation dialog"
 
 
-def _silent(reason: str) -> Decision:
-    return Decision(SILENT, "", reason)
+def _silent_decision(reason: str) -> PushDecision:
+    return PushDecision(SILENT, "", reason)

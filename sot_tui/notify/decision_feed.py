@@ -12,27 +12,27 @@ import os
 import stat
 from contextlib import suppress
 
-from sot_tui.base.errors import Unreadable
+from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import visible
+from sot_tui.base.text import sanitize
 from sot_tui.notify import decision_log, decision_outcome, engine_pushes
-from sot_tui.notify.decision_outcome import Came
+from sot_tui.notify.decision_outcome import PushOutcome
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
-    from sot_tui.notify.decision_outcome import Decided
+    from sot_tui.comm.home import CommHome
+    from sot_tui.notify.decision_outcome import LoggedDecision
 
-LOOK_BYTES = 1 << 16
+MAX_POLL_BYTES = 1 << 16
 """The most that one poll reads from a file: about 200 decisions."""
-LOST = "the log of decisions was put aside more than once since the last look: some may not be shown"
-_WORD_CHARS = 120
+ENTRIES_LOST = "the log of decisions was put aside more than once since the last look: some may not be shown"
+_MAX_FIELD_CHARS = 120
 """The maximum length of each displayed field. Titles are shorter than this."""
 
 
-class News(NamedTuple):
+class DecisionFeedEntry(NamedTuple):
     """A decision log entry, described for the user."""
 
-    words: str
+    message: str
     good: bool
     """False when a push was not delivered."""
     pushed: bool
@@ -41,139 +41,140 @@ class News(NamedTuple):
     """Seconds since the epoch; None if the entry has no valid time."""
 
 
-class _Read(NamedTuple):
+class _OpenLogFile(NamedTuple):
     """An open log file, with its device and inode and the read offset."""
 
     descriptor: int
-    file: tuple[int, int]
-    at: int
+    identity: tuple[int, int]
+    offset: int
 
 
-class Following:
+class DecisionLogFollower:
     """Reads the entries added to the decision log since the last poll. The caller must close it."""
 
-    def __init__(self, home: Home, state_dir: str) -> None:
+    def __init__(self, home: CommHome, state_dir: str) -> None:
         self._home = home
-        self._path = f"{state_dir}/{decision_log.NAME}"
-        self._read: _Read | None = None
-        self._aside: object = None
+        self._path = f"{state_dir}/{decision_log.FILE_NAME}"
+        self._current: _OpenLogFile | None = None
+        self._rotated_identity: object = None
         """The identity of the rotated log at the last poll. A change means that the log was rotated again."""
-        self._begun = False
-        self._found: list[News] = []
+        self._has_polled = False
+        self._pending: list[DecisionFeedEntry] = []
         """Entries read but not yet returned, so that a poll that fails halfway loses none."""
 
     def close(self) -> None:
-        self._now_read(None)
+        self._switch_to_file(None)
 
-    def news(self) -> list[News]:
+    def read_new_entries(self) -> list[DecisionFeedEntry]:
         """Return the entries added since the last call. Raises Unreadable if the log cannot be read."""
         try:
-            self._look()
+            self._poll()
         except OSError as error:
-            raise Unreadable(f"{self._path} could not be read: {error.strerror or error}") from error
-        self._begun = True
-        entries, self._found = self._found, []
+            raise UnreadableError(f"{self._path} could not be read: {error.strerror or error}") from error
+        self._has_polled = True
+        entries, self._pending = self._pending, []
         return entries
 
-    def _look(self) -> None:
-        previous = self._read
-        self._take_in()
-        current = self._opened(self._path)
-        rotated = self._mark_aside()
-        if not self._begun and previous is None:
-            self._now_read(current and current._replace(at=self._home.disk.size(current.descriptor)))
-        elif previous is None or current is None or current.file != previous.file:
+    def _poll(self) -> None:
+        previous = self._current
+        self._read_new_lines()
+        current = self._open_log(self._path)
+        rotated = self._identify_rotated_log()
+        if not self._has_polled and previous is None:
+            self._switch_to_file(current and current._replace(offset=self._home.disk.size(current.descriptor)))
+        elif previous is None or current is None or current.identity != previous.identity:
             # After two rotations, the current `.1` file lies between the one we were reading and the new log.
-            known_files = {log.file for log in (previous, current) if log is not None}
-            if rotated is not None and rotated != self._aside and rotated[:2] not in known_files:
-                self._now_read(self._opened(f"{self._path}.1"))
-                self._found.append(News(LOST, good=False, pushed=False))
-                self._take_in()
+            known_files = {log.identity for log in (previous, current) if log is not None}
+            if rotated is not None and rotated != self._rotated_identity and rotated[:2] not in known_files:
+                self._switch_to_file(self._open_log(f"{self._path}.1"))
+                self._pending.append(DecisionFeedEntry(ENTRIES_LOST, good=False, pushed=False))
+                self._read_new_lines()
             if current is not None:
-                self._now_read(current)
-                self._take_in()
+                self._switch_to_file(current)
+                self._read_new_lines()
         else:
             self._home.disk.close(current.descriptor)
-        self._aside = rotated
+        self._rotated_identity = rotated
 
-    def _now_read(self, log: _Read | None) -> None:
-        previous, self._read = self._read, log
+    def _switch_to_file(self, log: _OpenLogFile | None) -> None:
+        previous, self._current = self._current, log
         if previous is not None:
             with suppress(OSError):
                 self._home.disk.close(previous.descriptor)
 
-    def _mark_aside(self) -> tuple[int, int, int] | None:
+    def _identify_rotated_log(self) -> tuple[int, int, int] | None:
         try:
             status = self._home.disk.target_stat(f"{self._path}.1")
         except FileNotFoundError:
             return None
         return status.st_dev, status.st_ino, status.st_ctime_ns
 
-    def _opened(self, path: str) -> _Read | None:
+    def _open_log(self, path: str) -> _OpenLogFile | None:
         try:
             descriptor = self._home.disk.open(path, os.O_RDONLY | os.O_NONBLOCK)  # opening a FIFO would block
         except FileNotFoundError:
             return None
         try:
-            return _Read(descriptor, _file(self._home.disk.open_stat(descriptor)), 0)
+            return _OpenLogFile(descriptor, _regular_file_identity(self._home.disk.fstat(descriptor)), 0)
         except OSError:
             self._home.disk.close(descriptor)
             raise
 
-    def _take_in(self) -> None:
+    def _read_new_lines(self) -> None:
         """Read the new lines of the current file into the pending entries."""
-        if self._read is None:
+        if self._current is None:
             return
-        descriptor, _, offset = self._read
+        descriptor, _, offset = self._current
         size = self._home.disk.size(descriptor)
         offset = offset if offset <= size else 0  # the file was truncated
-        skipped = max(0, size - offset - LOOK_BYTES)
-        data = self._home.disk.read_at(descriptor, LOOK_BYTES, offset + skipped)
+        skipped = max(0, size - offset - MAX_POLL_BYTES)
+        data = self._home.disk.read_at(descriptor, MAX_POLL_BYTES, offset + skipped)
         complete_bytes = data.rfind(b"\n") + 1
-        self._read = self._read._replace(at=offset + skipped + complete_bytes)
+        self._current = self._current._replace(offset=offset + skipped + complete_bytes)
         if skipped:
-            message = f"{skipped} bytes of decisions came at once and are not shown: {visible(self._path)}"
-            self._found.append(News(message, good=False, pushed=False))
-        self._found += [entry for line in data[:complete_bytes].split(b"\n") if (entry := of_line(line))]
+            message = f"{skipped} bytes of decisions came at once and are not shown: {sanitize(self._path)}"
+            self._pending.append(DecisionFeedEntry(message, good=False, pushed=False))
+        self._pending += [entry for line in data[:complete_bytes].split(b"\n") if (entry := parse_feed_entry(line))]
 
 
-def _file(status: os.stat_result) -> tuple[int, int]:
+def _regular_file_identity(status: os.stat_result) -> tuple[int, int]:
     if not stat.S_ISREG(status.st_mode):
         raise OSError(errno.EINVAL, "it is no file")
     return status.st_dev, status.st_ino
 
 
-def of_line(line: bytes) -> News | None:
+def parse_feed_entry(line: bytes) -> DecisionFeedEntry | None:
     """Describe one log line for the user. Return None if it is not a valid decision."""
-    decision = decision_outcome.of_line(line)
+    decision = decision_outcome.parse_decision(line)
     if decision is None:
         return None
-    message, good = _words(decision)
-    pushed = decision.came not in {Came.UNPUSHED, Came.REHEARSED}
-    return News(message, good, pushed, decision_outcome.moment(decision.at))
+    message, good = _describe_decision(decision)
+    pushed = decision.outcome not in {PushOutcome.UNPUSHED, PushOutcome.REHEARSED}
+    return DecisionFeedEntry(message, good, pushed, decision_outcome.parse_timestamp(decision.timestamp))
 
 
-def _words(decision: Decided) -> tuple[str, bool]:
+def _describe_decision(decision: LoggedDecision) -> tuple[str, bool]:
     harness, event, reason, title = (
-        visible(field, _WORD_CHARS) for field in (decision.harness, decision.event, decision.reason, decision.title)
+        sanitize(field, _MAX_FIELD_CHARS)
+        for field in (decision.harness, decision.event, decision.reason, decision.title)
     )
     reason = reason.replace("root completion", "turn finished")  # the protocol's term stays in the log
     subject = f"“{title}”" if title else f"{harness} {event}"
-    match decision.came:
-        case Came.UNPUSHED:
+    match decision.outcome:
+        case PushOutcome.UNPUSHED:
             return f"{harness} {event}: no push ({reason})", True
-        case Came.REHEARSED:
+        case PushOutcome.REHEARSED:
             return f"a rehearsal of {subject}: nothing was sent ({reason})", True
-        case Came.FAILED:
+        case PushOutcome.FAILED:
             retry_note = (
                 "; it is tried again"
-                if decision.harness == engine_pushes.HARNESS and decision.event in engine_pushes.TRIED_AGAIN
+                if decision.harness == engine_pushes.HARNESS and decision.event in engine_pushes.RETRIED_KINDS
                 else ""
             )
             return f"{subject} was not delivered ({reason}){retry_note}", False
-        case Came.HELD_BACK:
+        case PushOutcome.HELD_BACK:
             return f"{subject} is held back until the quiet hours are over ({reason})", True
-        case Came.OVER_LIMIT:
+        case PushOutcome.OVER_LIMIT:
             return f"{subject} will come in a digest, to stay within the server's limit ({reason})", True
-        case Came.SENT:
+        case PushOutcome.SENT:
             return f"{subject} was pushed ({reason})", True

@@ -15,18 +15,18 @@ from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
-    from sot_tui.notify.decide import Notice
-    from sot_tui.notify.event import Event
+    from sot_tui.comm.home import CommHome
+    from sot_tui.notify.decide import PushNotification
+    from sot_tui.notify.event import NotifyEvent
 
-NAME = "notify-decisions.jsonl"
+FILE_NAME = "notify-decisions.jsonl"
 """The log's file name in the state folder."""
 ROTATE_BYTES = 5 * 1024 * 1024
 """A larger log is rotated. One old log is kept."""
 
 NOT_SENT = " (send failed)"
 """The suffix of the reason when the server did not accept the push."""
-BEFORE_CAUSE = "; cause: "
+CAUSE_PREFIX = "; cause: "
 """Precedes the cause of a failed send, if it is known."""
 HELD_BACK = " (held back: quiet hours)"
 """The suffix of the reason when the push was queued for the digest after quiet hours."""
@@ -34,16 +34,16 @@ OVER_LIMIT = " (held back: the server's limit)"
 """The suffix of the reason when the push was queued to leave the rate limit to needs."""
 NOT_AUTHORISED = "not authorised"
 _REFUSALS = {401: NOT_AUTHORISED, 403: NOT_AUTHORISED, 407: "not authorised by the proxy"}
-REHEARSAL = "dry run"
+DRY_RUN_REASON = "dry run"
 """The composition error of a dry run. Only completions have it, since no other event is composed."""
 DRY_RUN = "dry_run"
 """The key that marks every entry of a dry run. It has the same name in the request frame."""
 
-_EXCLUSIVE_AT_ONCE = 2 | 4
+_LOCK_EXCLUSIVE_NONBLOCKING = 2 | 4
 """flock(2) flags, identical on Linux and macOS. Defined here so that only `Disk` imports fcntl."""
 
 
-class Sent(NamedTuple):
+class SendResult(NamedTuple):
     """The result of trying to send a push notification."""
 
     delivered: bool
@@ -53,13 +53,13 @@ class Sent(NamedTuple):
     """Whether sending was skipped because of a rate limit pause."""
     postponed: str = ""
     """`HELD_BACK` or `OVER_LIMIT` if the push was queued for a digest."""
-    tls_fault: str = ""
+    tls_error: str = ""
     """A fixed message that describes a certificate or handshake error."""
 
     @property
     def cause(self) -> str:
         """The category of a failure that only the user can fix; empty for any other."""
-        return self.tls_fault or _REFUSALS.get(self.status, "")
+        return self.tls_error or _REFUSALS.get(self.status, "")
 
     @property
     def failure(self) -> str:
@@ -72,10 +72,10 @@ class Sent(NamedTuple):
         """The text to append to the reason in the decision log."""
         if self.delivered or self.postponed:
             return self.postponed
-        return f"{BEFORE_CAUSE}{self.cause}{NOT_SENT}" if self.cause else NOT_SENT
+        return f"{CAUSE_PREFIX}{self.cause}{NOT_SENT}" if self.cause else NOT_SENT
 
 
-class Entry(NamedTuple):
+class DecisionLogEntry(NamedTuple):
     """A push decision to be written to the decision log."""
 
     outcome: str
@@ -88,13 +88,13 @@ class Entry(NamedTuple):
     dry_run: bool = False
 
 
-def append(home: Home, state_dir: str, event: Event, entry: Entry) -> bool:
+def append(home: CommHome, state_dir: str, event: NotifyEvent, entry: DecisionLogEntry) -> bool:
     """Append an entry to the decision log. Return whether that succeeded."""
-    line = _line(home, event, entry)
-    path = f"{state_dir}/{NAME}"
+    line = _encode_entry(home, event, entry)
+    path = f"{state_dir}/{FILE_NAME}"
     try:
         paths.make_folder(home.disk, state_dir)
-        _rotate(home, path)
+        _rotate_if_large(home, path)
         descriptor = home.disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
         try:
             home.disk.write(descriptor, line)
@@ -105,18 +105,20 @@ def append(home: Home, state_dir: str, event: Event, entry: Entry) -> bool:
     return True
 
 
-def append_own(home: Home, state_dir: str, about: str, notice: Notice, sent: Sent, key: str = "") -> bool:
+def append_engine_push(
+    home: CommHome, state_dir: str, about: str, notice: PushNotification, sent: SendResult, key: str = ""
+) -> bool:
     """Log the result of a push that did not come from a hook. Return whether that succeeded."""
     from sot_tui.notify import decide, engine_pushes  # noqa: PLC0415  (hooks never need this)
 
     reason = engine_pushes.REASONS[about] + sent.log_suffix
-    entry = Entry(decide.SEND, reason, notice.urgency or decide.INFO, notice.title, notice.body)
-    return append(home, state_dir, engine_pushes.as_event(about, key), entry)
+    entry = DecisionLogEntry(decide.SEND, reason, notice.urgency or decide.INFO, notice.title, notice.body)
+    return append(home, state_dir, engine_pushes.make_log_event(about, key), entry)
 
 
-def _line(home: Home, event: Event, entry: Entry) -> bytes:
+def _encode_entry(home: CommHome, event: NotifyEvent, entry: DecisionLogEntry) -> bytes:
     fields = {
-        "time": _moment(home.clock.now()),
+        "time": _format_timestamp(home.clock.now()),
         "session_id": event.session_id,
         "event": event.source_event,
         "harness": event.harness,
@@ -137,7 +139,7 @@ def _line(home: Home, event: Event, entry: Entry) -> bytes:
     return json.dumps(record, ensure_ascii=False, separators=(",", ":")).encode("utf-8") + b"\n"
 
 
-def _rotate(home: Home, path: str) -> None:
+def _rotate_if_large(home: CommHome, path: str) -> None:
     """Rotate the log if it is too large. One concurrent writer does so while the others keep writing."""
     try:
         if home.disk.stat(path).st_size <= ROTATE_BYTES:
@@ -147,16 +149,16 @@ def _rotate(home: Home, path: str) -> None:
     descriptor = home.disk.open(path, os.O_RDONLY)
     try:
         with suppress(BlockingIOError):
-            home.disk.lock(descriptor, _EXCLUSIVE_AT_ONCE)
+            home.disk.lock(descriptor, _LOCK_EXCLUSIVE_NONBLOCKING)
             # Another writer may have rotated it already, in which case the path names a new file.
-            ours, on_disk = home.disk.open_stat(descriptor), home.disk.stat(path)
+            ours, on_disk = home.disk.fstat(descriptor), home.disk.stat(path)
             if (ours.st_dev, ours.st_ino) == (on_disk.st_dev, on_disk.st_ino):
                 home.disk.rename(path, f"{path}.1")
     finally:
         home.disk.close(descriptor)
 
 
-def _moment(seconds: float) -> str:
+def _format_timestamp(seconds: float) -> str:
     import time  # noqa: PLC0415  (only needed when writing)
 
     micros = round(seconds * 1_000_000)

@@ -14,13 +14,13 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.notify import decide, decision_log
 from sot_tui.notify.push_wording import NO_COMPOSER, NO_HELPER
 
-_WORDED = re.compile(r" \((?:enriched|enrichment \w+: ([^()]+))\)")
+_ENRICHMENT_NOTE = re.compile(r" \((?:enriched|enrichment \w+: ([^()]+))\)")
 """Matches the note in a reason that says whether the body was composed, and if not, why."""
-_NO_PROGRAM = frozenset({NO_COMPOSER, NO_HELPER, decision_log.REHEARSAL})
+_HARMLESS_REASONS = frozenset({NO_COMPOSER, NO_HELPER, decision_log.DRY_RUN_REASON})
 """Reasons for an uncomposed body that are not errors: there is no helper, or it was a dry run."""
 
 
-class Came(Enum):
+class PushOutcome(Enum):
     """What happened to an event's push. The values are shown to the user."""
 
     UNPUSHED = "no push"
@@ -31,11 +31,11 @@ class Came(Enum):
     OVER_LIMIT = "held back by the limit"
 
 
-class Decided(NamedTuple):
+class LoggedDecision(NamedTuple):
     """A parsed entry of the decision log."""
 
-    came: Came
-    at: str
+    outcome: PushOutcome
+    timestamp: str
     """The timestamp as written in the log; empty if missing."""
     harness: str
     event: str
@@ -45,30 +45,41 @@ class Decided(NamedTuple):
     """The reason to show to the user, without the outcome suffix."""
 
 
-def of_line(line: bytes) -> Decided | None:
+def parse_decision(line: bytes) -> LoggedDecision | None:
     """Parse a log line. Return None if it is not a decision, such as the tail of a partly read line."""
     try:
         fields = jsonline.decode_object(line)
-    except jsonline.NotStrict:
+    except jsonline.StrictJsonError:
         return None
     values = [fields.get(name) for name in ("harness", "event", "outcome", "reason")]
     if not all(isinstance(item, str) for item in values):
         return None
     harness, event, outcome, reason = map(str, values)
     at, title = (value if isinstance(value := fields.get(name), str) else "" for name in ("time", "title"))
-    result, reason = _came(outcome, reason)
+    result, reason = _split_outcome_and_reason(outcome, reason)
     # The notifier that this one replaces marks a dry run only by the composition error.
-    if fields.get(decision_log.DRY_RUN) is True or fields.get("composition_error") == decision_log.REHEARSAL:
-        result = Came.REHEARSED
-    return Decided(result, at, harness, event, title if outcome == decide.SEND else "", _WORDED.sub(_worded, reason))
+    if fields.get(decision_log.DRY_RUN) is True or fields.get("composition_error") == decision_log.DRY_RUN_REASON:
+        result = PushOutcome.REHEARSED
+    return LoggedDecision(
+        result,
+        at,
+        harness,
+        event,
+        title if outcome == decide.SEND else "",
+        _ENRICHMENT_NOTE.sub(_reword_enrichment_note, reason),
+    )
 
 
-def _worded(match: re.Match[str]) -> str:
+def _reword_enrichment_note(match: re.Match[str]) -> str:
     reason = match[1]
-    return f"; in the agent's own words, not in one sentence: {reason}" if reason and reason not in _NO_PROGRAM else ""
+    return (
+        f"; in the agent's own words, not in one sentence: {reason}"
+        if reason and reason not in _HARMLESS_REASONS
+        else ""
+    )
 
 
-def moment(timestamp: str) -> float | None:
+def parse_timestamp(timestamp: str) -> float | None:
     """Convert a log timestamp to seconds since the epoch. Return None if it is invalid."""
     from datetime import UTC, datetime  # noqa: PLC0415  (only needed to follow the log)
 
@@ -79,14 +90,14 @@ def moment(timestamp: str) -> float | None:
         return None
 
 
-def _came(outcome: str, reason: str) -> tuple[Came, str]:
+def _split_outcome_and_reason(outcome: str, reason: str) -> tuple[PushOutcome, str]:
     if outcome != decide.SEND:
-        return Came.UNPUSHED, reason
+        return PushOutcome.UNPUSHED, reason
     for suffix, result in (
-        (decision_log.NOT_SENT, Came.FAILED),
-        (decision_log.HELD_BACK, Came.HELD_BACK),
-        (decision_log.OVER_LIMIT, Came.OVER_LIMIT),
+        (decision_log.NOT_SENT, PushOutcome.FAILED),
+        (decision_log.HELD_BACK, PushOutcome.HELD_BACK),
+        (decision_log.OVER_LIMIT, PushOutcome.OVER_LIMIT),
     ):
         if reason.endswith(suffix):
             return result, reason.removesuffix(suffix)
-    return Came.SENT, reason
+    return PushOutcome.SENT, reason

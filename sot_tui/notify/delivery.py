@@ -9,16 +9,16 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import decide, decision_log, event as events, push_wording
-from sot_tui.notify.decision_log import REHEARSAL, Entry, Sent
-from sot_tui.notify.push_wording import BAD_CONFIGURATION, NO_COMPOSER, Words
+from sot_tui.notify.decision_log import DRY_RUN_REASON, DecisionLogEntry, SendResult
+from sot_tui.notify.push_wording import BAD_CONFIGURATION, NO_COMPOSER, GeneratedPushText
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.comm.home import Home
-    from sot_tui.notify.decide import Decision, Notice
-    from sot_tui.notify.event import Event
-    from sot_tui.notify.socket_lines import Frame
+    from sot_tui.comm.home import CommHome
+    from sot_tui.notify.decide import PushDecision, PushNotification
+    from sot_tui.notify.event import NotifyEvent
+    from sot_tui.notify.socket_lines import NotifyFrame
 
 FALLBACK = "fallback"
 """The body is the assistant's own text."""
@@ -27,93 +27,97 @@ COMPOSED = "composed"
 NO_IDENTITY = "completion identity unavailable"
 NO_LABELS = "labels unavailable"
 
-_SKIPPED = frozenset({REHEARSAL, NO_IDENTITY})
+_SKIPPED = frozenset({DRY_RUN_REASON, NO_IDENTITY})
 _DISABLED = frozenset({NO_COMPOSER, BAD_CONFIGURATION})
 
 
-class Channel(NamedTuple):
+class DeliveryContext(NamedTuple):
     """The settings and callbacks that a process uses to deliver pushes."""
 
-    home: Home
-    base: str
+    home: CommHome
+    state_dir: str
     """The state folder, which holds the decision log."""
     host: str
     """This machine's short name."""
-    send: Callable[[Notice], Sent] | None
+    send: Callable[[PushNotification], SendResult] | None
     """Sends a push or queues it for a digest. None if this process only does dry runs."""
     say: Callable[[str], None]
     """Prints a line of dry run output."""
     warn: Callable[[str], None]
     """Prints a warning."""
-    words: Callable[[Event], Words] | None = None
+    generate_text: Callable[[NotifyEvent], GeneratedPushText] | None = None
     """Looks up the session label and composes the body. None if this process does neither."""
-    has_buttons: Callable[[Event], bool] | None = None
+    has_buttons: Callable[[NotifyEvent], bool] | None = None
     """Returns whether the engine pushes this need itself, with buttons."""
 
 
-class Served(NamedTuple):
+class ServerDelivery(NamedTuple):
     """The delivery setup of a process that serves the notify socket."""
 
-    channel: Channel
+    channel: DeliveryContext
     cancel: Callable[[], None] | None
     """Stops the composer; None if there is none."""
 
 
-def served(
-    home: Home,
+def create_server_delivery(
+    home: CommHome,
     environ: Mapping[str, str],
     state_dir: str,
     host: str,
-    send: Callable[[Notice], Sent] | None,
+    send: Callable[[PushNotification], SendResult] | None,
     *,
     say: Callable[[str], None],
     warn: Callable[[str], None],
-) -> Served:
+) -> ServerDelivery:
     """Build the delivery setup for `notifyd` or the engine, including the composer and session labels."""
     from sot_tui.notify import composer, labels  # noqa: PLC0415  (a hook's fallback needs neither)
 
-    model = composer.configured(environ)
-    summary_composer = None if model is None else composer.Composer(model, environ, home.clock)
-    generate_text = composer.words_by(summary_composer, labels.Labels(home, state_dir))
-    channel = Channel(home, state_dir, host, send, say, warn, generate_text)
-    return Served(channel, summary_composer.cancel if summary_composer else None)
+    model = composer.read_composer_config(environ)
+    summary_composer = None if model is None else composer.SummaryComposer(model, environ, home.clock)
+    generate_text = composer.make_text_generator(summary_composer, labels.SessionLabelStore(home, state_dir))
+    channel = DeliveryContext(home, state_dir, host, send, say, warn, generate_text)
+    return ServerDelivery(channel, summary_composer.cancel if summary_composer else None)
 
 
-def deliver(channel: Channel, frame: Frame) -> bool:
+def deliver_event(channel: DeliveryContext, frame: NotifyFrame) -> bool:
     """Decide, send and log one event. Return False only if a push was due and was neither sent nor queued."""
     event = frame.event
-    decision = decide.decide(event)
+    decision = decide.decide_push(event)
     is_dry = frame.dry_run or channel.send is None
     if not is_dry and event.kind == events.INPUT and channel.has_buttons and channel.has_buttons(event):
-        decision = decide.Decision(decide.SILENT, "", "the daemon pushes this need with its answers")
+        decision = decide.PushDecision(decide.SILENT, "", "the daemon pushes this need with its answers")
     if decision.outcome != decide.SEND:
-        _log(channel, event, Entry(decision.outcome, decision.reason, dry_run=is_dry))
+        _log_decision(channel, event, DecisionLogEntry(decision.outcome, decision.reason, dry_run=is_dry))
         return True
-    push_text = _words(channel, event, is_dry=is_dry)
-    notice = push_wording.notice(
+    push_text = _generate_text(channel, event, is_dry=is_dry)
+    notice = push_wording.build_notification(
         event, decision.urgency, frame.workspace, channel.host, push_text.label, push_text.body
     )
     if channel.send is None or is_dry:
         channel.say(f"DRY RUN: [{notice.urgency}] {notice.title} — {notice.body}\n")
-        sent = Sent(delivered=True)
+        sent = SendResult(delivered=True)
     else:
         sent = channel.send(notice)
-    _log(channel, event, _entry(event, decision, notice, push_text, sent.log_suffix)._replace(dry_run=is_dry))
+    _log_decision(
+        channel, event, _build_log_entry(event, decision, notice, push_text, sent.log_suffix)._replace(dry_run=is_dry)
+    )
     return sent.delivered or bool(sent.postponed)
 
 
-def _words(channel: Channel, event: Event, *, is_dry: bool) -> Words:
+def _generate_text(channel: DeliveryContext, event: NotifyEvent, *, is_dry: bool) -> GeneratedPushText:
     is_completion = event.kind == events.COMPLETION
     if is_dry:
-        return Words(error=REHEARSAL)
+        return GeneratedPushText(error=DRY_RUN_REASON)
     if is_completion and not decide.is_claimable(event):
-        return Words(error=NO_IDENTITY)
-    if channel.words is None:
-        return Words(error=NO_COMPOSER)
-    return channel.words(event)
+        return GeneratedPushText(error=NO_IDENTITY)
+    if channel.generate_text is None:
+        return GeneratedPushText(error=NO_COMPOSER)
+    return channel.generate_text(event)
 
 
-def _entry(event: Event, decision: Decision, notice: Notice, push_text: Words, suffix: str) -> Entry:
+def _build_log_entry(
+    event: NotifyEvent, decision: PushDecision, notice: PushNotification, push_text: GeneratedPushText, suffix: str
+) -> DecisionLogEntry:
     reason = decision.reason
     outcome = error = ""
     if push_text.labels_failed:
@@ -122,18 +126,18 @@ def _entry(event: Event, decision: Decision, notice: Notice, push_text: Words, s
         outcome, error = (
             (COMPOSED, NO_LABELS if push_text.labels_failed else "") if push_text.body else (FALLBACK, push_text.error)
         )
-        reason += _suffix(push_text)
+        reason += _enrichment_suffix(push_text)
     reason += suffix
-    return Entry(decision.outcome, reason, notice.urgency, notice.title, notice.body, outcome, error)
+    return DecisionLogEntry(decision.outcome, reason, notice.urgency, notice.title, notice.body, outcome, error)
 
 
-def _suffix(push_text: Words) -> str:
+def _enrichment_suffix(push_text: GeneratedPushText) -> str:
     if push_text.body:
         return " (enriched)"
     status = "skipped" if push_text.error in _SKIPPED else "disabled" if push_text.error in _DISABLED else "failed"
     return f" (enrichment {status}: {push_text.error})"
 
 
-def _log(channel: Channel, event: Event, entry: Entry) -> None:
-    if not decision_log.append(channel.home, channel.base, event, entry):
+def _log_decision(channel: DeliveryContext, event: NotifyEvent, entry: DecisionLogEntry) -> None:
+    if not decision_log.append(channel.home, channel.state_dir, event, entry):
         channel.warn("steward: decision log append failed")

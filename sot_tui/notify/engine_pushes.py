@@ -8,34 +8,34 @@ or hand-over. Mail from before the first start is not pushed. All functions are 
 from __future__ import annotations
 
 from sot_tui.base import jsonline
-from sot_tui.base.clock import age_text
+from sot_tui.base.clock import format_age
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import frames
 from sot_tui.fleet.values import LockPhase
 from sot_tui.notify import event as events, text
-from sot_tui.notify.decide import BLOCKED, DONE, INFO, Notice
+from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
     from typing import Any
 
     from sot_tui.fleet.values import LockState
-    from sot_tui.notify.event import Event
+    from sot_tui.notify.event import NotifyEvent
 
 WEDGED_SECS = 90.0
 """A lock held this long is pushed. Every engine writes once a minute, which clears a dead holder's lock."""
-MARKS = 32
+MAX_MARKS = 32
 """How many of an inbox's newest lines are remembered, to find our position again after truncation."""
-NEEDS = 1000
+MAX_NEEDS = 1000
 """How many pushed needs are remembered."""
 
-APART = 3
+MAX_SEPARATE_PUSHES = 3
 """Up to this many new messages get a push each. More are combined into one."""
-WAITING = 100
+MAX_QUEUED = 100
 """The maximum length of the send queue. The oldest pushes are dropped."""
 FIRST_PAUSE, LONGEST_PAUSE = 30.0, 900.0
 """The initial and maximum backoff, in seconds, before a failed push is retried."""
-LIFE_SECS = 86400.0
+MAX_AGE_SECS = 86400.0
 """A push that could not be sent for this long is dropped."""
 
 MAIL, LOCK, DIGEST, TEST, NEED, FINISHED = "Mail", "WedgedLock", "Digest", "Test", "Need", "Finished"
@@ -52,15 +52,15 @@ REASONS = {
     LIMITED: "held back by the server's limit",
     TEST: "asked for as a test",
 }
-TRIED_AGAIN = frozenset({MAIL, LOCK, DIGEST, NEED, FINISHED, ASKED, TAPPED, LIMITED})
+RETRIED_KINDS = frozenset({MAIL, LOCK, DIGEST, NEED, FINISHED, ASKED, TAPPED, LIMITED})
 """The kinds of push that are retried. A failed test push is reported to the user instead."""
 HARNESS = "sot-tui"
 """The harness name of these events in the decision log."""
 
-_HELD = frozenset({LockPhase.HELD, LockPhase.OLDER_VERSION, LockPhase.UNPARSABLE, LockPhase.UNREADABLE})
+_HELD_PHASES = frozenset({LockPhase.HELD, LockPhase.OLDER_VERSION, LockPhase.UNPARSABLE, LockPhase.UNREADABLE})
 
 
-class Mark(NamedTuple):
+class InboxLineMark(NamedTuple):
     """Identifies an inbox line by number and checksum, since line numbers can be reused."""
 
     line: int
@@ -68,16 +68,16 @@ class Mark(NamedTuple):
     """`<crc>-<len>` of its bytes."""
 
 
-class Found(NamedTuple):
+class ScannedInboxLine(NamedTuple):
     """A line read from the user's inbox."""
 
-    at: Mark
+    at: InboxLineMark
     line: bytes
     read: bool
     """Whether the user's cursor has passed it."""
 
 
-class Push(NamedTuple):
+class QueuedPush(NamedTuple):
     """A push notification in the engine's send queue."""
 
     key: str
@@ -93,24 +93,26 @@ class Push(NamedTuple):
     """The earliest time for a retry, in seconds since the epoch."""
 
     @property
-    def notice(self) -> Notice:
+    def notice(self) -> PushNotification:
         """This push in the form that the sender accepts."""
-        return Notice(self.title, self.body, {NEED: BLOCKED, FINISHED: DONE}.get(self.about, INFO))
+        return PushNotification(self.title, self.body, {NEED: BLOCKED, FINISHED: DONE}.get(self.about, INFO))
 
 
-class Book(NamedTuple):
+class PushLedger(NamedTuple):
     """The engine's stored record of what it has pushed, and its send queue."""
 
-    mail: Mapping[str, tuple[Mark, ...]] = {}
+    mail: Mapping[str, tuple[InboxLineMark, ...]] = {}
     """The newest lines seen in each handle's inbox. A missing handle has never been scanned."""
     lock: str = ""
     """The key of the stuck lock that was pushed, until the lock is released."""
-    waiting: tuple[Push, ...] = ()
+    waiting: tuple[QueuedPush, ...] = ()
     needs: tuple[str, ...] = ()
     """The keys of the most recently pushed needs."""
 
 
-def unseen(seen: Sequence[Mark], lines: Sequence[Found]) -> list[Found] | None:
+def find_unseen_lines(
+    seen: Sequence[InboxLineMark], lines: Sequence[ScannedInboxLine]
+) -> list[ScannedInboxLine] | None:
     """Return the lines after the newest one seen before, or None if none of the seen lines is still present."""
     present = {line.at for line in lines}
     last = max((mark.line for mark in seen if mark in present), default=0)
@@ -119,92 +121,107 @@ def unseen(seen: Sequence[Mark], lines: Sequence[Found]) -> list[Found] | None:
     return [line for line in lines if line.at.line > last]
 
 
-def with_mail(ledger: Book, handle: str, new: Sequence[Found], marks: Sequence[Mark], host: str, now: float) -> Book:
+def queue_mail_pushes(
+    ledger: PushLedger,
+    handle: str,
+    new: Sequence[ScannedInboxLine],
+    marks: Sequence[InboxLineMark],
+    host: str,
+    now: float,
+) -> PushLedger:
     """Return the ledger with pushes queued for new unread mail. The first scan of an inbox queues nothing."""
-    mail = {**ledger.mail, handle: tuple(marks[-MARKS:])}
+    mail = {**ledger.mail, handle: tuple(marks[-MAX_MARKS:])}
     if handle not in ledger.mail:
         return ledger._replace(mail=mail)
-    unread = [line for line in new if not line.read and frames.counts(line.line, handle)]
+    unread = [line for line in new if not line.read and frames.is_mail_for(line.line, handle)]
     known = {push.key for push in ledger.waiting}
-    pushes = [push for push in _mail_pushes(handle, unread, host, now) if push.key not in known]
-    return ledger._replace(mail=mail, waiting=(*ledger.waiting, *pushes)[-WAITING:])
+    pushes = [push for push in _build_mail_pushes(handle, unread, host, now) if push.key not in known]
+    return ledger._replace(mail=mail, waiting=(*ledger.waiting, *pushes)[-MAX_QUEUED:])
 
 
-def with_lock(ledger: Book, lock: LockState, host: str, now: float, wedged_s: float = WEDGED_SECS) -> Book:
+def queue_stuck_lock_push(
+    ledger: PushLedger, lock: LockState, host: str, now: float, wedged_s: float = WEDGED_SECS
+) -> PushLedger:
     """Return the ledger with a push queued if the registry lock is stuck. Each stuck lock is pushed once."""
     if lock.phase is LockPhase.FREE:
         return ledger._replace(lock="")
     key = f"{lock.phase.name}:{lock.record}"
-    held = lock.held_s(now)
-    if lock.phase not in _HELD or not lock.wedged or held < wedged_s or key == ledger.lock:
+    held = lock.held_seconds(now)
+    if lock.phase not in _HELD_PHASES or not lock.is_stuck or held < wedged_s or key == ledger.lock:
         return ledger
     holder_text = f"by {lock.holder} " if lock.holder else ""
-    body = f"{lock.grip.capitalize()} {holder_text}for {age_text(held)}: {lock.verdict or 'its holder is not known'}"
-    push = Push(
-        f"{LOCK}:{key}", LOCK, f"registry lock wedged · {host}", text.head(text.plain(body), text.COMPOSED_BYTES), now
+    body = f"{lock.status_word.capitalize()} {holder_text}for {format_age(held)}: {lock.verdict or 'its holder is not known'}"
+    push = QueuedPush(
+        f"{LOCK}:{key}",
+        LOCK,
+        f"registry lock wedged · {host}",
+        text.truncate_end(text.strip_markdown(body), text.COMPOSED_BYTES),
+        now,
     )
-    return ledger._replace(lock=key, waiting=(*ledger.waiting, push)[-WAITING:])
+    return ledger._replace(lock=key, waiting=(*ledger.waiting, push)[-MAX_QUEUED:])
 
 
-def with_needs(ledger: Book, pushes: Iterable[Push], closed: set[str]) -> Book:
+def queue_need_pushes(ledger: PushLedger, pushes: Iterable[QueuedPush], closed: set[str]) -> PushLedger:
     """Return the ledger with the unseen `pushes` queued and the `closed` needs forgotten."""
     new = [push for push in pushes if push.key not in ledger.needs]
-    needs = (*(key for key in ledger.needs if key not in closed), *(push.key for push in new))[-NEEDS:]
-    return ledger._replace(needs=needs, waiting=(*ledger.waiting, *new)[-WAITING:])
+    needs = (*(key for key in ledger.needs if key not in closed), *(push.key for push in new))[-MAX_NEEDS:]
+    return ledger._replace(needs=needs, waiting=(*ledger.waiting, *new)[-MAX_QUEUED:])
 
 
-def with_dialogs(ledger: Book, dialogs: Iterable[tuple[str, str, bool]], *, has_buttons: bool) -> Book:
+def record_pushed_dialogs(
+    ledger: PushLedger, dialogs: Iterable[tuple[str, str, bool]], *, has_buttons: bool
+) -> PushLedger:
     """Return the ledger with both keys of a dialog recorded if it was pushed under either, or with buttons."""
     known = ledger.needs
     for *keys, is_due in dialogs:
         if (has_buttons and is_due) or any(key in known for key in keys):
             known = (*known, *(key for key in keys if key not in known))
-    return ledger._replace(needs=known[-NEEDS:])
+    return ledger._replace(needs=known[-MAX_NEEDS:])
 
 
-def due(ledger: Book, now: float) -> Push | None:
+def next_due_push(ledger: PushLedger, now: float) -> QueuedPush | None:
     """Return the next queued push that is ready to send, if any."""
     return next((push for push in ledger.waiting if not push.begun and push.after <= now), None)
 
 
-def begun(ledger: Book, push: Push) -> Book:
+def mark_sending(ledger: PushLedger, push: QueuedPush) -> PushLedger:
     """Return the ledger with `push` marked as being sent."""
-    return _changed(ledger, push.key, push._replace(begun=True))
+    return _replace_push(ledger, push.key, push._replace(begun=True))
 
 
-def settled(ledger: Book, push: Push) -> Book:
+def remove_push(ledger: PushLedger, push: QueuedPush) -> PushLedger:
     """Return the ledger without `push`, once it was delivered, held back or abandoned."""
-    return _changed(ledger, push.key, None)
+    return _replace_push(ledger, push.key, None)
 
 
-def failed(ledger: Book, push: Push, now: float) -> Book:
+def schedule_retry(ledger: PushLedger, push: QueuedPush, now: float) -> PushLedger:
     """Return the ledger with a failed push scheduled for retry, or dropped if it is too old."""
-    if now - push.made >= LIFE_SECS:
-        return settled(ledger, push)
-    after = now + pause(push.tries)
-    return _changed(ledger, push.key, push._replace(begun=False, tries=push.tries + 1, after=after))
+    if now - push.made >= MAX_AGE_SECS:
+        return remove_push(ledger, push)
+    after = now + retry_delay(push.tries)
+    return _replace_push(ledger, push.key, push._replace(begun=False, tries=push.tries + 1, after=after))
 
 
-def pause(tries: int) -> float:
+def retry_delay(tries: int) -> float:
     """Return the retry backoff in seconds, given the number of earlier failures."""
     return min(LONGEST_PAUSE, FIRST_PAUSE * float(1 << min(tries, 10)))
 
 
-def cut_short(ledger: Book) -> tuple[Book, int]:
+def drop_interrupted_pushes(ledger: PushLedger) -> tuple[PushLedger, int]:
     """Drop the pushes that were being sent when an engine exited. Return the new ledger and their count."""
     remaining = tuple(push for push in ledger.waiting if not push.begun)
     return ledger._replace(waiting=remaining), len(ledger.waiting) - len(remaining)
 
 
-def as_event(about: str, key: str) -> Event:
+def make_log_event(about: str, key: str) -> NotifyEvent:
     """Build a placeholder event, used only to write an engine push to the decision log."""
-    return events.Event(1, HARNESS, "", events.IGNORED, about, "", key, "", "", "", "", "", "", goal_active=False)
+    return events.NotifyEvent(1, HARNESS, "", events.IGNORED, about, "", key, "", "", "", "", "", "", goal_active=False)
 
 
 # Storage
 
 
-def encode(ledger: Book) -> dict[str, Any]:
+def encode_ledger(ledger: PushLedger) -> dict[str, Any]:
     """Convert the ledger to JSON data."""
     mail = {handle: [list(mark) for mark in marks] for handle, marks in ledger.mail.items()}
     return {
@@ -215,53 +232,63 @@ def encode(ledger: Book) -> dict[str, Any]:
     }
 
 
-def decode(data: Any) -> Book:
+def decode_ledger(data: Any) -> PushLedger:
     """Rebuild the ledger from JSON data. Raises NotStrict if the data is invalid."""
     try:
-        mail = {str(handle): tuple(Mark(*mark) for mark in marks) for handle, marks in data["mail"].items()}
-        ledger = Book(
-            mail, data["lock"], tuple(Push(**push) for push in data["waiting"]), tuple(map(str, data.get("needs", ())))
+        mail = {str(handle): tuple(InboxLineMark(*mark) for mark in marks) for handle, marks in data["mail"].items()}
+        ledger = PushLedger(
+            mail,
+            data["lock"],
+            tuple(QueuedPush(**push) for push in data["waiting"]),
+            tuple(map(str, data.get("needs", ()))),
         )
     except (KeyError, TypeError, AttributeError) as error:
-        raise jsonline.NotStrict("it is no book of pushes") from error
+        raise jsonline.StrictJsonError("it is no book of pushes") from error
     marks = (mark for marks in mail.values() for mark in marks)
-    if not (_are(marks, (int, str)) and _are(ledger.waiting, _PUSH) and isinstance(ledger.lock, str)):
-        raise jsonline.NotStrict("it is no book of pushes")
+    if not (
+        _rows_have_types(marks, (int, str))
+        and _rows_have_types(ledger.waiting, _PUSH_FIELD_TYPES)
+        and isinstance(ledger.lock, str)
+    ):
+        raise jsonline.StrictJsonError("it is no book of pushes")
     return ledger
 
 
-_PUSH: tuple[type | tuple[type, ...], ...] = (str, str, str, str, (int, float), int, bool, (int, float))
+_PUSH_FIELD_TYPES: tuple[type | tuple[type, ...], ...] = (str, str, str, str, (int, float), int, bool, (int, float))
 
 
-def _are(rows: Iterable[Sequence[Any]], kinds: Sequence[type | tuple[type, ...]]) -> bool:
+def _rows_have_types(rows: Iterable[Sequence[Any]], kinds: Sequence[type | tuple[type, ...]]) -> bool:
     return all(isinstance(value, kind) for row in rows for value, kind in zip(row, kinds, strict=True))
 
 
 # Wording
 
 
-def _mail_pushes(handle: str, lines: Sequence[Found], host: str, now: float) -> list[Push]:
-    if len(lines) <= APART:
-        return [_mail_push(handle, line, host, now) for line in lines]
-    senders = list(dict.fromkeys(f"@{_sender(line)}" for line in lines))
-    body = text.head(text.plain(f"From {', '.join(senders)}"), text.COMPOSED_BYTES)
+def _build_mail_pushes(handle: str, lines: Sequence[ScannedInboxLine], host: str, now: float) -> list[QueuedPush]:
+    if len(lines) <= MAX_SEPARATE_PUSHES:
+        return [_build_mail_push(handle, line, host, now) for line in lines]
+    senders = list(dict.fromkeys(f"@{_sender_name(line)}" for line in lines))
+    body = text.truncate_end(text.strip_markdown(f"From {', '.join(senders)}"), text.COMPOSED_BYTES)
     last = lines[-1].at
-    return [Push(f"{MAIL}:{handle}:{last.line}:{last.mark}", MAIL, f"{len(lines)} messages · {host}", body, now)]
+    return [QueuedPush(f"{MAIL}:{handle}:{last.line}:{last.mark}", MAIL, f"{len(lines)} messages · {host}", body, now)]
 
 
-def _mail_push(handle: str, line: Found, host: str, now: float) -> Push:
+def _build_mail_push(handle: str, line: ScannedInboxLine, host: str, now: float) -> QueuedPush:
     message = frames.parse_line(line.line)
-    body = text.head(text.plain(message.msg if message else ""), text.COMPOSED_BYTES) or "a message without a text"
-    return Push(
-        f"{MAIL}:{handle}:{line.at.line}:{line.at.mark}", MAIL, f"mail from @{_sender(line)} · {host}", body, now
+    body = (
+        text.truncate_end(text.strip_markdown(message.msg if message else ""), text.COMPOSED_BYTES)
+        or "a message without a text"
+    )
+    return QueuedPush(
+        f"{MAIL}:{handle}:{line.at.line}:{line.at.mark}", MAIL, f"mail from @{_sender_name(line)} · {host}", body, now
     )
 
 
-def _sender(line: Found) -> str:
+def _sender_name(line: ScannedInboxLine) -> str:
     message = frames.parse_line(line.line)
-    return text.head(text.plain(message.sender if message else ""), 64) or "?"
+    return text.truncate_end(text.strip_markdown(message.sender if message else ""), 64) or "?"
 
 
-def _changed(ledger: Book, key: str, replacement: Push | None) -> Book:
+def _replace_push(ledger: PushLedger, key: str, replacement: QueuedPush | None) -> PushLedger:
     pushes = (replacement if push.key == key else push for push in ledger.waiting)
     return ledger._replace(waiting=tuple(push for push in pushes if push is not None))

@@ -7,7 +7,7 @@ environment, transcript path or raw hook payload.
 
 from __future__ import annotations
 
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import text
 
@@ -29,25 +29,25 @@ SESSION_END: Final = "SessionEnd"
 PERMISSION: Final = "permission_prompt"
 ELICITATIONS = frozenset({"elicitation_dialog", "elicitation_url_dialog"})
 NEEDS_INPUT: Final = "agent_needs_input"
-ASKING = ELICITATIONS | {PERMISSION, NEEDS_INPUT}
+INPUT_NOTIFICATION_TYPES = ELICITATIONS | {PERMISSION, NEEDS_INPUT}
 """The notification types that mean an agent is waiting for the user."""
 
 ID_BYTES = 256
 """The size limit for session, completion and agent ids, and for the workspace (NFR-19, NFR-20)."""
 CWD_BYTES = 4096
 """The size limit for the working directory (NFR-20)."""
-WORD_BYTES = 128
+NAME_BYTES = 128
 """The size limit for the source event and the notification type (NFR-20)."""
 
 
-class InvalidEvent(Refused):
+class InvalidEvent(RefusedError):
     """An event failed validation. The message is fixed and never includes the event's data."""
 
     def __init__(self) -> None:
         super().__init__("notify: invalid prepared event")
 
 
-class Event(NamedTuple):
+class NotifyEvent(NamedTuple):
     """Something that happened in an agent's session and may be pushed. The fields are in wire order."""
 
     version: int
@@ -66,40 +66,45 @@ class Event(NamedTuple):
     goal_active: bool
 
 
-def kind_of(harness: str, source_event: str, notification_type: str) -> str:
+def classify_event(harness: str, source_event: str, notification_type: str) -> str:
     """Map a harness's own event name to one of our event kinds."""
     if harness == PI:
         return COMPLETION if source_event == TURN_COMPLETE else IGNORED
     if source_event == STOP:
         return COMPLETION
-    if source_event == NOTIFICATION and notification_type in ASKING:
+    if source_event == NOTIFICATION and notification_type in INPUT_NOTIFICATION_TYPES:
         return INPUT
     return CLEANUP if source_event == SESSION_END else IGNORED
 
 
 def is_identifier(value: str) -> bool:
     """Return whether `value` is a valid session or completion id: 1 to 256 bytes, no control characters."""
-    return bool(value) and is_metadata(value, ID_BYTES)
+    return bool(value) and is_valid_metadata(value, ID_BYTES)
 
 
-def is_metadata(value: object, limit: int) -> bool:
+def is_valid_metadata(value: object, limit: int) -> bool:
     """Return whether `value` is a string of at most `limit` bytes without control characters or lone surrogates."""
-    return isinstance(value, str) and _is_text(value) and text.size(value) <= limit and not text.has_control(value)
+    return (
+        isinstance(value, str)
+        and _is_utf8_string(value)
+        and text.utf8_size(value) <= limit
+        and not text.has_control_chars(value)
+    )
 
 
-def check(event: Event) -> Event:
+def validate_event(event: NotifyEvent) -> NotifyEvent:
     """Return the event if its field types, sizes and combination are valid. Raises InvalidEvent otherwise."""
-    if not (_has_fields(event) and _has_shape(event)):
+    if not (_has_valid_fields(event) and _has_consistent_fields(event)):
         raise InvalidEvent
     return event
 
 
-def _has_fields(event: Event) -> bool:
+def _has_valid_fields(event: NotifyEvent) -> bool:
     limits = (
-        (event.harness, WORD_BYTES),
-        (event.kind, WORD_BYTES),
-        (event.source_event, WORD_BYTES),
-        (event.notification_type, WORD_BYTES),
+        (event.harness, NAME_BYTES),
+        (event.kind, NAME_BYTES),
+        (event.source_event, NAME_BYTES),
+        (event.notification_type, NAME_BYTES),
         (event.session_id, ID_BYTES),
         (event.completion_id, ID_BYTES),
         (event.agent_id, ID_BYTES),
@@ -107,22 +112,22 @@ def _has_fields(event: Event) -> bool:
         (event.cwd, CWD_BYTES),
     )
     return (
-        _is_exactly(event.version, VERSION)
-        and (_is_exactly(event.goal_active, True) or _is_exactly(event.goal_active, False))
-        and all(is_metadata(value, limit) for value, limit in limits)
-        and _is_text(event.user)
-        and _is_text(event.assistant)
-        and text.size(event.user) + text.size(event.assistant) <= text.BUDGET_BYTES
-        and _is_text(event.message)
-        and text.is_message(event.message)
+        _equals_with_same_type(event.version, VERSION)
+        and (_equals_with_same_type(event.goal_active, True) or _equals_with_same_type(event.goal_active, False))
+        and all(is_valid_metadata(value, limit) for value, limit in limits)
+        and _is_utf8_string(event.user)
+        and _is_utf8_string(event.assistant)
+        and text.utf8_size(event.user) + text.utf8_size(event.assistant) <= text.BUDGET_BYTES
+        and _is_utf8_string(event.message)
+        and text.is_normalized_message(event.message)
     )
 
 
-def _has_shape(event: Event) -> bool:
+def _has_consistent_fields(event: NotifyEvent) -> bool:
     if event.harness not in {CLAUDE, PI} or not event.source_event:
         return False
     # `kind` must agree with the kind derived from the source event.
-    if event.kind != kind_of(event.harness, event.source_event, event.notification_type):
+    if event.kind != classify_event(event.harness, event.source_event, event.notification_type):
         return False
     if event.kind == COMPLETION:
         is_bare = not event.notification_type and not event.message
@@ -132,11 +137,11 @@ def _has_shape(event: Event) -> bool:
     return event.kind != CLEANUP or not (event.notification_type or event.message)
 
 
-def _is_exactly(value: object, expected: object) -> bool:
+def _equals_with_same_type(value: object, expected: object) -> bool:
     return type(value) is type(expected) and value == expected  # plain == would accept True or 1.0 for 1
 
 
-def _is_text(value: object) -> bool:
+def _is_utf8_string(value: object) -> bool:
     if not isinstance(value, str):
         return False
     try:

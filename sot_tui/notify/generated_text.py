@@ -18,9 +18,9 @@ LABEL_BYTES = 60
 LABEL_WORDS = (3, 4)
 """The allowed word counts of a session label. Fewer say too little, and more make a sentence."""
 
-_BLANK = text.WHITE + "\ufeff"
-_WORD = re.compile(rf"[^{_BLANK}]+")
-_TURNING = frozenset("\u061c\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069")
+_WHITESPACE = text.WHITESPACE + "\ufeff"
+_WORD = re.compile(rf"[^{_WHITESPACE}]+")
+_BIDI_CONTROLS = frozenset("\u061c\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069")
 _OPENS, _CLOSES = r"(?:^|(?<=[\s(\[{\"']))", r"(?=$|[\s)\]},.!?;:'\"])"
 _MARKUP = tuple(
     re.compile(rule)
@@ -41,17 +41,17 @@ _MARKUP = tuple(
 )
 
 
-def is_body(body: str) -> bool:
+def is_valid_body(body: str) -> bool:
     """Return whether generated text is short and plain enough to be a push body."""
-    return len(body) <= BODY_CHARS and _is_plain(body)
+    return len(body) <= BODY_CHARS and _is_plain_text(body)
 
 
-def is_label(label: str) -> bool:
+def is_valid_label(label: str) -> bool:
     """Return whether generated text is short and plain enough to be a session label."""
-    return text.size(label) <= LABEL_BYTES and len(_WORD.findall(label)) in LABEL_WORDS and _is_plain(label)
+    return text.utf8_size(label) <= LABEL_BYTES and len(_WORD.findall(label)) in LABEL_WORDS and _is_plain_text(label)
 
 
-def _is_plain(line: str) -> bool:
-    if not line.strip(_BLANK) or text.has_control(line) or set(line) & _TURNING:
+def _is_plain_text(line: str) -> bool:
+    if not line.strip(_WHITESPACE) or text.has_control_chars(line) or set(line) & _BIDI_CONTROLS:
         return False
     return not any(rule.search(line) for rule in _MARKUP)

@@ -9,21 +9,21 @@ from __future__ import annotations
 
 import json
 
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events, text
 
 if TYPE_CHECKING:
     from typing import Any, NoReturn
 
-    from sot_tui.comm.home import Home
-    from sot_tui.notify.event import Event
+    from sot_tui.comm.home import CommHome
+    from sot_tui.notify.event import NotifyEvent
 
 HARNESSES = (events.CLAUDE, events.PI)
 SCHEMA_VERSION = 1
 """The version of the canonical format."""
 
-_STRINGS = (
+_STRING_FIELDS = (
     "session_id",
     "completion_id",
     "transcript_path",
@@ -41,11 +41,11 @@ _CANONICAL_EVENTS = {
 }
 
 
-class Unusable(Refused):
+class InvalidHookPayload(RefusedError):
     """A hook's payload is invalid. The message names only the broken rule."""
 
 
-class Payload(NamedTuple):
+class NotifyHookPayload(NamedTuple):
     """A hook's parsed input. Lengths and control characters have not been checked yet."""
 
     harness: str
@@ -63,57 +63,61 @@ class Payload(NamedTuple):
     """The id and type of each running background task."""
 
 
-def known_harness(name: str) -> str:
+def validate_harness(name: str) -> str:
     """Return the harness name from the command line, which may be empty. Raises InvalidHookPayload if unknown."""
     if name and name not in HARNESSES:
-        raise Unusable("unknown harness")
+        raise InvalidHookPayload("unknown harness")
     return name
 
 
-def parse(data: bytes, harness: str = "") -> Payload:
+def parse_payload(data: bytes, harness: str = "") -> NotifyHookPayload:
     """Parse a hook's stdin. Raises InvalidHookPayload if it is not a valid payload for `harness`."""
-    fields = _first_object(data)
+    fields = _parse_first_json_object(data)
     is_canonical = "schema_version" in fields or "harness" in fields
     error_message = "invalid canonical payload" if is_canonical else "invalid Claude payload"
-    source_harness = _canonical_harness(fields, harness) if is_canonical else events.CLAUDE
+    source_harness = _read_canonical_harness(fields, harness) if is_canonical else events.CLAUDE
     if not is_canonical and harness == events.PI:
-        raise Unusable("Pi payload must be canonical")
-    payload = Payload._make(
-        (source_harness, *(_string(fields, name, error_message) for name in _STRINGS), _background(fields))
+        raise InvalidHookPayload("Pi payload must be canonical")
+    payload = NotifyHookPayload._make(
+        (
+            source_harness,
+            *(_read_string_field(fields, name, error_message) for name in _STRING_FIELDS),
+            _parse_background_tasks(fields),
+        )
     )
     if is_canonical and payload.hook_event_name not in _CANONICAL_EVENTS[source_harness]:
-        raise Unusable("invalid canonical event")
+        raise InvalidHookPayload("invalid canonical event")
     if not is_canonical and not (payload.hook_event_name or payload.session_id):
-        raise Unusable("unsupported notification type")
+        raise InvalidHookPayload("unsupported notification type")
     session = payload.session_id
     if not session or session == "." or "/" in session or ".." in session:
-        raise Unusable("invalid session_id")
+        raise InvalidHookPayload("invalid session_id")
     has_completion_id = events.is_identifier(payload.completion_id)
     if not has_completion_id and (payload.completion_id or source_harness == events.PI):
-        raise Unusable("invalid completion_id")
+        raise InvalidHookPayload("invalid completion_id")
     return payload
 
 
-def prepare(home: Home, payload: Payload) -> Event:
+def build_event(home: CommHome, payload: NotifyHookPayload) -> NotifyEvent:
     """Build the event for a payload, scanning its transcript once. Raises events.InvalidEvent.
 
     Pi sends its own completion id and texts, so its transcript is never opened. For Claude Code the id comes only from
     the transcript (NFR-15), because an id in the hook may belong to another response. If the transcript is unreliable,
     the hook's texts are used and the completion has no id.
     """
-    kind = events.kind_of(payload.harness, payload.hook_event_name, payload.notification_type)
+    kind = events.classify_event(payload.harness, payload.hook_event_name, payload.notification_type)
     completion_id, texts, goal_active = "", ("", ""), False
     if kind == events.COMPLETION:
         completion_id, texts = payload.completion_id, (payload.message, payload.last_assistant_message)
         if payload.harness == events.CLAUDE:
             from sot_tui.notify import transcript  # noqa: PLC0415  (only needed for a Stop)
 
-            scanned = transcript.scan(home, payload.transcript_path)
+            scanned = transcript.scan_transcript(home, payload.transcript_path)
             completion_id, goal_active = scanned.completion_id, scanned.goal_active
             texts = (scanned.user, scanned.assistant) if scanned.is_reliable else texts
-    user, assistant = text.shared(*texts)
+    user, assistant = text.trim_to_shared_budget(*texts)
     is_bare = kind in {events.COMPLETION, events.CLEANUP}
-    event = events.Event(
+    event = events.NotifyEvent(
         version=events.VERSION,
         harness=payload.harness,
         session_id=payload.session_id,
@@ -124,33 +128,35 @@ def prepare(home: Home, payload: Payload) -> Event:
         user=user,
         assistant=assistant,
         notification_type="" if is_bare else payload.notification_type,
-        message="" if is_bare else text.message(payload.message),
+        message="" if is_bare else text.normalize_message(payload.message),
         agent_id=payload.agent_id,
         agent_type=payload.agent_type,
         goal_active=goal_active,
     )
-    return events.check(event)
+    return events.validate_event(event)
 
 
-def _background(fields: dict[str, Any]) -> tuple[tuple[str, str], ...]:
+def _parse_background_tasks(fields: dict[str, Any]) -> tuple[tuple[str, str], ...]:
     tasks = fields.get("background_tasks")
     valid_tasks = [task for task in tasks if isinstance(task, dict)] if isinstance(tasks, list) else []
     running = (task for task in valid_tasks if task.get("status", "running") in ("running", "pending"))
-    return tuple((text.clean(str(task.get("id"))), str(task.get("type"))) for task in running)
+    return tuple((text.replace_surrogates(str(task.get("id"))), str(task.get("type"))) for task in running)
 
 
-def _first_object(data: bytes) -> dict[str, Any]:
+def _parse_first_json_object(data: bytes) -> dict[str, Any]:
     try:
-        decoded = _leading_text(data).lstrip(" \t\r\n")
-        value, _ = json.JSONDecoder(object_pairs_hook=_lenient, parse_constant=_refuse).raw_decode(decoded)
+        decoded = _decode_valid_prefix(data).lstrip(" \t\r\n")
+        value, _ = json.JSONDecoder(object_pairs_hook=_normalize_keys, parse_constant=_reject_json_constant).raw_decode(
+            decoded
+        )
     except (ValueError, RecursionError) as error:
-        raise Unusable("not a JSON object") from error
+        raise InvalidHookPayload("not a JSON object") from error
     if not isinstance(value, dict):
-        raise Unusable("not a JSON object")
+        raise InvalidHookPayload("not a JSON object")
     return value
 
 
-def _leading_text(data: bytes) -> str:
+def _decode_valid_prefix(data: bytes) -> str:
     """Decode up to the first invalid UTF-8 byte, since anything after the first JSON value is ignored."""
     try:
         return data.decode("utf-8")
@@ -158,7 +164,7 @@ def _leading_text(data: bytes) -> str:
         return data[: error.start].decode("utf-8")
 
 
-def _lenient(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+def _normalize_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     """Build a JSON object, matching known field names case-insensitively. The last duplicate wins.
 
     `schema_version` and `harness` must be spelled exactly.
@@ -166,27 +172,27 @@ def _lenient(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     fields: dict[str, Any] = {}
     for key, value in pairs:
         lowercase = key.lower()
-        fields[lowercase if lowercase in _STRINGS else key] = value
+        fields[lowercase if lowercase in _STRING_FIELDS else key] = value
     return fields
 
 
-def _refuse(constant: str) -> NoReturn:
+def _reject_json_constant(constant: str) -> NoReturn:
     raise ValueError(constant)
 
 
-def _canonical_harness(fields: dict[str, Any], expected: str) -> str:
+def _read_canonical_harness(fields: dict[str, Any], expected: str) -> str:
     version, harness = fields.get("schema_version"), fields.get("harness")
     if type(version) is not int or version != SCHEMA_VERSION or harness not in HARNESSES:
-        raise Unusable("unsupported canonical schema")
+        raise InvalidHookPayload("unsupported canonical schema")
     if expected and expected != harness:
-        raise Unusable("harness mismatch")
+        raise InvalidHookPayload("harness mismatch")
     return str(harness)
 
 
-def _string(fields: dict[str, Any], name: str, error_message: str) -> str:
+def _read_string_field(fields: dict[str, Any], name: str, error_message: str) -> str:
     value = fields.get(name)
     if value is None:
         return ""
     if not isinstance(value, str):
-        raise Unusable(error_message)
-    return text.clean(value)
+        raise InvalidHookPayload(error_message)
+    return text.replace_surrogates(value)

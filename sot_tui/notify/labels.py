@@ -15,34 +15,34 @@ import stat
 from threading import Lock
 
 from sot_tui.base import jsonline, paths
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events, generated_text, text
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
-    from sot_tui.notify.event import Event
+    from sot_tui.comm.home import CommHome
+    from sot_tui.notify.event import NotifyEvent
 
 FOLDER = "session-labels"
 """The name of the label folder inside the state folder."""
-FILE_BYTES = 4096
+MAX_FILE_BYTES = 4096
 REFRESH_AFTER = 4
 """A new label is requested this many exchanges after the last one: at 1, 5, 9 and so on."""
-MOST = 2**64 - 1
+MAX_COUNTER = 2**64 - 1
 """Counters are unsigned 64-bit integers, and do not wrap."""
 
 _VERSION = 1
 _HEX = frozenset("0123456789abcdef")
 
 
-class Unavailable(Refused):
+class LabelsUnavailable(RefusedError):
     """The session labels cannot be read or written safely. Nothing was changed."""
 
     def __init__(self) -> None:
         super().__init__("labels unavailable")
 
 
-class Record(NamedTuple):
+class LabelRecord(NamedTuple):
     """The contents of a session's label file, with the fields in file order."""
 
     version: int
@@ -60,16 +60,16 @@ class Record(NamedTuple):
     """A hash of the last attempt's input, so that the same text is not tried twice."""
 
 
-class Plan(NamedTuple):
+class LabelUpdatePlan(NamedTuple):
     """A session's current label, and whether to ask the composer for a new one."""
 
     label: str = ""
     refresh: bool = False
-    record: Record | None = None
+    record: LabelRecord | None = None
     """The stored record; None if it is unavailable."""
 
 
-def digest(first: str, second: str) -> str:
+def hash_pair(first: str, second: str) -> str:
     """Return the SHA-256 hex digest of two strings, each prefixed with its length to avoid ambiguity."""
     hasher = hashlib.sha256()
     for part in (first.encode(), second.encode()):
@@ -78,55 +78,55 @@ def digest(first: str, second: str) -> str:
     return hasher.hexdigest()
 
 
-def look(home: Home, state_dir: str, harness: str, session: str) -> Record | None:
+def read_label_record(home: CommHome, state_dir: str, harness: str, session: str) -> LabelRecord | None:
     """Read a session's label record, or return None if it has none. Raises LabelsUnavailable."""
     try:
-        if not _stands(home, state_dir, f"{state_dir}/{FOLDER}"):
+        if not _check_label_folder(home, state_dir, f"{state_dir}/{FOLDER}"):
             return None
-        descriptor = home.disk.open(_path(state_dir, harness, session), os.O_RDONLY | os.O_NOFOLLOW)
+        descriptor = home.disk.open(_record_path(state_dir, harness, session), os.O_RDONLY | os.O_NOFOLLOW)
         try:
-            status = home.disk.open_stat(descriptor)
+            status = home.disk.fstat(descriptor)
             if stat.S_IMODE(status.st_mode) != 0o600 or status.st_uid != os.getuid():
-                raise Unavailable
-            data = home.disk.read_all(descriptor, FILE_BYTES)
+                raise LabelsUnavailable
+            data = home.disk.read_all(descriptor, MAX_FILE_BYTES)
         finally:
             home.disk.close(descriptor)
     except FileNotFoundError:
         return None
     except OSError as error:
-        raise Unavailable from error
-    return _decoded(data, harness, session)
+        raise LabelsUnavailable from error
+    return _decode_record(data, harness, session)
 
 
-class Labels:
+class SessionLabelStore:
     """The daemon's store of session labels. Call `begin_update` before composing and `finish_update` after."""
 
-    def __init__(self, home: Home, state_dir: str) -> None:
+    def __init__(self, home: CommHome, state_dir: str) -> None:
         self._home = home
-        self._base = state_dir
+        self._state_dir = state_dir
         # Held for each read-modify-write, never while the composer runs.
         self._lock = Lock()
 
-    def of(self, event: Event) -> str:
+    def get_label(self, event: NotifyEvent) -> str:
         """Return the label of an event's session, or "" if it has none. Raises LabelsUnavailable."""
         if not event.session_id:
             return ""
-        record = look(self._home, self._base, event.harness, event.session_id)
+        record = read_label_record(self._home, self._state_dir, event.harness, event.session_id)
         return record.label if record else ""
 
-    def plan(self, event: Event) -> Plan:
+    def begin_update(self, event: NotifyEvent) -> LabelUpdatePlan:
         """Count a completion and decide whether its session needs a new label. Raises LabelsUnavailable.
 
         A repeat of the latest completion is not counted and requests no label.
         """
         with self._lock:
-            previous = look(self._home, self._base, event.harness, event.session_id)
+            previous = read_label_record(self._home, self._state_dir, event.harness, event.session_id)
             if previous is not None and previous.latest_completion_id == event.completion_id:
-                return Plan(previous.label, False, previous)
-            fingerprint = digest(*text.shared(event.user, event.assistant))
+                return LabelUpdatePlan(previous.label, False, previous)
+            fingerprint = hash_pair(*text.trim_to_shared_budget(event.user, event.assistant))
             count = previous.exchange_count if previous else 0
-            if count >= MOST:
-                raise Unavailable
+            if count >= MAX_COUNTER:
+                raise LabelsUnavailable
             count += 1
             label, last_refresh, last_fingerprint = (
                 (
@@ -138,7 +138,7 @@ class Labels:
                 else ("", 0, "")
             )
             refresh = fingerprint != last_fingerprint and (not label or count - last_refresh >= REFRESH_AFTER)
-            record = Record(
+            record = LabelRecord(
                 version=_VERSION,
                 harness=event.harness,
                 session=event.session_id,
@@ -149,10 +149,10 @@ class Labels:
                 last_successful_refresh_exchange=last_refresh,
                 last_attempted_material_fingerprint=fingerprint if refresh else last_fingerprint,
             )
-            self._write(record)
-            return Plan(label, refresh, record)
+            self._write_record(record)
+            return LabelUpdatePlan(label, refresh, record)
 
-    def finish(self, plan: Plan, label: str) -> str:
+    def finish_update(self, plan: LabelUpdatePlan, label: str) -> str:
         """Store and return the new label, or the current one if `label` is empty. Raises LabelsUnavailable.
 
         Nothing is written if a later completion has begun its own update in the meantime.
@@ -160,76 +160,82 @@ class Labels:
         label = label or plan.label
         planned = plan.record
         if planned is None:
-            raise Unavailable
+            raise LabelsUnavailable
         with self._lock:
-            current = look(self._home, self._base, planned.harness, planned.session)
-            if current is not None and _same_completion(current, planned):
-                self._write(current._replace(label=label, last_successful_refresh_exchange=planned.exchange_count))
+            current = read_label_record(self._home, self._state_dir, planned.harness, planned.session)
+            if current is not None and _is_same_completion(current, planned):
+                self._write_record(
+                    current._replace(label=label, last_successful_refresh_exchange=planned.exchange_count)
+                )
         return label
 
-    def _write(self, record: Record) -> None:
+    def _write_record(self, record: LabelRecord) -> None:
         disk, procs = self._home.disk, self._home.procs
-        folder = f"{self._base}/{FOLDER}"
+        folder = f"{self._state_dir}/{FOLDER}"
         data = json.dumps(record._asdict(), ensure_ascii=False, separators=(",", ":")).encode()
         try:
             paths.make_folder(disk, folder)
-            if not _stands(self._home, self._base, folder):
-                raise Unavailable
-            temp_path = f"{folder}/.{procs.pid() & 0xFFFFFFFF:08x}{procs.serial() & 0xFFFFFFFF:08x}.tmp"
-            disk.replace(temp_path, _path(self._base, record.harness, record.session), data)
+            if not _check_label_folder(self._home, self._state_dir, folder):
+                raise LabelsUnavailable
+            temp_path = f"{folder}/.{procs.pid() & 0xFFFFFFFF:08x}{procs.next_serial() & 0xFFFFFFFF:08x}.tmp"
+            disk.replace(temp_path, _record_path(self._state_dir, record.harness, record.session), data)
             disk.flush_folder(folder)
         except OSError as error:
-            raise Unavailable from error
+            raise LabelsUnavailable from error
 
 
-def _same_completion(first: Record, second: Record) -> bool:
+def _is_same_completion(first: LabelRecord, second: LabelRecord) -> bool:
     return (first.source_generation, first.latest_completion_id) == (
         second.source_generation,
         second.latest_completion_id,
     )
 
 
-def _path(state_dir: str, harness: str, session: str) -> str:
-    return f"{state_dir}/{FOLDER}/{digest(harness, session)}.json"
+def _record_path(state_dir: str, harness: str, session: str) -> str:
+    return f"{state_dir}/{FOLDER}/{hash_pair(harness, session)}.json"
 
 
-def _stands(home: Home, state_dir: str, folder: str) -> bool:
+def _check_label_folder(home: CommHome, state_dir: str, folder: str) -> bool:
     """Return whether the label folder exists. Raises LabelsUnavailable if it is not our own private directory."""
     try:
         if not stat.S_ISDIR(home.disk.stat(state_dir).st_mode):
-            raise Unavailable
+            raise LabelsUnavailable
         status = home.disk.stat(folder)
     except FileNotFoundError:
         return False
     if not stat.S_ISDIR(status.st_mode) or stat.S_IMODE(status.st_mode) != 0o700 or status.st_uid != os.getuid():
-        raise Unavailable
+        raise LabelsUnavailable
     return True
 
 
-def _decoded(data: bytes, harness: str, session: str) -> Record:
+def _decode_record(data: bytes, harness: str, session: str) -> LabelRecord:
     try:
         fields = jsonline.decode_object(data, unique_keys=True)
-    except jsonline.NotStrict as error:
-        raise Unavailable from error
-    if fields.keys() != set(Record._fields):
-        raise Unavailable
-    record = Record(**fields)
-    if not (_has_types(record) and (record.harness, record.session) == (harness, session) and _is_sound(record)):
-        raise Unavailable
+    except jsonline.StrictJsonError as error:
+        raise LabelsUnavailable from error
+    if fields.keys() != set(LabelRecord._fields):
+        raise LabelsUnavailable
+    record = LabelRecord(**fields)
+    if not (
+        _has_valid_types(record)
+        and (record.harness, record.session) == (harness, session)
+        and _is_consistent_record(record)
+    ):
+        raise LabelsUnavailable
     return record
 
 
-def _has_types(record: Record) -> bool:
+def _has_valid_types(record: LabelRecord) -> bool:
     numbers = (record.source_generation, record.exchange_count, record.last_successful_refresh_exchange)
     strings = (record.label, record.latest_completion_id, record.last_attempted_material_fingerprint)
     return (
-        all(type(value) is int and 0 <= value <= MOST for value in numbers)
+        all(type(value) is int and 0 <= value <= MAX_COUNTER for value in numbers)
         and all(isinstance(value, str) for value in strings)
         and (type(record.version), record.version) == (int, _VERSION)
     )
 
 
-def _is_sound(record: Record) -> bool:
+def _is_consistent_record(record: LabelRecord) -> bool:
     last_refresh, fingerprint = record.last_successful_refresh_exchange, record.last_attempted_material_fingerprint
     return (
         events.is_identifier(record.session)
@@ -239,5 +245,5 @@ def _is_sound(record: Record) -> bool:
         and len(fingerprint) == 64
         and _HEX.issuperset(fingerprint)
         and bool(record.label) == bool(last_refresh)
-        and (not record.label or generated_text.is_label(record.label))
+        and (not record.label or generated_text.is_valid_label(record.label))
     )

@@ -20,21 +20,21 @@ from sot_tui.notify import (
     server,
     settings,
 )
-from sot_tui.notify.decision_outcome import Came
+from sot_tui.notify.decision_outcome import PushOutcome
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.base.config import Config
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 LOG_BYTES = 1 << 16
 """How much of the end of the decision log is read: about 200 decisions."""
-_PUSHES = frozenset({Came.SENT, Came.FAILED, Came.HELD_BACK})
+_PUSH_OUTCOMES = frozenset({PushOutcome.SENT, PushOutcome.FAILED, PushOutcome.HELD_BACK})
 """The outcomes that count as a push, unlike dry runs and silent events."""
 
 
-class Last(NamedTuple):
+class LastPushResult(NamedTuple):
     """The result of the most recent push, from the decision log."""
 
     at: str
@@ -46,10 +46,10 @@ class Last(NamedTuple):
     @property
     def cause(self) -> str:
         """The cause of a failed delivery, or "" if the log gives none."""
-        return self.reason.partition(decision_log.BEFORE_CAUSE)[2]
+        return self.reason.partition(decision_log.CAUSE_PREFIX)[2]
 
 
-class Standing(NamedTuple):
+class NotifierStatus(NamedTuple):
     """The state of phone notifications on this machine."""
 
     sender: bool
@@ -57,40 +57,44 @@ class Standing(NamedTuple):
     disabled: bool
     """Whether pushes are switched off by $STEWARD_NTFY_DISABLED."""
     socket: str
-    server: server.Holder | None
+    server: server.NotifySocketOwner | None
     quiet_hours: str
     """Empty when there are none."""
     quiet_now: bool
     held: int | None
     """The number of pushes held until the end of quiet hours; None if the queue cannot be read."""
-    last: Last | None
-    serving: tuple[serving.Serves, ...]
+    last: LastPushResult | None
+    serving: tuple[serving.SenderProcess, ...]
     """The running processes that send pushes, each compared with this environment's topic."""
     doubts: tuple[str, ...] = ()
     """Warnings about unusable settings and the rate limit."""
 
 
-def standing(home: Home, environ: Mapping[str, str], config: Config) -> Standing:
-    state_dir, path, hours = settings.state_base(environ), settings.socket_path(environ), quiet.hours_of(config)
-    target = settings.target(home, environ)
-    rate_limit_warning = (
-        rate_limit.PauseFile(home, state_dir, target).read().sentence(home.clock.now()) if target else ""
+def read_notifier_status(home: CommHome, environ: Mapping[str, str], config: Config) -> NotifierStatus:
+    state_dir, path, hours = (
+        settings.notify_state_dir(environ),
+        settings.socket_path(environ),
+        quiet.read_quiet_hours(config),
     )
-    return Standing(
+    target = settings.read_push_target(home, environ)
+    rate_limit_warning = (
+        rate_limit.RateLimitFile(home, state_dir, target).read().format_warning(home.clock.now()) if target else ""
+    )
+    return NotifierStatus(
         target is not None,
         settings.is_disabled(environ),
         path,
-        server.holder(home, path),
-        quiet.said(hours) if hours else "",
-        hours is not None and quiet.is_quiet(hours, quiet.minute_of(home.clock.now())),
-        held.Gate(home, state_dir, hours).count(),
-        _last(home, f"{state_dir}/{decision_log.NAME}"),
-        serving.all_here(home, environ),
-        (*settings.doubts(home, environ), *filter(None, [rate_limit_warning])),
+        server.read_socket_owner(home, path),
+        quiet.format_hours(hours) if hours else "",
+        hours is not None and quiet.is_quiet(hours, quiet.minute_of_day(home.clock.now())),
+        held.HeldPushQueue(home, state_dir, hours).count(),
+        _read_last_push(home, f"{state_dir}/{decision_log.FILE_NAME}"),
+        serving.list_running_senders(home, environ),
+        (*settings.find_config_warnings(home, environ), *filter(None, [rate_limit_warning])),
     )
 
 
-def _last(home: Home, path: str) -> Last | None:
+def _read_last_push(home: CommHome, path: str) -> LastPushResult | None:
     try:
         descriptor = home.disk.open(path, os.O_RDONLY)
     except OSError:
@@ -102,7 +106,7 @@ def _last(home: Home, path: str) -> Last | None:
     finally:
         home.disk.close(descriptor)
     for line in reversed(data.split(b"\n")):
-        decision = decision_outcome.of_line(line)
-        if decision is not None and decision.came in _PUSHES and decision.at:
-            return Last(decision.at, decision.came.value, decision.reason)
+        decision = decision_outcome.parse_decision(line)
+        if decision is not None and decision.outcome in _PUSH_OUTCOMES and decision.timestamp:
+            return LastPushResult(decision.timestamp, decision.outcome.value, decision.reason)
     return None

@@ -4,16 +4,16 @@ import os
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.notify import event as events, text
-from sot_tui.notify.decide import Notice
+from sot_tui.notify.decide import PushNotification
 
 NO_COMPOSER = "composer unavailable"
 NO_HELPER = "helper unavailable"
 BAD_CONFIGURATION = "invalid configuration"
-NOTHING_SAID = "turn complete"
+DEFAULT_BODY = "turn complete"
 """The body used when the assistant's last message has no displayable text."""
 
 
-class Words(NamedTuple):
+class GeneratedPushText(NamedTuple):
     """The session label and generated body for a push, with any error from producing them."""
 
     label: str = ""
@@ -26,13 +26,15 @@ class Words(NamedTuple):
     """Whether the label store could not be read or written."""
 
 
-def notice(event: events.Event, urgency: str, workspace: str, host: str, label: str = "", composed: str = "") -> Notice:
+def build_notification(
+    event: events.NotifyEvent, urgency: str, workspace: str, host: str, label: str = "", composed: str = ""
+) -> PushNotification:
     """Build the push for an event. `label` names the session, and `composed` is a generated body."""
     location = host if event.notification_type == events.NEEDS_INPUT else workspace or host
-    return Notice(f"{label or project(event.cwd)} · {location}", _body(event, composed), urgency)
+    return PushNotification(f"{label or project_name(event.cwd)} · {location}", _build_body(event, composed), urgency)
 
 
-def project(cwd: str) -> str:
+def project_name(cwd: str) -> str:
     """Return the name of a session's working directory."""
     bare = cwd.rstrip("/")
     if not bare:
@@ -40,10 +42,10 @@ def project(cwd: str) -> str:
     return os.path.basename(bare)
 
 
-def _body(event: events.Event, composed: str) -> str:
+def _build_body(event: events.NotifyEvent, composed: str) -> str:
     if event.kind == events.INPUT:
         default = "needs permission" if event.notification_type == events.PERMISSION else "needs input"
         return event.message or default
     if composed:
-        return text.head(composed, text.COMPOSED_BYTES)
-    return text.tail(text.plain(event.assistant), text.MESSAGE_BYTES) or NOTHING_SAID
+        return text.truncate_end(composed, text.COMPOSED_BYTES)
+    return text.truncate_start(text.strip_markdown(event.assistant), text.MESSAGE_BYTES) or DEFAULT_BODY

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import text
-from sot_tui.notify.decide import BLOCKED, DONE, INFO, Notice
+from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -21,10 +21,10 @@ DIGEST_LINES = 12
 LINE_BYTES = 120
 """The size limit of each digest line, which keeps a digest well under ntfy's 4096 bytes."""
 
-_LOUDEST = (BLOCKED, DONE, INFO)
+_URGENCY_ORDER = (BLOCKED, DONE, INFO)
 
 
-class Hours(NamedTuple):
+class QuietHours(NamedTuple):
     """The user's quiet hours, in minutes since midnight."""
 
     start: int
@@ -34,13 +34,13 @@ class Hours(NamedTuple):
     """Whether pushes about a blocked agent are still sent."""
 
 
-def hours_of(settings: Config) -> Hours | None:
+def read_quiet_hours(settings: Config) -> QuietHours | None:
     """Return the quiet hours from the settings, or None if there are none."""
-    span = settings.hours("quiet_hours")
-    return Hours(*span, settings.switch("quiet_blocked")) if span else None
+    span = settings.get_time_range("quiet_hours")
+    return QuietHours(*span, settings.get_bool("quiet_blocked")) if span else None
 
 
-def is_quiet(hours: Hours | None, minute: int) -> bool:
+def is_quiet(hours: QuietHours | None, minute: int) -> bool:
     """Return whether a minute of the day is within quiet hours. The start is inclusive and the end exclusive."""
     if hours is None:
         return False
@@ -49,13 +49,13 @@ def is_quiet(hours: Hours | None, minute: int) -> bool:
     return minute >= hours.start or minute < hours.end
 
 
-def holds(hours: Hours | None, urgency: str, minute: int) -> bool:
+def should_hold(hours: QuietHours | None, urgency: str, minute: int) -> bool:
     """Return whether quiet hours hold back a push of this urgency at this minute of the day."""
     passes = hours is not None and hours.blocked_passes and urgency == BLOCKED
     return is_quiet(hours, minute) and not passes
 
 
-def minute_of(seconds: float) -> int:
+def minute_of_day(seconds: float) -> int:
     """Convert a Unix time to minutes since local midnight."""
     import time  # noqa: PLC0415  (only needed with quiet hours)
 
@@ -63,17 +63,17 @@ def minute_of(seconds: float) -> int:
     return shown.tm_hour * 60 + shown.tm_min
 
 
-def said(hours: Hours) -> str:
+def format_hours(hours: QuietHours) -> str:
     """Format quiet hours as `HH:MM-HH:MM`."""
     return "-".join(f"{minute // 60:02}:{minute % 60:02}" for minute in (hours.start, hours.end))
 
 
-def digest(held: Sequence[Notice], host: str, reason: str = "") -> Notice:
+def build_digest(held: Sequence[PushNotification], host: str, reason: str = "") -> PushNotification:
     """Summarise the held pushes in one notification, with the highest urgency among them."""
-    lines = [text.head(f"{push.title}: {push.body}", LINE_BYTES) for push in held[-DIGEST_LINES:]]
+    lines = [text.truncate_end(f"{push.title}: {push.body}", LINE_BYTES) for push in held[-DIGEST_LINES:]]
     omitted = len(held) - len(lines)
     if omitted:
         lines.insert(0, f"and {omitted} before these")
-    urgency = next((level for level in _LOUDEST if any(push.urgency == level for push in held)), INFO)
+    urgency = next((level for level in _URGENCY_ORDER if any(push.urgency == level for push in held)), INFO)
     count = "1 push" if len(held) == 1 else f"{len(held)} pushes"
-    return Notice(f"{count} held back {reason or 'in quiet hours'} · {host}", "\n".join(lines), urgency)
+    return PushNotification(f"{count} held back {reason or 'in quiet hours'} · {host}", "\n".join(lines), urgency)

@@ -13,16 +13,16 @@ import os
 from sot_tui.base import config, jsonline, paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import decision_log, quiet
-from sot_tui.notify.decide import Notice
-from sot_tui.notify.decision_log import Sent
+from sot_tui.notify.decide import PushNotification
+from sot_tui.notify.decision_log import SendResult
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.comm.home import Home
-    from sot_tui.notify.quiet import Hours
+    from sot_tui.comm.home import CommHome
+    from sot_tui.notify.quiet import QuietHours
 
-NAME = "held-pushes.jsonl"
+FILE_NAME = "held-pushes.jsonl"
 """The queue's file name in the state folder. It has one JSON object per line."""
 FILE_BYTES = 1 << 22
 """Once the queue is this large, further pushes are sent. A large fleet uses about 1% of it in a night."""
@@ -32,47 +32,47 @@ RELEASE_SECS = 15.0
 """How often the notify server checks whether quiet hours are over."""
 
 _WAIT_POLL_SECS = 0.05
-_EXCLUSIVE_AT_ONCE = 2 | 4
+_LOCK_EXCLUSIVE_NONBLOCKING = 2 | 4
 """flock(2) flags. Defined here so that only `Disk` imports fcntl."""
 
 
-class Released(NamedTuple):
+class DigestResult(NamedTuple):
     """The result of sending a digest of held pushes."""
 
-    told: int
+    push_count: int
     """How many pushes the digest covers."""
-    notice: Notice
+    notice: PushNotification
     delivered: bool
 
 
-class Gate:
+class HeldPushQueue:
     """Holds pushes back during quiet hours and later sends them as a digest. Thread-safe."""
 
-    def __init__(self, home: Home, state_dir: str, hours: Hours | None, name: str = NAME) -> None:
-        self._home, self._base, self._hours = home, state_dir, hours
+    def __init__(self, home: CommHome, state_dir: str, hours: QuietHours | None, name: str = FILE_NAME) -> None:
+        self._home, self._state_dir, self._hours = home, state_dir, hours
         self.path = f"{state_dir}/{name}"
 
-    def hours(self) -> Hours | None:
+    def hours(self) -> QuietHours | None:
         return self._hours
 
     def is_quiet(self) -> bool:
-        return quiet.is_quiet(self.hours(), quiet.minute_of(self._home.clock.now()))
+        return quiet.is_quiet(self.hours(), quiet.minute_of_day(self._home.clock.now()))
 
-    def send(self, post: Callable[[Notice], Sent], notice: Notice) -> Sent:
+    def send(self, post: Callable[[PushNotification], SendResult], notice: PushNotification) -> SendResult:
         """Send a push through `post`, or queue it for the digest during quiet hours."""
-        is_held = self.holds(notice.urgency) and self.hold(notice)
-        return Sent(delivered=False, postponed=decision_log.HELD_BACK) if is_held else post(notice)
+        is_held = self.should_hold(notice.urgency) and self.hold(notice)
+        return SendResult(delivered=False, postponed=decision_log.HELD_BACK) if is_held else post(notice)
 
-    def holds(self, urgency: str) -> bool:
+    def should_hold(self, urgency: str) -> bool:
         """Return whether pushes of this urgency are being held back now."""
-        return quiet.holds(self.hours(), urgency, quiet.minute_of(self._home.clock.now()))
+        return quiet.should_hold(self.hours(), urgency, quiet.minute_of_day(self._home.clock.now()))
 
-    def hold(self, notice: Notice) -> bool:
+    def hold(self, notice: PushNotification) -> bool:
         """Queue a push for the digest. Return whether that succeeded."""
         line = json.dumps(notice._asdict(), ensure_ascii=False, separators=(",", ":")).encode("utf-8", "replace")
         try:
-            paths.make_folder(self._home.disk, self._base)
-            lock = self._locked(WAIT_SECS)
+            paths.make_folder(self._home.disk, self._state_dir)
+            lock = self._acquire_lock(WAIT_SECS)
             if lock is None:
                 return False
             try:
@@ -85,35 +85,37 @@ class Gate:
     def count(self) -> int | None:
         """Return the number of held pushes, or None if the queue cannot be read."""
         try:
-            return len(self._read())
+            return len(self._read_held_pushes())
         except OSError:
             return None
 
-    def release(self, host: str, send: Callable[[Notice], Sent], about: str = "") -> Released | None:
+    def send_digest(
+        self, host: str, send: Callable[[PushNotification], SendResult], about: str = ""
+    ) -> DigestResult | None:
         """Send the held pushes as one digest if quiet hours are over. Return None if nothing is due.
 
         Raises OSError if the queue cannot be read, rather than treating it as empty.
         """
         if not self._home.disk.exists(self.path) or self.is_quiet():
             return None
-        lock = self._locked(0.0)
+        lock = self._acquire_lock(0.0)
         if lock is None:
             return None  # another process is sending the digest
         try:
-            notices = self._read()
+            notices = self._read_held_pushes()
             if not notices:
                 return None
-            digest = quiet.digest(notices, host, about and "by the server's limit")
+            digest = quiet.build_digest(notices, host, about and "by the server's limit")
             if (sent := send(digest)).delivered:
                 self._home.disk.unlink(self.path)
             from sot_tui.notify import engine_pushes  # noqa: PLC0415  (most hooks never send a digest)
 
-            decision_log.append_own(self._home, self._base, about or engine_pushes.DIGEST, digest, sent)
-            return Released(len(notices), digest, sent.delivered)
+            decision_log.append_engine_push(self._home, self._state_dir, about or engine_pushes.DIGEST, digest, sent)
+            return DigestResult(len(notices), digest, sent.delivered)
         finally:
             self._home.disk.close(lock)
 
-    def _locked(self, wait_secs: float) -> int | None:
+    def _acquire_lock(self, wait_secs: float) -> int | None:
         """Lock the queue and return the lock's descriptor, or None after `wait_secs`."""
         disk, clock = self._home.disk, self._home.clock
         descriptor = disk.open(f"{self.path}.lock", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW)
@@ -121,7 +123,7 @@ class Gate:
         try:
             while True:
                 try:
-                    disk.lock(descriptor, _EXCLUSIVE_AT_ONCE)
+                    disk.lock(descriptor, _LOCK_EXCLUSIVE_NONBLOCKING)
                 except BlockingIOError:
                     if clock.monotonic() >= deadline:
                         disk.close(descriptor)
@@ -147,39 +149,39 @@ class Gate:
             disk.close(descriptor)
         return True
 
-    def _read(self) -> list[Notice]:
+    def _read_held_pushes(self) -> list[PushNotification]:
         try:
             data = self._home.disk.read_up_to(self.path, FILE_BYTES)
         except FileNotFoundError:
             return []
-        return [notice for line in data.split(b"\n") if (notice := _notice(line)) is not None]
+        return [notice for line in data.split(b"\n") if (notice := _parse_held_push(line)) is not None]
 
 
-class _Settings(Gate):
+class _ConfiguredPushQueue(HeldPushQueue):
     """A queue that rereads the quiet hours from the settings each time, so that changes apply at once."""
 
-    def __init__(self, home: Home, environ: Mapping[str, str], state_dir: str) -> None:
+    def __init__(self, home: CommHome, environ: Mapping[str, str], state_dir: str) -> None:
         super().__init__(home, state_dir, None)
         self._environ = environ
 
-    def hours(self) -> Hours | None:
-        settings = config.read(self._environ, self._home.disk)
+    def hours(self) -> QuietHours | None:
+        settings = config.load_config(self._environ, self._home.disk)
         # Keep the last known hours if the settings file is unreadable or half written.
-        if not settings.unread:
-            self._hours = quiet.hours_of(settings)
+        if not settings.unreadable:
+            self._hours = quiet.read_quiet_hours(settings)
         return self._hours
 
 
-def gate_of(home: Home, environ: Mapping[str, str], state_dir: str) -> Gate:
+def open_held_push_queue(home: CommHome, environ: Mapping[str, str], state_dir: str) -> HeldPushQueue:
     """Return the queue of held pushes, following the quiet hours in the user's current settings."""
-    return _Settings(home, environ, state_dir)
+    return _ConfiguredPushQueue(home, environ, state_dir)
 
 
-def _notice(line: bytes) -> Notice | None:
+def _parse_held_push(line: bytes) -> PushNotification | None:
     """Parse a line of the queue. Return None if it is invalid, such as one left unfinished by a crash."""
     try:
         fields = jsonline.decode_object(line)
-    except jsonline.NotStrict:
+    except jsonline.StrictJsonError:
         return None
-    values = [fields.get(name) for name in Notice._fields]
-    return Notice(*map(str, values)) if all(isinstance(value, str) for value in values) else None
+    values = [fields.get(name) for name in PushNotification._fields]
+    return PushNotification(*map(str, values)) if all(isinstance(value, str) for value in values) else None

@@ -11,73 +11,73 @@ import os
 from contextlib import suppress
 
 from sot_tui.base import jsonline, paths
-from sot_tui.base.clock import age_text
+from sot_tui.base.clock import format_age
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
-    from sot_tui.notify.settings import Target
+    from sot_tui.comm.home import CommHome
+    from sot_tui.notify.settings import PushTarget
 
 PAUSES = (5.0, 30.0, 120.0, 600.0, 1800.0, 3600.0)
 """Seconds after the first refusal, the second, and so on. The last also caps Retry-After."""
 LIMITED = "the push server's limit is reached (HTTP 429; ntfy.sh has a daily limit of 250 messages, and 60 at once)"
 
 
-class Pause(NamedTuple):
+class RateLimitPause(NamedTuple):
     """When pushes may resume after HTTP 429, and the number of consecutive refusals."""
 
     until: float = 0.0
     refusals: int = 0
 
-    def left(self, now: float) -> float:
+    def seconds_left(self, now: float) -> float:
         """Return the seconds left in the pause. Return 0 if the clock was set back by more than the longest pause."""
         return self.until - now if 0 < self.until - now <= PAUSES[-1] else 0.0
 
-    def after_refusal(self, now: float, retry_after: str) -> Pause:
+    def after_refusal(self, now: float, retry_after: str) -> RateLimitPause:
         """Return the next pause. Requests that were sent together count as one refusal."""
-        refusals = max(1, min(self.refusals + (not self.left(now)), len(PAUSES)))
-        seconds = max(PAUSES[refusals - 1], _seconds(retry_after, now), self.left(now))
-        return Pause(now + min(seconds, PAUSES[-1]), refusals)
+        refusals = max(1, min(self.refusals + (not self.seconds_left(now)), len(PAUSES)))
+        seconds = max(PAUSES[refusals - 1], _parse_retry_after(retry_after, now), self.seconds_left(now))
+        return RateLimitPause(now + min(seconds, PAUSES[-1]), refusals)
 
-    def sentence(self, now: float) -> str:
+    def format_warning(self, now: float) -> str:
         """Return a rate limit warning for the user, or "" if the server accepted the last push."""
         if not self.refusals:
             return ""
-        remaining = self.left(now)
+        remaining = self.seconds_left(now)
         return f"{LIMITED}; " + (
-            f"pushes are paused for {age_text(remaining)}" if remaining else "the next push tries again"
+            f"pushes are paused for {format_age(remaining)}" if remaining else "the next push tries again"
         )
 
 
-class PauseFile:
+class RateLimitFile:
     """Stores the rate limit pause for one topic and token in the notifier's state folder."""
 
-    def __init__(self, home: Home, state_dir: str, target: Target) -> None:
+    def __init__(self, home: CommHome, state_dir: str, target: PushTarget) -> None:
         from zlib import crc32  # noqa: PLC0415  (only needed once a topic is configured)
 
         self._home = home
         self._path = f"{state_dir}/pause-{crc32(ascii(tuple(target)).encode()) & 0xFFFF:04x}.json"
 
-    def read(self) -> Pause:
+    def read(self) -> RateLimitPause:
         """Return the stored pause, or an empty one if the file is missing or invalid."""
-        with suppress(OSError, jsonline.NotStrict):
+        with suppress(OSError, jsonline.StrictJsonError):
             match jsonline.decode_object(self._home.disk.read_up_to(self._path, 256)):
                 case {"version": 1, "until": float(until) | int(until), "refusals": int(refusals)}:
-                    return Pause(until, refusals)
-        return Pause()
+                    return RateLimitPause(until, refusals)
+        return RateLimitPause()
 
-    def write(self, pause: Pause) -> bool:
+    def write(self, pause: RateLimitPause) -> bool:
         """Store a pause. Return whether that succeeded."""
         disk, procs = self._home.disk, self._home.procs
         data = jsonline.encode({"version": 1, "until": pause.until, "refusals": pause.refusals}).encode()
         with suppress(OSError):
             paths.make_folder(disk, os.path.dirname(self._path))
-            disk.replace(f"{self._path}.{procs.pid()}.{procs.serial()}", self._path, data)
+            disk.replace(f"{self._path}.{procs.pid()}.{procs.next_serial()}", self._path, data)
             return True
         return False
 
 
-def _seconds(retry_after: str, now: float) -> float:
+def _parse_retry_after(retry_after: str, now: float) -> float:
     """Convert a Retry-After header, which holds seconds or a date, to seconds from now."""
     if retry_after.isascii() and retry_after.isdigit():
         return float(retry_after[:9])

@@ -18,15 +18,15 @@ from sot_tui.notify import settings
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
-    from sot_tui.notify.settings import Target
+    from sot_tui.comm.home import CommHome
+    from sot_tui.notify.settings import PushTarget
 
 NOTIFYD = "notifyd"
 _ENGINE_FILE, _NOTIFYD_FILE = "notifier.json", "notifyd.json"
 _RECORD_BYTES = 1 << 16
 
 
-class Sends(Enum):
+class TopicComparison(Enum):
     """How a process's push topic compares with this environment's. `info` prints the value."""
 
     AS_HERE = "as here"
@@ -36,51 +36,58 @@ class Sends(Enum):
     """The process has a topic, but this environment has none."""
 
 
-class Serves(NamedTuple):
+class SenderProcess(NamedTuple):
     """A running engine or `notifyd` that is responsible for sending pushes."""
 
     pid: int
     what: str
     """`notifyd`, `dashboard` or `daemon`. Untrusted text."""
-    sends: Sends
+    sends: TopicComparison
     settings: str
     """The path of its settings file; empty if it is the same as ours. Untrusted text."""
     managed: bool
     """Whether a service manager started it."""
 
 
-def engines_target(home: Home, environ: Mapping[str, str], process_kind: str) -> Target | None:
+def resolve_engine_target(home: CommHome, environ: Mapping[str, str], process_kind: str) -> PushTarget | None:
     """Return the engine's push topic, and record its fingerprint if it has changed."""
-    target = settings.target(home, environ)
+    target = settings.read_push_target(home, environ)
     with suppress(OSError):  # the record is only informational
-        paths.make_own_state(home.disk, environ)
-        _write(home, f"{paths.own_state(environ)}/{_ENGINE_FILE}", environ, process_kind, target)
+        paths.make_tui_state_folder(home.disk, environ)
+        _write_sender_record(home, f"{paths.tui_state_folder(environ)}/{_ENGINE_FILE}", environ, process_kind, target)
     return target
 
 
-def note_notifyd(home: Home, environ: Mapping[str, str], state_dir: str, target: Target | None) -> None:
+def record_notifyd_target(
+    home: CommHome, environ: Mapping[str, str], state_dir: str, target: PushTarget | None
+) -> None:
     """Record the fingerprint of the topic that this `notifyd` sends to."""
     with suppress(OSError):  # the record is only informational
         paths.make_folder(home.disk, state_dir)
-        _write(home, f"{state_dir}/{_NOTIFYD_FILE}", environ, NOTIFYD, target)
+        _write_sender_record(home, f"{state_dir}/{_NOTIFYD_FILE}", environ, NOTIFYD, target)
 
 
-def all_here(home: Home, environ: Mapping[str, str]) -> tuple[Serves, ...]:
+def list_running_senders(home: CommHome, environ: Mapping[str, str]) -> tuple[SenderProcess, ...]:
     """Return the running sender processes, each compared with this environment's topic and settings."""
-    files = (f"{paths.own_state(environ)}/{_ENGINE_FILE}", f"{settings.state_base(environ)}/{_NOTIFYD_FILE}")
-    our_target = settings.target(home, environ)
-    senders = (_read(home, path, environ, our_target) for path in files)
+    files = (
+        f"{paths.tui_state_folder(environ)}/{_ENGINE_FILE}",
+        f"{settings.notify_state_dir(environ)}/{_NOTIFYD_FILE}",
+    )
+    our_target = settings.read_push_target(home, environ)
+    senders = (_read_sender_record(home, path, environ, our_target) for path in files)
     return tuple(sender for sender in senders if sender is not None)
 
 
-def _write(home: Home, path: str, environ: Mapping[str, str], process_kind: str, target: Target | None) -> None:
+def _write_sender_record(
+    home: CommHome, path: str, environ: Mapping[str, str], process_kind: str, target: PushTarget | None
+) -> None:
     pid = home.procs.pid()
-    start = home.procs.start_of(pid) or ""
+    start = home.procs.start_time(pid) or ""
     record = {
         "pid": pid,
         "start": start,
         "what": process_kind,
-        "mark": _mark(target, pid, start),
+        "mark": _topic_fingerprint(target, pid, start),
         "settings": paths.settings_file(environ),
         # systemd.exec(5) gives the pid that it started, so a child that inherits the variable does not match.
         "managed": environ.get("SYSTEMD_EXEC_PID") == str(pid),
@@ -90,34 +97,36 @@ def _write(home: Home, path: str, environ: Mapping[str, str], process_kind: str,
         file.write(record)
 
 
-def _read(home: Home, path: str, environ: Mapping[str, str], our_target: Target | None) -> Serves | None:
+def _read_sender_record(
+    home: CommHome, path: str, environ: Mapping[str, str], our_target: PushTarget | None
+) -> SenderProcess | None:
     """Read a sender's record. Return None if it is invalid or its process has exited."""
     record = JsonFile(home.disk, path, _RECORD_BYTES).fields_or_empty()
     pid, texts = record.get("pid"), [record.get(name) for name in ("start", "what", "mark", "settings")]
     if type(pid) is not int or pid <= 0 or not all(isinstance(text, str) for text in texts):
         return None
     start, process_kind, fingerprint, settings_file = map(str, texts)
-    if home.procs.start_of(pid) != start:
+    if home.procs.start_time(pid) != start:
         return None
     settings_file = "" if settings_file == paths.settings_file(environ) else settings_file
-    return Serves(
+    return SenderProcess(
         pid,
         process_kind,
-        _sends(fingerprint, _mark(our_target, pid, start)),
+        _compare_topics(fingerprint, _topic_fingerprint(our_target, pid, start)),
         settings_file,
         managed=record.get("managed") is True,
     )
 
 
-def _sends(theirs: str, ours: str) -> Sends:
+def _compare_topics(theirs: str, ours: str) -> TopicComparison:
     if theirs == ours:
-        return Sends.AS_HERE
+        return TopicComparison.AS_HERE
     if not theirs:
-        return Sends.NOWHERE
-    return Sends.ELSEWHERE if ours else Sends.SOMEWHERE
+        return TopicComparison.NOWHERE
+    return TopicComparison.ELSEWHERE if ours else TopicComparison.SOMEWHERE
 
 
-def _mark(target: Target | None, pid: int, start: str) -> str:
+def _topic_fingerprint(target: PushTarget | None, pid: int, start: str) -> str:
     """Return a hash of the topic and token, salted with the process's identity; empty if there is no topic."""
     if target is None:
         return ""

@@ -18,15 +18,15 @@ from urllib.parse import SplitResult, unquote, urlsplit
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.notify.decide import BLOCKED, DONE, WARNING
-from sot_tui.notify.decision_log import NOT_AUTHORISED, Sent
+from sot_tui.notify.decision_log import NOT_AUTHORISED, SendResult
 from sot_tui.notify.proxies import proxy_for
-from sot_tui.notify.rate_limit import Pause, PauseFile
+from sot_tui.notify.rate_limit import RateLimitFile, RateLimitPause
 
 if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
-    from sot_tui.comm.home import Home
-    from sot_tui.notify.decide import Notice
-    from sot_tui.notify.settings import Target
+    from sot_tui.comm.home import CommHome
+    from sot_tui.notify.decide import PushNotification
+    from sot_tui.notify.settings import PushTarget
 
 ATTEMPT_SECS = 5.0
 """The timeout for one attempt, from DNS lookup to status line."""
@@ -43,14 +43,14 @@ _OTHER_PRIORITY = "3"
 _OTHER_TAG = "white_check_mark"
 _SUCCESS_BELOW = 300
 _TOO_MANY = 429
-_FAULT_FROM = 500
+_FIRST_SERVER_ERROR = 500
 _TRANSIENT = frozenset({0, _TOO_MANY, 500, 502, 503, 504})
 UNTRUSTED = "the server's certificate is not trusted"
 _NEXT_STEPS = {
     UNTRUSTED: "set SSL_CERT_FILE to a file with the certificate of its authority",
     NOT_AUTHORISED: "check STEWARD_NTFY_TOKEN, and that its account may use the topic",
 }
-_TLS_FAULTS = {
+_TLS_ERRORS = {
     10: "the server's certificate has expired",
     62: "the server's certificate is for another name",
     64: "the server's certificate is for another name",
@@ -58,103 +58,109 @@ _TLS_FAULTS = {
 """Keyed by OpenSSL's verification code."""
 
 
-class _Request(NamedTuple):
+class _HttpRequest(NamedTuple):
     method: str
     headers: list[tuple[str, str]]
     body: bytes = b""
     below_topic: str = ""
 
 
-class Sender:
+class PushSender:
     """Sends push notifications to one ntfy topic. Thread-safe."""
 
-    def __init__(self, target: Target, host: str, clock: Clock | None = None, shared: PauseFile | None = None) -> None:
+    def __init__(
+        self, target: PushTarget, host: str, clock: Clock | None = None, shared: RateLimitFile | None = None
+    ) -> None:
         self.target = target
         self._host = host
         self._clock = clock or SystemClock()
         self._lock = Lock()
         self._shared = shared
-        self._pause = Pause()
+        self._pause = RateLimitPause()
 
     @classmethod
-    def sharing(cls, home: Home, state_dir: str, target: Target, host: str) -> Sender:
+    def with_shared_rate_limit(cls, home: CommHome, state_dir: str, target: PushTarget, host: str) -> PushSender:
         """Create a sender that shares its rate limit pause with other processes through `state_dir`."""
-        return cls(target, host, home.clock, PauseFile(home, state_dir, target))
+        return cls(target, host, home.clock, RateLimitFile(home, state_dir, target))
 
-    def turn_to(self, home: Home, state_dir: str, target: Target) -> None:
+    def switch_target(self, home: CommHome, state_dir: str, target: PushTarget) -> None:
         """Switch to another topic. The previous topic's rate limit pause no longer applies."""
         with self._lock:
             if target != self.target:
-                self.target, self._shared, self._pause = target, PauseFile(home, state_dir, target), Pause()
+                self.target, self._shared, self._pause = (
+                    target,
+                    RateLimitFile(home, state_dir, target),
+                    RateLimitPause(),
+                )
 
-    def send(self, notice: Notice, actions: str = "", sequence: str = "") -> Sent:
+    def send(self, notice: PushNotification, actions: str = "", sequence: str = "") -> SendResult:
         """Send a push and return the result. Never raises, and takes at most 11 seconds."""
-        headers = _headers(notice, self._host)
+        headers = _build_headers(notice, self._host)
         headers += [(name, value) for name, value in (("Actions", actions), ("X-Sequence-ID", sequence)) if value]
         body = notice.body.encode(errors="replace")[:BODY_BYTES].decode(errors="ignore").encode()
         deadline = self._clock.monotonic() + TOTAL_SECS
-        if not self._wait_for_patience(deadline):
-            return Sent(delivered=False, status=_TOO_MANY, held=True)
-        sent = self._attempt(_Request("POST", headers, body), deadline)
-        if (sent.status == 0 or sent.status >= _FAULT_FROM) and self._clock.monotonic() + RETRY_SECS < deadline:
+        if not self._wait_out_rate_limit(deadline):
+            return SendResult(delivered=False, status=_TOO_MANY, held=True)
+        sent = self._try_request(_HttpRequest("POST", headers, body), deadline)
+        if (sent.status == 0 or sent.status >= _FIRST_SERVER_ERROR) and self._clock.monotonic() + RETRY_SECS < deadline:
             self._clock.sleep(RETRY_SECS)
-            sent = self._attempt(_Request("POST", headers, body), deadline)
+            sent = self._try_request(_HttpRequest("POST", headers, body), deadline)
         return sent
 
     def remove(self, sequence: str) -> bool:
         """Ask the server to delete a push from the user's phones. Return False if the caller should retry later."""
-        if self.pause().left(self._clock.now()):
+        if self.current_pause().seconds_left(self._clock.now()):
             return False
-        request = _Request("DELETE", [], below_topic=f"/{sequence}")
-        return self._attempt(request, self._clock.monotonic() + ATTEMPT_SECS).status not in _TRANSIENT
+        request = _HttpRequest("DELETE", [], below_topic=f"/{sequence}")
+        return self._try_request(request, self._clock.monotonic() + ATTEMPT_SECS).status not in _TRANSIENT
 
-    def pause(self) -> Pause:
+    def current_pause(self) -> RateLimitPause:
         """Return the latest rate limit pause recorded by this process or another."""
         return self._shared.read() if self._shared and not self._pause.refusals else self._pause
 
-    def _wait_for_patience(self, deadline: float) -> bool:
-        remaining = self.pause().left(self._clock.now())
+    def _wait_out_rate_limit(self, deadline: float) -> bool:
+        remaining = self.current_pause().seconds_left(self._clock.now())
         if self._clock.monotonic() + remaining > deadline:
             return False
         if remaining:
             self._clock.sleep(remaining)
         return True
 
-    def _record(self, status: int, retry_after: str) -> None:
+    def _update_rate_limit(self, status: int, retry_after: str) -> None:
         with self._lock:
-            pause, now = self.pause(), self._clock.now()
+            pause, now = self.current_pause(), self._clock.now()
             if status == _TOO_MANY:
                 self._pause = pause.after_refusal(now, retry_after)
-            elif 0 < status < _SUCCESS_BELOW and pause.refusals and not pause.left(now):
-                self._pause = Pause()
+            elif 0 < status < _SUCCESS_BELOW and pause.refusals and not pause.seconds_left(now):
+                self._pause = RateLimitPause()
             else:
                 return
             if self._shared and self._shared.write(self._pause):
-                self._pause = Pause()  # the shared file is now authoritative
+                self._pause = RateLimitPause()  # the shared file is now authoritative
 
-    def _attempt(self, request: _Request, deadline: float) -> Sent:
-        attempt = _Attempt(self.target, request)
+    def _try_request(self, request: _HttpRequest, deadline: float) -> SendResult:
+        attempt = _HttpRequestThread(self.target, request)
         attempt.start()
         attempt.join(min(ATTEMPT_SECS, max(0.0, deadline - self._clock.monotonic())))
-        attempt.give_up()
-        self._record(attempt.status, attempt.retry_after)
-        return Sent(0 < attempt.status < _SUCCESS_BELOW, attempt.status, tls_fault=attempt.tls_fault)
+        attempt.cancel()
+        self._update_rate_limit(attempt.status, attempt.retry_after)
+        return SendResult(0 < attempt.status < _SUCCESS_BELOW, attempt.status, tls_error=attempt.tls_error)
 
 
-class _Attempt(Thread):
+class _HttpRequestThread(Thread):
     """Runs one HTTP request in its own thread, the only way to time out a DNS lookup or a trickling server."""
 
-    def __init__(self, target: Target, request: _Request) -> None:
+    def __init__(self, target: PushTarget, request: _HttpRequest) -> None:
         super().__init__(name="ntfy", daemon=True)
         self._target, self._request = target, request
         self._connection: http.client.HTTPConnection | None = None
-        self._given_up = False
+        self._cancelled = False
         self.status = 0
-        self.retry_after = self.tls_fault = ""
+        self.retry_after = self.tls_error = ""
 
-    def give_up(self) -> None:
+    def cancel(self) -> None:
         """Abort the request, and ignore any response."""
-        self._given_up = True
+        self._cancelled = True
         connection = self._connection
         if connection is not None and connection.sock is not None:
             with suppress(OSError):
@@ -163,16 +169,16 @@ class _Attempt(Thread):
     def run(self) -> None:
         """Make the request. `status` stays 0 on any error."""
         try:
-            self._exchange()
+            self._send_request()
         except (OSError, ValueError, http.client.HTTPException) as error:
-            self.tls_fault = tls_fault(error)
+            self.tls_error = describe_tls_error(error)
         finally:
             if self._connection is not None:
                 self._connection.close()
 
-    def _exchange(self) -> None:
+    def _send_request(self) -> None:
         method, headers, body, below_topic = self._request
-        connection, path, credentials = route(self._target, below_topic)
+        connection, path, credentials = prepare_connection(self._target, below_topic)
         self._connection = connection
         connection.connect()
         connection.putrequest(method, path)
@@ -180,21 +186,23 @@ class _Attempt(Thread):
         for name, value in (*headers, *credentials.items()):
             # Pass bytes, because http.client would encode a string as Latin-1.
             connection.putheader(name, value.encode("utf-8"))
-        if self._given_up:
+        if self._cancelled:
             return
         connection.endheaders(body)
         response = connection.getresponse()
-        if not self._given_up:
+        if not self._cancelled:
             self.retry_after = response.getheader("Retry-After") or ""
             self.status = response.status
 
 
-def route(target: Target, below_topic: str = "") -> tuple[http.client.HTTPConnection, str, dict[str, str]]:
+def prepare_connection(
+    target: PushTarget, below_topic: str = ""
+) -> tuple[http.client.HTTPConnection, str, dict[str, str]]:
     """Return an unopened connection to the topic or its proxy, the request path and the auth headers.
 
     Raises ValueError if the URL is invalid.
     """
-    parts, headers = urlsplit(target.url), login(target)
+    parts, headers = urlsplit(target.url), auth_headers(target)
     connection_types = {"http": http.client.HTTPConnection, "https": http.client.HTTPSConnection}
     if parts.scheme not in connection_types or not parts.hostname:
         raise ValueError("no http or https address")
@@ -203,7 +211,7 @@ def route(target: Target, below_topic: str = "") -> tuple[http.client.HTTPConnec
     connection = connection_types[parts.scheme](host, port, timeout=ATTEMPT_SECS)
     path = parts.path.rstrip("/") + below_topic if below_topic else parts.path or "/"
     path += f"?{parts.query}" if parts.query else ""
-    proxy_headers = {"Proxy-Authorization": _basic(proxy)} if proxy and proxy.username is not None else {}
+    proxy_headers = {"Proxy-Authorization": _basic_auth_value(proxy)} if proxy and proxy.username is not None else {}
     if proxy and parts.scheme == "https":
         connection.set_tunnel(parts.hostname, parts.port or 443, proxy_headers)
     elif proxy:
@@ -212,28 +220,28 @@ def route(target: Target, below_topic: str = "") -> tuple[http.client.HTTPConnec
     return connection, path, headers
 
 
-def login(target: Target) -> dict[str, str]:
+def auth_headers(target: PushTarget) -> dict[str, str]:
     """Return the Authorization header for a topic, or an empty dict if it has no credentials."""
     parts = urlsplit(target.url)
     if target.token:
         return {"Authorization": f"Bearer {target.token}"}
-    return {} if parts.username is None else {"Authorization": _basic(parts)}
+    return {} if parts.username is None else {"Authorization": _basic_auth_value(parts)}
 
 
-def tls_fault(error: Exception) -> str:
+def describe_tls_error(error: Exception) -> str:
     """Return a fixed message for a TLS error, whose own text may contain the address, or "" for other errors."""
     if isinstance(error, ssl.SSLCertVerificationError):
-        return _TLS_FAULTS.get(error.verify_code, UNTRUSTED)
+        return _TLS_ERRORS.get(error.verify_code, UNTRUSTED)
     return "the TLS handshake failed" if type(error) is ssl.SSLError else ""
 
 
-def explain(sent: Sent) -> str:
+def explain_failure(sent: SendResult) -> str:
     """Return why a request failed, with the next step where one is known."""
     step = _NEXT_STEPS.get(sent.cause)
     return f"{sent.failure}; {step}" if step else sent.failure
 
 
-def _headers(notice: Notice, host: str) -> list[tuple[str, str]]:
+def _build_headers(notice: PushNotification, host: str) -> list[tuple[str, str]]:
     tag = _TAGS.get(notice.urgency, _OTHER_TAG)
     return [
         ("Title", notice.title),
@@ -242,6 +250,6 @@ def _headers(notice: Notice, host: str) -> list[tuple[str, str]]:
     ]
 
 
-def _basic(url: SplitResult) -> str:
+def _basic_auth_value(url: SplitResult) -> str:
     pair = f"{unquote(url.username or '')}:{unquote(url.password or '')}"
     return f"Basic {b64encode(pair.encode()).decode()}"

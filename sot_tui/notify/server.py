@@ -20,39 +20,39 @@ from threading import Lock, Thread, current_thread
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from sot_tui.base import paths, peers
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.notify import claims as all_claims, decide, delivery, event as events, socket_lines as frames
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.comm.home import Home
-    from sot_tui.notify.claims import Key
-    from sot_tui.notify.delivery import Channel
-    from sot_tui.notify.socket_lines import Frame
+    from sot_tui.comm.home import CommHome
+    from sot_tui.notify.claims import CompletionKey
+    from sot_tui.notify.delivery import DeliveryContext
+    from sot_tui.notify.socket_lines import NotifyFrame
 
 READ_SECS = 5.0
 """The time allowed for a whole request line, from when the connection is accepted (NFR-04)."""
 DRAIN_SECS = 20.0
 """How long shutdown waits for accepted events to be delivered (NFA-06)."""
-CONNECTIONS = 256
+MAX_CONNECTIONS = 256
 """The maximum number of concurrent connections. As many again can wait in the listen backlog."""
 
-_ACTIVATED = 3
+_ACTIVATION_FD = 3
 """The first descriptor passed by socket activation (sd_listen_fds(3))."""
-_EXCLUSIVE_AT_ONCE = 2 | 4
+_LOCK_EXCLUSIVE_NONBLOCKING = 2 | 4
 """flock(2) flags. Defined here so that only `Disk` imports fcntl."""
 _CHUNK = 65536
 _RECORD_BYTES = 256
 _QUIET_SECS = 0.005
 """Delivery starts once no request has arrived for this long."""
-_HELD_BACK_SECS = 0.05
+_MAX_DELAY_SECS = 0.05
 """The longest that a delivery is delayed in order to acknowledge other clients."""
 
 _T = TypeVar("_T")
 
 
-class Listening(NamedTuple):
+class NotifySocket(NamedTuple):
     """The notify daemon's listening socket, with the path and lock to clean up on exit."""
 
     listener: socket.socket
@@ -63,15 +63,15 @@ class Listening(NamedTuple):
     """The descriptor of the single-instance lock, -1 when there is none."""
 
 
-class CannotListen(Refused):
+class CannotListen(RefusedError):
     """The notify socket could not be opened."""
 
 
-class Taken(CannotListen):
+class NotifySocketInUse(CannotListen):
     """Another notify daemon already owns the socket."""
 
 
-class Holder(NamedTuple):
+class NotifySocketOwner(NamedTuple):
     """The process that serves the notify socket, as recorded in its lock file."""
 
     pid: int
@@ -79,29 +79,29 @@ class Holder(NamedTuple):
     """`notifyd`, `dashboard` or `daemon`. Untrusted text."""
 
 
-def listen(home: Home, environ: Mapping[str, str], path: str, process_kind: str = "notifyd") -> Listening:
+def listen(home: CommHome, environ: Mapping[str, str], path: str, process_kind: str = "notifyd") -> NotifySocket:
     """Use the socket inherited from systemd if there is one, otherwise bind `path`. Raises CannotListen.
 
     `process_kind` is recorded in the lock file for status reports.
     """
-    if _is_activated(home, environ):
+    if _is_socket_activated(home, environ):
         try:
-            inherited = socket.socket(fileno=_ACTIVATED)
+            inherited = socket.socket(fileno=_ACTIVATION_FD)
             if not inherited.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
                 raise CannotListen("the inherited socket does not listen")
         except OSError as error:
             raise CannotListen(f"the inherited socket cannot be used: {error.strerror}") from error
         inherited.setblocking(False)
-        return Listening(inherited, "", 0, -1)
+        return NotifySocket(inherited, "", 0, -1)
     folder = os.path.dirname(path)
     try:
         paths.make_folder(home.disk, folder)
-        _check_private(home, folder)
-        lock = _take_lock(home, f"{path}.lock", process_kind)
+        _require_private_folder(home, folder)
+        lock = _acquire_lock(home, f"{path}.lock", process_kind)
     except OSError as error:
         raise CannotListen(f"{folder}: {error.strerror}") from error
     try:
-        return _bind(home, path, lock)
+        return _bind_socket(home, path, lock)
     except OSError as error:
         home.disk.close(lock)
         raise CannotListen(f"{path}: {error.strerror or error}") from error
@@ -110,7 +110,7 @@ def listen(home: Home, environ: Mapping[str, str], path: str, process_kind: str 
         raise
 
 
-def close(home: Home, listening: Listening) -> None:
+def close(home: CommHome, listening: NotifySocket) -> None:
     """Close the socket, remove its file unless that was replaced, and release the lock."""
     listening.listener.close()
     with suppress(OSError):
@@ -122,7 +122,7 @@ def close(home: Home, listening: Listening) -> None:
         home.disk.close(listening.lock)
 
 
-def stands(home: Home, listening: Listening) -> bool:
+def is_socket_intact(home: CommHome, listening: NotifySocket) -> bool:
     """Return whether the socket file is still the one we bound. Assume so if it cannot be checked."""
     try:
         return not listening.path or home.disk.stat(listening.path).st_ino == listening.inode
@@ -132,7 +132,7 @@ def stands(home: Home, listening: Listening) -> bool:
         return True
 
 
-def holder(home: Home, path: str) -> Holder | None:
+def read_socket_owner(home: CommHome, path: str) -> NotifySocketOwner | None:
     """Return the live process named in the socket's lock file, or None.
 
     This only reads the file, so it does not find another daemon implementation that writes no record.
@@ -141,49 +141,49 @@ def holder(home: Home, path: str) -> Holder | None:
         fields = home.disk.read_up_to(f"{path}.lock", _RECORD_BYTES).decode("utf-8", "replace").split()
     except (OSError, ValueError):
         return None
-    if len(fields) != len(Holder._fields) + 1 or not fields[0].isdecimal():
+    if len(fields) != len(NotifySocketOwner._fields) + 1 or not fields[0].isdecimal():
         return None
     pid = int(fields[0])
-    return Holder(pid, fields[2]) if home.procs.start_of(pid) == fields[1] else None
+    return NotifySocketOwner(pid, fields[2]) if home.procs.start_time(pid) == fields[1] else None
 
 
-def _is_activated(home: Home, environ: Mapping[str, str]) -> bool:
+def _is_socket_activated(home: CommHome, environ: Mapping[str, str]) -> bool:
     count, pid = environ.get("LISTEN_FDS", ""), environ.get("LISTEN_PID", "")
     if not (count.isascii() and count.isdigit() and int(count) >= 1):
         return False
     return not pid or pid == str(home.procs.pid())
 
 
-def _check_private(home: Home, folder: str) -> None:
+def _require_private_folder(home: CommHome, folder: str) -> None:
     status = home.disk.stat(folder)
     if not stat.S_ISDIR(status.st_mode) or stat.S_IMODE(status.st_mode) != 0o700 or status.st_uid != os.getuid():
         raise CannotListen(f"{folder} is no private folder (it must be yours, and 0700)")
 
 
-def _take_lock(home: Home, path: str, process_kind: str) -> int:
+def _acquire_lock(home: CommHome, path: str, process_kind: str) -> int:
     descriptor = home.disk.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW)
     try:
-        home.disk.lock(descriptor, _EXCLUSIVE_AT_ONCE)
+        home.disk.lock(descriptor, _LOCK_EXCLUSIVE_NONBLOCKING)
     except BlockingIOError as error:
         home.disk.close(descriptor)
-        raise Taken("another notifyd is running") from error
+        raise NotifySocketInUse("another notifyd is running") from error
     except OSError:
         home.disk.close(descriptor)
         raise
     pid = home.procs.pid()
     with suppress(OSError):  # the lock is valid even if the record cannot be written
         home.disk.truncate(descriptor, 0)
-        home.disk.write(descriptor, f"{pid} {home.procs.start_of(pid)} {process_kind}\n".encode())
+        home.disk.write(descriptor, f"{pid} {home.procs.start_time(pid)} {process_kind}\n".encode())
     return descriptor
 
 
-def _bind(home: Home, path: str, lock: int) -> Listening:
+def _bind_socket(home: CommHome, path: str, lock: int) -> NotifySocket:
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as probe:
         probe.settimeout(1)
         # Another daemon implementation may take no lock, so check that nothing listens on the socket.
         with suppress(FileNotFoundError, ConnectionRefusedError):
             probe.connect(path)
-            raise Taken("another notifyd listens there")
+            raise NotifySocketInUse("another notifyd listens there")
     with suppress(FileNotFoundError):
         home.disk.unlink(path)
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
@@ -191,48 +191,48 @@ def _bind(home: Home, path: str, lock: int) -> Listening:
         listener.setblocking(False)
         listener.bind(path)
         home.disk.chmod(path, 0o600)
-        listener.listen(CONNECTIONS)
-        return Listening(listener, path, home.disk.stat(path).st_ino, lock)
+        listener.listen(MAX_CONNECTIONS)
+        return NotifySocket(listener, path, home.disk.stat(path).st_ino, lock)
     except OSError:
         listener.close()
         raise
 
 
-class _Reading:
+class _IncomingRequest:
     """A client connection whose request line is still being received."""
 
-    __slots__ = ("_held", "deadline", "peer")
+    __slots__ = ("_buffer", "deadline", "peer")
 
     def __init__(self, peer: socket.socket, deadline: float) -> None:
         self.peer, self.deadline = peer, deadline
-        self._held = bytearray()
+        self._buffer = bytearray()
 
-    def line(self) -> bytes | None:
+    def read_line(self) -> bytes | None:
         """Read available data. Return the line once complete, None if more is needed, or b"" if it will never come."""
-        searched = len(self._held)
+        searched = len(self._buffer)
         try:
             chunk = self.peer.recv(min(_CHUNK, frames.LINE_BYTES - searched))
         except BlockingIOError:
             return None
         except OSError:
             return b""  # disconnected
-        self._held += chunk
-        if end := self._held.find(b"\n", searched) + 1:
-            return bytes(self._held[:end])
-        return None if chunk and len(self._held) < frames.LINE_BYTES else b""
+        self._buffer += chunk
+        if end := self._buffer.find(b"\n", searched) + 1:
+            return bytes(self._buffer[:end])
+        return None if chunk and len(self._buffer) < frames.LINE_BYTES else b""
 
 
-class _Admitted(NamedTuple):
+class _AcceptedEvent(NamedTuple):
     """An accepted event that awaits delivery, with its connection and its claim."""
 
     since: float
     peer: socket.socket
-    frame: Frame
-    key: Key | None
+    frame: NotifyFrame
+    key: CompletionKey | None
     token: int | None
 
 
-class Server:
+class NotifyServer:
     """Serves the notify socket until stopped. Each instance starts with no claims.
 
     One thread reads and acknowledges every request, so even 200 simultaneous clients never wait for each other's
@@ -241,7 +241,7 @@ class Server:
 
     def __init__(
         self,
-        channel: Channel,
+        channel: DeliveryContext,
         log: Callable[[str], None],
         *,
         cancel: Callable[[], None] | None = None,
@@ -253,29 +253,29 @@ class Server:
         self._log = log
         self._cancel = cancel
         self._read_secs, self._drain_secs = read_secs, drain_secs
-        self._claims = all_claims.Claims(self._clock)
+        self._claims = all_claims.CompletionClaims(self._clock)
         self._poll = select.poll()
-        self._reading: dict[int, _Reading] = {}
+        self._incoming: dict[int, _IncomingRequest] = {}
         """Keyed by descriptor, in order of acceptance and therefore of deadline."""
-        self._taken: deque[_Admitted] = deque()
+        self._accepted: deque[_AcceptedEvent] = deque()
         self._lock = Lock()
         self._handlers: set[Thread] = set()
         self._is_listening = self._is_quiet = False
-        self._stopping = self._hears_signals = False
-        self._woken, self._wake = socket.socketpair()
-        for end in (self._woken, self._wake):
+        self._stopping = self._handles_signals = False
+        self._wakeup_reader, self._wakeup_writer = socket.socketpair()
+        for end in (self._wakeup_reader, self._wakeup_writer):
             end.setblocking(False)
-        self._poll.register(self._woken, select.POLLIN)
+        self._poll.register(self._wakeup_reader, select.POLLIN)
 
     def stop(self) -> None:
         """Stop accepting connections. Safe to call from a signal handler or any thread."""
         self._stopping = True
-        self._rouse()
+        self._wake_poll_loop()
 
-    def stop_at(self, *signals: int) -> None:
+    def stop_on_signals(self, *signals: int) -> None:
         """Stop on these signals. Uses a wakeup fd, since Python runs handlers only when the main thread is awake."""
-        signal.set_wakeup_fd(self._wake.fileno(), warn_on_full_buffer=False)
-        self._hears_signals = True
+        signal.set_wakeup_fd(self._wakeup_writer.fileno(), warn_on_full_buffer=False)
+        self._handles_signals = True
         for number in signals:
             signal.signal(number, lambda *_: self.stop())
 
@@ -284,60 +284,62 @@ class Server:
         error_message = ""
         try:
             while not self._stopping:
-                self._listen_if_room(listener)
-                if listener.fileno() in self._turn():
-                    self._accept(listener)
+                self._listen_if_below_limit(listener)
+                if listener.fileno() in self._poll_once():
+                    self._accept_connections(listener)
         except OSError as error:
             error_message = f"accept failed: {error.strerror}"
         if self._is_listening:
             self._poll.unregister(listener)
         self._drain()
-        if self._hears_signals:
+        if self._handles_signals:
             signal.set_wakeup_fd(-1)
-        self._woken.close()
-        self._wake.close()
+        self._wakeup_reader.close()
+        self._wakeup_writer.close()
         return error_message
 
-    def _turn(self, end: float | None = None) -> set[int]:
+    def _poll_once(self, end: float | None = None) -> set[int]:
         """Poll once, until `end` at the latest, and acknowledge complete requests. Return the ready descriptors.
 
         Deliveries start only when no request is waiting: an acknowledgement has 250 ms, but a push has seconds.
         """
-        ready = {number for number, _ in self._poll.poll(self._patience_ms(end))}
-        if self._woken.fileno() in ready:
+        ready = {number for number, _ in self._poll.poll(self._poll_timeout_ms(end))}
+        if self._wakeup_reader.fileno() in ready:
             with suppress(BlockingIOError):
-                self._woken.recv(4096)
-        for number in ready & self._reading.keys():
-            self._guard(self._hear, self._reading[number])
-        self._reject_the_late()
+                self._wakeup_reader.recv(4096)
+        for number in ready & self._incoming.keys():
+            self._call_logging_errors(self._read_request, self._incoming[number])
+        self._reject_timed_out_requests()
         self._is_quiet = not ready
-        while self._taken and (self._stopping or self._clock.monotonic() - self._taken[0].since >= _HELD_BACK_SECS):
-            self._start(self._taken.popleft())
-        if self._is_quiet and self._taken:
-            self._start(self._taken.popleft())
+        while self._accepted and (
+            self._stopping or self._clock.monotonic() - self._accepted[0].since >= _MAX_DELAY_SECS
+        ):
+            self._start_delivery_thread(self._accepted.popleft())
+        if self._is_quiet and self._accepted:
+            self._start_delivery_thread(self._accepted.popleft())
         return ready
 
-    def _patience_ms(self, end: float | None) -> float | None:
+    def _poll_timeout_ms(self, end: float | None) -> float | None:
         ends = [] if end is None else [end]
-        ends += [reading.deadline for reading in islice(self._reading.values(), 1)]
-        if self._taken:
+        ends += [reading.deadline for reading in islice(self._incoming.values(), 1)]
+        if self._accepted:
             ends.append(self._clock.monotonic() + (0.0 if self._is_quiet else _QUIET_SECS))
         return max(0.0, min(ends) - self._clock.monotonic()) * 1000 if ends else None
 
-    def _listen_if_room(self, listener: socket.socket) -> None:
-        has_room = self._has_room()
+    def _listen_if_below_limit(self, listener: socket.socket) -> None:
+        has_room = self._is_below_connection_limit()
         if has_room and not self._is_listening:
             self._poll.register(listener, select.POLLIN)
         elif self._is_listening and not has_room:
             self._poll.unregister(listener)
         self._is_listening = has_room
 
-    def _has_room(self) -> bool:
+    def _is_below_connection_limit(self) -> bool:
         with self._lock:
-            return len(self._handlers) + len(self._reading) + len(self._taken) < CONNECTIONS
+            return len(self._handlers) + len(self._incoming) + len(self._accepted) < MAX_CONNECTIONS
 
-    def _accept(self, listener: socket.socket) -> None:
-        while not self._stopping and self._has_room():
+    def _accept_connections(self, listener: socket.socket) -> None:
+        while not self._stopping and self._is_below_connection_limit():
             try:
                 peer, _ = listener.accept()
             except BlockingIOError:
@@ -345,19 +347,19 @@ class Server:
             except ConnectionAbortedError:
                 continue
             try:
-                peers.require_own(peer)  # an inherited socket may be open to all
+                peers.require_same_user(peer)  # an inherited socket may be open to all
             except OSError:
                 peer.close()
                 continue
             peer.setblocking(False)
-            reading = _Reading(peer, self._clock.monotonic() + self._read_secs)
-            self._reading[peer.fileno()] = reading
+            reading = _IncomingRequest(peer, self._clock.monotonic() + self._read_secs)
+            self._incoming[peer.fileno()] = reading
             self._poll.register(peer, select.POLLIN)
-            self._guard(self._hear, reading)
+            self._call_logging_errors(self._read_request, reading)
 
-    def _rouse(self) -> None:
+    def _wake_poll_loop(self) -> None:
         with suppress(OSError):  # full: a wakeup is already pending; closed: the server has stopped
-            self._wake.send(b"x")
+            self._wakeup_writer.send(b"x")
 
     def _drain(self) -> None:
         """Cancel the composer, then wait for accepted events to be delivered, up to the drain timeout."""
@@ -365,73 +367,73 @@ class Server:
         if self._cancel is not None:
             self._cancel()
         end = self._clock.monotonic() + self._drain_secs
-        while self._reading and self._clock.monotonic() < end:
-            self._turn(end)
-        for reading in self._reading.values():
+        while self._incoming and self._clock.monotonic() < end:
+            self._poll_once(end)
+        for reading in self._incoming.values():
             reading.peer.close()  # without an acknowledgement, the client delivers the event itself
-        while self._taken:
-            self._start(self._taken.popleft())
+        while self._accepted:
+            self._start_delivery_thread(self._accepted.popleft())
         with self._lock:
             handlers = list(self._handlers)
         for handler in handlers:
             handler.join(max(0.0, end - self._clock.monotonic()))
 
-    def _hear(self, reading: _Reading) -> None:
+    def _read_request(self, reading: _IncomingRequest) -> None:
         if reading.deadline <= self._clock.monotonic():
             return  # too late, even if data has arrived
-        line = reading.line()
+        line = reading.read_line()
         if line is None:
             return
-        self._forget(reading)
+        self._stop_reading(reading)
         try:
             frame = frames.decode(line)
         except frames.InvalidFrame:
             self._reject(reading.peer, "invalid_frame")
             return
-        key, token = self._claim(frame)
+        key, token = self._claim_completion(frame)
         if key is not None and token is None:
-            self._answer(reading.peer, frames.DUPLICATE)
-            self._log(_told("notify frame duplicate", frame))
+            self._send_ack(reading.peer, frames.DUPLICATE)
+            self._log(_format_log_line("notify frame duplicate", frame))
             reading.peer.close()
             return
-        self._taken.append(_Admitted(self._clock.monotonic(), reading.peer, frame, key, token))
-        self._answer(reading.peer, frames.ACCEPTED)
-        self._log(_told("notify frame accepted", frame))
+        self._accepted.append(_AcceptedEvent(self._clock.monotonic(), reading.peer, frame, key, token))
+        self._send_ack(reading.peer, frames.ACCEPTED)
+        self._log(_format_log_line("notify frame accepted", frame))
 
-    def _reject_the_late(self) -> None:
-        if not self._reading:
+    def _reject_timed_out_requests(self) -> None:
+        if not self._incoming:
             return
         now = self._clock.monotonic()
-        for reading in [*takewhile(lambda each: each.deadline <= now, self._reading.values())]:
-            self._forget(reading)
+        for reading in [*takewhile(lambda each: each.deadline <= now, self._incoming.values())]:
+            self._stop_reading(reading)
             self._reject(reading.peer, "read_deadline")
 
-    def _forget(self, reading: _Reading) -> None:
+    def _stop_reading(self, reading: _IncomingRequest) -> None:
         number = reading.peer.fileno()
         self._poll.unregister(number)
-        del self._reading[number]
+        del self._incoming[number]
 
     def _reject(self, peer: socket.socket, reason: str) -> None:
         with peer:
-            self._answer(peer, frames.REJECTED)
+            self._send_ack(peer, frames.REJECTED)
             self._log(f'msg="notify frame rejected" reason={reason}')
 
-    def _claim(self, frame: Frame) -> tuple[Key | None, int | None]:
+    def _claim_completion(self, frame: NotifyFrame) -> tuple[CompletionKey | None, int | None]:
         is_dry = frame.dry_run or self._channel.send is None
         if is_dry or not decide.is_claimable(frame.event):
             return None, None
-        key = all_claims.key_of(frame.event)
+        key = all_claims.completion_key(frame.event)
         return key, self._claims.claim(key)
 
-    def _answer(self, peer: socket.socket, status: str) -> None:
+    def _send_ack(self, peer: socket.socket, status: str) -> None:
         """Send an acknowledgement. This never blocks, because the connection's send buffer is still empty."""
         try:
             peer.sendall(frames.encode_ack(status))
         except OSError:
             self._log('msg="notify ack failed" reason=write')
 
-    def _start(self, accepted: _Admitted) -> None:
-        handler = Thread(target=self._handle, args=(accepted,), daemon=True, name="notify")
+    def _start_delivery_thread(self, accepted: _AcceptedEvent) -> None:
+        handler = Thread(target=self._run_delivery_thread, args=(accepted,), daemon=True, name="notify")
         with self._lock:
             self._handlers.add(handler)
         try:
@@ -439,29 +441,29 @@ class Server:
         except RuntimeError:  # out of threads: deliver the accepted event here, while others wait
             with self._lock:
                 self._handlers.discard(handler)
-            self._guard(self._bring_to_its_end, accepted)
+            self._call_logging_errors(self._deliver_event, accepted)
 
-    def _handle(self, accepted: _Admitted) -> None:
+    def _run_delivery_thread(self, accepted: _AcceptedEvent) -> None:
         try:
-            self._guard(self._bring_to_its_end, accepted)
+            self._call_logging_errors(self._deliver_event, accepted)
         finally:
             with self._lock:
                 self._handlers.discard(current_thread())
-            self._rouse()
+            self._wake_poll_loop()
 
-    def _bring_to_its_end(self, accepted: _Admitted) -> None:
+    def _deliver_event(self, accepted: _AcceptedEvent) -> None:
         settled = False
         # Closing the connection tells a waiting client that delivery has finished.
         with accepted.peer:
             try:
-                settled = delivery.deliver(self._channel, accepted.frame)
+                settled = delivery.deliver_event(self._channel, accepted.frame)
             finally:
                 if not settled:
-                    self._log(_told("notify send failed", accepted.frame))
+                    self._log(_format_log_line("notify send failed", accepted.frame))
                     if accepted.key is not None and accepted.token is not None:
                         self._claims.release(accepted.key, accepted.token)
 
-    def _guard(self, work: Callable[[_T], None], argument: _T) -> None:
+    def _call_logging_errors(self, work: Callable[[_T], None], argument: _T) -> None:
         """Call `work`, so that an exception affects only its own connection.
 
         Only the exception's type is logged, because its text may contain the request.
@@ -472,7 +474,7 @@ class Server:
             self._log(f'msg="notify handler failed" kind={type(error).__name__}')
 
 
-def _told(message: str, frame: Frame) -> str:
+def _format_log_line(message: str, frame: NotifyFrame) -> str:
     event = frame.event
     is_degraded = event.kind == events.COMPLETION and not (event.session_id and event.completion_id)
     if is_degraded and message == "notify frame accepted":

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import paths, runner, saved_text, typed_values
+from sot_tui.base import paths, runner, text_encoding, user_input
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 SECRET_BYTES = 64 * 1024
 """The maximum size of a file that holds a URL or token."""
@@ -23,7 +23,7 @@ TMUX_SECS = 2.0
 """The timeout for asking tmux for the window's name."""
 
 
-class Target(NamedTuple):
+class PushTarget(NamedTuple):
     """The ntfy topic that pushes are sent to."""
 
     url: str
@@ -32,20 +32,20 @@ class Target(NamedTuple):
     """Empty when there is none."""
 
 
-def target(home: Home, environ: Mapping[str, str]) -> Target | None:
+def read_push_target(home: CommHome, environ: Mapping[str, str]) -> PushTarget | None:
     """Return the configured push topic, or None if there is none or pushes are disabled."""
-    url = _secret(home, environ, "STEWARD_NTFY_URL") or kept_topic(home, environ)
+    url = _read_secret(home, environ, "STEWARD_NTFY_URL") or read_saved_topic(home, environ)
     if not url or is_disabled(environ):
         return None
-    return Target(url, _secret(home, environ, "STEWARD_NTFY_TOKEN"))
+    return PushTarget(url, _read_secret(home, environ, "STEWARD_NTFY_TOKEN"))
 
 
-def kept_topic(home: Home, environ: Mapping[str, str]) -> str:
+def read_saved_topic(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return the topic URL saved by the dashboard, or "" if the environment overrides it."""
-    return "" if overruled_by(environ) else _in_file(home, paths.topic_file(environ))
+    return "" if overriding_variable(environ) else _read_secret_file(home, paths.ntfy_url_file(environ))
 
 
-def overruled_by(environ: Mapping[str, str]) -> str:
+def overriding_variable(environ: Mapping[str, str]) -> str:
     """Return the name of the variable that overrides the saved topic, or "" if none is set.
 
     Inside a row the saved topic is ignored, because the row's daemon decides and may have pushes off.
@@ -54,32 +54,32 @@ def overruled_by(environ: Mapping[str, str]) -> str:
     return next((name for name in names if environ.get(name)), "")
 
 
-def keep_topic(home: Home, environ: Mapping[str, str], url: str) -> None:
+def save_topic(home: CommHome, environ: Mapping[str, str], url: str) -> None:
     """Save the topic URL in a file that only this user can read. Raises OSError."""
-    path = paths.topic_file(environ)
+    path = paths.ntfy_url_file(environ)
     paths.make_folder(home.disk, os.path.dirname(path))
     home.disk.replace(f"{path}.tmp.{home.procs.pid()}", path, f"{url}\n".encode(), 0o600)
 
 
 def is_disabled(environ: Mapping[str, str]) -> bool:
     """Return whether pushes are turned off. A value that is neither true nor false also turns them off."""
-    return typed_values.is_on(environ.get("STEWARD_NTFY_DISABLED", ""))
+    return user_input.is_truthy(environ.get("STEWARD_NTFY_DISABLED", ""))
 
 
-def doubts(home: Home, environ: Mapping[str, str]) -> tuple[str, ...]:
+def find_config_warnings(home: CommHome, environ: Mapping[str, str]) -> tuple[str, ...]:
     """Return a warning for each unusable push setting. The warnings contain no secrets."""
     warnings = [
         f"{name}_FILE names a file that cannot be read or is empty, so it counts as none"
         for name in ("STEWARD_NTFY_URL", "STEWARD_NTFY_TOKEN")
-        if not environ.get(name) and environ.get(f"{name}_FILE") and not _secret(home, environ, name)
+        if not environ.get(name) and environ.get(f"{name}_FILE") and not _read_secret(home, environ, name)
     ]
-    url = _secret(home, environ, "STEWARD_NTFY_URL") or kept_topic(home, environ)
+    url = _read_secret(home, environ, "STEWARD_NTFY_URL") or read_saved_topic(home, environ)
     scheme, _, rest = url.partition("://")
     if url and (scheme.lower() not in {"http", "https"} or not rest.strip("/")):
         warnings.append("STEWARD_NTFY_URL is no http or https address, so nothing can be sent")
     elif len(url.split()) > 1:
         warnings.append("STEWARD_NTFY_URL contains a space or a second line; give only the address")
-    if is_disabled(environ) and typed_values.truth(environ["STEWARD_NTFY_DISABLED"]) is None:
+    if is_disabled(environ) and user_input.parse_bool(environ["STEWARD_NTFY_DISABLED"]) is None:
         warnings.append("STEWARD_NTFY_DISABLED should be true or false; pushes stay off until it is")
     return tuple(warnings)
 
@@ -90,36 +90,36 @@ def socket_path(environ: Mapping[str, str]) -> str:
     return f"{runtime or f'/tmp/steward-{os.getuid()}'}{'/steward' if runtime else ''}/notifyd.sock"  # noqa: S108
 
 
-def state_base(environ: Mapping[str, str]) -> str:
+def notify_state_dir(environ: Mapping[str, str]) -> str:
     """Return the folder of the decision log and the session labels."""
     if state := environ.get("XDG_STATE_HOME", ""):
         return f"{state}/steward/notify"
     return f"{paths.home_folder(environ)}/.local/state/steward/notify"
 
 
-def host(home: Home) -> str:
+def short_host_name(home: CommHome) -> str:
     """Return this machine's name up to its first dot."""
     return home.procs.host_name().partition(".")[0]
 
 
-def workspace(environ: Mapping[str, str]) -> str:
+def tmux_window_name(environ: Mapping[str, str]) -> str:
     """Return this process's tmux `session:window`, or "" if it is unknown."""
     pane = environ.get("TMUX_PANE", "")
     command = ["tmux", "display-message", "-pt", pane, "#{session_name}:#{window_index}"]
-    return runner.output_of(command, TMUX_SECS, env=environ) if pane else ""
+    return runner.capture_output(command, TMUX_SECS, env=environ) if pane else ""
 
 
-def _secret(home: Home, environ: Mapping[str, str], name: str) -> str:
-    if direct := typed_values.bare(environ.get(name, "")):
+def _read_secret(home: CommHome, environ: Mapping[str, str], name: str) -> str:
+    if direct := user_input.strip_pasted_value(environ.get(name, "")):
         return direct
     path = environ.get(f"{name}_FILE", "")
     if not path or "\0" in path:
         return ""
-    return _in_file(home, typed_values.path(path, environ))
+    return _read_secret_file(home, user_input.parse_path(path, environ))
 
 
-def _in_file(home: Home, path: str) -> str:
+def _read_secret_file(home: CommHome, path: str) -> str:
     try:
-        return typed_values.bare(saved_text.text(home.disk.read_up_to(path, SECRET_BYTES)))
+        return user_input.strip_pasted_value(text_encoding.decode_text(home.disk.read_up_to(path, SECRET_BYTES)))
     except (OSError, ValueError):
         return ""

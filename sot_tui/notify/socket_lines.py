@@ -10,10 +10,10 @@ from __future__ import annotations
 import json
 
 from sot_tui.base import jsonline
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events
-from sot_tui.notify.event import Event
+from sot_tui.notify.event import NotifyEvent
 
 if TYPE_CHECKING:
     from typing import Any
@@ -27,65 +27,65 @@ DUPLICATE = "duplicate"
 REJECTED = "rejected"
 
 _STATUSES = (ACCEPTED, DUPLICATE, REJECTED)
-_EVENT_KEYS = frozenset(Event._fields)
+_EVENT_KEYS = frozenset(NotifyEvent._fields)
 _KEYS = frozenset({"event", "workspace"})
 _DRY_RUN = "dry_run"
 
 
-class InvalidFrame(Refused):
+class InvalidFrame(RefusedError):
     """A request on the notify socket is malformed."""
 
     def __init__(self) -> None:
         super().__init__("notify: invalid frame")
 
 
-class InvalidAck(Refused):
+class InvalidAck(RefusedError):
     """An acknowledgement from the notify daemon is malformed."""
 
     def __init__(self) -> None:
         super().__init__("notify: invalid ack")
 
 
-class Frame(NamedTuple):
+class NotifyFrame(NamedTuple):
     """A request to the notify daemon to deliver one event."""
 
-    event: Event
+    event: NotifyEvent
     workspace: str
     """The tmux session and window of the event, such as `earth:3`; empty if there is none."""
     dry_run: bool = False
     """If set, nothing is sent or claimed."""
 
 
-def decode(line: bytes) -> Frame:
+def decode(line: bytes) -> NotifyFrame:
     """Parse a request line, including its newline. Raises InvalidFrame."""
-    fields = object_of(line, LINE_BYTES)
+    fields = parse_json_line(line, LINE_BYTES)
     if fields is None or not (_KEYS <= fields.keys() <= _KEYS | {_DRY_RUN}):
         raise InvalidFrame
     event_fields = fields["event"]
     if not isinstance(event_fields, dict) or event_fields.keys() != _EVENT_KEYS:
         raise InvalidFrame
-    return _checked(Frame(Event(**event_fields), fields["workspace"], fields.get(_DRY_RUN, False)))
+    return _validate_frame(NotifyFrame(NotifyEvent(**event_fields), fields["workspace"], fields.get(_DRY_RUN, False)))
 
 
-def encode(frame: Frame) -> bytes:
+def encode(frame: NotifyFrame) -> bytes:
     """Encode a request as a JSON line. Raises InvalidFrame if the daemon would reject it."""
-    _checked(frame)
+    _validate_frame(frame)
     fields: dict[str, object] = {"event": frame.event._asdict(), "workspace": frame.workspace}
     if frame.dry_run:
         fields[_DRY_RUN] = True
-    line = _compact(fields)
+    line = _encode_json_line(fields)
     if len(line) > LINE_BYTES:
         raise InvalidFrame
     return line
 
 
 def encode_ack(status: str) -> bytes:
-    return _compact({"version": events.VERSION, "status": status})
+    return _encode_json_line({"version": events.VERSION, "status": status})
 
 
 def decode_ack(line: bytes) -> str:
     """Return the status in an acknowledgement line, including its newline. Raises InvalidAck."""
-    fields = object_of(line, ACK_BYTES)
+    fields = parse_json_line(line, ACK_BYTES)
     if fields is None or fields.keys() != {"version", "status"}:
         raise InvalidAck
     version, status = fields["version"], fields["status"]
@@ -94,26 +94,26 @@ def decode_ack(line: bytes) -> str:
     return str(status)
 
 
-def object_of(line: bytes, limit: int) -> dict[str, Any] | None:
+def parse_json_line(line: bytes, limit: int) -> dict[str, Any] | None:
     """Parse one newline-terminated line of at most `limit` bytes as a JSON object. Return None if invalid."""
     if len(line) > limit or line.find(b"\n") != len(line) - 1:
         return None
     try:
         return jsonline.decode_object(line, unique_keys=True)
-    except jsonline.NotStrict:
+    except jsonline.StrictJsonError:
         return None
 
 
-def _checked(frame: Frame) -> Frame:
-    if not events.is_metadata(frame.workspace, events.ID_BYTES) or type(frame.dry_run) is not bool:
+def _validate_frame(frame: NotifyFrame) -> NotifyFrame:
+    if not events.is_valid_metadata(frame.workspace, events.ID_BYTES) or type(frame.dry_run) is not bool:
         raise InvalidFrame
     try:
-        events.check(frame.event)
+        events.validate_event(frame.event)
     except events.InvalidEvent as error:
         raise InvalidFrame from error
     return frame
 
 
-def _compact(fields: dict[str, object]) -> bytes:
+def _encode_json_line(fields: dict[str, object]) -> bytes:
     # Escape only control characters, so that the longest valid request stays under the line limit.
     return json.dumps(fields, ensure_ascii=False, separators=(",", ":")).encode("utf-8") + b"\n"

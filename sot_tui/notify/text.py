@@ -27,7 +27,7 @@ COMPOSED_BYTES = 200
 """The limit for a generated body."""
 ELLIPSIS = "…"
 
-WHITE = "\t\n\v\f\r \x85\xa0\u1680" + "".join(map(chr, range(0x2000, 0x200B))) + "\u2028\u2029\u202f\u205f\u3000"
+WHITESPACE = "\t\n\v\f\r \x85\xa0\u1680" + "".join(map(chr, range(0x2000, 0x200B))) + "\u2028\u2029\u202f\u205f\u3000"
 """Unicode's White_Space. `str.strip` would also remove U+001C to U+001F."""
 
 _READ_BYTES = 8192
@@ -35,147 +35,149 @@ _READ_BYTES = 8192
 _OPENS_AFTER = "([{>\"'"
 _CLOSES_AFTER = ".,;:!?)]}\"'"
 _MARKERS = ("**", "__", "~~", "*", "_")
-_LEADING = re.compile(rf"(?:(?:>|#{{1,6}}(?=[ \t\n\v\f\r])|[-*+](?=[{WHITE}])|[0-9]+[.)](?=[{WHITE}]))[{WHITE}]*)*")
-_HALF = re.compile("[\ud800-\udfff]")
+_BLOCK_PREFIX = re.compile(
+    rf"(?:(?:>|#{{1,6}}(?=[ \t\n\v\f\r])|[-*+](?=[{WHITESPACE}])|[0-9]+[.)](?=[{WHITESPACE}]))[{WHITESPACE}]*)*"
+)
+_SURROGATE = re.compile("[\ud800-\udfff]")
 _LETTER = re.compile(r"[^\W_]")
-_WHITE_RUN = re.compile(rf"[{WHITE}]+")
+_WHITESPACE_RUN = re.compile(rf"[{WHITESPACE}]+")
 _CONTROLS = dict.fromkeys((*range(0x20), *range(0x7F, 0xA0)), " ")
 
 
-def size(text: str) -> int:
+def utf8_size(text: str) -> int:
     return len(text) if text.isascii() else len(text.encode("utf-8", "surrogatepass"))
 
 
-def clean(text: str) -> str:
+def replace_surrogates(text: str) -> str:
     """Replace lone surrogates with U+FFFD."""
-    return text if text.isascii() else _HALF.sub("\ufffd", text)
+    return text if text.isascii() else _SURROGATE.sub("\ufffd", text)
 
 
-def has_control(text: str) -> bool:
+def has_control_chars(text: str) -> bool:
     """Return whether `text` contains a control character (Unicode category Cc)."""
     return any(char < " " or "\x7f" <= char < "\xa0" for char in text)
 
 
-def kept_tail(text: str, limit: int) -> str:
+def last_bytes(text: str, limit: int) -> str:
     """Return the last `limit` bytes of `text`, dropping a character that the cut would split."""
     data = text.encode("utf-8")
     return text if len(data) <= limit else data[len(data) - limit :].decode("utf-8", "ignore") if limit else ""
 
 
-def kept_head(text: str, limit: int) -> str:
+def first_bytes(text: str, limit: int) -> str:
     """Return the first `limit` bytes of `text`, dropping a character that the cut would split."""
     data = text.encode("utf-8")
     return text if len(data) <= limit else data[:limit].decode("utf-8", "ignore")
 
 
-def shared(user: str, assistant: str) -> tuple[str, str]:
+def trim_to_shared_budget(user: str, assistant: str) -> tuple[str, str]:
     """Trim the start of both texts to fit their shared byte budget. Either may use what the other leaves."""
-    for_user = BUDGET_BYTES - min(size(assistant), RESERVED_BYTES)
-    for_assistant = BUDGET_BYTES - min(size(user), RESERVED_BYTES)
-    return kept_tail(user, for_user), kept_tail(assistant, for_assistant)
+    for_user = BUDGET_BYTES - min(utf8_size(assistant), RESERVED_BYTES)
+    for_assistant = BUDGET_BYTES - min(utf8_size(user), RESERVED_BYTES)
+    return last_bytes(user, for_user), last_bytes(assistant, for_assistant)
 
 
-def head(text: str, limit: int) -> str:
+def truncate_end(text: str, limit: int) -> str:
     """Shorten `text` to `limit` bytes, cutting at a word boundary and ending with an ellipsis."""
-    return _shortened(text, limit, _words_first)
+    return _truncate(text, limit, _keep_first_words)
 
 
-def tail(text: str, limit: int) -> str:
+def truncate_start(text: str, limit: int) -> str:
     """Shorten `text` to its last `limit` bytes, cutting at a word boundary and starting with an ellipsis."""
-    return _shortened(text, limit, _words_last)
+    return _truncate(text, limit, _keep_last_words)
 
 
-def _shortened(text: str, limit: int, cut: Callable[[str, int], str]) -> str:
-    if size(text) <= limit:
+def _truncate(text: str, limit: int, cut: Callable[[str, int], str]) -> str:
+    if utf8_size(text) <= limit:
         return text
-    available = limit - size(ELLIPSIS)
+    available = limit - utf8_size(ELLIPSIS)
     return cut(text, available) if available >= 1 else ELLIPSIS
 
 
-def _words_first(text: str, available: int) -> str:
-    cut = kept_head(text, available)
+def _keep_first_words(text: str, available: int) -> str:
+    cut = first_bytes(text, available)
     space = cut.rfind(" ")
     return (cut[:space] if space > 0 else cut).rstrip(" ") + ELLIPSIS
 
 
-def _words_last(text: str, available: int) -> str:
-    cut = kept_tail(text, available)
+def _keep_last_words(text: str, available: int) -> str:
+    cut = last_bytes(text, available)
     space = cut.find(" ")
     return ELLIPSIS + (cut[space + 1 :] if 0 <= space < len(cut) - 1 else cut).lstrip(" ")
 
 
-def message(text: str) -> str:
+def normalize_message(text: str) -> str:
     """Reduce an input event's message to plain text of at most 160 bytes. Idempotent."""
-    text = _readable(text)
+    text = _limit_input(text)
     while True:
-        stripped = head(_plain_once(text), MESSAGE_BYTES)
+        stripped = truncate_end(_strip_markdown_once(text), MESSAGE_BYTES)
         if stripped == text:
             return stripped
         text = stripped
 
 
-def is_message(text: str) -> bool:
+def is_normalized_message(text: str) -> bool:
     """Return whether `text` is already in the form that `normalize_message` produces."""
-    return size(text) <= MESSAGE_BYTES and head(_plain_once(text), MESSAGE_BYTES) == text
+    return utf8_size(text) <= MESSAGE_BYTES and truncate_end(_strip_markdown_once(text), MESSAGE_BYTES) == text
 
 
-def plain(text: str) -> str:
+def strip_markdown(text: str) -> str:
     """Return `text` as one line without Markdown, repeating until nothing changes.
 
     The loop ends because each pass removes characters, or turns control characters into spaces.
     """
-    text = _readable(text)
+    text = _limit_input(text)
     while True:
-        stripped = _plain_once(text)
+        stripped = _strip_markdown_once(text)
         if stripped == text:
             return stripped
         text = stripped
 
 
-def _readable(text: str) -> str:
+def _limit_input(text: str) -> str:
     text = text.encode("utf-8", "ignore").decode("utf-8")
-    if size(text) <= _READ_BYTES:
+    if utf8_size(text) <= _READ_BYTES:
         return text
-    return "" if _is_json(text) else kept_head(text, _READ_BYTES)
+    return "" if _is_json(text) else first_bytes(text, _READ_BYTES)
 
 
-def _plain_once(text: str) -> str:
+def _strip_markdown_once(text: str) -> str:
     if _is_json(text):
         return ""
-    line = _WHITE_RUN.sub(" ", " ".join(_plain_lines(text)))
+    line = _WHITESPACE_RUN.sub(" ", " ".join(_strip_markdown_lines(text)))
     return "" if _is_json(line) else line
 
 
-def _plain_lines(text: str) -> Iterator[str]:
+def _strip_markdown_lines(text: str) -> Iterator[str]:
     for raw in text.split("\n"):
-        line = raw.strip(WHITE)
+        line = raw.strip(WHITESPACE)
         if not line or line.startswith(("```", "~~~")):
             continue  # drop code fences but keep their contents
-        leading = _LEADING.match(line)
-        line = _WHITE_RUN.sub(
-            " ", _without_links(line[leading.end() if leading else 0 :].strip(WHITE)).replace("`", "")
+        leading = _BLOCK_PREFIX.match(line)
+        line = _WHITESPACE_RUN.sub(
+            " ", _strip_links(line[leading.end() if leading else 0 :].strip(WHITESPACE)).replace("`", "")
         )
         for marker in _MARKERS:
             if marker in line:
-                line = _without_pairs(line, marker)
-        line = line.translate(_CONTROLS).strip(WHITE)
+                line = _strip_emphasis(line, marker)
+        line = line.translate(_CONTROLS).strip(WHITESPACE)
         if line:
             yield line
 
 
 def _is_json(text: str) -> bool:
     """Return whether the whole text is a JSON object or array, which is not worth showing."""
-    text = text.strip(WHITE)
+    text = text.strip(WHITESPACE)
     if len(text) < 2 or text[0] not in "{[":
         return False
     try:
         jsonline.decode(text.encode("utf-8"))
-    except jsonline.NotStrict:
+    except jsonline.StrictJsonError:
         return False
     return True
 
 
-def _without_links(line: str) -> str:
+def _strip_links(line: str) -> str:
     parts: list[str] = []
     at = 0
     while True:
@@ -189,21 +191,21 @@ def _without_links(line: str) -> str:
         at = closed + 1
 
 
-def _without_pairs(line: str, marker: str) -> str:
+def _strip_emphasis(line: str, marker: str) -> str:
     """Remove pairs of one emphasis marker from a line whose whitespace is already collapsed.
 
     Processing stops at the first marker that is never closed, so a line of only opening markers terminates.
     """
     punctuation = "".join(char for char in set(line) if unicodedata.category(char).startswith("P"))
-    closer = re.compile(rf"(?<=[^{WHITE}]){re.escape(marker)}(?=\Z|[{WHITE}{re.escape(punctuation)}])")
+    closer = re.compile(rf"(?<=[^{WHITESPACE}]){re.escape(marker)}(?=\Z|[{WHITESPACE}{re.escape(punctuation)}])")
     at = line.find(marker)
     while at >= 0:
         after = at + len(marker)
-        if not _opens(line, at, after):
+        if not _is_opening_marker(line, at, after):
             at = line.find(marker, at + 1)
             continue
         first, end = line.rfind(" ", 0, at) + 1, f"{line} ".find(" ", at)
-        if _is_technical(line[first:end], marker):
+        if _looks_like_code(line[first:end], marker):
             at = line.find(marker, end)
             continue
         closed = closer.search(line, after)
@@ -214,12 +216,12 @@ def _without_pairs(line: str, marker: str) -> str:
     return line
 
 
-def _opens(line: str, at: int, after: int) -> bool:
-    followed = after < len(line) and line[after] not in WHITE
-    return followed and (at == 0 or line[at - 1] in WHITE or line[at - 1] in _OPENS_AFTER)
+def _is_opening_marker(line: str, at: int, after: int) -> bool:
+    followed = after < len(line) and line[after] not in WHITESPACE
+    return followed and (at == 0 or line[at - 1] in WHITESPACE or line[at - 1] in _OPENS_AFTER)
 
 
-def _is_technical(word: str, marker: str) -> bool:
+def _looks_like_code(word: str, marker: str) -> bool:
     """Return whether a word containing the marker is a name, path or glob, like `__init__.py` or `**/*.ts`."""
     word = word.rstrip(_CLOSES_AFTER)
     if len(word) > 2 * len(marker) and word.startswith(marker) and word.endswith(marker):

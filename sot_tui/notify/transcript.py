@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from typing import Any
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 LINE_BYTES = 10 * 1024 * 1024
 """A line this long aborts the scan. Real records are far smaller."""
@@ -33,7 +33,7 @@ _CHUNK = 1 << 16
 _REMINDER = re.compile(r"<system-reminder>.*?</system-reminder>", re.DOTALL)
 
 
-class Scanned(NamedTuple):
+class TranscriptScan(NamedTuple):
     """The goal state, completion id and latest messages found in a transcript."""
 
     goal_active: bool = False
@@ -49,33 +49,33 @@ class Scanned(NamedTuple):
         return bool(self.completion_id)
 
 
-class _Void(Exception):
+class _MalformedRecord(Exception):
     """A transcript line does not have the expected structure."""
 
 
-def scan(home: Home, path: str) -> Scanned:
+def scan_transcript(home: CommHome, path: str) -> TranscriptScan:
     """Scan the transcript at `path`. A missing or unreadable file gives an unreliable result."""
-    state = _Seen()
+    state = _TranscriptScanState()
     if not path or "\0" in path:
-        return Scanned()
+        return TranscriptScan()
     deadline = home.clock.monotonic() + SCAN_SECS
     try:
-        descriptor = _open(home, path)
+        descriptor = _open_transcript(home, path)
         try:
-            for line in _lines(home, descriptor):
+            for line in _read_lines(home, descriptor):
                 if line is None or home.clock.monotonic() > deadline:
-                    return Scanned(state.goal_active)
-                state.take(line)
+                    return TranscriptScan(state.goal_active)
+                state.process_line(line)
         finally:
             home.disk.close(descriptor)
     except (OSError, ValueError):
-        return Scanned(state.goal_active)
+        return TranscriptScan(state.goal_active)
     if not state.reliable:
-        return Scanned(state.goal_active)
-    return Scanned(state.goal_active, state.uuid or state.message_id, state.user, state.assistant)
+        return TranscriptScan(state.goal_active)
+    return TranscriptScan(state.goal_active, state.uuid or state.message_id, state.user, state.assistant)
 
 
-def _open(home: Home, path: str) -> int:
+def _open_transcript(home: CommHome, path: str) -> int:
     """Open a transcript without blocking. Raises OSError for a symlink that leads out of its folder."""
     try:
         target = os.readlink(path)
@@ -86,7 +86,7 @@ def _open(home: Home, path: str) -> int:
     return home.disk.open(path, os.O_RDONLY)
 
 
-def _lines(home: Home, descriptor: int) -> Iterator[bytes | None]:
+def _read_lines(home: CommHome, descriptor: int) -> Iterator[bytes | None]:
     """Yield each line without its line ending. On an oversized line, yield None and stop."""
     parts: list[bytes] = []
     buffered = offset = 0
@@ -108,7 +108,7 @@ def _lines(home: Home, descriptor: int) -> Iterator[bytes | None]:
         yield b"".join(parts).removesuffix(b"\r")
 
 
-class _Seen:
+class _TranscriptScanState:
     """The state accumulated while scanning a transcript. Later records override earlier ones."""
 
     def __init__(self) -> None:
@@ -119,7 +119,7 @@ class _Seen:
         self.user = ""
         self.assistant = ""
 
-    def take(self, line: bytes) -> None:
+    def process_line(self, line: bytes) -> None:
         if not line.strip():
             return
         decoded = line.decode("utf-8", "replace")
@@ -127,69 +127,71 @@ class _Seen:
         try:
             record = json.loads(decoded)
             if record is not None:
-                self._record(record, is_whole=is_whole)
-        except (ValueError, RecursionError, _Void):
+                self._process_record(record, is_whole=is_whole)
+        except (ValueError, RecursionError, _MalformedRecord):
             self.reliable = False
 
-    def _record(self, record: Any, *, is_whole: bool) -> None:
+    def _process_record(self, record: Any, *, is_whole: bool) -> None:
         if not isinstance(record, dict):
-            raise _Void
-        kind = _of_type(record, "type", str, "")
-        is_meta = _of_type(record, "isMeta", bool, False)
-        message = _of_type(record, "message", dict, {})
-        role = _of_type(message, "role", str, "")
+            raise _MalformedRecord
+        kind = _get_typed_field(record, "type", str, "")
+        is_meta = _get_typed_field(record, "isMeta", bool, False)
+        message = _get_typed_field(record, "message", dict, {})
+        role = _get_typed_field(message, "role", str, "")
         if not is_whole:
             self.reliable = False
         if kind == "attachment":
-            self._goal(record.get("attachment"))
+            self._update_goal_state(record.get("attachment"))
         content = message.get("content")
         if role == "assistant":
-            self.uuid = _identifier(record.get("uuid")) if is_whole else ""
-            self.message_id = _identifier(message.get("id")) if is_whole else ""
+            self.uuid = _valid_id_or_empty(record.get("uuid")) if is_whole else ""
+            self.message_id = _valid_id_or_empty(message.get("id")) if is_whole else ""
             self.reliable = bool(self.uuid or self.message_id)
-            self.assistant = text.kept_tail(_texts(content), ASSISTANT_BYTES) or self.assistant
+            self.assistant = text.last_bytes(_join_text_blocks(content), ASSISTANT_BYTES) or self.assistant
         elif role == "user":
             self.reliable = False
             if not is_meta:
-                self.user = _asked(content) or self.user
+                self.user = _extract_user_text(content) or self.user
 
-    def _goal(self, attachment: object) -> None:
+    def _update_goal_state(self, attachment: object) -> None:
         if not isinstance(attachment, dict) or attachment.get("type") != "goal_status":
             return
-        sentinel, met, failed = (_of_type(attachment, name, bool, False) for name in ("sentinel", "met", "failed"))
+        sentinel, met, failed = (
+            _get_typed_field(attachment, name, bool, False) for name in ("sentinel", "met", "failed")
+        )
         self.goal_active = not met and (sentinel or not failed)
 
 
-def _of_type(record: dict[str, Any], name: str, expected_type: type, default: Any) -> Any:
+def _get_typed_field(record: dict[str, Any], name: str, expected_type: type, default: Any) -> Any:
     """Return a field, or `default` if it is missing or null. Raises _MalformedRecord if it has another type."""
     value = record.get(name)
     if value is None:
         return default
     if not isinstance(value, expected_type):
-        raise _Void
+        raise _MalformedRecord
     return value
 
 
-def _identifier(value: object) -> str:
+def _valid_id_or_empty(value: object) -> str:
     return value if isinstance(value, str) and events.is_identifier(value) else ""
 
 
-def _blocks(content: object) -> list[dict[str, Any]]:
+def _content_blocks(content: object) -> list[dict[str, Any]]:
     return [block for block in content if isinstance(block, dict)] if isinstance(content, list) else []
 
 
-def _texts(content: object) -> str:
-    parts = (block.get("text") for block in _blocks(content) if block.get("type") == "text")
-    return text.clean("".join(part for part in parts if isinstance(part, str)))
+def _join_text_blocks(content: object) -> str:
+    parts = (block.get("text") for block in _content_blocks(content) if block.get("type") == "text")
+    return text.replace_surrogates("".join(part for part in parts if isinstance(part, str)))
 
 
-def _asked(content: object) -> str:
+def _extract_user_text(content: object) -> str:
     """Return the text that the user typed, leaving out tool results and text injected by the harness."""
     if isinstance(content, str):
-        typed = text.clean(content)
-    elif any(block.get("type") == "tool_result" for block in _blocks(content)):
+        typed = text.replace_surrogates(content)
+    elif any(block.get("type") == "tool_result" for block in _content_blocks(content)):
         return ""
     else:
-        typed = _texts(content)
-    typed = _REMINDER.sub("", typed).strip(text.WHITE)
-    return "" if typed.startswith("<") else text.kept_tail(typed, USER_BYTES)
+        typed = _join_text_blocks(content)
+    typed = _REMINDER.sub("", typed).strip(text.WHITESPACE)
+    return "" if typed.startswith("<") else text.last_bytes(typed, USER_BYTES)

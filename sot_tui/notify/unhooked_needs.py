@@ -12,8 +12,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import labels, state as rules
 from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.needs import SERVER
-from sot_tui.fleet.own_marks import Marks
-from sot_tui.fleet.state import Why
+from sot_tui.fleet.state import NeedReason
+from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.notify import engine_pushes, event, text
 
 if TYPE_CHECKING:
@@ -22,23 +22,23 @@ if TYPE_CHECKING:
     from sot_tui.fleet.state import Need
     from sot_tui.fleet.values import Agent, Fleet
 
-DIALOG_SECS = 6.0
+DIALOG_DELAY_SECS = 6.0
 """How long a dialog stays open before it is pushed, as in Claude Code. A user at the desk answers sooner."""
 
-NEWS_SECS = 3600.0
+MAX_NEED_AGE_SECS = 3600.0
 """A need older than this is not pushed."""
 
 
-def pushes(
+def build_need_pushes(
     fleet: Fleet,
     host: str,
     now: float,
     hooks_push: Callable[[str], bool],
     *,
     dialogs: bool = True,
-    read_marks: Callable[[], Marks] = Marks,
+    read_marks: Callable[[], UserMarks] = UserMarks,
     started: float = 0.0,
-) -> Iterator[engine_pushes.Push]:
+) -> Iterator[engine_pushes.QueuedPush]:
     """Yield a push for each need that no hook reports. The same need always gets the same key.
 
     `hooks_push` returns whether the hook for an event sends pushes. If `dialogs` is false, answerable dialogs are left
@@ -46,95 +46,103 @@ def pushes(
     arrives later than its state, shows that it was already pushed.
     """
     for key in dict.fromkeys((*map(rules.row_key, fleet.rows), *fleet.sessions)):
-        agent = rules.line_of(fleet, key)
-        need = agent and rules.need(fleet, agent, now)
+        agent = rules.find_agent(fleet, key)
+        need = agent and rules.get_need(fleet, agent, now)
         if (
             agent
             and need
             and need.since
-            and (dialogs or need.why is not Why.BLOCKED or not _has_buttons(fleet, agent))
-            and (need.why is not Why.BLOCKED or now - started >= DIALOG_SECS)
-            and now - need.since < NEWS_SECS
-            and _is_untold(fleet, agent, need, now, hooks_push)
+            and (dialogs or need.why is not NeedReason.BLOCKED or not _has_buttons(fleet, agent))
+            and (need.why is not NeedReason.BLOCKED or now - started >= DIALOG_DELAY_SECS)
+            and now - need.since < MAX_NEED_AGE_SECS
+            and _needs_engine_push(fleet, agent, need, now, hooks_push)
         ):
-            summary = rules.derive(fleet, agent, now).summary or need.why.value
-            title = f"{text.head(text.plain(labels.label_of(fleet, agent, read_marks()).heading), 64)} · {host}"
-            about = engine_pushes.FINISHED if need.why is Why.DONE else engine_pushes.NEED
-            body = text.head(text.plain(summary), text.COMPOSED_BYTES)
-            yield engine_pushes.Push(_push_key(fleet, key, agent, need, now), about, title, body, now)
+            summary = rules.display_status(fleet, agent, now).summary or need.why.value
+            title = f"{text.truncate_end(text.strip_markdown(labels.build_label(fleet, agent, read_marks()).heading), 64)} · {host}"
+            about = engine_pushes.FINISHED if need.why is NeedReason.DONE else engine_pushes.NEED
+            body = text.truncate_end(text.strip_markdown(summary), text.COMPOSED_BYTES)
+            yield engine_pushes.QueuedPush(_push_key(fleet, key, agent, need, now), about, title, body, now)
 
 
-def server_dialogs(fleet: Fleet, now: float) -> Iterator[tuple[str, str, bool]]:
+def server_dialog_keys(fleet: Fleet, now: float) -> Iterator[tuple[str, str, bool]]:
     """For each dialog on Codex's server, yield its push key, a key that survives restarts, and whether it is due.
 
     The server does not report when a dialog opened, so each engine gives it a new time.
     """
     for key in dict.fromkeys((*map(rules.row_key, fleet.rows), *fleet.sessions)) if fleet.requests else ():
-        agent = rules.line_of(fleet, key)
-        if agent and (need := rules.need(fleet, agent, now)) and need.since and need.why is Why.BLOCKED:
-            for request in rules.requests_of(fleet, agent)[:1]:
+        agent = rules.find_agent(fleet, key)
+        if agent and (need := rules.get_need(fleet, agent, now)) and need.since and need.why is NeedReason.BLOCKED:
+            for request in rules.pending_requests(fleet, agent)[:1]:
                 if request.door == SERVER:
                     lasting_key = f"{engine_pushes.NEED}:request:{request.id}"
-                    is_due = fleet.away or now - request.since >= DIALOG_SECS
+                    is_due = fleet.away or now - request.since >= DIALOG_DELAY_SECS
                     yield _push_key(fleet, key, agent, need, now), lasting_key, is_due
 
 
 def _push_key(fleet: Fleet, agent_key: str, agent: Agent, need: Need, now: float) -> str:
     # A screen or title has no timestamp, so its dialog counts as the same need until it is seen to close.
-    if need.why is Why.BLOCKED and rules.verdict(fleet, agent, now).source in {SCREEN, TITLE}:
-        return _open_dialog(agent_key)
-    return f"{engine_pushes.FINISHED if need.why is Why.DONE else engine_pushes.NEED}:{agent_key}:{need.since:.3f}"
+    if need.why is NeedReason.BLOCKED and rules.get_verdict(fleet, agent, now).source in {SCREEN, TITLE}:
+        return _open_dialog_key(agent_key)
+    return (
+        f"{engine_pushes.FINISHED if need.why is NeedReason.DONE else engine_pushes.NEED}:{agent_key}:{need.since:.3f}"
+    )
 
 
 def shows_dialog(fleet: Fleet, agent: Agent) -> bool:
     """Return whether the agent runs in a row that has a dialog open."""
-    evidence = rules.evidence_of(fleet, agent)
-    return evidence.in_row and not evidence.ended and (evidence.spoken.asks or evidence.screen.asks)
+    evidence = rules.collect_evidence(fleet, agent)
+    return evidence.in_row and not evidence.ended and (evidence.best_report.is_blocked or evidence.screen.is_blocked)
 
 
-def waiting_sessions(fleet: Fleet) -> list[str]:
+def sessions_with_buttons(fleet: Fleet) -> list[str]:
     """Return the ids of the sessions whose dialogs are pushed with buttons, if buttons are enabled."""
-    agents = ((session.id, rules.line_of(fleet, key)) for key, session in fleet.sessions.items())
+    agents = ((session.id, rules.find_agent(fleet, key)) for key, session in fleet.sessions.items())
     return [session_id for session_id, agent in agents if agent and _has_buttons(fleet, agent)]
 
 
 def _has_buttons(fleet: Fleet, agent: Agent) -> bool:
-    return bool(rules.requests_of(fleet, agent)) or shows_dialog(fleet, agent)
+    return bool(rules.pending_requests(fleet, agent)) or shows_dialog(fleet, agent)
 
 
-def over(fleet: Fleet) -> set[str]:
+def closed_dialog_keys(fleet: Fleet) -> set[str]:
     """Return the push keys of the dialogs that are known to be closed."""
     inspected = (
         row
         for row in fleet.rows.values()
         if row.ended or row.screen.source or row.running == "" or row.report.source == REPORT
     )
-    return {_open_dialog(rules.row_key(row.id)) for row in inspected if not (row.screen.asks or row.report.asks)}
+    return {
+        _open_dialog_key(rules.row_key(row.id))
+        for row in inspected
+        if not (row.screen.is_blocked or row.report.is_blocked)
+    }
 
 
-def _open_dialog(key: str) -> str:
+def _open_dialog_key(key: str) -> str:
     return f"{engine_pushes.NEED}:{key}:open"
 
 
-def _is_untold(fleet: Fleet, agent: Agent, need: Need, now: float, hooks_push: Callable[[str], bool]) -> bool:
-    evidence, row, since = rules.evidence_of(fleet, agent), rules.row_of(fleet, agent), need.since or now
-    session, is_old_enough = evidence.session, now - since >= DIALOG_SECS
-    table = catalog.reporting(evidence.report.app) or catalog.table_of(session.agent or (row.agent if row else ""))
+def _needs_engine_push(fleet: Fleet, agent: Agent, need: Need, now: float, hooks_push: Callable[[str], bool]) -> bool:
+    evidence, row, since = rules.collect_evidence(fleet, agent), rules.find_row(fleet, agent), need.since or now
+    session, is_old_enough = evidence.session, now - since >= DIALOG_DELAY_SECS
+    table = catalog.find_by_app_name(evidence.report.app) or catalog.get_definition(
+        session.agent or (row.agent if row else "")
+    )
     # An agent with no local session file and no hook report runs in a container without our hooks.
     has_hooks = bool(table.push_hooks) and (bool(session.id and not session.elsewhere) or agent.state is not None)
-    if session.row and rules.is_session(agent):
+    if session.row and rules.is_standalone_session(agent):
         return False  # its row is not listed yet, or belongs to another engine
-    if need.why is Why.DONE:
-        if any(since - part.since < COMMAND_SECS for part in evidence.spoken.parts):
+    if need.why is NeedReason.DONE:
+        if any(since - part.since < COMMAND_SECS for part in evidence.best_report.parts):
             return True
         is_agent = bool(session.id or evidence.report.app) and table.key != event.PI  # Pi's extension may push
         return is_agent and is_old_enough and not (has_hooks and hooks_push("Stop"))
-    if need.why is Why.BLOCKED and (evidence.spoken.asks or evidence.screen.asks):
+    if need.why is NeedReason.BLOCKED and (evidence.best_report.is_blocked or evidence.screen.is_blocked):
         is_before_hooks = evidence.screen.kind in {"trust", "api-key", "login"}
         return is_old_enough and (is_before_hooks or not (has_hooks and hooks_push("Notification")))
-    if need.why is Why.ERROR:  # Codex reports a failure before it writes the error message
+    if need.why is NeedReason.ERROR:  # Codex reports a failure before it writes the error message
         return (
-            bool(evidence.spoken.says or (evidence.written.state == ERROR and evidence.written.says))
-            or now - since >= DIALOG_SECS
+            bool(evidence.best_report.says or (evidence.session_report.state == ERROR and evidence.session_report.says))
+            or now - since >= DIALOG_DELAY_SECS
         )
-    return need.why in {Why.CRASHED, Why.INTERRUPTED, Why.UNDELIVERED}
+    return need.why in {NeedReason.CRASHED, NeedReason.INTERRUPTED, NeedReason.UNDELIVERED}

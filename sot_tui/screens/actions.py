@@ -14,7 +14,7 @@ from textual.binding import Binding
 from sot_tui.base.light_typing import NamedTuple
 
 
-class Where(Enum):
+class KeyContext(Enum):
     """A screen, dialog or input mode that has its own key bindings."""
 
     EVERYWHERE = "everywhere"
@@ -51,10 +51,10 @@ class Where(Enum):
     WORDS = "while you search messages"
 
 
-class Action(NamedTuple):
+class UserAction(NamedTuple):
     """A user action in one key context, with its keys and help text."""
 
-    where: Where
+    where: KeyContext
     name: str
     keys: tuple[str, ...]
     label: str
@@ -63,11 +63,11 @@ class Action(NamedTuple):
     """One sentence for the help and the palette."""
     writes: bool = False
     """Whether the action can write to disk. A read-only dashboard refuses such actions."""
-    each: bool = False
+    takes_key: bool = False
     """Whether the pressed key is passed to the action as an argument. Such keys are displayed as a range."""
 
 
-_KEYS = "Show the keys that work here."
+_KEYS_HELP = "Show the keys that work here."
 _DRAFTS = "Show drafts, and prompts or messages that could not be sent."
 _NEW_LINE = "Start a new line."
 _EDITOR = "Continue writing in your editor."
@@ -76,310 +76,390 @@ _TOOL_CALLS = "Unfold or fold the tool calls in the conversation."
 _RECOVER = "Clear a lock that a dead process has left on the address book."
 
 TABLE = (
-    Action(
-        Where.NAV,
+    UserAction(
+        KeyContext.NAV,
         "answer",
         tuple("0123456789"),
         "",
         "Answer the question; 0 is always No. If part of it is hidden, show it all first.",
         writes=True,
-        each=True,
+        takes_key=True,
     ),
-    Action(
-        Where.NAV,
+    UserAction(
+        KeyContext.NAV,
         "open",
         ("enter",),
         "type",
         "Type in its terminal, go to its tmux pane, or open its messages. Submits ticks.",
     ),
-    Action(
-        Where.NAV,
+    UserAction(
+        KeyContext.NAV,
         "go_on",
         ("C",),
         "continue",
         "Continue this interrupted agent, or else all that are interrupted or stopped by a usage limit.",
         writes=True,
     ),
-    Action(Where.NAV, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
-    Action(Where.NAV, "account", ("U",), "account", "Move it to another account. Asks first.", writes=True),
-    Action(Where.NAV, "queue", ("Q",), "queue", "Edit, reorder, remove, pause or resume its queued prompts."),
-    Action(Where.NAV, "clear_done", ("d",), "mark seen", "Mark finished work as seen, as a click does.", writes=True),
-    Action(Where.NAV, "unclear", ("backspace",), "undo", 'Undo the last "mark seen".', writes=True),
-    Action(Where.NAV, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
-    Action(Where.NAV, "changes", ("f",), "changes", "Show what this agent has changed, and comment on it."),
-    Action(Where.NAV, "merge", ("M",), "merge", "Merge its branch, and clean up. Shows the plan first.", writes=True),
-    Action(Where.NAV, "new", ("n",), "new agent", "Start an agent.", writes=True),
-    Action(
-        Where.NAV,
+    UserAction(KeyContext.NAV, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
+    UserAction(KeyContext.NAV, "account", ("U",), "account", "Move it to another account. Asks first.", writes=True),
+    UserAction(KeyContext.NAV, "queue", ("Q",), "queue", "Edit, reorder, remove, pause or resume its queued prompts."),
+    UserAction(
+        KeyContext.NAV, "clear_done", ("d",), "mark seen", "Mark finished work as seen, as a click does.", writes=True
+    ),
+    UserAction(KeyContext.NAV, "unclear", ("backspace",), "undo", 'Undo the last "mark seen".', writes=True),
+    UserAction(KeyContext.NAV, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
+    UserAction(KeyContext.NAV, "changes", ("f",), "changes", "Show what this agent has changed, and comment on it."),
+    UserAction(
+        KeyContext.NAV, "merge", ("M",), "merge", "Merge its branch, and clean up. Shows the plan first.", writes=True
+    ),
+    UserAction(KeyContext.NAV, "new", ("n",), "new agent", "Start an agent.", writes=True),
+    UserAction(
+        KeyContext.NAV,
         "reply",
         ("r",),
         "prompt",
         "Prompt this agent or all marked ones, or answer in words. A shell or a peer gets a message.",
         writes=True,
     ),
-    Action(Where.NAV, "switch_view", ("t",), "conversation", _SWITCH),
-    Action(Where.NAV, "unsent", ("u",), "drafts", _DRAFTS),
-    Action(
-        Where.NAV, "open_mail", ("m",), "messages", 'Read this agent\'s messages, or your own if "You" is selected.'
+    UserAction(KeyContext.NAV, "switch_view", ("t",), "conversation", _SWITCH),
+    UserAction(KeyContext.NAV, "unsent", ("u",), "drafts", _DRAFTS),
+    UserAction(
+        KeyContext.NAV,
+        "open_mail",
+        ("m",),
+        "messages",
+        'Read this agent\'s messages, or your own if "You" is selected.',
     ),
-    Action(Where.NAV, "wall", ("w",), "wall", "Watch up to nine agents side by side."),
-    Action(
-        Where.NAV, "filter", ("slash",), "filter", "Filter the list: any text, is:needs, state:idle, host:name, !not."
+    UserAction(KeyContext.NAV, "wall", ("w",), "wall", "Watch up to nine agents side by side."),
+    UserAction(
+        KeyContext.NAV,
+        "filter",
+        ("slash",),
+        "filter",
+        "Filter the list: any text, is:needs, state:idle, host:name, !not.",
     ),
-    Action(Where.NAV, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True),
-    Action(Where.NAV, "aside", ("z",), "snooze", "Snooze it until something changes, or undo that.", writes=True),
-    Action(Where.NAV, "look", ("v",), "scroll back", "Scroll, search and copy in its terminal or conversation."),
-    Action(Where.NAV, "to_terminal", ("right",), "", "Same as v."),
-    Action(Where.NAV, "tool_calls", ("O",), "", _TOOL_CALLS),
-    Action(Where.NAV, "zoom", ("Z",), "full screen", "Type in its terminal on the full screen."),
-    Action(Where.NAV, "shell", ("exclamation_mark",), "shell", "Open a shell in this agent's folder.", writes=True),
-    Action(Where.NAV, "details", ("I",), "details", "Show details: why it has this status, and since when."),
-    Action(Where.NAV, "conversations", ("h",), "history", "Search all conversations, and resume or fork one."),
-    Action(Where.NAV, "finished", ("W",), "", "Show the work that was finished today and this week."),
-    Action(Where.NAV, "mark", ("plus",), "mark", "Mark or unmark it, for the wall or for one prompt to several."),
-    Action(Where.NAV, "rename", ("N",), "rename", "Give it a name and a note that only you see.", writes=True),
-    Action(Where.NAV, "pin", ("p",), "pin", "Pin it to the top of its section, or unpin it.", writes=True),
-    Action(Where.NAV, "compose", ("c",), "", "Write a new message to anybody.", writes=True),
-    Action(Where.NAV, "broadcast", ("b",), "", "Write to all agents at once.", writes=True),
-    Action(Where.NAV, "away", ("A",), "", "Toggle away mode: more prompts are held for you here.", writes=True),
-    Action(Where.NAV, "copy", ("y",), "", "Copy the agent's address."),
-    Action(Where.NAV, "events", ("e",), "", "Show the event log."),
-    Action(Where.NAV, "locks", ("l",), "", "Show who holds the locks of the address book and the inboxes."),
-    Action(Where.NAV, "hooks", ("H",), "", "Set up your other terminals. Asks first.", writes=True),
-    Action(Where.NAV, "pushes", ("P",), "", "Set up push notifications to your phone. Asks first.", writes=True),
-    Action(Where.NAV, "recover", ("ctrl+r",), "", _RECOVER),
-    Action(Where.NAV, "back", ("escape",), "", "Clear the filter, or else the marks."),
-    Action(Where.ROW, "type", ("enter", "i"), "type", "Type in this terminal, or go to its tmux pane.", writes=True),
-    Action(Where.ROW, "search", ("slash",), "search", "Search the terminal and its history, or the conversation."),
-    Action(Where.ROW, "copy_text", ("y",), "copy", "Copy the selection, else the screen or the last visible answer."),
-    Action(Where.ROW, "tool_calls", ("O",), "tool calls", _TOOL_CALLS),
-    Action(Where.ROW, "switch_view", ("t",), "conversation", _SWITCH),
-    Action(Where.ROW, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
-    Action(Where.ROW, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True),
-    Action(Where.ROW, "open_mail", ("m",), "messages", "Read this agent's messages."),
-    Action(Where.ROW, "zoom", ("Z",), "full screen", "Give the terminal the full screen, or show the list again."),
-    Action(Where.ROW, "to_list", ("left",), "", "Go to the list."),
-    Action(Where.ROW, "to_terminal", ("right",), "", "Go from the list to the terminal."),
-    Action(
-        Where.ROW,
+    UserAction(KeyContext.NAV, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True),
+    UserAction(
+        KeyContext.NAV, "aside", ("z",), "snooze", "Snooze it until something changes, or undo that.", writes=True
+    ),
+    UserAction(
+        KeyContext.NAV, "look", ("v",), "scroll back", "Scroll, search and copy in its terminal or conversation."
+    ),
+    UserAction(KeyContext.NAV, "to_terminal", ("right",), "", "Same as v."),
+    UserAction(KeyContext.NAV, "tool_calls", ("O",), "", _TOOL_CALLS),
+    UserAction(KeyContext.NAV, "zoom", ("Z",), "full screen", "Type in its terminal on the full screen."),
+    UserAction(
+        KeyContext.NAV, "shell", ("exclamation_mark",), "shell", "Open a shell in this agent's folder.", writes=True
+    ),
+    UserAction(KeyContext.NAV, "details", ("I",), "details", "Show details: why it has this status, and since when."),
+    UserAction(KeyContext.NAV, "conversations", ("h",), "history", "Search all conversations, and resume or fork one."),
+    UserAction(KeyContext.NAV, "finished", ("W",), "", "Show the work that was finished today and this week."),
+    UserAction(
+        KeyContext.NAV, "mark", ("plus",), "mark", "Mark or unmark it, for the wall or for one prompt to several."
+    ),
+    UserAction(KeyContext.NAV, "rename", ("N",), "rename", "Give it a name and a note that only you see.", writes=True),
+    UserAction(KeyContext.NAV, "pin", ("p",), "pin", "Pin it to the top of its section, or unpin it.", writes=True),
+    UserAction(KeyContext.NAV, "compose", ("c",), "", "Write a new message to anybody.", writes=True),
+    UserAction(KeyContext.NAV, "broadcast", ("b",), "", "Write to all agents at once.", writes=True),
+    UserAction(
+        KeyContext.NAV, "away", ("A",), "", "Toggle away mode: more prompts are held for you here.", writes=True
+    ),
+    UserAction(KeyContext.NAV, "copy", ("y",), "", "Copy the agent's address."),
+    UserAction(KeyContext.NAV, "events", ("e",), "", "Show the event log."),
+    UserAction(KeyContext.NAV, "locks", ("l",), "", "Show who holds the locks of the address book and the inboxes."),
+    UserAction(KeyContext.NAV, "hooks", ("H",), "", "Set up your other terminals. Asks first.", writes=True),
+    UserAction(
+        KeyContext.NAV, "pushes", ("P",), "", "Set up push notifications to your phone. Asks first.", writes=True
+    ),
+    UserAction(KeyContext.NAV, "recover", ("ctrl+r",), "", _RECOVER),
+    UserAction(KeyContext.NAV, "back", ("escape",), "", "Clear the filter, or else the marks."),
+    UserAction(
+        KeyContext.ROW, "type", ("enter", "i"), "type", "Type in this terminal, or go to its tmux pane.", writes=True
+    ),
+    UserAction(
+        KeyContext.ROW, "search", ("slash",), "search", "Search the terminal and its history, or the conversation."
+    ),
+    UserAction(
+        KeyContext.ROW, "copy_text", ("y",), "copy", "Copy the selection, else the screen or the last visible answer."
+    ),
+    UserAction(KeyContext.ROW, "tool_calls", ("O",), "tool calls", _TOOL_CALLS),
+    UserAction(KeyContext.ROW, "switch_view", ("t",), "conversation", _SWITCH),
+    UserAction(KeyContext.ROW, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
+    UserAction(KeyContext.ROW, "end", ("x",), "end", "End the agent, or remove an ended one. Asks first.", writes=True),
+    UserAction(KeyContext.ROW, "open_mail", ("m",), "messages", "Read this agent's messages."),
+    UserAction(
+        KeyContext.ROW, "zoom", ("Z",), "full screen", "Give the terminal the full screen, or show the list again."
+    ),
+    UserAction(KeyContext.ROW, "to_list", ("left",), "", "Go to the list."),
+    UserAction(KeyContext.ROW, "to_terminal", ("right",), "", "Go from the list to the terminal."),
+    UserAction(
+        KeyContext.ROW,
         "back",
         ("escape", "ctrl+right_square_bracket"),
         "back",
         "Scroll to the end; then go back to the list.",
     ),
-    Action(Where.WALL, "open", ("enter",), "type", "Type in the terminal, or read the conversation; then come back."),
-    Action(Where.WALL, "left", ("left", "shift+tab"), "select", "Select the previous terminal."),
-    Action(Where.WALL, "right", ("right", "tab"), "", "Select the next terminal."),
-    Action(Where.WALL, "up", ("up", "k"), "", "Select the terminal above."),
-    Action(Where.WALL, "down", ("down", "j"), "", "Select the terminal below."),
-    Action(Where.WALL, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
-    Action(Where.WALL, "recover", ("ctrl+r",), "", _RECOVER),
-    Action(Where.WALL, "back", ("escape", "w"), "back", "Go back to the list."),
-    Action(
-        Where.CHANGES, "comment", ("c",), "comment", "Comment on the line or range, or edit a comment.", writes=True
+    UserAction(
+        KeyContext.WALL, "open", ("enter",), "type", "Type in the terminal, or read the conversation; then come back."
     ),
-    Action(Where.CHANGES, "send", ("ctrl+s",), "send", "Send your comments as one prompt.", writes=True),
-    Action(Where.CHANGES, "view", ("tab",), "view", "Switch: since you last looked, all, not committed."),
-    Action(Where.CHANGES, "merge", ("M",), "merge", "Merge this work. Shows what will happen first.", writes=True),
-    Action(Where.CHANGES, "to_files", ("left",), "files", "Go to the list of files and comments."),
-    Action(Where.CHANGES, "to_diff", ("right",), "", "Go to the diff."),
-    Action(Where.CHANGES, "open_outside", ("o",), "editor", "Open this line in your editor or viewer.", writes=True),
-    Action(Where.CHANGES, "range", ("V",), "range", "Start a range of lines to comment on.", writes=True),
-    Action(Where.CHANGES, "fold", ("enter",), "fold", "Show folded lines. On a file's name, fold or unfold the file."),
-    Action(Where.CHANGES, "delete", ("delete", "D"), "delete", "Delete the comment. Asks first.", writes=True),
-    Action(Where.CHANGES, "next_change", ("right_square_bracket",), "next change", "Go to the next change."),
-    Action(Where.CHANGES, "previous_change", ("left_square_bracket",), "", "Go to the previous change."),
-    Action(Where.CHANGES, "copy", ("y",), "", "Copy the comments that are ready to send."),
-    Action(Where.CHANGES, "reload", ("R",), "refresh", "Read the changes again."),
-    Action(Where.CHANGES, "recover", ("ctrl+r",), "", _RECOVER),
-    Action(Where.CHANGES, "back", ("escape",), "back", "End the range, or else go back. Comments are kept."),
-    Action(Where.COMMENT, "keep", ("enter",), "add comment", "Add the comment, ready to send."),
-    Action(Where.COMMENT, "new_line", ("alt+enter", "ctrl+j"), "new line", _NEW_LINE),
-    Action(Where.COMMENT, "send", ("ctrl+s",), "", "Add the comment, and send all that are ready."),
-    Action(Where.COMMENT, "back", ("escape",), "close", "Stop writing. A draft is kept, but not sent."),
-    Action(Where.PROMPT, "send", ("enter", "ctrl+s"), "send", "Send the prompt. A busy agent gets it after its turn."),
-    Action(Where.PROMPT, "new_line", ("ctrl+j", "alt+enter"), "new line", _NEW_LINE),
-    Action(Where.PROMPT, "back", ("escape",), "keep draft", "Close, and keep the draft."),
-    Action(Where.PROMPT, "open_outside", ("ctrl+o",), "editor", _EDITOR),
-    Action(Where.QUEUE, "pause", ("z",), "pause", "Pause the queue, or resume it.", writes=True),
-    Action(Where.QUEUE, "edit", ("enter",), "edit", "Edit the selected prompt.", writes=True),
-    Action(Where.QUEUE, "delete", ("delete", "D"), "remove", "Remove it from the queue. Asks first.", writes=True),
-    Action(Where.QUEUE, "earlier", ("K", "shift+up"), "up", "Move it up, to be sent earlier.", writes=True),
-    Action(Where.QUEUE, "later", ("J", "shift+down"), "down", "Move it down, to be sent later.", writes=True),
-    Action(Where.QUEUE, "copy", ("y",), "", "Copy the prompt."),
-    Action(Where.QUEUE, "back", ("escape",), "close", "Close the queue."),
-    Action(Where.QUEUE, "keys", ("question_mark",), "help", _KEYS),
-    Action(Where.EDIT_PROMPT, "send", ("enter", "ctrl+s"), "save", "Put this text in the place of the queued one."),
-    Action(Where.EDIT_PROMPT, "new_line", ("ctrl+j", "alt+enter"), "new line", _NEW_LINE),
-    Action(Where.EDIT_PROMPT, "back", ("escape",), "keep draft", "Leave the queue as it is; your edit is a draft."),
-    Action(Where.EDIT_PROMPT, "open_outside", ("ctrl+o",), "editor", _EDITOR),
-    Action(Where.PICK_AGENT, "keep", ("enter",), "choose", "Open the draft as a prompt for this agent."),
-    Action(Where.PICK_AGENT, "back", ("escape",), "cancel", "Leave the draft as it is."),
-    Action(Where.LOCKS, "recover", ("ctrl+r", "enter"), "clear lock", _RECOVER),
-    Action(Where.LOCKS, "reload", ("R",), "refresh", "Check all locks again."),
-    Action(Where.LOCKS, "back", ("escape",), "back", "Go back."),
-    Action(
-        Where.WHOLE,
+    UserAction(KeyContext.WALL, "left", ("left", "shift+tab"), "select", "Select the previous terminal."),
+    UserAction(KeyContext.WALL, "right", ("right", "tab"), "", "Select the next terminal."),
+    UserAction(KeyContext.WALL, "up", ("up", "k"), "", "Select the terminal above."),
+    UserAction(KeyContext.WALL, "down", ("down", "j"), "", "Select the terminal below."),
+    UserAction(KeyContext.WALL, "next_need", ("space",), "next need", "Go to the next agent who needs you."),
+    UserAction(KeyContext.WALL, "recover", ("ctrl+r",), "", _RECOVER),
+    UserAction(KeyContext.WALL, "back", ("escape", "w"), "back", "Go back to the list."),
+    UserAction(
+        KeyContext.CHANGES,
+        "comment",
+        ("c",),
+        "comment",
+        "Comment on the line or range, or edit a comment.",
+        writes=True,
+    ),
+    UserAction(KeyContext.CHANGES, "send", ("ctrl+s",), "send", "Send your comments as one prompt.", writes=True),
+    UserAction(KeyContext.CHANGES, "view", ("tab",), "view", "Switch: since you last looked, all, not committed."),
+    UserAction(
+        KeyContext.CHANGES, "merge", ("M",), "merge", "Merge this work. Shows what will happen first.", writes=True
+    ),
+    UserAction(KeyContext.CHANGES, "to_files", ("left",), "files", "Go to the list of files and comments."),
+    UserAction(KeyContext.CHANGES, "to_diff", ("right",), "", "Go to the diff."),
+    UserAction(
+        KeyContext.CHANGES, "open_outside", ("o",), "editor", "Open this line in your editor or viewer.", writes=True
+    ),
+    UserAction(KeyContext.CHANGES, "range", ("V",), "range", "Start a range of lines to comment on.", writes=True),
+    UserAction(
+        KeyContext.CHANGES, "fold", ("enter",), "fold", "Show folded lines. On a file's name, fold or unfold the file."
+    ),
+    UserAction(KeyContext.CHANGES, "delete", ("delete", "D"), "delete", "Delete the comment. Asks first.", writes=True),
+    UserAction(KeyContext.CHANGES, "next_change", ("right_square_bracket",), "next change", "Go to the next change."),
+    UserAction(KeyContext.CHANGES, "previous_change", ("left_square_bracket",), "", "Go to the previous change."),
+    UserAction(KeyContext.CHANGES, "copy", ("y",), "", "Copy the comments that are ready to send."),
+    UserAction(KeyContext.CHANGES, "reload", ("R",), "refresh", "Read the changes again."),
+    UserAction(KeyContext.CHANGES, "recover", ("ctrl+r",), "", _RECOVER),
+    UserAction(KeyContext.CHANGES, "back", ("escape",), "back", "End the range, or else go back. Comments are kept."),
+    UserAction(KeyContext.COMMENT, "keep", ("enter",), "add comment", "Add the comment, ready to send."),
+    UserAction(KeyContext.COMMENT, "new_line", ("alt+enter", "ctrl+j"), "new line", _NEW_LINE),
+    UserAction(KeyContext.COMMENT, "send", ("ctrl+s",), "", "Add the comment, and send all that are ready."),
+    UserAction(KeyContext.COMMENT, "back", ("escape",), "close", "Stop writing. A draft is kept, but not sent."),
+    UserAction(
+        KeyContext.PROMPT, "send", ("enter", "ctrl+s"), "send", "Send the prompt. A busy agent gets it after its turn."
+    ),
+    UserAction(KeyContext.PROMPT, "new_line", ("ctrl+j", "alt+enter"), "new line", _NEW_LINE),
+    UserAction(KeyContext.PROMPT, "back", ("escape",), "keep draft", "Close, and keep the draft."),
+    UserAction(KeyContext.PROMPT, "open_outside", ("ctrl+o",), "editor", _EDITOR),
+    UserAction(KeyContext.QUEUE, "pause", ("z",), "pause", "Pause the queue, or resume it.", writes=True),
+    UserAction(KeyContext.QUEUE, "edit", ("enter",), "edit", "Edit the selected prompt.", writes=True),
+    UserAction(
+        KeyContext.QUEUE, "delete", ("delete", "D"), "remove", "Remove it from the queue. Asks first.", writes=True
+    ),
+    UserAction(KeyContext.QUEUE, "earlier", ("K", "shift+up"), "up", "Move it up, to be sent earlier.", writes=True),
+    UserAction(KeyContext.QUEUE, "later", ("J", "shift+down"), "down", "Move it down, to be sent later.", writes=True),
+    UserAction(KeyContext.QUEUE, "copy", ("y",), "", "Copy the prompt."),
+    UserAction(KeyContext.QUEUE, "back", ("escape",), "close", "Close the queue."),
+    UserAction(KeyContext.QUEUE, "keys", ("question_mark",), "help", _KEYS_HELP),
+    UserAction(
+        KeyContext.EDIT_PROMPT, "send", ("enter", "ctrl+s"), "save", "Put this text in the place of the queued one."
+    ),
+    UserAction(KeyContext.EDIT_PROMPT, "new_line", ("ctrl+j", "alt+enter"), "new line", _NEW_LINE),
+    UserAction(
+        KeyContext.EDIT_PROMPT, "back", ("escape",), "keep draft", "Leave the queue as it is; your edit is a draft."
+    ),
+    UserAction(KeyContext.EDIT_PROMPT, "open_outside", ("ctrl+o",), "editor", _EDITOR),
+    UserAction(KeyContext.PICK_AGENT, "keep", ("enter",), "choose", "Open the draft as a prompt for this agent."),
+    UserAction(KeyContext.PICK_AGENT, "back", ("escape",), "cancel", "Leave the draft as it is."),
+    UserAction(KeyContext.LOCKS, "recover", ("ctrl+r", "enter"), "clear lock", _RECOVER),
+    UserAction(KeyContext.LOCKS, "reload", ("R",), "refresh", "Check all locks again."),
+    UserAction(KeyContext.LOCKS, "back", ("escape",), "back", "Go back."),
+    UserAction(
+        KeyContext.WHOLE,
         "answer",
         tuple("0123456789"),
         "",
         "Answer; 0 is always No. Until you have seen it all, a Yes shows the next page.",
         writes=True,
-        each=True,
+        takes_key=True,
     ),
-    Action(
-        Where.WHOLE,
+    UserAction(
+        KeyContext.WHOLE,
         "open",
         ("enter",),
         "its terminal",
         "Submit your ticks, or go to the terminal if no number answers.",
     ),
-    Action(Where.WHOLE, "page_down", ("pagedown",), "next page", "Show the next page."),
-    Action(Where.WHOLE, "page_up", ("pageup",), "previous page", "Show the previous page."),
-    Action(Where.WHOLE, "down", ("down", "j"), "", "One line down."),
-    Action(Where.WHOLE, "up", ("up", "k"), "", "One line up."),
-    Action(Where.WHOLE, "back", ("escape",), "back", "Go back without answering."),
-    Action(Where.OWN_WORDS, "send", ("enter",), "send", "Send the answer.", writes=True),
-    Action(Where.OWN_WORDS, "back", ("escape",), "back", "Go back without answering; your text is kept."),
-    Action(Where.DETAILS, "back", ("escape", "I", "enter"), "close", "Close the details."),
-    Action(Where.NAME, "keep", ("enter",), "save", "Save the name and the note."),
-    Action(Where.NAME, "next", ("tab", "down", "up"), "next field", "Go to the other field."),
-    Action(Where.NAME, "back", ("escape",), "cancel", "Close without saving."),
-    Action(Where.THEME, "keep", ("enter",), "keep", "Use this theme from now on."),
-    Action(Where.THEME, "back", ("escape",), "cancel", "Go back to the theme you had."),
-    Action(Where.ACCOUNT, "keep", ("enter",), "choose", "Choose this account."),
-    Action(Where.ACCOUNT, "back", ("escape",), "cancel", "Keep the account it has."),
-    Action(Where.FAR, "open_mail", ("m",), "messages", "Read this agent's messages."),
-    Action(Where.FAR, "back", ("escape",), "back", "Go back."),
-    Action(Where.EVENTS, "filter", ("slash",), "filter", "Filter the log: any text, kind:mail, !not."),
-    Action(Where.EVENTS, "copy", ("y",), "copy", "Copy the selected line."),
-    Action(Where.EVENTS, "recover", ("ctrl+r",), "", _RECOVER),
-    Action(Where.EVENTS, "back", ("escape",), "back", "Clear the filter, or else go back."),
-    Action(Where.HISTORY, "take_up", ("enter",), "resume", "Continue this conversation in the list.", writes=True),
-    Action(Where.HISTORY, "fork", ("F",), "fork", "Continue in a copy; the original stays as it is.", writes=True),
-    Action(Where.HISTORY, "search", ("slash",), "search", "Change the words to look for."),
-    Action(Where.HISTORY, "pane_right", ("right",), "read", "Scroll in the conversation."),
-    Action(Where.HISTORY, "pane_left", ("left",), "", "Go back to the results."),
-    Action(Where.HISTORY, "finished", ("W",), "finished work", "Show the work that was finished today and this week."),
-    Action(Where.HISTORY, "conversations", ("h",), "history", "Search all conversations."),
-    Action(Where.HISTORY, "copy", ("y",), "copy id", "Copy the conversation's id."),
-    Action(Where.HISTORY, "tool_calls", ("O",), "tool calls", _TOOL_CALLS),
-    Action(Where.HISTORY, "headless", ("full_stop",), "headless", "Show or hide runs by scripts, such as claude -p."),
-    Action(Where.HISTORY, "reload", ("R",), "", "Read the conversations again."),
-    Action(Where.HISTORY, "back", ("escape",), "back", "Go back."),
-    Action(Where.MAIL, "reply", ("r",), "reply", "Reply to the selected message.", writes=True),
-    Action(Where.MAIL, "open_letter", ("enter",), "open", "Open the selected message; from a search, in its inbox."),
-    Action(Where.MAIL, "next_need", ("space",), "next unread", "Go to your next unread message."),
-    Action(Where.MAIL, "compose", ("c",), "new message", "Write a new message to anybody.", writes=True),
-    Action(Where.MAIL, "search", ("slash",), "search", "Search all inboxes."),
-    Action(Where.MAIL, "pane_left", ("left",), "panes", "Go from the message to the index, and on to the agents."),
-    Action(Where.MAIL, "pane_right", ("right",), "", "Go from the index to the message."),
-    Action(Where.MAIL, "threads", ("t",), "threads", "Show the conversation with each agent."),
-    Action(Where.MAIL, "sent", ("s",), "sent", "Show sent messages, and whether they were read."),
-    Action(Where.MAIL, "broadcast", ("b",), "to all", "Write to all agents at once.", writes=True),
-    Action(Where.MAIL, "copy", ("y",), "copy", "Copy the message."),
-    Action(Where.MAIL, "open_outside", ("o",), "editor", "Open the whole message in your editor.", writes=True),
-    Action(Where.MAIL, "unsent", ("u",), "drafts", _DRAFTS),
-    Action(Where.MAIL, "reload", ("R",), "refresh", "Load the messages again."),
-    Action(Where.MAIL, "recover", ("ctrl+r",), "", _RECOVER),
-    Action(Where.MAIL, "back", ("escape",), "back", "Go back."),
-    Action(Where.COMPOSE, "send", ("ctrl+s",), "send", "Send the message.", writes=True),
-    Action(Where.COMPOSE, "complete", ("tab",), "complete", "Accept the suggested address, or go to the next field."),
-    Action(Where.COMPOSE, "known_up", ("up",), "", "Select the suggestion above."),
-    Action(Where.COMPOSE, "known_down", ("down",), "", "Select the suggestion below."),
-    Action(Where.COMPOSE, "open_outside", ("ctrl+o",), "editor", _EDITOR),
-    Action(Where.COMPOSE, "back", ("escape",), "keep draft", "Close, and keep the draft."),
-    Action(Where.COMPOSE, "keys", ("f1",), "help", _KEYS),
-    Action(Where.UNSENT, "open_draft", ("enter",), "open", "Continue writing the selected draft."),
-    Action(Where.UNSENT, "send", ("ctrl+s",), "send again", "Send it as it is.", writes=True),
-    Action(Where.UNSENT, "reply", ("r",), "prompt", "Make it a prompt for an agent of your choice.", writes=True),
-    Action(Where.UNSENT, "copy", ("y",), "copy", "Copy its text."),
-    Action(Where.UNSENT, "delete", ("delete", "D"), "delete", "Delete it. Asks first.", writes=True),
-    Action(Where.UNSENT, "recover", ("ctrl+r",), "", _RECOVER),
-    Action(Where.UNSENT, "back", ("escape",), "back", "Go back."),
-    Action(Where.CONFIRM, "back", ("escape",), "cancel", "Cancel; nothing changes."),
-    Action(Where.CONFIRM, "other", ("left",), "choose", "Go to the button on the left."),
-    Action(Where.CONFIRM, "other_next", ("right",), "", "Go to the button on the right."),
-    Action(Where.CONFIRM, "keep", ("enter",), "press", "Press the chosen button."),
-    Action(Where.SPAWN, "start", ("ctrl+s",), "start", "Start the agent.", writes=True),
-    Action(
-        Where.SPAWN,
+    UserAction(KeyContext.WHOLE, "page_down", ("pagedown",), "next page", "Show the next page."),
+    UserAction(KeyContext.WHOLE, "page_up", ("pageup",), "previous page", "Show the previous page."),
+    UserAction(KeyContext.WHOLE, "down", ("down", "j"), "", "One line down."),
+    UserAction(KeyContext.WHOLE, "up", ("up", "k"), "", "One line up."),
+    UserAction(KeyContext.WHOLE, "back", ("escape",), "back", "Go back without answering."),
+    UserAction(KeyContext.OWN_WORDS, "send", ("enter",), "send", "Send the answer.", writes=True),
+    UserAction(KeyContext.OWN_WORDS, "back", ("escape",), "back", "Go back without answering; your text is kept."),
+    UserAction(KeyContext.DETAILS, "back", ("escape", "I", "enter"), "close", "Close the details."),
+    UserAction(KeyContext.NAME, "keep", ("enter",), "save", "Save the name and the note."),
+    UserAction(KeyContext.NAME, "next", ("tab", "down", "up"), "next field", "Go to the other field."),
+    UserAction(KeyContext.NAME, "back", ("escape",), "cancel", "Close without saving."),
+    UserAction(KeyContext.THEME, "keep", ("enter",), "keep", "Use this theme from now on."),
+    UserAction(KeyContext.THEME, "back", ("escape",), "cancel", "Go back to the theme you had."),
+    UserAction(KeyContext.ACCOUNT, "keep", ("enter",), "choose", "Choose this account."),
+    UserAction(KeyContext.ACCOUNT, "back", ("escape",), "cancel", "Keep the account it has."),
+    UserAction(KeyContext.FAR, "open_mail", ("m",), "messages", "Read this agent's messages."),
+    UserAction(KeyContext.FAR, "back", ("escape",), "back", "Go back."),
+    UserAction(KeyContext.EVENTS, "filter", ("slash",), "filter", "Filter the log: any text, kind:mail, !not."),
+    UserAction(KeyContext.EVENTS, "copy", ("y",), "copy", "Copy the selected line."),
+    UserAction(KeyContext.EVENTS, "recover", ("ctrl+r",), "", _RECOVER),
+    UserAction(KeyContext.EVENTS, "back", ("escape",), "back", "Clear the filter, or else go back."),
+    UserAction(
+        KeyContext.HISTORY, "take_up", ("enter",), "resume", "Continue this conversation in the list.", writes=True
+    ),
+    UserAction(
+        KeyContext.HISTORY, "fork", ("F",), "fork", "Continue in a copy; the original stays as it is.", writes=True
+    ),
+    UserAction(KeyContext.HISTORY, "search", ("slash",), "search", "Change the words to look for."),
+    UserAction(KeyContext.HISTORY, "pane_right", ("right",), "read", "Scroll in the conversation."),
+    UserAction(KeyContext.HISTORY, "pane_left", ("left",), "", "Go back to the results."),
+    UserAction(
+        KeyContext.HISTORY, "finished", ("W",), "finished work", "Show the work that was finished today and this week."
+    ),
+    UserAction(KeyContext.HISTORY, "conversations", ("h",), "history", "Search all conversations."),
+    UserAction(KeyContext.HISTORY, "copy", ("y",), "copy id", "Copy the conversation's id."),
+    UserAction(KeyContext.HISTORY, "tool_calls", ("O",), "tool calls", _TOOL_CALLS),
+    UserAction(
+        KeyContext.HISTORY, "headless", ("full_stop",), "headless", "Show or hide runs by scripts, such as claude -p."
+    ),
+    UserAction(KeyContext.HISTORY, "reload", ("R",), "", "Read the conversations again."),
+    UserAction(KeyContext.HISTORY, "back", ("escape",), "back", "Go back."),
+    UserAction(KeyContext.MAIL, "reply", ("r",), "reply", "Reply to the selected message.", writes=True),
+    UserAction(
+        KeyContext.MAIL, "open_letter", ("enter",), "open", "Open the selected message; from a search, in its inbox."
+    ),
+    UserAction(KeyContext.MAIL, "next_need", ("space",), "next unread", "Go to your next unread message."),
+    UserAction(KeyContext.MAIL, "compose", ("c",), "new message", "Write a new message to anybody.", writes=True),
+    UserAction(KeyContext.MAIL, "search", ("slash",), "search", "Search all inboxes."),
+    UserAction(
+        KeyContext.MAIL, "pane_left", ("left",), "panes", "Go from the message to the index, and on to the agents."
+    ),
+    UserAction(KeyContext.MAIL, "pane_right", ("right",), "", "Go from the index to the message."),
+    UserAction(KeyContext.MAIL, "threads", ("t",), "threads", "Show the conversation with each agent."),
+    UserAction(KeyContext.MAIL, "sent", ("s",), "sent", "Show sent messages, and whether they were read."),
+    UserAction(KeyContext.MAIL, "broadcast", ("b",), "to all", "Write to all agents at once.", writes=True),
+    UserAction(KeyContext.MAIL, "copy", ("y",), "copy", "Copy the message."),
+    UserAction(
+        KeyContext.MAIL, "open_outside", ("o",), "editor", "Open the whole message in your editor.", writes=True
+    ),
+    UserAction(KeyContext.MAIL, "unsent", ("u",), "drafts", _DRAFTS),
+    UserAction(KeyContext.MAIL, "reload", ("R",), "refresh", "Load the messages again."),
+    UserAction(KeyContext.MAIL, "recover", ("ctrl+r",), "", _RECOVER),
+    UserAction(KeyContext.MAIL, "back", ("escape",), "back", "Go back."),
+    UserAction(KeyContext.COMPOSE, "send", ("ctrl+s",), "send", "Send the message.", writes=True),
+    UserAction(
+        KeyContext.COMPOSE, "complete", ("tab",), "complete", "Accept the suggested address, or go to the next field."
+    ),
+    UserAction(KeyContext.COMPOSE, "known_up", ("up",), "", "Select the suggestion above."),
+    UserAction(KeyContext.COMPOSE, "known_down", ("down",), "", "Select the suggestion below."),
+    UserAction(KeyContext.COMPOSE, "open_outside", ("ctrl+o",), "editor", _EDITOR),
+    UserAction(KeyContext.COMPOSE, "back", ("escape",), "keep draft", "Close, and keep the draft."),
+    UserAction(KeyContext.COMPOSE, "keys", ("f1",), "help", _KEYS_HELP),
+    UserAction(KeyContext.UNSENT, "open_draft", ("enter",), "open", "Continue writing the selected draft."),
+    UserAction(KeyContext.UNSENT, "send", ("ctrl+s",), "send again", "Send it as it is.", writes=True),
+    UserAction(
+        KeyContext.UNSENT, "reply", ("r",), "prompt", "Make it a prompt for an agent of your choice.", writes=True
+    ),
+    UserAction(KeyContext.UNSENT, "copy", ("y",), "copy", "Copy its text."),
+    UserAction(KeyContext.UNSENT, "delete", ("delete", "D"), "delete", "Delete it. Asks first.", writes=True),
+    UserAction(KeyContext.UNSENT, "recover", ("ctrl+r",), "", _RECOVER),
+    UserAction(KeyContext.UNSENT, "back", ("escape",), "back", "Go back."),
+    UserAction(KeyContext.CONFIRM, "back", ("escape",), "cancel", "Cancel; nothing changes."),
+    UserAction(KeyContext.CONFIRM, "other", ("left",), "choose", "Go to the button on the left."),
+    UserAction(KeyContext.CONFIRM, "other_next", ("right",), "", "Go to the button on the right."),
+    UserAction(KeyContext.CONFIRM, "keep", ("enter",), "press", "Press the chosen button."),
+    UserAction(KeyContext.SPAWN, "start", ("ctrl+s",), "start", "Start the agent.", writes=True),
+    UserAction(
+        KeyContext.SPAWN,
         "complete",
         ("tab",),
         "complete",
         "Accept the suggested folder or account, or go to the next field.",
     ),
-    Action(Where.SPAWN, "known_up", ("up",), "", "Select the suggestion above."),
-    Action(Where.SPAWN, "known_down", ("down",), "", "Select the suggestion below."),
-    Action(Where.SPAWN, "back", ("escape",), "close", "Close; what you filled in is kept."),
-    Action(Where.SPAWN, "keys", ("f1",), "help", _KEYS),
-    Action(Where.MERGE, "start", ("ctrl+s",), "confirm", "Do what the dialog says.", writes=True),
-    Action(Where.MERGE, "reply", ("r",), "ask agent", "Ask the agent to resolve, fix or commit.", writes=True),
-    Action(Where.MERGE, "back", ("escape",), "cancel", "Close, and stop a running check."),
-    Action(Where.MERGE, "merge", ("M",), "method", "Switch between merge, squash and pull request."),
-    Action(Where.MERGE, "reload", ("R",), "refresh", "Look at both branches again."),
-    Action(Where.MERGE, "other", ("left",), "", "Go to the button or choice on the left."),
-    Action(Where.MERGE, "other_next", ("right",), "", "Go to the button or choice on the right."),
-    Action(Where.MERGE, "up", ("up",), "", "Go to the previous field."),
-    Action(Where.MERGE, "down", ("down",), "", "Go to the next field."),
-    Action(Where.MERGE, "page_up", ("pageup",), "", "One page up."),
-    Action(Where.MERGE, "page_down", ("pagedown",), "", "One page down."),
-    Action(Where.MERGE, "keys", ("question_mark",), "help", _KEYS),
-    Action(Where.RECOVER, "back", ("escape",), "close", "Close; nothing changes."),
-    Action(
-        Where.RECOVER,
+    UserAction(KeyContext.SPAWN, "known_up", ("up",), "", "Select the suggestion above."),
+    UserAction(KeyContext.SPAWN, "known_down", ("down",), "", "Select the suggestion below."),
+    UserAction(KeyContext.SPAWN, "back", ("escape",), "close", "Close; what you filled in is kept."),
+    UserAction(KeyContext.SPAWN, "keys", ("f1",), "help", _KEYS_HELP),
+    UserAction(KeyContext.MERGE, "start", ("ctrl+s",), "confirm", "Do what the dialog says.", writes=True),
+    UserAction(KeyContext.MERGE, "reply", ("r",), "ask agent", "Ask the agent to resolve, fix or commit.", writes=True),
+    UserAction(KeyContext.MERGE, "back", ("escape",), "cancel", "Close, and stop a running check."),
+    UserAction(KeyContext.MERGE, "merge", ("M",), "method", "Switch between merge, squash and pull request."),
+    UserAction(KeyContext.MERGE, "reload", ("R",), "refresh", "Look at both branches again."),
+    UserAction(KeyContext.MERGE, "other", ("left",), "", "Go to the button or choice on the left."),
+    UserAction(KeyContext.MERGE, "other_next", ("right",), "", "Go to the button or choice on the right."),
+    UserAction(KeyContext.MERGE, "up", ("up",), "", "Go to the previous field."),
+    UserAction(KeyContext.MERGE, "down", ("down",), "", "Go to the next field."),
+    UserAction(KeyContext.MERGE, "page_up", ("pageup",), "", "One page up."),
+    UserAction(KeyContext.MERGE, "page_down", ("pagedown",), "", "One page down."),
+    UserAction(KeyContext.MERGE, "keys", ("question_mark",), "help", _KEYS_HELP),
+    UserAction(KeyContext.RECOVER, "back", ("escape",), "close", "Close; nothing changes."),
+    UserAction(
+        KeyContext.RECOVER,
         "recover",
         ("ctrl+r",),
         "clear lock",
         "Check again that its holder is dead, then clear the lock.",
         writes=True,
     ),
-    Action(Where.HELP, "back", ("escape", "question_mark", "f1", "enter"), "close", "Close the help."),
-    Action(Where.FILTER, "keep", ("enter",), "keep filter", "Keep the filter, and go to the list."),
-    Action(Where.FILTER, "back", ("escape",), "show all", "Clear the filter."),
-    Action(Where.HITS, "further_up", ("up",), "up", "Go to the previous match."),
-    Action(Where.HITS, "further_down", ("down",), "down", "Go to the next match."),
-    Action(Where.HITS, "back", ("escape",), "close", "End the search, and stay at the match."),
-    Action(Where.WORDS, "keep", ("enter",), "results", "Go to the results."),
-    Action(Where.WORDS, "back", ("escape",), "back", "Go back."),
-    Action(Where.LINES, "up", ("up", "k"), "", "One line up."),
-    Action(Where.LINES, "down", ("down", "j"), "", "One line down."),
-    Action(Where.LINES, "page_up", ("pageup",), "", "One page up."),
-    Action(Where.LINES, "page_down", ("pagedown",), "", "One page down."),
-    Action(Where.LINES, "first", ("home", "g"), "", "Go to the first line."),
-    Action(Where.LINES, "last", ("end", "G"), "", "Go to the last line."),
-    Action(Where.EVERYWHERE, "keys", ("question_mark",), "help", _KEYS),
-    Action(Where.EVERYWHERE, "command_palette", ("ctrl+p",), "", "Find any action or agent by name."),
-    Action(Where.EVERYWHERE, "change_theme", ("T",), "", "Choose a theme."),
-    Action(Where.EVERYWHERE, "quit", ("q",), "quit", "Close the dashboard. Your agents keep running."),
+    UserAction(KeyContext.HELP, "back", ("escape", "question_mark", "f1", "enter"), "close", "Close the help."),
+    UserAction(KeyContext.FILTER, "keep", ("enter",), "keep filter", "Keep the filter, and go to the list."),
+    UserAction(KeyContext.FILTER, "back", ("escape",), "show all", "Clear the filter."),
+    UserAction(KeyContext.HITS, "further_up", ("up",), "up", "Go to the previous match."),
+    UserAction(KeyContext.HITS, "further_down", ("down",), "down", "Go to the next match."),
+    UserAction(KeyContext.HITS, "back", ("escape",), "close", "End the search, and stay at the match."),
+    UserAction(KeyContext.WORDS, "keep", ("enter",), "results", "Go to the results."),
+    UserAction(KeyContext.WORDS, "back", ("escape",), "back", "Go back."),
+    UserAction(KeyContext.LINES, "up", ("up", "k"), "", "One line up."),
+    UserAction(KeyContext.LINES, "down", ("down", "j"), "", "One line down."),
+    UserAction(KeyContext.LINES, "page_up", ("pageup",), "", "One page up."),
+    UserAction(KeyContext.LINES, "page_down", ("pagedown",), "", "One page down."),
+    UserAction(KeyContext.LINES, "first", ("home", "g"), "", "Go to the first line."),
+    UserAction(KeyContext.LINES, "last", ("end", "G"), "", "Go to the last line."),
+    UserAction(KeyContext.EVERYWHERE, "keys", ("question_mark",), "help", _KEYS_HELP),
+    UserAction(KeyContext.EVERYWHERE, "command_palette", ("ctrl+p",), "", "Find any action or agent by name."),
+    UserAction(KeyContext.EVERYWHERE, "change_theme", ("T",), "", "Choose a theme."),
+    UserAction(KeyContext.EVERYWHERE, "quit", ("q",), "quit", "Close the dashboard. Your agents keep running."),
 )
 """Every action, in key line order: the most used come first."""
 
 DIALOGS = frozenset(
     {
-        Where.COMPOSE,
-        Where.CONFIRM,
-        Where.SPAWN,
-        Where.MERGE,
-        Where.RECOVER,
-        Where.HELP,
-        Where.OWN_WORDS,
-        Where.DETAILS,
-        Where.NAME,
-        Where.THEME,
-        Where.ACCOUNT,
-        Where.QUEUE,
-        Where.PICK_AGENT,
+        KeyContext.COMPOSE,
+        KeyContext.CONFIRM,
+        KeyContext.SPAWN,
+        KeyContext.MERGE,
+        KeyContext.RECOVER,
+        KeyContext.HELP,
+        KeyContext.OWN_WORDS,
+        KeyContext.DETAILS,
+        KeyContext.NAME,
+        KeyContext.THEME,
+        KeyContext.ACCOUNT,
+        KeyContext.QUEUE,
+        KeyContext.PICK_AGENT,
     }
 )
 """The modal contexts. Of the global keys, only the palette's works in them."""
-TYPING = frozenset({Where.FILTER, Where.HITS, Where.WORDS, Where.COMMENT, Where.PROMPT, Where.EDIT_PROMPT})
+TYPING = frozenset(
+    {
+        KeyContext.FILTER,
+        KeyContext.HITS,
+        KeyContext.WORDS,
+        KeyContext.COMMENT,
+        KeyContext.PROMPT,
+        KeyContext.EDIT_PROMPT,
+    }
+)
 """Contexts in which a text field has focus: keys insert text, except those that end the input."""
-_RUN_AT_ONCE = frozenset({Where.EVERYWHERE, Where.LINES})
+_NEVER_REFUSED = frozenset({KeyContext.EVERYWHERE, KeyContext.LINES})
 """Contexts whose actions belong to the app or to a list widget, and are never refused."""
 
 _BY_NAME = {(action.where, action.name): action for action in TABLE}
-_SPOKEN = {
+_KEY_LABELS = {
     "enter": "enter",
     "escape": "esc",
     "question_mark": "?",
@@ -410,58 +490,58 @@ _SPOKEN = {
 }
 
 
-def of(context: Where) -> tuple[Action, ...]:
+def actions_in(context: KeyContext) -> tuple[UserAction, ...]:
     """Return the actions of a key context, excluding the global ones."""
     return tuple(action for action in TABLE if action.where is context)
 
 
-def named(context: Where, name: str) -> Action:
+def find_action(context: KeyContext, name: str) -> UserAction:
     """Look up an action by name. The agent list also has the terminal's actions, since they share a screen."""
-    return _BY_NAME.get((context, name)) or _BY_NAME[Where.ROW if context is Where.NAV else context, name]
+    return _BY_NAME.get((context, name)) or _BY_NAME[KeyContext.ROW if context is KeyContext.NAV else context, name]
 
 
-def call(action: Action) -> str:
+def action_string(action: UserAction) -> str:
     """Return the Textual action string. Screen actions go through `action_act`, which may refuse them."""
     if action.where in TYPING:
         return f"typed('{action.name}')"
-    return action.name if action.where in _RUN_AT_ONCE else f"act('{action.name}')"
+    return action.name if action.where in _NEVER_REFUSED else f"act('{action.name}')"
 
 
-def call_from_anywhere(action: Action) -> str:
+def qualified_action_string(action: UserAction) -> str:
     """Return the Textual action string, prefixed with `app.` or `screen.` so that any widget can run it."""
-    return f"{'app' if action.where is Where.EVERYWHERE else 'screen'}.{call(action)}"
+    return f"{'app' if action.where is KeyContext.EVERYWHERE else 'screen'}.{action_string(action)}"
 
 
-def bindings(context: Where, scope: str = "") -> list[Binding]:
+def make_bindings(context: KeyContext, scope: str = "") -> list[Binding]:
     return [
         Binding(keys, scope + target, action.label or action.help, show=False)
-        for action in of(context)
-        for keys, target in _runs(action)
+        for action in actions_in(context)
+        for keys, target in _binding_pairs(action)
     ]
 
 
-def _runs(action: Action) -> list[tuple[str, str]]:
+def _binding_pairs(action: UserAction) -> list[tuple[str, str]]:
     """Return the (keys, Textual action string) pairs to bind for an action."""
-    if action.each:
-        return [(key, call_with(action, key)) for key in action.keys]
-    return [(",".join(action.keys), call(action))]
+    if action.takes_key:
+        return [(key, action_string_for_key(action, key)) for key in action.keys]
+    return [(",".join(action.keys), action_string(action))]
 
 
-def call_with(action: Action, key: str) -> str:
+def action_string_for_key(action: UserAction, key: str) -> str:
     return f"act('{action.name}', '{key}')"
 
 
-def spoken(key: str) -> str:
+def format_key(key: str) -> str:
     """Return the display name of a key, such as `^p` for `ctrl+p`."""
-    return _SPOKEN.get(key, key)
+    return _KEY_LABELS.get(key, key)
 
 
-def spoken_keys(action: Action) -> str:
+def format_keys(action: UserAction) -> str:
     """Return how all keys of an action are called on the screen."""
     # 0 is not one of the numbered answers; the action's text explains it.
-    return "1-9" if action.each else " ".join(map(spoken, action.keys))
+    return "1-9" if action.takes_key else " ".join(map(format_key, action.keys))
 
 
-def shown_key(action: Action) -> str:
+def format_primary_key(action: UserAction) -> str:
     """Return the key to show in the key line: the action's first key, or both arrows for `left`."""
-    return "←→" if action.keys[0] == "left" else spoken(action.keys[0])
+    return "←→" if action.keys[0] == "left" else format_key(action.keys[0])

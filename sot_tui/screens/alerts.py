@@ -12,33 +12,33 @@ from typing import TYPE_CHECKING
 
 from textual.notifications import Notification
 
-from sot_tui.base.text import visible
-from sot_tui.engine.client import What
-from sot_tui.fleet import glance, labels, state as rules
-from sot_tui.fleet.state import Why
-from sot_tui.fleet.values import Reading
+from sot_tui.base.text import sanitize
+from sot_tui.engine.client import EventTopic
+from sot_tui.fleet import labels, overview, state as rules
+from sot_tui.fleet.state import NeedReason
+from sot_tui.fleet.values import RegistryReadStatus
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from sot_tui.engine.client import Happening
-    from sot_tui.fleet.own_marks import Marks
+    from sot_tui.engine.client import EventLogEntry
     from sot_tui.fleet.state import Need
+    from sot_tui.fleet.user_marks import UserMarks
     from sot_tui.fleet.values import Fleet
 
-TOASTS_AT_ONCE = 3
+MAX_TOASTS = 3
 """More pushes than this at once are merged into one toast, so that they do not cover the list."""
 SHOWN_LIMIT = 2000
 """How many shown pushes are remembered. An engine's event log is no longer than this."""
-NOTICE_CHARS = 160
+MAX_NOTIFICATION_CHARS = 160
 """Maximum length of a terminal notification."""
-_TOASTED = frozenset({What.PUSH, What.NOTICE})
+_TOASTED = frozenset({EventTopic.PUSH, EventTopic.NOTICE})
 """The event types that are shown as toasts on every screen."""
 BELL = "\a"
 OFF = "off"
 
 
-class Toast(Notification):
+class ToastNotification(Notification):
     """A notification whose remaining time is always positive. Textual's timer spins forever on a negative one."""
 
     @property
@@ -50,43 +50,43 @@ class Toast(Notification):
         return super().time_left <= 0
 
 
-class Needs:
+class NewNeedDetector:
     """Detects when an agent starts to need the user, by comparing each scan with the previous one."""
 
     def __init__(self) -> None:
-        self._known: frozenset[tuple[str, Why]] | None = None
+        self._known: frozenset[tuple[str, NeedReason]] | None = None
 
-    def new(self, fleet: Fleet, now: float) -> tuple[Need, ...]:
+    def take_new_needs(self, fleet: Fleet, now: float) -> tuple[Need, ...]:
         """Return the needs that appeared since the last call. The first complete scan only sets the baseline."""
         if fleet.registry.missing and self._known is None:
             self._known = frozenset()  # without a registry there are no needs, so the first one is new
-        is_complete = fleet.registry.reading is Reading.PRESENT and fleet.mail.keys() >= fleet.agents.keys()
+        is_complete = fleet.registry.reading is RegistryReadStatus.PRESENT and fleet.mail.keys() >= fleet.agents.keys()
         if not is_complete:
             return ()
-        needs, known = rules.needs_you(fleet, now), self._known
-        self._known = frozenset(map(_known_as, needs))
-        return () if known is None else tuple(need for need in needs if _known_as(need) not in known)
+        needs, known = rules.collect_needs(fleet, now), self._known
+        self._known = frozenset(map(_need_key, needs))
+        return () if known is None else tuple(need for need in needs if _need_key(need) not in known)
 
 
-def _known_as(need: Need) -> tuple[str, Why]:
+def _need_key(need: Need) -> tuple[str, NeedReason]:
     """Return the key that identifies a need. A usage limit is one need, whichever agent reports it."""
-    return "" if need.why is Why.LIMITED else need.handle, need.why
+    return "" if need.why is NeedReason.LIMITED else need.handle, need.why
 
 
-class Pushes:
+class ShownPushes:
     """Remembers which push notifications this window has shown, even across a change of engine."""
 
     def __init__(self, opened_at: float) -> None:
         """`opened_at` is when the window opened. Earlier pushes are never shown."""
-        self._begun = opened_at
+        self._opened_at = opened_at
         self._shown: dict[tuple[float, str], None] = {}
 
-    def new(self, events: Iterable[Happening]) -> list[Happening]:
+    def take_new_pushes(self, events: Iterable[EventLogEntry]) -> list[EventLogEntry]:
         """Return the pushes among these events that have not been shown yet, and record them as shown."""
         new_pushes = []
         for event in events:
             key = (event.at, event.text)
-            if event.what in _TOASTED and event.at >= self._begun and key not in self._shown:
+            if event.what in _TOASTED and event.at >= self._opened_at and key not in self._shown:
                 self._shown[key] = None
                 new_pushes.append(event)
         for key in list(self._shown)[: max(0, len(self._shown) - SHOWN_LIMIT)]:
@@ -94,17 +94,21 @@ class Pushes:
         return new_pushes
 
 
-def notice(fleet: Fleet, need: Need, now: float, marks: Marks | None = None) -> str:
+def format_notification(fleet: Fleet, need: Need, now: float, marks: UserMarks | None = None) -> str:
     """Return the notification text for a need: the agent's name, the reason and its summary."""
-    agent = rules.line_of(fleet, need.handle)
+    agent = rules.find_agent(fleet, need.handle)
     summary = (
-        rules.derive(fleet, agent, now).summary if agent is not None and need.why not in {Why.MAIL, Why.DEAF} else ""
+        rules.display_status(fleet, agent, now).summary
+        if agent is not None and need.why not in {NeedReason.MAIL, NeedReason.DEAF}
+        else ""
     )
-    prefix = f"{labels.label_of(fleet, agent, marks).heading}: " if agent else ""
-    return visible(f"{prefix}{glance.reason(need.why)}{f' · {summary}' if summary else ''}", NOTICE_CHARS)
+    prefix = f"{labels.build_label(fleet, agent, marks).heading}: " if agent else ""
+    return sanitize(
+        f"{prefix}{overview.describe_need(need.why)}{f' · {summary}' if summary else ''}", MAX_NOTIFICATION_CHARS
+    )
 
 
-def sequence(osc: str, text: str, environ: Mapping[str, str]) -> str:
+def notification_sequence(osc: str, text: str, environ: Mapping[str, str]) -> str:
     """Return the escape sequence for a terminal notification (OSC 9 or 777), wrapped for tmux if needed."""
     if osc == OFF:
         return ""
@@ -114,10 +118,10 @@ def sequence(osc: str, text: str, environ: Mapping[str, str]) -> str:
     return escape
 
 
-def toasts(events: Iterable[Happening]) -> list[tuple[str, bool]]:
+def format_toasts(events: Iterable[EventLogEntry]) -> list[tuple[str, bool]]:
     """Return a (text, succeeded) pair for each toast. Many pushes are merged into one summary."""
-    pushes = [(visible(event.text), event.good) for event in events]
-    if len(pushes) <= TOASTS_AT_ONCE:
+    pushes = [(sanitize(event.text), event.good) for event in events]
+    if len(pushes) <= MAX_TOASTS:
         return pushes
     failed = sum(not good for _, good in pushes)
     return [(f"{len(pushes)} pushes" + (f", {failed} of them failed" if failed else "") + "; e shows them", not failed)]

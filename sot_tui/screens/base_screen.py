@@ -16,12 +16,12 @@ from textual.screen import ModalScreen, Screen
 from textual.widget import Widget
 from textual.worker import Worker, WorkerState, get_current_worker
 
-from sot_tui.fleet.values import LockPhase, Stance
+from sot_tui.fleet.values import EngineRole, LockPhase
 from sot_tui.screens import actions, show
-from sot_tui.screens.actions import Where
-from sot_tui.screens.widgets.filter import FILTER_WORDS, FilterLine
-from sot_tui.screens.widgets.lines import Lines
-from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine, labelled
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.widgets.filter import FILTER_INPUT_ID, FilterLine
+from sot_tui.screens.widgets.lines import LineList
+from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine, labelled_actions
 from sot_tui.screens.widgets.top_bar import TopBar
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from textual.geometry import Size
     from textual.widget import AwaitMount
 
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.window_state import WindowState
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -52,51 +52,51 @@ HIGH_FROM = 24
 _HEIGHTS: list[tuple[int, str]] | None = [(0, LOW), (HIGH_FROM, HIGH)]
 
 
-class Place(Screen[T]):
+class BaseScreen(Screen[T]):
     """Base class of every dashboard screen. It binds keys from the action table and adds the top bar."""
 
-    WHERE: ClassVar[Where]
+    WHERE: ClassVar[KeyContext]
     HORIZONTAL_BREAKPOINTS = _LAYOUTS
     VERTICAL_BREAKPOINTS = _HEIGHTS
 
     def __init_subclass__(cls) -> None:
         """Bind the keys that the action table lists for `WHERE`, before Textual collects the bindings."""
         if "WHERE" in vars(cls):
-            cls.BINDINGS = [*actions.bindings(cls.WHERE)]
+            cls.BINDINGS = [*actions.make_bindings(cls.WHERE)]
         super().__init_subclass__()
 
-    def __init__(self, desk: Desk) -> None:
+    def __init__(self, window_state: WindowState) -> None:
         super().__init__()
-        self.desk = desk
-        self._pieces: dict[str, Widget] = {}
-        self.askers: set[object] = set()
+        self.window_state = window_state
+        self._parts: dict[str, Widget] = {}
+        self.workers_awaiting_user: set[object] = set()
         """Workers that are waiting for the user's answer. Key presses must not be queued behind them."""
 
-    def piece(self, name: str, kind: type[W]) -> W:
+    def get_part(self, name: str, kind: type[W]) -> W:
         """Return the child widget with this id. Cached, because an update may arrive while the screen is closing."""
-        widget = self._pieces.get(name)
+        widget = self._parts.get(name)
         if widget is None:
-            widget = self._pieces[name] = self.query_one(f"#{name}", kind)
+            widget = self._parts[name] = self.query_one(f"#{name}", kind)
         if not isinstance(widget, kind):
             raise TypeError(f"{name} is no {kind.__name__}")
         return widget
 
-    def put(self, name: str, content: Content) -> None:
+    def set_text(self, name: str, content: Content) -> None:
         """Show content in the text widget with this id."""
-        self.piece(name, show.Words).say(content)
+        self.get_part(name, show.SafeText).set_content(content)
 
     @work(exit_on_error=False)
     async def start_worker(self, job: Callable[[], Awaitable[None]]) -> None:
         """Run a job in the background. An error in it is shown on the message line and does not end the app."""
         await job()
 
-    async def wait_for(self, screen: Screen[R]) -> R:
+    async def push_and_wait(self, screen: Screen[R]) -> R:
         """Open a screen from a worker, and return its result."""
-        self.askers.add(worker := get_current_worker())
+        self.workers_awaiting_user.add(worker := get_current_worker())
         try:
             return await self.app.push_screen_wait(screen)
         finally:
-            self.askers.discard(worker)
+            self.workers_awaiting_user.discard(worker)
 
     @property
     def is_open(self) -> bool:
@@ -111,7 +111,7 @@ class Place(Screen[T]):
     # -- actions -----------------------------------------------------------------------------------------------------
 
     @property
-    def where(self) -> Where:
+    def active_context(self) -> KeyContext:
         """The key context whose bindings are active now."""
         return self.WHERE
 
@@ -119,7 +119,7 @@ class Place(Screen[T]):
         """Add the top bar, and set the layout classes now. Setting them later would restyle every widget."""
         for cells, steps in zip(self.app.size, (_LAYOUTS, _HEIGHTS), strict=True):
             self.add_class(*self._get_breakpoint_classes(cells, steps or []), update=False)
-        widgets.insert(0, TopBar(self.desk, self.has_list))
+        widgets.insert(0, TopBar(self.window_state, self.list_has_focus))
         super()._extend_compose(widgets)
 
     def _screen_resized(self, size: Size) -> None:
@@ -127,81 +127,81 @@ class Place(Screen[T]):
         if size != self.outer_size:
             super()._screen_resized(size)
 
-    def has_list(self) -> bool:
+    def list_has_focus(self) -> bool:
         return False
 
-    def tells_push(self, words: str, *, good: bool) -> bool:
+    def show_push_inline(self, words: str, *, good: bool) -> bool:
         """Show a push notification in a screen-specific way. Return False to have it shown as a toast instead."""
         del words, good
         return False
 
     async def action_act(self, name: str, key: str = "") -> None:
         """Run the named action, or show why it is refused. Keys, clicks and the palette all go through here."""
-        if self.may(name):
+        if self.check_allowed(name):
             result = getattr(self, f"action_{name}")(*([key] if key else []))
             if isawaitable(result):
                 await result
 
-    def may(self, name: str) -> bool:
+    def check_allowed(self, name: str) -> bool:
         """Return whether an action is possible now. If it is not, show the reason on the message line."""
-        reason = self.why_not(name)
+        reason = self.refusal_reason(name)
         if reason:
-            self.desk.refuse(reason)
+            self.window_state.show_error(reason)
         return not reason
 
-    def why_not(self, name: str) -> str:
+    def refusal_reason(self, name: str) -> str:
         """Return one sentence on why an action is not possible now, or an empty string if it is."""
-        fleet = self.desk.fleet
-        if actions.named(self.WHERE, name).writes and fleet.stance is not Stance.HOST:
+        fleet = self.window_state.fleet
+        if actions.find_action(self.WHERE, name).writes and fleet.stance is not EngineRole.HOST:
             return fleet.stance_why
         if (
             name == "recover"
-            and self.WHERE is not Where.RECOVER
+            and self.WHERE is not KeyContext.RECOVER
             and fleet.lock.phase in {LockPhase.FREE, LockPhase.UNKNOWN}
         ):
             return "The address book is not locked"
         return ""
 
     def action_recover(self) -> None:
-        self.desk.open.recover()
+        self.window_state.open.open_lock_recovery()
 
     def action_compose(self) -> AwaitMount:
-        return self.desk.open.new_message()
+        return self.window_state.open.open_new_message()
 
     def action_broadcast(self) -> AwaitMount:
-        return self.desk.open.new_message(to_all=True)
+        return self.window_state.open.open_new_message(to_all=True)
 
     def action_unsent(self) -> None:
-        self.desk.open.drafts()
+        self.window_state.open.open_drafts()
 
     def action_back(self) -> None:
         self.dismiss()
 
     @on(MouseDown)
-    def _pressed(self, event: MouseDown) -> None:
-        self.desk.typed_at = self.desk.clicked_at = event.time
+    def _record_click_time(self, event: MouseDown) -> None:
+        self.window_state.typed_at = self.window_state.clicked_at = event.time
 
     @on(ScreenResume)
-    def _came_back(self, event: ScreenResume) -> None:
+    def _refresh_on_resume(self, event: ScreenResume) -> None:
         """Update the top bar's draft count, since the closed screen may have left a draft."""
         if not self.stack_updates and len(self.app.screen_stack) == 1:
             event.refresh_styles = False  # first frame: every widget has just been styled
-        self.show_keys()
+        self.update_key_line()
         if top := self.query_one_optional(TopBar):
-            top.tell()
+            top.update_text()
 
-    @on(Lines.Missed)
-    def _clicked_what_moved(self) -> None:
+    @on(LineList.Missed)
+    def _report_missed_click(self) -> None:
         """Explain that a click was ignored because the entry had only just moved under the pointer."""
-        self.desk.refuse("The list moved just as you clicked. Please click again")
+        self.window_state.show_error("The list moved just as you clicked. Please click again")
 
     # -- the help ------------------------------------------------------------------------------------------------------
 
-    def signs(self) -> tuple[tuple[str, str], ...]:
+    def symbol_legend(self) -> tuple[tuple[str, str], ...]:
         """Return the symbols used in this screen's list and their meanings, for the help."""
         return ()
 
-    def shows_handles(self) -> bool:
+    def shows_agent_states(self) -> bool:
         """Return whether this screen shows agents with their state symbols, so that the help explains them."""
         return False
 
@@ -210,31 +210,31 @@ class Place(Screen[T]):
     OFFERS: ClassVar[bool] = False
     """Whether the key line shows only the actions that are possible now. A dialog's key line is fixed."""
 
-    def typing(self) -> Where | None:
+    def typing_context(self) -> KeyContext | None:
         """Return the key context of the focused text field, or None if no field has focus."""
-        return Where.FILTER if self.focused is not None and self.focused.id == FILTER_WORDS else None
+        return KeyContext.FILTER if self.focused is not None and self.focused.id == FILTER_INPUT_ID else None
 
-    def offers(self, name: str) -> bool:
+    def should_show_key(self, name: str) -> bool:
         """Return whether the key line should show an action. By default it shows those that are possible now."""
-        return not self.why_not(name)
+        return not self.refusal_reason(name)
 
-    def show_keys(self) -> None:
+    def update_key_line(self) -> None:
         """Show the keys of the possible actions or, while the user types, the keys that end the input."""
         if not self.OFFERS or not self.is_open:
             return
         if line := self.query_one_optional(KeyLine):
-            where = self.where
+            where = self.active_context
             shown = (
                 action
-                for action in labelled(self.typing() or where)
-                if action.where is not where or self.offers(action.name)
+                for action in labelled_actions(self.typing_context() or where)
+                if action.where is not where or self.should_show_key(action.name)
             )
             line.show(
-                (action._replace(label=self.label_of(action)) for action in shown),
-                () if self.typing() else self.leading_keys(),
+                (action._replace(label=self.label_for_action(action)) for action in shown),
+                () if self.typing_context() else self.leading_keys(),
             )
 
-    def label_of(self, action: actions.Action) -> str:
+    def label_for_action(self, action: actions.UserAction) -> str:
         """Return an action's current label in the key line."""
         return action.label
 
@@ -243,17 +243,17 @@ class Place(Screen[T]):
         return []
 
     def on_descendant_focus(self) -> None:
-        self.call_later(self.show_keys)
+        self.call_later(self.update_key_line)
 
-    @on(Lines.Moved)
-    def _another_is_selected(self) -> None:
-        self.show_keys()
+    @on(LineList.Moved)
+    def _update_keys_on_move(self) -> None:
+        self.update_key_line()
 
     def action_typed(self, name: str) -> None:
         """Accept or clear the filter after a click on the key line."""
         for line in self.query(FilterLine):
             if line.display:
-                (line.leave if name == "keep" else line.clear)()
+                (line.focus_list if name == "keep" else line.clear)()
 
     # -- updates -------------------------------------------------------------------------------------------------------
 
@@ -266,9 +266,9 @@ class Place(Screen[T]):
     def on_worker_state_changed(self, event: Worker.StateChanged) -> None:
         """Show the error of a worker that this screen started. The app keeps running."""
         if event.state is WorkerState.ERROR:
-            self.desk.refuse(fault_words(event.worker))
+            self.window_state.show_error(format_worker_error(event.worker))
 
-    def said(self) -> None:
+    def update_status_lines(self) -> None:
         """Update the top bar, the lock banner, the message line and the key line."""
         # A dialog has only the top bar, and an unmounted screen has none of them.
         for line in (
@@ -277,16 +277,16 @@ class Place(Screen[T]):
             self.query_one_optional(MessageLine),
         ):
             if line is not None:
-                line.tell()
-        self.show_keys()
+                line.update_text()
+        self.update_key_line()
 
 
-def fault_words(worker: Worker[object]) -> str:
+def format_worker_error(worker: Worker[object]) -> str:
     error = worker.error
     return f"That did not work: {type(error).__name__}: {error}"
 
 
-class Dialog(Place[T], ModalScreen[T]):
+class Dialog(BaseScreen[T], ModalScreen[T]):
     """Base class of modal screens, which are drawn over another screen and capture its keys."""
 
     DEFAULT_CSS = """
@@ -298,7 +298,7 @@ class Dialog(Place[T], ModalScreen[T]):
     Dialog.-narrow > .frame { width: 100%; }
     """
 
-    def room(self, max_width: int) -> int:
+    def usable_width(self, max_width: int) -> int:
         """Return the usable text width of a dialog at most `max_width` wide. Border and padding take four cells."""
         width = self.app.size.width
         return (width if width < MEDIUM_FROM else min(max_width, width * 9 // 10)) - 4

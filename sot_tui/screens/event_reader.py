@@ -14,31 +14,31 @@ from sot_tui.engine.client import ReadEvents
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.engine.client import Client, Happening
+    from sot_tui.engine.client import EngineClient, EventLogEntry
 
 
-class Part(NamedTuple):
+class EventBatch(NamedTuple):
     """The events added to the log since the previous read."""
 
-    lines: Sequence[Happening]
+    lines: Sequence[EventLogEntry]
     file: str
-    anew: bool
+    is_reset: bool
     """Whether this is a complete log: a different engine's, or the same one after it dropped the last event read."""
 
 
-class EventLog:
+class EventLogReader:
     """Remembers the last event that a window has read, and fetches those after it."""
 
-    def __init__(self, client: Client) -> None:
+    def __init__(self, client: EngineClient) -> None:
         self._client = client
-        self._last: Happening | None = None
+        self._last: EventLogEntry | None = None
 
-    async def new(self) -> Part:
+    async def read_new_events(self) -> EventBatch:
         last = self._last
-        events = await self._client.do(ReadEvents(last.number - 1 if last is not None else 0))
+        events = await self._client.run_command(ReadEvents(last.number - 1 if last is not None else 0))
         lines, is_reset = events.lines, last is not None and events.lines[:1] != (last,)
         if is_reset:
-            events = await self._client.do(ReadEvents())
+            events = await self._client.run_command(ReadEvents())
             lines = events.lines
         elif last is not None:
             lines = lines[1:]
@@ -46,4 +46,4 @@ class EventLog:
             self._last = lines[-1]
         elif is_reset:
             self._last = None
-        return Part(lines, events.file, is_reset)
+        return EventBatch(lines, events.file, is_reset)

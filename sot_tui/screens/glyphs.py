@@ -17,7 +17,7 @@ from textual.filter import LineFilter
 if TYPE_CHECKING:
     from textual.color import Color
 
-_SIGNS = {
+_REPLACEMENTS = {
     "◆": "!", "✓": "+", "✗": "x", "●": "*", "◌": "~", "○": "o", "◇": "@", "╌": "=", "◐": "%", "■": "#",
     "▌": ">", "·": ".", "…": ">", "–": "-", "—": "-", "≥": ">", "└": "`", "┃": "#", "−": "-", "▸": ">",
     "▾": "v",
@@ -29,30 +29,32 @@ _LINES, _BLOCKS = range(0x2500, 0x2580), range(0x2580, 0x25A0)
 _HORIZONTAL, _VERTICAL = frozenset("─━┄┅┈┉╌╍═╴╶╸╺╼╾"), frozenset("│┃┆┇┊┋╎╏║╵╷╹╻╽╿")
 
 
-class AsciiSigns(LineFilter):
+class AsciiFilter(LineFilter):
     """Replaces the dashboard's symbols with ASCII. With `all_characters`, other non-ASCII text is replaced too."""
 
-    def __init__(self, *, every_sign: bool) -> None:
+    def __init__(self, *, all_characters: bool) -> None:
         super().__init__()
-        self._every_sign = every_sign
+        self._all_characters = all_characters
 
     def apply(self, segments: list[Segment], background: Color) -> list[Segment]:
         """Return a line's segments in ASCII, each with its width unchanged."""
         del background
         return [
-            segment if segment.text.isascii() else Segment(plain(segment.text, self._every_sign), segment.style, None)
+            segment
+            if segment.text.isascii()
+            else Segment(to_ascii(segment.text, self._all_characters), segment.style, None)
             for segment in segments
         ]
 
 
 @lru_cache(4096)
-def plain(text: str, every_sign: bool) -> str:
+def to_ascii(text: str, all_characters: bool) -> str:
     """Replace non-ASCII symbols with ASCII of the same width."""
-    return "".join(char if char.isascii() else _sign(char, every_sign) for char in text)
+    return "".join(char if char.isascii() else _char_to_ascii(char, all_characters) for char in text)
 
 
-def _sign(char: str, all_characters: bool) -> str:
-    known = _SIGNS.get(char)
+def _char_to_ascii(char: str, all_characters: bool) -> str:
+    known = _REPLACEMENTS.get(char)
     if known is not None:
         return known
     code = ord(char)

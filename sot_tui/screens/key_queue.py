@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 WAIT_SECS = 10.0
 """The longest that queued keys wait, in total, for one blocker. A hung task must not freeze the keyboard."""
-_CALM_ROUNDS = 3
+_IDLE_ROUNDS = 3
 """Idle event loop iterations to wait, so that a worker that has just started can open its screen."""
 _QUICK_ROUNDS = 200
 
@@ -31,7 +31,7 @@ class KeyQueue:
     def __init__(
         self, app: App[None], deliver: Callable[[Event], Awaitable[None]], blockers: Callable[[], Iterable[object]]
     ) -> None:
-        self._app, self._give, self._held = app, deliver, blockers
+        self._app, self._deliver, self._blockers = app, deliver, blockers
         self._waiting: deque[Event] = deque()
         self._task: asyncio.Task[None] | None = None
         self._hung: set[object] = set()
@@ -44,25 +44,27 @@ class KeyQueue:
     def put(self, event: Event) -> None:
         self._waiting.append(event)
         if self.is_empty:
-            self._task = asyncio.create_task(self._hand_out(), name="keys")
+            self._task = asyncio.create_task(self._deliver_queued(), name="keys")
 
     def close(self) -> None:
         """Stop delivering the queued events."""
         if self._task is not None:
             self._task.cancel()
 
-    async def _hand_out(self) -> None:
+    async def _deliver_queued(self) -> None:
         while self._waiting:
-            await self._settle()
+            await self._wait_until_idle()
             delivered = asyncio.Event()
-            if not (self._app.call_later(self._give, self._waiting.popleft()) and self._app.call_later(delivered.set)):
+            if not (
+                self._app.call_later(self._deliver, self._waiting.popleft()) and self._app.call_later(delivered.set)
+            ):
                 return
             await delivered.wait()
 
-    async def _settle(self) -> None:
+    async def _wait_until_idle(self) -> None:
         app, idle_rounds, rounds, deadline = self._app, 0, 0, monotonic() + WAIT_SECS
-        while idle_rounds < _CALM_ROUNDS and app.screen_stack:
-            busy = {*self._held(), *filter(_is_busy, (app, *app.screen.walk_children(with_self=True)))}
+        while idle_rounds < _IDLE_ROUNDS and app.screen_stack:
+            busy = {*self._blockers(), *filter(_is_busy, (app, *app.screen.walk_children(with_self=True)))}
             if monotonic() >= deadline:
                 self._hung = busy
                 return

@@ -13,34 +13,34 @@ from textual import on, work
 from textual.containers import VerticalScroll
 from textual.content import Content
 
-from sot_tui.base.clock import age_text
-from sot_tui.engine.client import LookAtLocks
+from sot_tui.base.clock import format_age
+from sot_tui.engine.client import InspectAllLocks
 from sot_tui.fleet import proc_locks
 from sot_tui.fleet.values import LockPhase
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where
-from sot_tui.screens.base_screen import MEDIUM_FROM, WIDE_FROM, Place
-from sot_tui.screens.widgets.lines import Lines, Piece
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import MEDIUM_FROM, WIDE_FROM, BaseScreen
+from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.comm.lock_look import Marker
-    from sot_tui.engine.client import Locks
-    from sot_tui.fleet.proc_locks import Hold, Process
+    from sot_tui.comm.lock_inspection import ReclaimMarker
+    from sot_tui.engine.client import AllLockStates
+    from sot_tui.fleet.proc_locks import InboxLockHolders, LockProcess
     from sot_tui.fleet.values import LockState
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.window_state import WindowState
 
 _REGISTRY, _MARKER, _INBOX = "registry", "marker", "inbox"
 _LABEL_CELLS = 10
 _AGE_CELLS = 7
-_MOST_LINES = 6
+_MAX_DETAIL_LINES = 6
 """The maximum lines per detail field: enough for the longest advice on a narrow screen."""
 _NO_TRACE = "Unknown; this lock keeps no record of that"
 
 
-class Row(NamedTuple):
+class LockListEntry(NamedTuple):
     """The columns and detail fields of one entry in the list of locks."""
 
     shape: str
@@ -52,90 +52,95 @@ class Row(NamedTuple):
     detail: tuple[tuple[str, str], ...]
 
 
-class LocksScreen(Place[None]):
+class LocksScreen(BaseScreen[None]):
     """Lists every lock in the comm home, as of the last inspection."""
 
-    WHERE = Where.LOCKS
+    WHERE = KeyContext.LOCKS
     OFFERS = True
     AUTO_FOCUS = "#locks"
 
-    def __init__(self, desk: Desk) -> None:
-        super().__init__(desk)
-        self._locks: Locks | None = None
-        self._rows: dict[str, Row] = {}
+    def __init__(self, window_state: WindowState) -> None:
+        super().__init__(window_state)
+        self._locks: AllLockStates | None = None
+        self._rows: dict[str, LockListEntry] = {}
 
     def compose(self) -> ComposeResult:
-        yield show.Words(id="locks-title")
-        yield show.Words(id="locks-columns")
-        yield Lines(self._paint, id="locks")
-        yield show.Words(id="locks-note")
+        yield show.SafeText(id="locks-title")
+        yield show.SafeText(id="locks-columns")
+        yield LineList(self._paint_lock, id="locks")
+        yield show.SafeText(id="locks-note")
         with VerticalScroll(id="locks-detail"):
-            yield show.Words(id="locks-detail-title")
-            yield show.Words(id="locks-detail-body")
-        yield MessageLine(self.desk)
-        yield KeyLine(Where.LOCKS)
+            yield show.SafeText(id="locks-detail-title")
+            yield show.SafeText(id="locks-detail-body")
+        yield MessageLine(self.window_state)
+        yield KeyLine(KeyContext.LOCKS)
 
     # -- inspecting ----------------------------------------------------------------------------------------------------
 
     def on_mount(self) -> None:
-        self._show()
-        self._look()
+        self._show_locks()
+        self._inspect_locks()
 
     def on_resize(self) -> None:
-        self._show()
+        self._show_locks()
 
     def fleet_changed(self) -> None:
         """Inspect again, because the registry lock may have changed."""
         if self.is_open:
-            self._look()
+            self._inspect_locks()
 
     def time_passed(self) -> None:
         """Inspect again, because inbox locks produce no change events."""
         if self.is_open:
-            self._look()
+            self._inspect_locks()
 
     def action_reload(self) -> None:
-        self._look()
+        self._inspect_locks()
 
     @work(group="look", exclusive=True, exit_on_error=False)
-    async def _look(self) -> None:
-        locks = await self.desk.client.do(LookAtLocks())
+    async def _inspect_locks(self) -> None:
+        locks = await self.window_state.client.run_command(InspectAllLocks())
         if self.is_open:
             self._locks = locks
-            self._show()
+            self._show_locks()
 
     # -- showing -----------------------------------------------------------------------------------------------------
 
-    def _show(self) -> None:
-        fleet = self.desk.fleet
-        title = show.ours(" [b]Locks[/]  [$faint]$home[/]", home=fleet.home)
-        self.put("locks-title", title)
-        self.put("locks-columns", Content.styled(self._heads(), "$faint"))
+    def _show_locks(self) -> None:
+        fleet = self.window_state.fleet
+        title = show.from_markup(" [b]Locks[/]  [$faint]$home[/]", home=fleet.home)
+        self.set_text("locks-title", title)
+        self.set_text("locks-columns", Content.styled(self._format_header(), "$faint"))
         locks = self._locks
-        note = self.piece("locks-note", show.Words)
+        note = self.get_part("locks-note", show.SafeText)
         if locks is None:
-            note.say(Content.styled("  Checking …", "$faint"))
+            note.set_content(Content.styled("  Checking …", "$faint"))
             return
-        self._rows = _rows(locks, self.desk.now())
-        lines = self.piece("locks", Lines)
+        self._rows = _build_entries(locks, self.window_state.now())
+        lines = self.get_part("locks", LineList)
         lines.show(tuple(self._rows))
-        paragraphs = [show.hang("  ", line, self.size.width - 1, 2, _MOST_LINES) for line in _notes(locks)]
-        note.say(Content("\n").join(paragraphs).stylize_before("$faint"))
+        paragraphs = [
+            show.hanging_indent("  ", line, self.size.width - 1, 2, _MAX_DETAIL_LINES) for line in _build_notes(locks)
+        ]
+        note.set_content(Content("\n").join(paragraphs).stylize_before("$faint"))
         self._show_detail()
-        self.show_keys()
+        self.update_key_line()
 
-    @on(Lines.Moved, "#locks")
+    @on(LineList.Moved, "#locks")
     def _show_detail(self) -> None:
-        selected = self.piece("locks", Lines).selected
+        selected = self.get_part("locks", LineList).selected
         row = self._rows.get(selected) if selected is not None else None
         if row is None:
             return
-        self.put("locks-detail-title", show.ruled(show.plain(row.name), self.size.width))
+        self.set_text("locks-detail-title", show.titled_rule(show.sanitize(row.name), self.size.width))
         room = self.size.width - 1
-        paragraphs = [show.hang(f"  {label}", text, room, _LABEL_CELLS + 2, _MOST_LINES) for label, text in row.detail]
-        self.put("locks-detail-body", Content("\n").join(paragraphs))
+        paragraphs = [
+            show.hanging_indent(f"  {label}", text, room, _LABEL_CELLS + 2, _MAX_DETAIL_LINES)
+            for label, text in row.detail
+        ]
+        self.set_text("locks-detail-body", Content("\n").join(paragraphs))
 
-    def _cells(self) -> tuple[int, int, int]:
+    def _column_widths(self) -> tuple[int, int, int]:
         """Return the widths of the name, holder and waiters columns. A width of 0 hides the column."""
         width = self.size.width
         if width < MEDIUM_FROM:
@@ -144,49 +149,49 @@ class LocksScreen(Place[None]):
         waits = 26 if width >= WIDE_FROM else 14
         return name, max(0, width - 4 - name - 2 - _AGE_CELLS - 2 - waits - 1), waits
 
-    def _heads(self) -> str:
-        name, holder, waits = self._cells()
-        head = "    " + show.fit("LOCK", name)
+    def _format_header(self) -> str:
+        name, holder, waits = self._column_widths()
+        head = "    " + show.fit_to_width("LOCK", name)
         if holder:
-            head += "  " + show.fit("HELD BY", holder)
-        head += show.fit_right("FOR", _AGE_CELLS)
-        return head + ("  " + show.fit("WAITING", waits) if waits else "")
+            head += "  " + show.fit_to_width("HELD BY", holder)
+        head += show.align_right("FOR", _AGE_CELLS)
+        return head + ("  " + show.fit_to_width("WAITING", waits) if waits else "")
 
-    def _paint(self, key: str, width: int, is_selected: bool) -> tuple[Piece, ...]:
+    def _paint_lock(self, key: str, width: int, is_selected: bool) -> tuple[LineSpan, ...]:
         row = self._rows.get(key)
         if row is None or not width:
             return ()
-        name, holder, waits = self._cells()
+        name, holder, waits = self._column_widths()
         pieces = [
-            Piece("▌ " if is_selected else "  ", "bar"),
-            Piece(f"{row.shape} ", row.part),
-            Piece(show.fit(show.plain(row.name), name), "strong" if row.part == "error" else ""),
+            LineSpan("▌ " if is_selected else "  ", "bar"),
+            LineSpan(f"{row.shape} ", row.part),
+            LineSpan(show.fit_to_width(show.sanitize(row.name), name), "strong" if row.part == "error" else ""),
         ]
         if holder:
-            pieces.append(Piece("  " + show.fit(show.plain(row.holder), holder)))
-        pieces.append(Piece(show.fit_right(row.age, _AGE_CELLS), "dim"))
+            pieces.append(LineSpan("  " + show.fit_to_width(show.sanitize(row.holder), holder)))
+        pieces.append(LineSpan(show.align_right(row.age, _AGE_CELLS), "dim"))
         if waits:
-            pieces.append(Piece("  " + show.fit(show.plain(row.waits), waits), "dim"))
+            pieces.append(LineSpan("  " + show.fit_to_width(show.sanitize(row.waits), waits), "dim"))
         return tuple(pieces)
 
     # -- user actions --------------------------------------------------------------------------------------------------
 
-    @on(Lines.Opened, "#locks")
-    def _opened(self) -> None:
-        if self.may("recover"):
+    @on(LineList.Opened, "#locks")
+    def _recover_selected(self) -> None:
+        if self.check_allowed("recover"):
             self.action_recover()
 
-    def why_not(self, name: str) -> str:
+    def refusal_reason(self, name: str) -> str:
         """Also refuse to recover an inbox lock: only the registry lock can be recovered."""
-        if name == "recover" and (self.piece("locks", Lines).selected or _REGISTRY).startswith(_INBOX):
+        if name == "recover" and (self.get_part("locks", LineList).selected or _REGISTRY).startswith(_INBOX):
             return "An inbox lock needs no clearing: it is released when its holder ends"
-        return super().why_not(name)
+        return super().refusal_reason(name)
 
-    def offers(self, name: str) -> bool:
+    def should_show_key(self, name: str) -> bool:
         """Suggest recovery only if this machine can prove the holder dead. Otherwise the dialog says who can."""
-        return super().offers(name) and (name != "recover" or self.desk.fleet.lock.dead)
+        return super().should_show_key(name) and (name != "recover" or self.window_state.fleet.lock.dead)
 
-    def signs(self) -> tuple[tuple[str, str], ...]:
+    def symbol_legend(self) -> tuple[tuple[str, str], ...]:
         return (
             ("●", "The address book is not locked."),
             ("◐", "Locked for a moment, as for every write."),
@@ -195,21 +200,21 @@ class LocksScreen(Place[None]):
         )
 
 
-def _rows(locks: Locks, now: float) -> dict[str, Row]:
+def _build_entries(locks: AllLockStates, now: float) -> dict[str, LockListEntry]:
     """Return the list entries by key: the registry lock, its markers, and the inbox locks that are held."""
-    rows = {_REGISTRY: _registry_row(locks.registry, now)}
+    rows = {_REGISTRY: _registry_lock_entry(locks.registry, now)}
     for number, marker in enumerate(locks.markers.chain):
-        rows[f"{_MARKER} {number}"] = _marker_row(marker)
+        rows[f"{_MARKER} {number}"] = _marker_entry(marker)
     for hold in locks.inboxes.held:
-        rows[f"{_INBOX} {hold.handle}"] = _inbox_row(hold, locks.inboxes.seen_s(hold))
+        rows[f"{_INBOX} {hold.handle}"] = _inbox_lock_entry(hold, locks.inboxes.observed_seconds(hold))
     return rows
 
 
-def _registry_row(lock: LockState, now: float) -> Row:
+def _registry_lock_entry(lock: LockState, now: float) -> LockListEntry:
     if lock.phase in {LockPhase.FREE, LockPhase.UNKNOWN}:
         free = lock.phase is LockPhase.FREE
         holder_text = "nobody" if free else lock.phase.value
-        return Row(
+        return LockListEntry(
             "●" if free else "·",
             "done" if free else "dim",
             "address book",
@@ -219,20 +224,20 @@ def _registry_row(lock: LockState, now: float) -> Row:
             (("holder", holder_text),),
         )
     holder = lock.holder or lock.phase.value
-    age = age_text(lock.held_s(now))
+    age = format_age(lock.held_seconds(now))
     detail = (
         ("holder", holder),
         ("proof", lock.verdict),
         ("next", "Press ^r to clear it" if lock.dead else lock.recovery),
-        ("held for" if lock.grip == "held" else "unread for", age),
+        ("held for" if lock.status_word == "held" else "unread for", age),
         ("waiting", _NO_TRACE),
         ("record", lock.record or "unreadable"),
     )
-    part = "error" if lock.wedged else "working"
-    return Row("!" if lock.wedged else "◐", part, "address book", holder, age, "unknown", detail)
+    part = "error" if lock.is_stuck else "working"
+    return LockListEntry("!" if lock.is_stuck else "◐", part, "address book", holder, age, "unknown", detail)
 
 
-def _marker_row(marker: Marker) -> Row:
+def _marker_entry(marker: ReclaimMarker) -> LockListEntry:
     by = f"{marker.by.name} pid {marker.by.pid} start {marker.by.start}" if marker.by else "an unknown process"
     detail = (
         ("of", f"{marker.of.name} pid {marker.of.pid} start {marker.of.start}, which it found dead"),
@@ -240,32 +245,32 @@ def _marker_row(marker: Marker) -> Row:
         ("proof", marker.verdict),
         ("file", marker.path),
     )
-    return Row("└", "dim", "clearing marker", f"made by {by}", "", "", detail)
+    return LockListEntry("└", "dim", "clearing marker", f"made by {by}", "", "", detail)
 
 
-def _inbox_row(hold: Hold, seen_s: float) -> Row:
-    holders = ", ".join(map(_who, hold.holders)) or "not shown"
-    waits = ", ".join(map(_who, hold.waiters))
+def _inbox_lock_entry(hold: InboxLockHolders, seen_s: float) -> LockListEntry:
+    holders = ", ".join(map(_format_process, hold.holders)) or "not shown"
+    waits = ", ".join(map(_format_process, hold.waiters))
     detail = (
-        ("holder", "; ".join(map(_whole, hold.holders)) or "not shown"),
-        ("proof", proc_locks.verdict(hold)),
-        ("next", proc_locks.next_step(hold)),
-        ("waiting", "; ".join(map(_whole, hold.waiters)) or "nobody"),
-        ("held for", f"at least {age_text(seen_s)}, since this window first saw it"),
+        ("holder", "; ".join(map(_format_process_detail, hold.holders)) or "not shown"),
+        ("proof", proc_locks.describe_holders(hold)),
+        ("next", proc_locks.suggest_next_step(hold)),
+        ("waiting", "; ".join(map(_format_process_detail, hold.waiters)) or "nobody"),
+        ("held for", f"at least {format_age(seen_s)}, since this window first saw it"),
     )
-    return Row("◐", "working", f"inbox of {hold.handle}", holders, f"≥{age_text(seen_s)}", waits, detail)
+    return LockListEntry("◐", "working", f"inbox of {hold.handle}", holders, f"≥{format_age(seen_s)}", waits, detail)
 
 
-def _who(process: Process) -> str:
-    return f"{proc_locks.who(process)} {'(writing)' if process.writes else '(reading)'}"
+def _format_process(process: LockProcess) -> str:
+    return f"{proc_locks.describe_process(process)} {'(writing)' if process.writes else '(reading)'}"
 
 
-def _whole(process: Process) -> str:
+def _format_process_detail(process: LockProcess) -> str:
     start = f" start {process.start}" if process.start else ""
-    return f"{proc_locks.who(process)}{start}, as a {'writer' if process.writes else 'reader'}"
+    return f"{proc_locks.describe_process(process)}{start}, as a {'writer' if process.writes else 'reader'}"
 
 
-def _notes(locks: Locks) -> list[str]:
+def _build_notes(locks: AllLockStates) -> list[str]:
     """Return the notes below the list: which locks are free, and what cannot be seen from here."""
     inboxes, others = locks.inboxes, locks.markers.others
     notes = []

@@ -1,7 +1,7 @@
 """Loads the screens that the first frame does not need, and opens those that their callers cannot import.
 
 A screen normally opens another by importing it and calling `push_screen` or `wait_for`. A base class cannot import its
-own subclasses, so it opens them through `desk.open`.
+own subclasses, so it opens them through `window_state.open`.
 """
 
 from __future__ import annotations
@@ -18,68 +18,72 @@ if TYPE_CHECKING:
     from textual.app import App
     from textual.widget import AwaitMount
 
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.window_state import WindowState
 
 _FOLDER = Path(__file__).parent
-FIRST_SHEETS = (_FOLDER / "app.tcss", _FOLDER / "list/nav.tcss")
+FIRST_STYLESHEETS = (_FOLDER / "app.tcss", _FOLDER / "list/nav.tcss")
 
 
-def later_sheets() -> list[Path]:
+def deferred_stylesheets() -> list[Path]:
     """Return the style sheets that the first frame does not need. The widgets' come first, so screens override them."""
-    paths = (path for path in _FOLDER.rglob("*.tcss") if path not in FIRST_SHEETS)
+    paths = (path for path in _FOLDER.rglob("*.tcss") if path not in FIRST_STYLESHEETS)
     return sorted(paths, key=lambda path: (path.parent.name != "widgets", path))
 
 
 async def import_all() -> None:
     """Import every screen and the whole engine now, so that an upgrade cannot mix two versions in a dashboard."""
-    steps = preload.steps("sot_tui.screens.app")
+    steps = preload.import_incrementally("sot_tui.screens.app")
     while await asyncio.to_thread(next, steps, None):  # in a thread, so that keys do not wait for imports
         pass
 
 
-class Opener:
+class ScreenOpener:
     """Opens screens on behalf of code that cannot import them without an import cycle."""
 
-    def __init__(self, app: App[None], desk: Desk) -> None:
-        self._app, self._desk = app, desk
+    def __init__(self, app: App[None], window_state: WindowState) -> None:
+        self._app, self._window_state = app, window_state
 
-    def recover(self) -> AwaitMount:
+    def open_lock_recovery(self) -> AwaitMount:
         """Open the dialog that clears the registry lock."""
-        from sot_tui.screens.dialogs.recover import RecoverDialog
+        from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 
-        return self._app.push_screen(RecoverDialog(self._desk, self._desk.fleet.lock))
+        return self._app.push_screen(LockRecoveryDialog(self._window_state, self._window_state.fleet.lock))
 
-    def new_message(self, *, to_all: bool = False) -> AwaitMount:
+    def open_new_message(self, *, to_all: bool = False) -> AwaitMount:
         """Open the dialog for a new message, to one recipient or to all agents."""
         from sot_tui.screens.messages import compose
 
-        return self._app.push_screen((compose.to_all if to_all else compose.anew)(self._desk))
+        return self._app.push_screen(
+            (compose.compose_broadcast if to_all else compose.compose_new_message)(self._window_state)
+        )
 
-    def drafts(self) -> AwaitMount:
-        from sot_tui.screens.messages.unsent import UnsentScreen
+    def open_drafts(self) -> AwaitMount:
+        from sot_tui.screens.messages.unsent import DraftsScreen
 
-        return self._app.push_screen(UnsentScreen(self._desk))
+        return self._app.push_screen(DraftsScreen(self._window_state))
 
-    def mail_search(self) -> AwaitMount:
-        from sot_tui.screens.messages.mail_search import SearchScreen
+    def open_mail_search(self) -> AwaitMount:
+        from sot_tui.screens.messages.mail_search import MailSearchScreen
 
-        return self._app.push_screen(SearchScreen(self._desk))
+        return self._app.push_screen(MailSearchScreen(self._window_state))
 
-    def threads(self, owner: str) -> AwaitMount:
+    def open_threads(self, owner: str) -> AwaitMount:
         """Open the list of an address's message threads."""
-        from sot_tui.screens.messages.mail_search import ThreadsScreen
+        from sot_tui.screens.messages.mail_search import ThreadListScreen
 
-        return self._app.push_screen(ThreadsScreen(self._desk, owner))
+        return self._app.push_screen(ThreadListScreen(self._window_state, owner))
 
-    def sent(self, owner: str) -> AwaitMount:
+    def open_sent_messages(self, owner: str) -> AwaitMount:
         """Open the messages that an address has sent."""
-        from sot_tui.screens.messages.mail_search import SentScreen
+        from sot_tui.screens.messages.mail_search import SentMessagesScreen
 
-        return self._app.push_screen(SentScreen(self._desk, owner))
+        return self._app.push_screen(SentMessagesScreen(self._window_state, owner))
 
-    def history(self, terminal: tuple[int, int], go_to: Callable[[str], None], *, finished: bool) -> AwaitMount:
+    def open_history(self, terminal: tuple[int, int], go_to: Callable[[str], None], *, finished: bool) -> AwaitMount:
         """Open past conversations, or finished work."""
         from sot_tui.screens.history.conversations import ConversationsScreen
-        from sot_tui.screens.history.finished import FinishedScreen
+        from sot_tui.screens.history.finished import FinishedWorkScreen
 
-        return self._app.push_screen((FinishedScreen if finished else ConversationsScreen)(self._desk, terminal, go_to))
+        return self._app.push_screen(
+            (FinishedWorkScreen if finished else ConversationsScreen)(self._window_state, terminal, go_to)
+        )

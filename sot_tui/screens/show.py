@@ -17,8 +17,8 @@ from textual.containers import Vertical
 from textual.content import Content
 from textual.widgets import Static
 
-from sot_tui.base.clock import age_text
-from sot_tui.base.text import visible, visible_lines
+from sot_tui.base import clock
+from sot_tui.base.text import sanitize as sanitize_line, sanitize_lines
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from textual.events import Click
     from textual.visual import VisualType
 
-SHAPES = {
+STATE_SYMBOLS = {
     State.BLOCKED: "◆",
     State.ERROR: "✗",
     State.LIMITED: "◐",
@@ -45,13 +45,13 @@ SHAPES = {
 }
 """The symbol of each state, which identifies it without colour or text."""
 
-_LOOKS_LIKE = {
+_SHARES_COLOUR_WITH = {
     State.LIMITED: State.WAITING,
     State.INTERRUPTED: State.ERROR,
     State.SHELL: State.IDLE,
     State.ELSEWHERE: State.STALE,
 }
-PARTS = {state: _LOOKS_LIKE.get(state, state).name.lower() for state in State}
+STATE_STYLES = {state: _SHARES_COLOUR_WITH.get(state, state).name.lower() for state in State}
 """The name of each state's colour in the style sheet."""
 
 NEW, UNREAD, READ, FAILED = "●", "○", "✓", "✗"
@@ -68,28 +68,28 @@ _FILLERS = frozenset("\u115f\u1160\u3164\uffa0")
 _LOOSE_JAMO = range(0x1160, 0x1200)
 
 
-def plain(text: str) -> str:
+def sanitize(text: str) -> str:
     """Return untrusted text as one line without control characters, with the same width in every terminal."""
-    return _plain_again(text) if len(text) <= _SHORT_CHARS else _even(visible(text))
+    return _sanitize_cached(text) if len(text) <= _SHORT_CHARS else _normalize_widths(sanitize_line(text))
 
 
 @lru_cache(2048)
-def _plain_again(text: str) -> str:
+def _sanitize_cached(text: str) -> str:
     """Sanitise with a cache, since handles, summaries and host names recur on every refresh."""
-    return _even(visible(text))
+    return _normalize_widths(sanitize_line(text))
 
 
-def paragraph(text: str) -> str:
+def sanitize_long_line(text: str) -> str:
     """Sanitise one line of an untrusted message without truncating it. Tabs become spaces."""
-    return _even(visible_lines(text, 4 * len(text) + 1))  # a tab becomes four spaces
+    return _normalize_widths(sanitize_lines(text, 4 * len(text) + 1))  # a tab becomes four spaces
 
 
-def written(text: str) -> str:
+def sanitize_for_editing(text: str) -> str:
     """Sanitise text that the user will edit: keep tabs, and replace other control characters with symbols."""
-    return "\t".join(visible_lines(part, len(part) + 1) for part in text.split("\t"))
+    return "\t".join(sanitize_lines(part, len(part) + 1) for part in text.split("\t"))
 
 
-def first_line(text: str) -> str:
+def preview_line(text: str) -> str:
     """Return a message's preview: its first line that is neither a quote nor a quote's attribution."""
     lines = [line for line in text.split("\n") if line.strip()]
     unquoted = [
@@ -100,7 +100,7 @@ def first_line(text: str) -> str:
     return (unquoted or lines or [""])[0]
 
 
-def _even(text: str) -> str:
+def _normalize_widths(text: str) -> str:
     """Replace or drop characters whose width differs between terminals.
 
     Terminals disagree on emoji with variation selectors, joined emoji, skin tones and flags, and support different
@@ -131,7 +131,7 @@ def _even(text: str) -> str:
     return "".join(shown)
 
 
-def fit(text: str, cells: int) -> str:
+def fit_to_width(text: str, cells: int) -> str:
     """Pad or truncate sanitised text to exactly `cells` cells. Truncated text ends in an ellipsis."""
     if cells <= 0:
         return ""
@@ -140,36 +140,38 @@ def fit(text: str, cells: int) -> str:
     return set_cell_size(set_cell_size(text, cells - 1).rstrip() + ELLIPSIS, cells)
 
 
-def fit_right(text: str, cells: int) -> str:
+def align_right(text: str, cells: int) -> str:
     """Right-align text in exactly `cells` cells."""
     if cells <= 0:
         return ""
     missing = cells - cell_len(text)
-    return " " * missing + text if missing >= 0 else fit(text, cells)
+    return " " * missing + text if missing >= 0 else fit_to_width(text, cells)
 
 
-def hang(label: str, text: str, cells: int, label_cells: int, lines: int = 1, style: str = "$faint") -> Content:
+def hanging_indent(
+    label: str, text: str, cells: int, label_cells: int, lines: int = 1, style: str = "$faint"
+) -> Content:
     """Return a label followed by untrusted text with a hanging indent, in at most `lines` lines of `cells` cells."""
     text_width = max(1, cells - label_cells)
     rows: list[Content] = []
-    for number, line in enumerate(_wrapped(plain(text), text_width, lines)):
-        before = fit(label, label_cells) if not number else " " * label_cells
+    for number, line in enumerate(_wrap_and_truncate(sanitize(text), text_width, lines)):
+        before = fit_to_width(label, label_cells) if not number else " " * label_cells
         rows.append(Content.assemble((before, style), line))
     return Content("\n").join(rows)
 
 
-def ruled(name: str, cells: int) -> Content:
+def titled_rule(name: str, cells: int) -> Content:
     """Return a horizontal rule `cells` wide with a sanitised title in it."""
-    rule = "─" * max(0, cells - width(name) - 4)
+    rule = "─" * max(0, cells - cell_width(name) - 4)
     return Content.assemble(("── ", "$foreground 30%"), (name, "b"), (f" {rule}", "$foreground 30%"))
 
 
-def copied(what: str) -> str:
+def copied_message(what: str) -> str:
     """Return the message shown after a copy. The terminal never confirms one, and may ignore it (tmux)."""
     return f"Copied {what} (if your terminal allows it)"
 
 
-def _wrapped(text: str, max_width: int, lines: int) -> list[str]:
+def _wrap_and_truncate(text: str, max_width: int, lines: int) -> list[str]:
     """Wrap text into at most `lines` lines of `max_width` cells, at spaces if possible. The last is truncated."""
     rows: list[str] = []
     while len(rows) < lines - 1 and cell_len(text) > max_width:
@@ -178,14 +180,14 @@ def _wrapped(text: str, max_width: int, lines: int) -> list[str]:
         at = space if space > 0 and len(text) > len(head) and text[len(head)] != " " else len(head)
         rows.append(text[:at])
         text = text[at:].lstrip()
-    return [*rows, fit(text, max_width).rstrip() if cell_len(text) > max_width else text]
+    return [*rows, fit_to_width(text, max_width).rstrip() if cell_len(text) > max_width else text]
 
 
-def folded(text: str, max_width: int) -> Iterator[str]:
+def wrap_text(text: str, max_width: int) -> Iterator[str]:
     """Wrap sanitised text into lines of at most `max_width` cells, at spaces if possible."""
     max_width = max(2, max_width)  # a wide character takes two cells
     if not text.isascii():
-        yield from _folded_by_cells(text, max_width)
+        yield from _wrap_by_cells(text, max_width)
         return
     at = 0
     while len(text) - at > max_width:
@@ -196,7 +198,7 @@ def folded(text: str, max_width: int) -> Iterator[str]:
     yield text[at:]
 
 
-def _folded_by_cells(text: str, max_width: int) -> Iterator[str]:
+def _wrap_by_cells(text: str, max_width: int) -> Iterator[str]:
     """Wrap non-ASCII text in a single pass, since a message may be one line of 100,000 characters."""
     start, space, used, since_space = 0, -1, 0, 0
     for at, char in enumerate(text):
@@ -219,42 +221,42 @@ def _folded_by_cells(text: str, max_width: int) -> Iterator[str]:
     yield text[start:]
 
 
-def width(text: str) -> int:
+def cell_width(text: str) -> int:
     """Return the width of sanitised text in terminal cells."""
     return cell_len(text)
 
 
-def words(text: str, style: str = "") -> Content:
+def safe_content(text: str, style: str = "") -> Content:
     """Return one line of untrusted text as `Content`, without parsing markup."""
-    return Content.styled(plain(text), style) if style else Content(plain(text))
+    return Content.styled(sanitize(text), style) if style else Content(sanitize(text))
 
 
-def ours(markup: str, **values: str) -> Content:
+def from_markup(markup: str, **values: str) -> Content:
     """Parse trusted markup. Each `$name` value is untrusted, so it is sanitised and never parsed."""
-    return Content.from_markup(markup, **{name: plain(value) for name, value in values.items()})
+    return Content.from_markup(markup, **{name: sanitize(value) for name, value in values.items()})
 
 
-def counted(count: int, noun: str) -> str:
+def pluralize(count: int, noun: str) -> str:
     """Return a count with its noun in singular or plural, such as "3 lines"."""
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
-def age(since: float | None, now: float) -> str:
+def format_age(since: float | None, now: float) -> str:
     """Return the time elapsed since `since` as short text, or `–` if it is unknown."""
-    return "–" if since is None else age_text(now - since)
+    return "–" if since is None else clock.format_age(now - since)
 
 
-class Words(Static):
+class SafeText(Static):
     """A text widget that accepts only `Content`, so that no untrusted string is shown unsanitised."""
 
     def __init__(self, content: Content | None = None, *, id: str | None = None, classes: str | None = None) -> None:  # noqa: A002  (Textual's parameter name)
         super().__init__(content if content is not None else Content(""), id=id, classes=classes, markup=False)
-        self._said: Content | None = content
+        self._shown_content: Content | None = content
 
-    def say(self, content: Content) -> None:
+    def set_content(self, content: Content) -> None:
         """Show `content`, unless it is already shown."""
-        if self._said is None or not content.is_same(self._said):
-            self._said = content
+        if self._shown_content is None or not content.is_same(self._shown_content):
+            self._shown_content = content
             # A fixed-size widget cannot move its neighbours, so it needs no new layout.
             self.update(content, layout=self.styles.auto_dimensions)
 
@@ -265,13 +267,13 @@ class Words(Static):
         super().update(content, layout=layout)
 
 
-class Covered(Vertical):
+class BlankContainer(Vertical):
     """A container that its children cover completely. It is left blank so that Textual does not repaint it."""
 
     BLANK = True
 
 
-class Clickable(Words):
+class ClickableText(SafeText):
     """A text widget that calls a function when clicked."""
 
     def __init__(self, clicked: Callable[[], None], *, id: str) -> None:  # noqa: A002  (Textual's parameter name)
@@ -282,17 +284,17 @@ class Clickable(Words):
         self._clicked()
 
 
-class Buttons(Words):
+class Buttons(SafeText):
     """A line of text whose parts each run an action when clicked. Textual's links would all share one colour."""
 
     ALLOW_SELECT = False
     _ends: Sequence[tuple[int, str]] = ()
 
-    def offer(self, parts: Sequence[tuple[Content, str]], gap: int = 0) -> None:
+    def set_buttons(self, parts: Sequence[tuple[Content, str]], gap: int = 0) -> None:
         """Show (content, action) pairs side by side, `gap` cells apart."""
         ends = accumulate(content.cell_length + gap for content, _ in parts)
         self._ends = [(end, action) for end, (_, action) in zip(ends, parts, strict=True)]
-        self.say(Content(" " * gap).join(content for content, _ in parts))
+        self.set_content(Content(" " * gap).join(content for content, _ in parts))
 
     async def on_click(self, event: Click) -> None:
         """Run the action of the clicked part."""

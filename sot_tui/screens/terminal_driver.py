@@ -36,9 +36,9 @@ if TYPE_CHECKING:
     from textual.app import App
     from textual.message import Message
 
-    from sot_tui.engine.client import Key
+    from sot_tui.engine.client import KeyPress
 
-_AT_ONCE_BYTES = 4096
+_READ_BYTES = 4096
 """Bytes per read. A large paste takes several reads."""
 _IDLE_S = 0.1
 """Seconds after which a lone ESC counts as the Escape key and not as the start of a sequence."""
@@ -103,20 +103,22 @@ class TerminalOutput:
         self._writing_since = None
 
 
-class _Renamed(events.Key):
+class _RemappedKeyEvent(events.Key):
     """A key event that Textual maps to a different key. It keeps the real key, in case it ends up at an agent."""
 
-    def __init__(self, named: events.Key, pressed: Key) -> None:
+    def __init__(self, named: events.Key, pressed: KeyPress) -> None:
         super().__init__(named.key, named.character)
         self.pressed = pressed
 
 
-_Renamed.handler_name = events.Key.handler_name
+_RemappedKeyEvent.handler_name = events.Key.handler_name
 
 
-def key_for_row(event: events.Key) -> Key | None:
+def key_for_agent(event: events.Key) -> KeyPress | None:
     """Return the key that was really pressed, or None if it cannot be sent to an agent."""
-    return event.pressed if isinstance(event, _Renamed) else key_values.named(event.key, event.character)
+    return (
+        event.pressed if isinstance(event, _RemappedKeyEvent) else key_values.parse_key_name(event.key, event.character)
+    )
 
 
 class KeyParser(XTermParser):
@@ -126,23 +128,23 @@ class KeyParser(XTermParser):
 
     def _sequence_to_key_events(self, sequence: str, alt: bool = False) -> Iterable[events.Key]:
         named = super()._sequence_to_key_events(sequence, alt)
-        key = key_values.key_of("\x1b" * alt + sequence, whole=alt) if alt or len(sequence) > 1 else None
+        key = key_values.parse_sequence("\x1b" * alt + sequence, complete=alt) if alt or len(sequence) > 1 else None
         if key is None:
             return named
         if not self.exact and len(sequence) == 2:  # else Textual waits for more, and may turn the ESC into `^`
             named = [*named] or super()._sequence_to_key_events(sequence[1], alt=True)
         event = None if self.exact else next(iter(named), None)
         if event is None:
-            return [events.Key(key_values.name_of(key), None)]
-        return [event if key_for_row(event) == key else _Renamed(event, key)]
+            return [events.Key(key_values.to_key_name(key), None)]
+        return [event if key_for_agent(event) == key else _RemappedKeyEvent(event, key)]
 
-    def hasten(self) -> None:
+    def shorten_escape_timeout(self) -> None:
         """Shorten the wait for the bytes that may follow a lone ESC."""
         if self._timeout_time is not None:
             self._timeout_time = min(self._timeout_time, get_time() + _ESCAPE_S)
 
     @property
-    def patience(self) -> float | None:
+    def input_timeout(self) -> float | None:
         """Seconds to wait for more input before the parser must be ticked. None if nothing is pending."""
         if self._timeout_time is None:
             return None
@@ -151,16 +153,16 @@ class KeyParser(XTermParser):
         return min(_IDLE_S, max(0.0, self._timeout_time - get_time()))
 
 
-def pressed(message: Message) -> Message:
+def _cursor_report_to_key(message: Message) -> Message:
     """While typing to an agent, read a cursor position report as the key with the same bytes (Shift+F3)."""
     if isinstance(message, events.CursorPosition) and message.y == 0 and message.x > 0:
-        key = key_values.key_of(f"\x1b[1;{message.x + 1}R")
+        key = key_values.parse_sequence(f"\x1b[1;{message.x + 1}R")
         if key is not None:
-            return events.Key(key_values.name_of(key), None)
+            return events.Key(key_values.to_key_name(key), None)
     return message
 
 
-class _Stop(threading.Event):
+class _SelectableStopEvent(threading.Event):
     """Textual's stop event for the input thread, plus a pipe, so that the thread can block in `select`."""
 
     def __init__(self) -> None:
@@ -189,7 +191,7 @@ class TerminalDriver(LinuxDriver):
         self._skipped_frame = False
         self._foreground_poll: asyncio.TimerHandle | None = None
         self._loop = asyncio.get_running_loop()
-        self.exit_event = self._stop = _Stop()
+        self.exit_event = self._stop = _SelectableStopEvent()
         self.exact = False
         """Whether keys currently go to an agent's terminal."""
 
@@ -240,7 +242,7 @@ class TerminalDriver(LinuxDriver):
             self._foreground_poll.cancel()
         self._foreground_poll = self._loop.call_later(_FOREGROUND_POLL_S, self._retake_terminal)
 
-    def skips_frame(self) -> bool:
+    def should_skip_frame(self) -> bool:
         """Return whether the terminal is too far behind for another frame. If so, a full repaint will follow."""
         if self._writer_thread is None:
             return True
@@ -274,15 +276,15 @@ class TerminalDriver(LinuxDriver):
             selector.register(self.fileno, selectors.EVENT_READ)
             selector.register(self._stop.readable, selectors.EVENT_READ)
             while not self.exit_event.is_set():
-                ready = [key.fd for key, _ in selector.select(parser.patience)]
+                ready = [key.fd for key, _ in selector.select(parser.input_timeout)]
                 if self._stop.readable in ready:
-                    os.read(self._stop.readable, _AT_ONCE_BYTES)
+                    os.read(self._stop.readable, _READ_BYTES)
                 elif ready and _in_background(self.fileno):
                     self.exit_event.wait(_FOREGROUND_POLL_S)  # the input is the shell's
                 elif ready and select.select([self.fileno], [], [], 0)[0]:  # the shell may have just read it: `fg`
                     parser.exact = self.exact
                     try:
-                        data = os.read(self.fileno, _AT_ONCE_BYTES)
+                        data = os.read(self.fileno, _READ_BYTES)
                     except BlockingIOError:
                         continue
                     except OSError:
@@ -291,12 +293,12 @@ class TerminalDriver(LinuxDriver):
                         return  # the terminal is gone and the app will end, or SIGCONT will start a new thread
                     # An incomplete UTF-8 character decodes to "", which the parser would take as end of input.
                     if text := decode(data):
-                        parser = self._take(parser, parser.feed(text))
+                        parser = self._dispatch_parsed(parser, parser.feed(text))
                         if parser.exact and text[-1] == "\x1b":
-                            parser.hasten()
-                parser = self._take(parser, parser.tick())
+                            parser.shorten_escape_timeout()
+                parser = self._dispatch_parsed(parser, parser.tick())
 
-    def _take(self, parser: KeyParser, messages: Iterable[Message]) -> KeyParser:
+    def _dispatch_parsed(self, parser: KeyParser, messages: Iterable[Message]) -> KeyParser:
         """Dispatch parsed messages, and return the parser to use next: a new one if this one raised.
 
         It raises on a key code beyond Unicode, or on a key with the event type that some terminals append.
@@ -309,7 +311,7 @@ class TerminalDriver(LinuxDriver):
                 return KeyParser(self._debug)
             if message is None:
                 return parser
-            self.process_message(pressed(message) if parser.exact else message)
+            self.process_message(_cursor_report_to_key(message) if parser.exact else message)
 
     def write(self, data: str) -> None:
         """Queue output without waiting. There is no writer while an editor has the terminal."""

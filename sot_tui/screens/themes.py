@@ -19,13 +19,27 @@ ANSI = "sot-ansi"
 MONO = "sot-mono"
 """The theme without any colour, for `NO_COLOR`."""
 
-_ROLES = {"error": 1, "done": 2, "working": 4, "waiting": 4, "you": 5, "idle": 8, "silent": 8, "ended": 8, "stale": 8}
+_STATE_COLOUR_NUMBERS = {
+    "error": 1,
+    "done": 2,
+    "working": 4,
+    "waiting": 4,
+    "you": 5,
+    "idle": 8,
+    "silent": 8,
+    "ended": 8,
+    "stale": 8,
+}
 """The ANSI colour number of each state. Amber is not among them: it is reserved for agents that ask a question."""
-_OWN = {"state-blocked": ("#f2b45c", "#a84c00"), "second": ("#a3aebc", "#4d5661"), "faint": ("#8b95a4", "#5f6873")}
+_CUSTOM_COLOURS = {
+    "state-blocked": ("#f2b45c", "#a84c00"),
+    "second": ("#a3aebc", "#4d5661"),
+    "faint": ("#8b95a4", "#5f6873"),
+}
 """Custom colours, each for a dark and for a light background."""
-_OWN["literal"] = ("#6fcbd3", "#0d6a76")
-_NAMES = (*_OWN, *(f"state-{role}" for role in _ROLES))
-_IN_ANSI = {
+_CUSTOM_COLOURS["literal"] = ("#6fcbd3", "#0d6a76")
+_NAMES = (*_CUSTOM_COLOURS, *(f"state-{role}" for role in _STATE_COLOUR_NUMBERS))
+_ANSI_NAMES = {
     "blocked": "yellow",
     "error": "red",
     "done": "green",
@@ -125,32 +139,34 @@ _MONO = Theme(
         "ansi_default",
     ),
 )
-OURS = (_DARK, _LIGHT, _ANSI, _MONO)
+CUSTOM_THEMES = (_DARK, _LIGHT, _ANSI, _MONO)
 """The themes that are registered beside Textual's own."""
 
 
-def palette_of(theme: Theme) -> colours.Palette | None:
+def terminal_palette(theme: Theme) -> colours.TerminalPalette | None:
     """Return the palette for agent terminals in a theme, or None if the theme uses the user's terminal colours."""
     if theme.ansi:
         return None
     if theme.name not in _PALETTES:
         variables = theme.to_color_system().generate()
-        _PALETTES[theme.name] = colours.palette(
+        _PALETTES[theme.name] = colours.make_palette(
             variables["background"], variables["foreground"], variables["panel"], dark=theme.dark
         )
     return _PALETTES[theme.name]
 
 
-_PALETTES: dict[str, colours.Palette] = {}
+_PALETTES: dict[str, colours.TerminalPalette] = {}
 
 
 def state_colours(theme: Theme) -> dict[str, str]:
     """Return the dashboard's colour variables for any theme, adjusted to be readable on its background."""
-    palette = palette_of(theme)
+    palette = terminal_palette(theme)
     if palette is None:
-        return {name: f"ansi_{_IN_ANSI.get(name.removeprefix('state-'), 'default')}" for name in _NAMES}
+        return {name: f"ansi_{_ANSI_NAMES.get(name.removeprefix('state-'), 'default')}" for name in _NAMES}
     custom = {
-        name: colours.readable(Color.parse(variants[not theme.dark]), palette.ground).hex
-        for name, variants in _OWN.items()
+        name: colours.make_readable(Color.parse(variants[not theme.dark]), palette.background).hex
+        for name, variants in _CUSTOM_COLOURS.items()
     }
-    return custom | {f"state-{role}": palette.sixteen[number].hex for role, number in _ROLES.items()}
+    return custom | {
+        f"state-{role}": palette.ansi_colours[number].hex for role, number in _STATE_COLOUR_NUMBERS.items()
+    }

@@ -16,36 +16,36 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
-WALK_LIMIT = 64
+MAX_ANCESTORS = 64
 """The most ancestors that are read. A process with more is refused (SUB-07)."""
-AGENTS = {table.program: table.package for table in catalog.IN_CONTRACT}
+AGENTS = {table.program: table.package for table in catalog.PROTOCOL_AGENTS}
 """The programs that count as agents, with their npm packages. Launchers do not count (SUB-06)."""
 
 _CAPSULE = "sot-capsule"
-_TOP = ("!end",)
+_END_MARKER_ARGV = ("!end",)
 """On Linux, a process with exactly this command line counts as the root of the tree (LIM-06)."""
-_ID_DIGITS = 10
-_SCRIPT_ENDINGS = (".js", ".cjs", ".mjs")
+_MAX_PID_DIGITS = 10
+_SCRIPT_SUFFIXES = (".js", ".cjs", ".mjs")
 
 
-class Process(NamedTuple):
+class AncestorProcess(NamedTuple):
     args: tuple[str, ...]
     """The argument list, starting with argv[0]. Invalid UTF-8 bytes are kept as surrogates."""
-    whole: bool = True
+    args_complete: bool = True
     """False if only the program name could be read (macOS). Such arguments never match anything."""
 
 
-class Walk(NamedTuple):
+class AncestorChain(NamedTuple):
     """A process's ancestors, nearest first, as far as they could be read."""
 
-    chain: tuple[Process, ...]
+    chain: tuple[AncestorProcess, ...]
     complete: bool
     """Whether the walk reached the root within `MAX_ANCESTORS` steps."""
 
 
-class Verdict(Enum):
+class CapsuleCheckResult(Enum):
     """Whether a process runs in the capsule of the expected row. The values are those of the golden test table."""
 
     OK = "ok"
@@ -54,21 +54,21 @@ class Verdict(Enum):
     TOP = "top reached, no capsule"
 
 
-class Judgement(NamedTuple):
+class AncestryAnalysis(NamedTuple):
     """The agents above a process, and whether it runs in the expected row's capsule."""
 
     agents: tuple[str, ...]
     """The agents below the first capsule, nearest first. A node wrapper and its native child count as one."""
-    verdict: Verdict
+    verdict: CapsuleCheckResult
 
-    def refusal(self, row: str) -> str | None:
+    def refusal_reason(self, row: str) -> str | None:
         """Return why the process may not have an identity, or None. `row` is the row that it claims, or empty."""
-        if self.verdict is Verdict.UNREAD:
+        if self.verdict is CapsuleCheckResult.UNREAD:
             return (
                 "this process's ancestors cannot be read in full, so it has no comm identity; "
                 "nothing was read, sent or stamped"
             )
-        if self.verdict is not Verdict.OK:
+        if self.verdict is not CapsuleCheckResult.OK:
             return (
                 f"this process names row {row} but is not shown to run inside that row's capsule, so it has no comm "
                 "identity; nothing was read, sent or stamped; start it inside the row, or as its own row"
@@ -82,57 +82,61 @@ class Judgement(NamedTuple):
         return None
 
 
-def judge(walk: Walk, row: str) -> Judgement:
+def analyze_ancestry(walk: AncestorChain, row: str) -> AncestryAnalysis:
     """List the agents among the ancestors, and check that the nearest capsule belongs to `row` (if not empty)."""
     agents: list[str] = []
-    child: Process | None = None
-    last_agent = Process(())
+    child: AncestorProcess | None = None
+    last_agent = AncestorProcess(())
     for process in walk.chain:
-        name = _program(process.args[0]) if process.args else ""
+        name = _program_name(process.args[0]) if process.args else ""
         if name == _CAPSULE:
-            is_expected_row = not row or (process.whole and _is_capsule_of(process.args, row))
-            return Judgement(tuple(agents), Verdict.OK if is_expected_row else Verdict.OTHER_CAPSULE)
+            is_expected_row = not row or (process.args_complete and _is_capsule_of_row(process.args, row))
+            return AncestryAnalysis(
+                tuple(agents), CapsuleCheckResult.OK if is_expected_row else CapsuleCheckResult.OTHER_CAPSULE
+            )
         if name == "node":
-            if not process.whole:
-                return Judgement(tuple(agents), Verdict.UNREAD)
-            agent, agent_args = _hosted(process.args)
+            if not process.args_complete:
+                return AncestryAnalysis(tuple(agents), CapsuleCheckResult.UNREAD)
+            agent, agent_args = _parse_node_agent(process.args)
             name = "" if child is not None and _is_native_child(child, agent, agent_args) else agent
         if name in AGENTS:
             if not (
-                agents and name == agents[-1] and _is_server_of(last_agent, process, is_parent=last_agent is child)
+                agents
+                and name == agents[-1]
+                and _is_same_codex_instance(last_agent, process, is_parent=last_agent is child)
             ):
                 agents.append(name)
             last_agent = process
         child = process
     if not walk.complete:
-        return Judgement(tuple(agents), Verdict.UNREAD)
-    return Judgement(tuple(agents), Verdict.TOP if row else Verdict.OK)
+        return AncestryAnalysis(tuple(agents), CapsuleCheckResult.UNREAD)
+    return AncestryAnalysis(tuple(agents), CapsuleCheckResult.TOP if row else CapsuleCheckResult.OK)
 
 
-def _is_server_of(server: Process, terminal: Process, *, is_parent: bool) -> bool:
+def _is_same_codex_instance(server: AncestorProcess, terminal: AncestorProcess, *, is_parent: bool) -> bool:
     """Return whether two processes are one Codex instance: its UI and a server that it started or connects to."""
     if codex.SERVER not in server.args or codex.SERVER in terminal.args:
         return False
-    socket = codex.own_socket(server.args)
-    if socket and socket == codex.own_socket(terminal.args):
+    socket = codex.socket_from_argv(server.args)
+    if socket and socket == codex.socket_from_argv(terminal.args):
         return True
-    server_args = _hosted(server.args)[1] if _program(server.args[0]) == "node" else server.args[1:]
+    server_args = _parse_node_agent(server.args)[1] if _program_name(server.args[0]) == "node" else server.args[1:]
     while server_args and server_args[0] in codex.SETTINGS:
         server_args = server_args[2:]
     return is_parent and (server_args[:1] == (codex.SERVER,) or codex.SHARED in server_args)
 
 
-def _program(path: str) -> str:
+def _program_name(path: str) -> str:
     """Return a program's base name in lower case, without a login shell's leading dash or an `.exe` suffix."""
     return path.replace("\\", "/").rpartition("/")[2].lower().removeprefix("-").removesuffix(".exe")
 
 
-def _hosted(args: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
+def _parse_node_agent(args: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
     """Return the agent that a node command line runs (empty if none) and the arguments passed to that agent."""
     for index, argument in enumerate(args[1:], 2):
         path = "/" + argument.replace("\\", "/")
         name = path.rpartition("/")[2].lower().removesuffix(".exe")
-        for ending in _SCRIPT_ENDINGS:
+        for ending in _SCRIPT_SUFFIXES:
             name = name.removesuffix(ending)
         for agent, package in AGENTS.items():
             if name == agent or f"/{package}/" in path.lower():
@@ -140,12 +144,14 @@ def _hosted(args: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
     return "", ()
 
 
-def _is_native_child(child: Process, agent: str, agent_args: tuple[str, ...]) -> bool:
+def _is_native_child(child: AncestorProcess, agent: str, agent_args: tuple[str, ...]) -> bool:
     """Return whether `child` is the native agent binary that its node parent launched with the same arguments."""
-    return bool(child.whole and child.args and _program(child.args[0]) == agent and child.args[1:] == agent_args)
+    return bool(
+        child.args_complete and child.args and _program_name(child.args[0]) == agent and child.args[1:] == agent_args
+    )
 
 
-def _is_capsule_of(args: Sequence[str], row: str) -> bool:
+def _is_capsule_of_row(args: Sequence[str], row: str) -> bool:
     """Return whether a capsule belongs to `row`: an argument before `--` is the row's folder or one of its runs."""
     for argument in args[1:]:
         if argument == "--":
@@ -159,79 +165,83 @@ def _is_capsule_of(args: Sequence[str], row: str) -> bool:
 # -- Reading the process tree ------------------------------------------------------------------------------------------
 
 
-def walk_from(home: Home, pid: int) -> Walk:
+def read_ancestors(home: CommHome, pid: int) -> AncestorChain:
     """Read the ancestors of `pid` for an identity check, stopping at `!end` or an adopting capsule (ROW-06)."""
-    listing = home.procs.listing()
-    return _walk_in_proc(home, pid) if listing is None else walk_in_listing(listing, pid)
+    listing = home.procs.ps_output()
+    return _read_ancestors_from_proc(home, pid) if listing is None else read_ancestors_from_ps(listing, pid)
 
 
-def lineage(home: Home, pid: int) -> Walk:
+def read_full_lineage(home: CommHome, pid: int) -> AncestorChain:
     """Read the process `pid` and all its ancestors, without stopping at `!end` or an adopting capsule."""
-    listing = home.procs.listing()
-    ancestors = _walk_in_proc(home, pid, to_the_root=True) if listing is None else walk_in_listing(listing, pid)
-    process = _command_line(home, pid) if listing is None else _listed(listing, pid)
+    listing = home.procs.ps_output()
+    ancestors = (
+        _read_ancestors_from_proc(home, pid, to_the_root=True)
+        if listing is None
+        else read_ancestors_from_ps(listing, pid)
+    )
+    process = _read_command_line(home, pid) if listing is None else _find_in_ps_output(listing, pid)
     return (
-        Walk((process, *ancestors.chain), ancestors.complete)
+        AncestorChain((process, *ancestors.chain), ancestors.complete)
         if process is not None
-        else Walk(ancestors.chain, complete=False)
+        else AncestorChain(ancestors.chain, complete=False)
     )
 
 
-def not_a_person(home: Home, pid: int) -> str:
+def non_user_reason(home: CommHome, pid: int) -> str:
     """Return why the process `pid` may not act as the user; empty if it may.
 
     Agents are recognized by name (SUB-06), and an incomplete walk means refusal (SUB-07). A process under an agent or
     inside a row's capsule acts for that session, not for the user.
     """
-    walk = lineage(home, pid)
-    analysis = judge(walk, "")
+    walk = read_full_lineage(home, pid)
+    analysis = analyze_ancestry(walk, "")
     if analysis.agents:
         return f"it runs below {analysis.agents[0]}, an agent"
     # An empty command line means that the process is in the middle of an exec.
-    if analysis.verdict is Verdict.UNREAD or not all(process.args for process in walk.chain):
+    if analysis.verdict is CapsuleCheckResult.UNREAD or not all(process.args for process in walk.chain):
         return "its ancestors cannot be read in full"
-    inside = any(process.args and _program(process.args[0]) == _CAPSULE for process in walk.chain)
+    inside = any(process.args and _program_name(process.args[0]) == _CAPSULE for process in walk.chain)
     if inside:
         return "it runs inside a row"
     # Catches a process that outlived its row, or detached from a capsule that does not adopt orphans.
-    has_row_variable = any(processes.variables_of(pid, [processes.ROW_VARIABLE]).values())
+    has_row_variable = any(processes.read_env_vars(pid, [processes.ROW_VARIABLE]).values())
     return f"it has a row's {processes.ROW_VARIABLE} in its environment" if has_row_variable else ""
 
 
-def parent_name(home: Home, pid: int) -> str:
+def parent_name(home: CommHome, pid: int) -> str:
     """Return the program name of a process's parent; empty if it cannot be read."""
-    chain = walk_from(home, pid).chain
-    return _program(chain[0].args[0]) if chain and chain[0].args else ""
+    chain = read_ancestors(home, pid).chain
+    return _program_name(chain[0].args[0]) if chain and chain[0].args else ""
 
 
-def _walk_in_proc(home: Home, pid: int, *, to_the_root: bool = False) -> Walk:
-    chain: list[Process] = []
-    child = _status(home, pid)
+def _read_ancestors_from_proc(home: CommHome, pid: int, *, to_the_root: bool = False) -> AncestorChain:
+    chain: list[AncestorProcess] = []
+    child = _read_proc_stat(home, pid)
     while child is not None:
         parent, started, _ = child
         if parent == 0:
-            return Walk(tuple(chain), complete=True)
-        if len(chain) == WALK_LIMIT:
+            return AncestorChain(tuple(chain), complete=True)
+        if len(chain) == MAX_ANCESTORS:
             break
-        ancestor, parent_stat = None, _status(home, parent)
+        ancestor, parent_stat = None, _read_proc_stat(home, parent)
         # A parent that started after its child is a different process that reused the pid.
         if parent_stat is not None and parent_stat[1] <= started:
-            ancestor = _command_line(home, parent)
+            ancestor = _read_command_line(home, parent)
         if ancestor is None or parent_stat is None:
             # The parent may have just exited. Retry only if the child has been reparented.
-            reread = _status(home, pid)
+            reread = _read_proc_stat(home, pid)
             if reread is None or reread == child:
                 break
             child = reread
             continue
-        if not to_the_root and (ancestor.args == _TOP or processes.has_adopted(parent_stat[2], pid)):
-            return Walk(tuple(chain), complete=True)
+        if not to_the_root and (ancestor.args == _END_MARKER_ARGV or processes.is_adopted_orphan(parent_stat[2], pid)):
+            return AncestorChain(tuple(chain), complete=True)
         chain.append(ancestor)
         pid, child = parent, parent_stat
-    return Walk(tuple(chain), complete=False)
+    return AncestorChain(tuple(chain), complete=False)
 
 
-def _status(home: Home, pid: int) -> tuple[int, int, str] | None:
+def _read_proc_stat(home: CommHome, pid: int) -> tuple[int, int, str] | None:
     """Return a process's parent pid, start tick and name; None if it is unreadable or has exited."""
     try:
         status = home.disk.read(f"/proc/{pid}/stat")
@@ -245,58 +255,58 @@ def _status(home: Home, pid: int) -> tuple[int, int, str] | None:
         return None
 
 
-def _command_line(home: Home, pid: int) -> Process | None:
+def _read_command_line(home: CommHome, pid: int) -> AncestorProcess | None:
     try:
         line = home.disk.read(f"/proc/{pid}/cmdline")
     except OSError:
         return None
     if not line:
-        return Process(())
-    return Process(tuple(line.removesuffix(b"\0").decode("utf-8", "surrogateescape").split("\0")))
+        return AncestorProcess(())
+    return AncestorProcess(tuple(line.removesuffix(b"\0").decode("utf-8", "surrogateescape").split("\0")))
 
 
-def walk_in_listing(listing: str, pid: int) -> Walk:
+def read_ancestors_from_ps(listing: str, pid: int) -> AncestorChain:
     """Find the ancestors of `pid` in macOS `ps` output, which has a pid, parent pid and command on each line.
 
     Commands are split at spaces. A command in parentheses means that `ps` could not read the arguments. A pid that is
     listed twice is not trusted, because an argument with a newline could have forged either line.
     """
-    table, duplicates = _table(listing)
-    chain: list[Process] = []
+    table, duplicates = _parse_ps_output(listing)
+    chain: list[AncestorProcess] = []
     while pid in table and pid not in duplicates:
         pid = table[pid][0]
         if pid == 0:
-            return Walk(tuple(chain), complete=True)
-        if len(chain) == WALK_LIMIT or pid not in table:
+            return AncestorChain(tuple(chain), complete=True)
+        if len(chain) == MAX_ANCESTORS or pid not in table:
             break
-        chain.append(_of_command(table[pid][1]))
-    return Walk(tuple(chain), complete=False)
+        chain.append(_parse_ps_command(table[pid][1]))
+    return AncestorChain(tuple(chain), complete=False)
 
 
-def _listed(listing: str, pid: int) -> Process | None:
-    table, duplicates = _table(listing)
-    return _of_command(table[pid][1]) if pid in table and pid not in duplicates else None
+def _find_in_ps_output(listing: str, pid: int) -> AncestorProcess | None:
+    table, duplicates = _parse_ps_output(listing)
+    return _parse_ps_command(table[pid][1]) if pid in table and pid not in duplicates else None
 
 
-def _table(listing: str) -> tuple[dict[int, tuple[int, str]], set[int]]:
+def _parse_ps_output(listing: str) -> tuple[dict[int, tuple[int, str]], set[int]]:
     """Parse `ps` output into a mapping from pid to (parent pid, command), and the set of pids listed twice."""
     table: dict[int, tuple[int, str]] = {}
     duplicates: set[int] = set()
     for line in listing.split("\n"):
         number, _, rest = line.lstrip(" ").partition(" ")
         parent, _, command = rest.lstrip(" ").partition(" ")
-        if _is_id(number) and _is_id(parent):
+        if _is_pid(number) and _is_pid(parent):
             if int(number) in table:
                 duplicates.add(int(number))
             table[int(number)] = (int(parent), command)
     return table, duplicates
 
 
-def _of_command(command: str) -> Process:
+def _parse_ps_command(command: str) -> AncestorProcess:
     text = command.strip(" ")
     has_args = not (text.startswith("(") and text.endswith(")"))
-    return Process(tuple(filter(None, text.split(" "))) if has_args else (text[1:-1],), has_args)
+    return AncestorProcess(tuple(filter(None, text.split(" "))) if has_args else (text[1:-1],), has_args)
 
 
-def _is_id(text: str) -> bool:
-    return text.isdecimal() and len(text) <= _ID_DIGITS
+def _is_pid(text: str) -> bool:
+    return text.isdecimal() and len(text) <= _MAX_PID_DIGITS

@@ -9,22 +9,22 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog, codex, poll_command
-from sot_tui.agents.conversations import is_id
+from sot_tui.agents.conversations import is_valid_id
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths, processes
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.program import NO_PROGRAMS
+from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.comm import names
-from sot_tui.session import identity, terminal_slots
+from sot_tui.session import identity, terminal_self_files
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, MutableMapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
-UNSANDBOXED = frozenset({"join", "send", "poll", "status", "ask", "answer"})
+UNSANDBOXED_VERBS = frozenset({"join", "send", "poll", "status", "ask", "answer"})
 """The verbs that `agents/files/sot-tui.rules` allows to run outside the sandbox."""
-_OF_THE_STARTER = (
+_INHERITED_VARIABLES = (
     "SOT_WORKSPACE_ID",
     "SOT_COMM_SELF_FILE",
     "SOT_COMM_NAME",
@@ -33,52 +33,56 @@ _OF_THE_STARTER = (
 )
 
 
-def nearest_agent(pid: int) -> list[str]:
+def nearest_agent_argv(pid: int) -> list[str]:
     """Return the command line of the nearest ancestor that is an agent."""
-    command_lines = map(processes.words_of, processes.above(pid))
-    return next((argv for argv in command_lines if catalog.running(catalog.program_in(argv))), [])
+    command_lines = map(processes.read_cmdline, processes.iter_ancestors(pid))
+    return next((argv for argv in command_lines if catalog.find_by_program(catalog.program_name_from_argv(argv))), [])
 
 
-def own_environment(home: Home, environ: MutableMapping[str, str], thread: str, *, joins: bool = False) -> None:
+def apply_thread_identity(
+    home: CommHome, environ: MutableMapping[str, str], thread: str, *, joins: bool = False
+) -> None:
     """On Codex's shared server, replace the inherited identity variables with this thread's own self file."""
-    if codex.SHARED not in nearest_agent(home.procs.pid()):
+    if codex.SHARED not in nearest_agent_argv(home.procs.pid()):
         return
-    for name in (*_OF_THE_STARTER, catalog.DEFAULT.session_variable):
+    for name in (*_INHERITED_VARIABLES, catalog.DEFAULT.session_variable):
         environ.pop(name, None)
-    slot = f"{terminal_slots.threads_folder(environ)}/{thread}.txt"
-    if is_id(thread) and (joins or os.path.exists(slot) or _is_shared_slot_taken(home, environ)):
+    slot = f"{terminal_self_files.threads_folder(environ)}/{thread}.txt"
+    if is_valid_id(thread) and (joins or os.path.exists(slot) or _is_shared_slot_taken(home, environ)):
         paths.make_folder(home.disk, os.path.dirname(slot))
         environ["SOT_COMM_SELF_FILE"] = slot
 
 
-def _is_shared_slot_taken(home: Home, environ: Mapping[str, str]) -> bool:
+def _is_shared_slot_taken(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether the shared self file belongs to another agent, rather than to a join typed in the shell."""
-    project = identity.project_of(home, environ, identity.working_folder())
-    slot = identity.shared_slot(home, environ, names.declared_host(environ, home.procs), project)
-    handle = identity.handle_in_slot(home, slot)
-    return names.is_file_safe(handle) and handle_links.is_anothers(home, environ, handle)
+    project = identity.find_project(home, environ, identity.working_folder())
+    slot = identity.shared_self_file_path(home, environ, names.declared_host(environ, home.procs), project)
+    handle = identity.read_self_file_handle(home, slot)
+    return names.is_file_safe(handle) and handle_links.is_used_by_other_agent(home, environ, handle)
 
 
-def before_verb(home: Home, environ: MutableMapping[str, str], verb: str) -> None:
+def prepare_verb_environment(home: CommHome, environ: MutableMapping[str, str], verb: str) -> None:
     """Set up `environ` for a verb that Codex runs."""
-    own_environment(home, environ, environ[codex.TABLE.session_variable], joins=verb in {"join", "session-start"})
-    if verb in UNSANDBOXED and _has_rules(environ):
-        environ[NO_PROGRAMS] = "1"
+    apply_thread_identity(home, environ, environ[codex.TABLE.session_variable], joins=verb in {"join", "session-start"})
+    if verb in UNSANDBOXED_VERBS and _has_sandbox_rules(environ):
+        environ[NO_PROGRAMS_VARIABLE] = "1"
 
 
-def sandbox_notes(home: Home, environ: Mapping[str, str], verb: str) -> list[str]:
+def sandbox_notes(home: CommHome, environ: Mapping[str, str], verb: str) -> list[str]:
     """Return advice for stderr if the Codex sandbox is about to block a verb that could run outside it."""
-    if verb not in UNSANDBOXED or os.access(
+    if verb not in UNSANDBOXED_VERBS or os.access(
         home.path if os.path.exists(home.path) else os.path.dirname(home.path), os.W_OK
     ):
         return []
     advice = (
-        "run the command alone on its line" if _has_rules(environ) else f"ask the user to run `{codex.SANDBOX_STEP}`"
+        "run the command alone on its line"
+        if _has_sandbox_rules(environ)
+        else f"ask the user to run `{codex.SANDBOX_STEP}`"
     )
-    if verb == "poll" and environ.get("SOT_WORKSPACE_ID") and not _has_rules(environ):
-        advice = f"run `{poll_command.by_path(environ)}` outside it, alone on its line"
+    if verb == "poll" and environ.get("SOT_WORKSPACE_ID") and not _has_sandbox_rules(environ):
+        advice = f"run `{poll_command.absolute_poll_command(environ)}` outside it, alone on its line"
     return [f"sot-tui: {home.path} is read-only here; if the Codex sandbox is the cause, {advice}"]
 
 
-def _has_rules(environ: Mapping[str, str]) -> bool:
-    return os.path.exists(f"{codex.TABLE.folder_in(environ)}/{codex.TABLE.sandbox_rules}")
+def _has_sandbox_rules(environ: Mapping[str, str]) -> bool:
+    return os.path.exists(f"{codex.TABLE.config_folder(environ)}/{codex.TABLE.sandbox_rules}")

@@ -8,42 +8,42 @@ from sot_tui.comm import registry
 from sot_tui.session import identity, routes, rows
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
-    from sot_tui.session.identity import Context
+    from sot_tui.comm.home import CommHome
+    from sot_tui.session.identity import SessionIdentity
 
 _POLL_SECS = 0.2
 
 
-def queue_prompt(daemon: rows.Daemon, row: str, task: str) -> None:
+def queue_prompt(daemon: rows.DaemonTarget, row: str, task: str) -> None:
     """Queue the task as the user's first prompt; raises SotError. Repeating this does not queue it twice."""
     failure = rows.send_prompt(daemon, row, task, f"first-task-{row}"[-64:])
     if failure:
-        raise SotError(f"{failure.why}{' (it may be queued all the same)' if failure.unknown else ''}")
+        raise SotError(f"{failure.reason}{' (it may be queued all the same)' if failure.outcome_unknown else ''}")
 
 
 def send_mail(
-    daemon: rows.Daemon, context: Context, handle: str, task: str, non_user_reason: str, timeout: float
+    daemon: rows.DaemonTarget, context: SessionIdentity, handle: str, task: str, non_user_reason: str, timeout: float
 ) -> None:
     """Send the task as mail from this session's handle. Raises SotError.
 
     `non_user_reason` explains why it cannot be a prompt. A new handle accepts mail only after its agent has joined or
     the daemon has marked it live, so this waits up to `timeout` seconds.
     """
-    if identity.sender_fault(context):
+    if identity.send_refusal_reason(context):
         raise SotError(
             f"only the user can give a prompt ({non_user_reason}), and this process has no address to send mail from "
             "(run `sot-tui join`)"
         )
     clock = daemon.home.clock
     deadline = clock.monotonic() + timeout
-    while _is_only_announced(daemon.home, handle) and clock.monotonic() < deadline:
+    while _is_awaiting_join(daemon.home, handle) and clock.monotonic() < deadline:
         clock.sleep(_POLL_SECS)
     outcome = routes.send(daemon.home, context.name, context.project.repo, handle, task)
-    if isinstance(outcome, routes.Failed):
-        raise SotError(outcome.sentence)
+    if isinstance(outcome, routes.SendFailure):
+        raise SotError(outcome.message)
 
 
-def _is_only_announced(home: Home, handle: str) -> bool:
+def _is_awaiting_join(home: CommHome, handle: str) -> bool:
     snapshot = registry.read(home)
-    entry = None if isinstance(snapshot, registry.Unread) else snapshot.entry(handle)
+    entry = None if isinstance(snapshot, registry.RegistryReadFailed) else snapshot.entry(handle)
     return entry is not None and not entry.get("last_seen")

@@ -10,62 +10,71 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base import config, paths, saved_text
+from sot_tui.base import config, paths, text_encoding
 from sot_tui.base.disk import read_head
-from sot_tui.base.jsonline import text_at
+from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
-from sot_tui.session import identity_slots
+from sot_tui.session import self_files
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator, Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry import Registry
     from sot_tui.session.identity import Project
 
-UNKNOWN = "an unknown project"
+UNKNOWN_PROJECT = "an unknown project"
 
 
-class Holders:
+class HandleOwners:
     """Looks up handle ownership on behalf of one project. Create it before taking the registry lock."""
 
-    def __init__(self, home: Home, environ: Mapping[str, str], project: Project, own_slot: str = "") -> None:
+    def __init__(self, home: CommHome, environ: Mapping[str, str], project: Project, own_slot: str = "") -> None:
         self._home, self._environ, self.project = home, environ, project
-        claims = (identity_slots.claim_in(data) for path, data in _files(home, home.selves, ".txt") if path != own_slot)
-        self._named = [(claim.handle, claim.root) for claim in claims if claim.root.startswith("/")]
-        self._promised = list(_of_rows(home, environ))
+        claims = (
+            self_files.parse_self_file(data)
+            for path, data in _read_files(home, home.self_folder, ".txt")
+            if path != own_slot
+        )
+        self._self_file_claims = [(claim.handle, claim.root) for claim in claims if claim.root.startswith("/")]
+        self._row_claims = list(_read_row_handles(home, environ))
 
-    def other(self, snapshot: Registry, handle: str) -> str:
+    def other_owner(self, snapshot: Registry, handle: str) -> str:
         """Return the root of another project that owns `handle`; empty if there is none."""
-        return next((root for root in self._roots(snapshot, handle) if root != self.project.root), "")
+        return next((root for root in self._owner_roots(snapshot, handle) if root != self.project.root), "")
 
-    def tiers(self, snapshot: Registry, raw_host: str) -> list[str]:
+    def candidate_handles(self, snapshot: Registry, raw_host: str) -> list[str]:
         """Return the derived handles in the order to try. The project's previous one is first, to keep its mail."""
-        derived = [names.derived(self.project.folder, raw_host, tier) for tier in names.TIERS]
+        derived = [names.derive_handle(self.project.folder, raw_host, tier) for tier in names.TIERS]
 
         def is_new(handle: str) -> bool:
-            return identity_slots.owner_of(self._home, self._environ, snapshot, handle) != self.project.root
+            return self_files.last_owner_root(self._home, self._environ, snapshot, handle) != self.project.root
 
         return sorted(derived, key=is_new)
 
-    def free(self, snapshot: Registry, raw_host: str, but: Container[str] = ()) -> str:
+    def first_free_handle(self, snapshot: Registry, raw_host: str, exclude: Container[str] = ()) -> str:
         """Return the first derived handle that no other project owns; empty if there is none."""
         return next(
-            (tier for tier in self.tiers(snapshot, raw_host) if tier not in but and not self.other(snapshot, tier)), ""
+            (
+                tier
+                for tier in self.candidate_handles(snapshot, raw_host)
+                if tier not in exclude and not self.other_owner(snapshot, tier)
+            ),
+            "",
         )
 
-    def _roots(self, snapshot: Registry, handle: str) -> list[str]:
+    def _owner_roots(self, snapshot: Registry, handle: str) -> list[str]:
         if (entry := snapshot.entry(handle)) is not None:
-            return [text_at(entry, "root") or UNKNOWN]
-        roots = [root for name, root in self._promised if name == handle]
-        last_owner = identity_slots.owner_of(self._home, self._environ, snapshot, handle)
+            return [get_str(entry, "root") or UNKNOWN_PROJECT]
+        roots = [root for name, root in self._row_claims if name == handle]
+        last_owner = self_files.last_owner_root(self._home, self._environ, snapshot, handle)
         if last_owner != self.project.root:  # otherwise, other projects' self files predate this project's join
-            roots += [root for name, root in self._named if name == handle]
+            roots += [root for name, root in self._self_file_claims if name == handle]
         return [*roots, last_owner] if last_owner and has_mail(self._home, handle) else roots
 
 
-def has_mail(home: Home, handle: str) -> bool:
+def has_mail(home: CommHome, handle: str) -> bool:
     """Return whether a handle's inbox is non-empty, or cannot be checked."""
     try:
         return home.disk.stat(home.inbox(handle)).st_size > 0
@@ -73,19 +82,19 @@ def has_mail(home: Home, handle: str) -> bool:
         return not isinstance(error, FileNotFoundError)
 
 
-def _of_rows(home: Home, environ: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+def _read_row_handles(home: CommHome, environ: Mapping[str, str]) -> Iterator[tuple[str, str]]:
     """Yield (handle, project root) from the row config files, which cover ended rows and need no daemon."""
     folder = f"{paths.config_folder(environ)}/workspaces-{names.declared_host(environ, home.procs)}"
-    for _, data in _files(home, folder, ".toml"):
+    for _, data in _read_files(home, folder, ".toml"):
         with suppress(ValueError):
-            row_config = config.parse_toml(saved_text.text(data))
-            root = os.path.realpath(text_at(row_config, "project_root") or "/")
-            yield from ((text_at(row_config, key), root) for key in ("agent_name", "agent_handle"))
+            row_config = config.parse_toml(text_encoding.decode_text(data))
+            root = os.path.realpath(get_str(row_config, "project_root") or "/")
+            yield from ((get_str(row_config, key), root) for key in ("agent_name", "agent_handle"))
 
 
-def _files(home: Home, folder: str, suffix: str) -> Iterator[tuple[str, bytes]]:
+def _read_files(home: CommHome, folder: str, suffix: str) -> Iterator[tuple[str, bytes]]:
     """Yield the path and contents of matching files. Unreadable ones are skipped: they grant no identity either."""
     with suppress(OSError):
         for path in [f"{folder}/{name}" for name in home.disk.listdir(folder) if name.endswith(suffix)]:
             with suppress(OSError, ValueError):
-                yield path, read_head(home.disk, path, identity_slots.SELF_FILE_LIMIT)
+                yield path, read_head(home.disk, path, self_files.MAX_SELF_FILE_BYTES)

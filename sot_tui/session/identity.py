@@ -12,19 +12,19 @@ import stat
 from enum import Enum
 
 from sot_tui.base.disk import read_head
-from sot_tui.base.errors import Misuse, Refused, Unreadable, told_by
-from sot_tui.base.jsonline import text_at
+from sot_tui.base.errors import RefusedError, UnreadableError, UsageError, describe_error
+from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import ensure_home
-from sot_tui.comm.registry import Registry, Unread
-from sot_tui.session import ancestry, terminal_slots
-from sot_tui.session.identity_slots import SELF_FILE_LIMIT, claim_in, is_damaged, owner_of
+from sot_tui.comm.registry import Registry, RegistryReadFailed
+from sot_tui.session import ancestry, terminal_self_files
+from sot_tui.session.self_files import MAX_SELF_FILE_BYTES, is_damaged, last_owner_root, parse_self_file
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 NO_ROW = "nopane"
 """Replaces the row id in the self file name of a process outside any row (LAY-15)."""
@@ -41,7 +41,7 @@ class Project(NamedTuple):
     """The project's display name."""
 
 
-class Pin(NamedTuple):
+class PinnedIdentity(NamedTuple):
     """A self file and project that this program supplies for its own identity outside any row."""
 
     self_file: str
@@ -63,15 +63,15 @@ class SelfFile(NamedTuple):
     repo: str = ""
     root: str = ""
     """The root of the project that claimed the file; empty in the legacy formats."""
-    older: str = ""
+    legacy_path: str = ""
     """The legacy path, named after the raw host name, if the contents were read from there."""
     damaged: bool = False
 
-    def claim(self) -> str:
+    def describe_claim(self) -> str:
         """Describe the project that claimed this file, for an error message."""
         return f"root='{self.root}'" if self.root else f"repo='{self.repo}' (legacy slot, no root=)"
 
-    def is_of_another(self, project: Project) -> bool:
+    def belongs_to_other_project(self, project: Project) -> bool:
         """Return whether a different project has claimed this file. False if it names no project."""
         if not self.handle:
             return False
@@ -80,7 +80,7 @@ class SelfFile(NamedTuple):
         return self.repo not in {"", project.repo}
 
 
-class Binding(Enum):
+class RowBinding(Enum):
     """Which row the registry binds a handle to, relative to this process."""
 
     OWNER = "owner"
@@ -92,7 +92,7 @@ class Binding(Enum):
     UNREADABLE = "unreadable"
 
 
-class Context(NamedTuple):
+class SessionIdentity(NamedTuple):
     """A process's resolved identity. If `refusal` is set, it has none and may not read, send or update its status."""
 
     host: str
@@ -108,19 +108,19 @@ class Context(NamedTuple):
     refusal: str | None = None
     name: str = ""
     """The handle that the process may use; empty if none was resolved."""
-    held_by: str = ""
+    held_by_row: str = ""
     """The id of another row that holds the handle in the self file, if any."""
     notes: tuple[str, ...] = ()
     """Lines for stderr: why a handle was discarded, or that a legacy self file was upgraded."""
-    book: Registry | Unread = Unread(missing=False, why="not read")
+    registry_snapshot: Registry | RegistryReadFailed = RegistryReadFailed(missing=False, why="not read")
     """The registry as read during resolution. Writers must read it again under the lock."""
-    lost_to: str = ""
+    taken_by_project: str = ""
     """The root of another project that has since taken the handle in the self file."""
 
 
-def who_am_i(
-    home: Home, environ: Mapping[str, str], cwd: str, pin: Pin | None = None, *, rebind: bool = False
-) -> Context:
+def resolve_identity(
+    home: CommHome, environ: Mapping[str, str], cwd: str, pin: PinnedIdentity | None = None, *, rebind: bool = False
+) -> SessionIdentity:
     """Resolve this process's identity, creating the comm home if it is missing.
 
     A refused process creates and reads nothing. With `rebind`, a process in a row gets its handle even if another row
@@ -130,42 +130,48 @@ def who_am_i(
     environment variable, and RefusedError if the machine has no name.
     """
     host = names.declared_host(environ, home.procs)
-    raw_host = names.raw_host(environ, home.procs)
-    project = pin.project if pin else project_of(home, environ, cwd)
-    slot = SelfFile(pin.self_file, "", shared=False, pinned=True) if pin else _slot(home, environ, cwd, host, project)
-    context = Context(host, raw_host, environ.get("SOT_WORKSPACE_ID", ""), slot.row, project, slot)
-    analysis = ancestry.judge(ancestry.walk_from(home, home.procs.pid()), slot.row)
-    if refusal := analysis.refusal(slot.row):
+    raw_host = names.raw_host_name(environ, home.procs)
+    project = pin.project if pin else find_project(home, environ, cwd)
+    slot = (
+        SelfFile(pin.self_file, "", shared=False, pinned=True)
+        if pin
+        else _locate_self_file(home, environ, cwd, host, project)
+    )
+    context = SessionIdentity(host, raw_host, environ.get("SOT_WORKSPACE_ID", ""), slot.row, project, slot)
+    analysis = ancestry.analyze_ancestry(ancestry.read_ancestors(home, home.procs.pid()), slot.row)
+    if refusal := analysis.refusal_reason(slot.row):
         return context._replace(refusal=refusal)
     try:
         ensure_home(home)
     except OSError as error:
-        raise Unreadable(f"the comm home {home.path} cannot be used: {told_by(error)}") from error
-    return _resolve(home, environ, context._replace(self_file=_read_slot(home, slot, raw_host, project)), rebind=rebind)
+        raise UnreadableError(f"the comm home {home.path} cannot be used: {describe_error(error)}") from error
+    return _resolve_handle(
+        home, environ, context._replace(self_file=_load_self_file(home, slot, raw_host, project)), rebind=rebind
+    )
 
 
-def row_binding(snapshot: Registry | Unread, handle: str, row: str) -> tuple[Binding, str]:
+def row_binding(snapshot: Registry | RegistryReadFailed, handle: str, row: str) -> tuple[RowBinding, str]:
     """Return whether a handle is bound to `row` (empty: outside any row) or another row, and the bound row's id."""
-    if isinstance(snapshot, Unread):
-        return Binding.UNREADABLE, ""
-    bound_row = text_at(snapshot.entry(handle) or {}, "workspace_id")
+    if isinstance(snapshot, RegistryReadFailed):
+        return RowBinding.UNREADABLE, ""
+    bound_row = get_str(snapshot.entry(handle) or {}, "workspace_id")
     if not bound_row:
-        return Binding.UNBOUND, ""
-    return (Binding.OWNER if bound_row == row else Binding.OTHER), bound_row
+        return RowBinding.UNBOUND, ""
+    return (RowBinding.OWNER if bound_row == row else RowBinding.OTHER), bound_row
 
 
-def root_of(snapshot: Registry, handle: str) -> str:
+def registered_root(snapshot: Registry, handle: str) -> str:
     """Return the project root in a handle's registry entry; empty if there is none."""
-    return text_at(snapshot.entry(handle) or {}, "root")
+    return get_str(snapshot.entry(handle) or {}, "root")
 
 
-def sender_fault(context: Context) -> str | None:
+def send_refusal_reason(context: SessionIdentity) -> str | None:
     """Return why this process may not send, or None if it may. Sending requires a verified handle."""
     if context.refusal:
         return context.refusal
-    if context.lost_to:
+    if context.taken_by_project:
         return (
-            f"@{context.self_file.handle} is held by {context.lost_to}, not by this project "
+            f"@{context.self_file.handle} is held by {context.taken_by_project}, not by this project "
             f"('{context.project.root}'); nothing was sent; join again under a handle of this project's own: "
             "comm-join.sh"
         )
@@ -175,9 +181,9 @@ def sender_fault(context: Context) -> str | None:
             "silently misroute). Join first: comm-join.sh --name <canonical-handle> (never a bare comm-join.sh if you "
             "previously held one — see the sot-session-start skill's recovery recipe)."
         )
-    if isinstance(context.book, Unread):
+    if isinstance(context.registry_snapshot, RegistryReadFailed):
         return f"the registry could not be read, so identity @{context.name} is unverified; nothing was sent"
-    if context.book.entry(context.name) is None:
+    if context.registry_snapshot.entry(context.name) is None:
         return (
             f"@{context.name} has no registry row, so no reply would find it; nothing was sent; "
             f"reclaim it with comm-join.sh --name {context.name}"
@@ -185,13 +191,13 @@ def sender_fault(context: Context) -> str | None:
     return None
 
 
-def write_self_file(home: Home, path: str, handle: str, project: Project) -> None:
+def write_self_file(home: CommHome, path: str, handle: str, project: Project) -> None:
     """Atomically write a self file with its three lines: handle, repo and root."""
-    temp_path = f"{path}.tmp.{home.procs.pid()}.{home.procs.serial()}"
+    temp_path = f"{path}.tmp.{home.procs.pid()}.{home.procs.next_serial()}"
     home.disk.replace(temp_path, path, f"{handle}\nrepo={project.repo}\nroot={project.root}\n".encode())
 
 
-def remove_self_file(home: Home, path: str) -> None:
+def remove_self_file(home: CommHome, path: str) -> None:
     """Remove a self file if it exists."""
     try:
         home.disk.unlink(path)
@@ -202,33 +208,35 @@ def remove_self_file(home: Home, path: str) -> None:
 # -- The project -------------------------------------------------------------------------------------------------------
 
 
-def project_of(home: Home, environ: Mapping[str, str], cwd: str) -> Project:
+def find_project(home: CommHome, environ: Mapping[str, str], cwd: str) -> Project:
     """Return the project for a working folder: the top of its git work tree, or else the folder itself.
 
     The work tree is found by searching upwards for `.git` within one file system, without running git. Outside a work
     tree the name comes from `$PWD`, so a symlink keeps its own name. The root and handle use the real path.
     """
     real = os.path.realpath(cwd)
-    top = _work_tree(home, real)
+    top = _find_work_tree(home, real)
     if top is not None:
         return make_project(top)
     pwd = environ.get("PWD", "")
-    return make_project(real, pwd if pwd.startswith("/") and _same_folder(home, pwd, real) else "")
+    return make_project(real, pwd if pwd.startswith("/") and _is_same_folder(home, pwd, real) else "")
 
 
 def make_project(folder: str, alias_path: str = "") -> Project:
     """Build a Project for a real path. Its name comes from `alias_path` if that is given."""
     return Project(
-        folder, _text(folder), _text(os.path.basename(alias_path.rstrip("/")) or os.path.basename(folder) or "/")
+        folder,
+        _path_to_valid_utf8(folder),
+        _path_to_valid_utf8(os.path.basename(alias_path.rstrip("/")) or os.path.basename(folder) or "/"),
     )
 
 
-def _work_tree(home: Home, folder: str) -> str | None:
+def _find_work_tree(home: CommHome, folder: str) -> str | None:
     """Return the nearest folder at or above `folder` that has a `.git` folder or file."""
     try:
         device = home.disk.target_stat(folder).st_dev
         while home.disk.target_stat(folder).st_dev == device:
-            if _is_git(home, f"{folder.rstrip('/')}/.git"):
+            if _is_git_marker(home, f"{folder.rstrip('/')}/.git"):
                 return folder
             if folder == "/":
                 return None
@@ -238,7 +246,7 @@ def _work_tree(home: Home, folder: str) -> str | None:
     return None
 
 
-def _is_git(home: Home, path: str) -> bool:
+def _is_git_marker(home: CommHome, path: str) -> bool:
     """Return whether `path` is a valid `.git`: a folder with a HEAD, or a `gitdir:` file."""
     try:
         mode = home.disk.target_stat(path).st_mode
@@ -250,7 +258,7 @@ def _is_git(home: Home, path: str) -> bool:
         return False
 
 
-def _same_folder(home: Home, path: str, other_path: str) -> bool:
+def _is_same_folder(home: CommHome, path: str, other_path: str) -> bool:
     try:
         first, second = home.disk.target_stat(path), home.disk.target_stat(other_path)
     except OSError:
@@ -258,43 +266,48 @@ def _same_folder(home: Home, path: str, other_path: str) -> bool:
     return (first.st_dev, first.st_ino) == (second.st_dev, second.st_ino)
 
 
-def _text(path: str) -> str:
+def _path_to_valid_utf8(path: str) -> str:
     return os.fsencode(path).decode("utf-8", "replace")
 
 
 # -- The self file -----------------------------------------------------------------------------------------------------
 
 
-def _slot(home: Home, environ: Mapping[str, str], cwd: str, host: str, project: Project) -> SelfFile:
+def _locate_self_file(home: CommHome, environ: Mapping[str, str], cwd: str, host: str, project: Project) -> SelfFile:
     """Choose this process's self file and the row that it implies, without reading its contents."""
     pinned_path = environ.get("SOT_COMM_SELF_FILE", "")
     if pinned_path:
         return SelfFile(
-            os.path.join(cwd, pinned_path), _row_in_name(os.path.basename(pinned_path), host), shared=False, pinned=True
+            os.path.join(cwd, pinned_path),
+            _parse_row_from_file_name(os.path.basename(pinned_path), host),
+            shared=False,
+            pinned=True,
         )
     row = environ.get("SOT_WORKSPACE_ID", "")
     if row and not names.is_file_safe(row):
-        raise Misuse(f"SOT_WORKSPACE_ID={row!r} is no row id")
+        raise UsageError(f"SOT_WORKSPACE_ID={row!r} is no row id")
     if row:
-        return SelfFile(f"{home.selves}/{host}__{row}.txt", row, shared=False, pinned=False)
-    terminal_file = terminal_slots.existing(home, environ, host, project.root)
+        return SelfFile(f"{home.self_folder}/{host}__{row}.txt", row, shared=False, pinned=False)
+    terminal_file = terminal_self_files.find_private_self_file(home, environ, host, project.root)
     return SelfFile(
-        terminal_file or shared_slot(home, environ, host, project),
+        terminal_file or shared_self_file_path(home, environ, host, project),
         row="",
         shared=not terminal_file,
         pinned=bool(terminal_file),
     )
 
 
-def shared_slot(home: Home, environ: Mapping[str, str], host: str, project: Project) -> str:
+def shared_self_file_path(home: CommHome, environ: Mapping[str, str], host: str, project: Project) -> str:
     """Return the self file shared by plain terminals, or the project's own if another project's join displaced it."""
-    shared = f"{home.selves}/{host}__{NO_ROW}.txt"
-    project_file = terminal_slots.of_project(home, environ, host, project.root)
-    is_displaced = os.path.exists(project_file) and claim_in(_read_self_file(home, shared) or b"").root != project.root
+    shared = f"{home.self_folder}/{host}__{NO_ROW}.txt"
+    project_file = terminal_self_files.project_self_file(home, environ, host, project.root)
+    is_displaced = (
+        os.path.exists(project_file) and parse_self_file(_read_self_file(home, shared) or b"").root != project.root
+    )
     return project_file if is_displaced else shared
 
 
-def _row_in_name(file: str, host: str) -> str:
+def _parse_row_from_file_name(file: str, host: str) -> str:
     """Return the row id in a pinned self file's name, `<host>__<id>.txt`. `nopane` means no row (ROW-02).
 
     A name with another host counts too: any process that claims a row must be verified to run in it.
@@ -306,82 +319,90 @@ def _row_in_name(file: str, host: str) -> str:
     return "" if row == NO_ROW else row
 
 
-def _read_slot(home: Home, slot: SelfFile, raw_host: str, project: Project) -> SelfFile:
+def _load_self_file(home: CommHome, slot: SelfFile, raw_host: str, project: Project) -> SelfFile:
     """Return `slot` with the self file's contents filled in.
 
     If the file is missing, a legacy file named after the raw host is used, provided that it names this project.
     """
     data = _read_self_file(home, slot.path)
     if data is not None:
-        return _parsed(slot, data)
-    legacy_path = f"{home.selves}/{raw_host}__{slot.row or NO_ROW}.txt"
+        return _with_parsed_contents(slot, data)
+    legacy_path = f"{home.self_folder}/{raw_host}__{slot.row or NO_ROW}.txt"
     if slot.pinned or legacy_path == slot.path or "/" in raw_host:
         return slot
     data = _read_self_file(home, legacy_path)
-    if data is None or (parsed := _parsed(slot, data)).root != project.root:
+    if data is None or (parsed := _with_parsed_contents(slot, data)).root != project.root:
         return slot
-    return parsed._replace(older=legacy_path)
+    return parsed._replace(legacy_path=legacy_path)
 
 
-def _read_self_file(home: Home, path: str) -> bytes | None:
+def _read_self_file(home: CommHome, path: str) -> bytes | None:
     """Return a self file's bytes; None if it does not exist."""
     try:
-        return read_head(home.disk, path, SELF_FILE_LIMIT)
+        return read_head(home.disk, path, MAX_SELF_FILE_BYTES)
     except FileNotFoundError:
         return None
     except (OSError, ValueError) as error:
-        raise Unreadable(
+        raise UnreadableError(
             f"the self file {path} could not be read, so this session's identity is unknown; "
-            f"nothing was read, sent or stamped: {told_by(error)}"
+            f"nothing was read, sent or stamped: {describe_error(error)}"
         ) from error
 
 
-def handle_in_slot(home: Home, path: str) -> str:
+def read_self_file_handle(home: CommHome, path: str) -> str:
     """Return the handle in a self file; empty if there is none. Raises UnreadableError."""
     data = _read_self_file(home, path) or b""
-    return "" if is_damaged(data) else claim_in(data).handle
+    return "" if is_damaged(data) else parse_self_file(data).handle
 
 
-def _parsed(slot: SelfFile, data: bytes) -> SelfFile:
+def _with_parsed_contents(slot: SelfFile, data: bytes) -> SelfFile:
     if is_damaged(data):
         return slot._replace(present=True, damaged=True)
-    claim = claim_in(data)
+    claim = parse_self_file(data)
     return slot._replace(present=True, handle=claim.handle, repo=claim.repo, root=claim.root)
 
 
 # -- The handle --------------------------------------------------------------------------------------------------------
 
 
-def _resolve(home: Home, environ: Mapping[str, str], context: Context, *, rebind: bool) -> Context:
+def _resolve_handle(
+    home: CommHome, environ: Mapping[str, str], context: SessionIdentity, *, rebind: bool
+) -> SessionIdentity:
     """Add the self file's handle to the context if it is valid for this project, the registry and this row."""
     slot = context.self_file
     if slot.damaged:
-        return _note(context, f"self-file {slot.path} is damaged — discarding; join again")
+        return _add_note(context, f"self-file {slot.path} is damaged — discarding; join again")
     if not slot.handle:
         return context
     if not names.is_file_safe(slot.handle):
-        return _note(context, f"self-file {slot.path} names no valid handle — discarding")
-    context = context._replace(book=registry.read(home))
-    reason = _distrust(slot, context.project, context.book)
+        return _add_note(context, f"self-file {slot.path} names no valid handle — discarding")
+    context = context._replace(registry_snapshot=registry.read(home))
+    reason = _project_mismatch_reason(slot, context.project, context.registry_snapshot)
     if reason:
-        return _note(context, reason)
-    owner = "" if isinstance(context.book, Unread) else owner_of(home, environ, context.book, slot.handle)
+        return _add_note(context, reason)
+    owner = (
+        ""
+        if isinstance(context.registry_snapshot, RegistryReadFailed)
+        else last_owner_root(home, environ, context.registry_snapshot, slot.handle)
+    )
     is_lost = owner not in {"", context.project.root}
     if not slot.root and not is_lost:
-        context = _heal(home, context)
-    binding, row = row_binding(context.book, slot.handle, context.row)
-    if binding is Binding.OTHER and not (rebind and context.row):
+        context = _upgrade_legacy_self_file(home, context)
+    binding, row = row_binding(context.registry_snapshot, slot.handle, context.row)
+    if binding is RowBinding.OTHER and not (rebind and context.row):
         carried = context.row or "no row id"
-        return _note(
-            context._replace(held_by=row),
+        return _add_note(
+            context._replace(held_by_row=row),
             f"@{slot.handle} belongs to row {row}; this process carries {carried}, so it is not this row's inbox",
         )
-    if is_lost and binding is not Binding.OTHER:
-        return _note(context._replace(lost_to=owner), f"@{slot.handle} was taken by {owner} — discarding; join again")
+    if is_lost and binding is not RowBinding.OTHER:
+        return _add_note(
+            context._replace(taken_by_project=owner), f"@{slot.handle} was taken by {owner} — discarding; join again"
+        )
     return context._replace(name=slot.handle)
 
 
-def _distrust(slot: SelfFile, project: Project, snapshot: Registry | Unread) -> str | None:
+def _project_mismatch_reason(slot: SelfFile, project: Project, snapshot: Registry | RegistryReadFailed) -> str | None:
     """Return why a self file's handle does not belong to this project, or None if it does.
 
     The file's `root=` decides. Legacy files have none, so the registry's root decides. If that is missing too, a
@@ -400,12 +421,12 @@ def _distrust(slot: SelfFile, project: Project, snapshot: Registry | Unread) -> 
             f"{subject} was claimed for repo '{slot.repo}' but this is '{project.repo}' — stale (workspace slot "
             "reused, a genuine cd elsewhere, or a shared no-pane self-file read from a different repo/cwd); discarding"
         )
-    if isinstance(snapshot, Unread):
+    if isinstance(snapshot, RegistryReadFailed):
         return (
             f"could not read/parse the sot-comm registry while validating {subject} — refusing to trust or heal a "
             "basename match with no verifiable registry evidence; discarding"
         )
-    registry_root = root_of(snapshot, slot.handle)
+    registry_root = registered_root(snapshot, slot.handle)
     if registry_root == project.root:
         return None
     if registry_root:
@@ -428,7 +449,7 @@ def _distrust(slot: SelfFile, project: Project, snapshot: Registry | Unread) -> 
     return None
 
 
-def _heal(home: Home, context: Context) -> Context:
+def _upgrade_legacy_self_file(home: CommHome, context: SessionIdentity) -> SessionIdentity:
     """Rewrite a legacy self file so that it includes the project root."""
     slot, project = context.self_file, context.project
     if "\n" in project.root:
@@ -436,16 +457,18 @@ def _heal(home: Home, context: Context) -> Context:
     try:
         write_self_file(home, slot.path, slot.handle, project)
     except OSError as error:
-        return _note(context, f"the legacy self-file for '{slot.handle}' could not be completed: {told_by(error)}")
+        return _add_note(
+            context, f"the legacy self-file for '{slot.handle}' could not be completed: {describe_error(error)}"
+        )
     context = context._replace(self_file=slot._replace(repo=project.repo, root=project.root))
-    return _note(
+    return _add_note(
         context,
         f"self-healed legacy self-file for '{slot.handle}' (pre-#148 format had no root=) — added "
         f"root='{project.root}'; every read after this one is fully validated",
     )
 
 
-def _note(context: Context, line: str) -> Context:
+def _add_note(context: SessionIdentity, line: str) -> SessionIdentity:
     return context._replace(notes=(*context.notes, f"comm-context: {line}"))
 
 
@@ -454,4 +477,6 @@ def working_folder() -> str:
     try:
         return os.getcwd()
     except OSError as error:
-        raise Refused("the working folder is gone, so there is no project to act for; change into one first") from error
+        raise RefusedError(
+            "the working folder is gone, so there is no project to act for; change into one first"
+        ) from error

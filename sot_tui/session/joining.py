@@ -12,56 +12,56 @@ import shlex
 from contextlib import suppress
 
 from sot_tui.agents.sessions import handle_links
-from sot_tui.base.clock import seconds_of, stamp
-from sot_tui.base.errors import Exit, told_by
+from sot_tui.base.clock import format_timestamp, parse_timestamp
+from sot_tui.base.errors import ExitCode, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts, names, registry
-from sot_tui.comm.facts import Verb
+from sot_tui.comm.facts import StatusVerb
 from sot_tui.comm.home import PROTOCOL_VERSION
-from sot_tui.comm.registry import NotWritten, Registry
-from sot_tui.comm.registry_lock import Wait
-from sot_tui.session import handle_spelling, identity, identity_slots, operators, row_claims, scratch, turns
-from sot_tui.session.handle_owners import UNKNOWN, Holders
-from sot_tui.session.identity import Binding, Context
-from sot_tui.session.row_claims import NOT_ASKED, Clearance
-from sot_tui.session.rows import NO_HANDLE, SIDE_SHELL
+from sot_tui.comm.registry import Registry, RegistryWriteFailed
+from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.session import handle_spelling, identity, operators, row_claims, scratch, self_files, turns
+from sot_tui.session.handle_owners import UNKNOWN_PROJECT, HandleOwners
+from sot_tui.session.identity import RowBinding, SessionIdentity
+from sot_tui.session.row_claims import NO_RULINGS, DaemonRulings
+from sot_tui.session.rows import SIDE_SHELL_HAS_NO_HANDLE, SIDE_SHELL_SUFFIX
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
     from typing import Any
 
-    from sot_tui.comm.home import Home
-    from sot_tui.session.identity import Pin
+    from sot_tui.comm.home import CommHome
+    from sot_tui.session.identity import PinnedIdentity
 
 
-class Wish(NamedTuple):
+class JoinRequest(NamedTuple):
     name: str = ""
     """The handle to take. If empty, the self file's handle is used, or else a derived one."""
     expertise: Sequence[str] = ()
     repin: bool = False
     """Whether to overwrite a self file that another project has claimed."""
-    wait: Wait = Wait.RULED
-    watched: bool = False
+    wait: RegistryTimeout = RegistryTimeout.RULED
+    interactive: bool = False
     """Whether a user is reading the output. Programs get only the protocol's lines, without advice (decision 0040)."""
 
 
-def expertise_in(text: str) -> list[str]:
+def parse_expertise(text: str) -> list[str]:
     """Split a comma-separated list of a session's areas of expertise."""
-    return [topic for item in facts.bounded(text).split(",") if (topic := item.strip())]
+    return [topic for item in facts.truncate_text(text).split(",") if (topic := item.strip())]
 
 
-class Joined(NamedTuple):
+class JoinSuccess(NamedTuple):
     handle: str
-    context: Context
+    context: SessionIdentity
     inbox: str
     others: tuple[str, ...]
     """The other handles in the registry, in registry order."""
     notes: tuple[str, ...]
     """Lines for stderr, in order."""
-    stranded: bool = False
+    skipped_live_handle: bool = False
     """Whether the join skipped a handle that is still live and may have been this session's own."""
 
-    def lines(self) -> tuple[str, ...]:
+    def output_lines(self) -> tuple[str, ...]:
         """Return the lines that a successful join prints on stdout."""
         context = self.context
         return (
@@ -71,278 +71,298 @@ class Joined(NamedTuple):
         )
 
 
-class NotJoined(NamedTuple):
+class JoinFailure(NamedTuple):
     """A failed join. The last of `notes` gives the reason."""
 
     notes: tuple[str, ...]
-    code: Exit
+    code: ExitCode
     locked_out: bool = False
 
 
-class _Choice(NamedTuple):
+class _HandleChoice(NamedTuple):
     """The handle chosen for a join. If `handle` is empty, `notes` gives the reason."""
 
     handle: str
     notes: tuple[str, ...] = ()
-    stranded: bool = False
+    skipped_live_handle: bool = False
 
 
-def join(home: Home, environ: Mapping[str, str], cwd: str, request: Wish, pin: Pin | None = None) -> Joined | NotJoined:
+def join(
+    home: CommHome, environ: Mapping[str, str], cwd: str, request: JoinRequest, pin: PinnedIdentity | None = None
+) -> JoinSuccess | JoinFailure:
     """Join sot-comm. The same rules apply to a session, a row and the dashboard's operator.
 
     Raises the same errors as `identity.resolve_identity`.
     """
-    context = identity.who_am_i(home, environ, cwd, pin)
-    name, warnings = (request.name, ()) if pin else handle_spelling.to_join(home, context, request.name)
+    context = identity.resolve_identity(home, environ, cwd, pin)
+    name, warnings = (
+        (request.name, ()) if pin else handle_spelling.resolve_spelling_for_join(home, context, request.name)
+    )
     request, context = request._replace(name=name), context._replace(notes=(*warnings, *context.notes))
     if reason := context.refusal or (
-        not pin and operators.refusal(home, request.name or context.name, home.procs.pid())
+        not pin and operators.operator_refusal_reason(home, request.name or context.name, home.procs.pid())
     ):
-        return NotJoined((f"comm-join.sh: REFUSING to bind: {reason}",), Exit.FAILED)
-    if context.row.endswith(SIDE_SHELL):
-        return NotJoined((f"comm-join.sh: REFUSING to bind: {NO_HANDLE}",), Exit.FAILED)
-    outcome = _join(home, environ, context, request, is_session=pin is None)
-    if context.row and isinstance(outcome, Joined):
-        scratch.remove(home, scratch.join_owed(context.row))
-    elif context.row and isinstance(outcome, NotJoined) and outcome.code is Exit.FAILED and not _has_entry(context):
-        scratch.write(home, scratch.join_owed(context.row), request.name)
+        return JoinFailure((f"comm-join.sh: REFUSING to bind: {reason}",), ExitCode.FAILED)
+    if context.row.endswith(SIDE_SHELL_SUFFIX):
+        return JoinFailure((f"comm-join.sh: REFUSING to bind: {SIDE_SHELL_HAS_NO_HANDLE}",), ExitCode.FAILED)
+    outcome = _register_handle(home, environ, context, request, is_session=pin is None)
+    if context.row and isinstance(outcome, JoinSuccess):
+        scratch.remove(home, scratch.pending_join_marker_name(context.row))
+    elif (
+        context.row and isinstance(outcome, JoinFailure) and outcome.code is ExitCode.FAILED and not _has_entry(context)
+    ):
+        scratch.write(home, scratch.pending_join_marker_name(context.row), request.name)
     return outcome
 
 
-def _has_entry(context: Context) -> bool:
-    return isinstance(context.book, Registry) and context.book.entry(context.name) is not None
+def _has_entry(context: SessionIdentity) -> bool:
+    return isinstance(context.registry_snapshot, Registry) and context.registry_snapshot.entry(context.name) is not None
 
 
-def _join(
-    home: Home, environ: Mapping[str, str], context: Context, request: Wish, *, is_session: bool
-) -> Joined | NotJoined:
+def _register_handle(
+    home: CommHome, environ: Mapping[str, str], context: SessionIdentity, request: JoinRequest, *, is_session: bool
+) -> JoinSuccess | JoinFailure:
     # Drop the last note, about who holds the self file's handle. The join reports that itself.
-    earlier_notes = context.notes[:-1] if context.held_by or context.lost_to else context.notes
-    refused = _refused_before(context, request)
+    earlier_notes = context.notes[:-1] if context.held_by_row or context.taken_by_project else context.notes
+    refused = _check_join_preconditions(context, request)
     if refused:
         return refused._replace(notes=(*earlier_notes, *refused.notes))
-    choice = _Choice("")
-    clearance = NOT_ASKED
-    owners = Holders(home, environ, context.project, context.self_file.path)
+    choice = _HandleChoice("")
+    clearance = NO_RULINGS
+    owners = HandleOwners(home, environ, context.project, context.self_file.path)
 
     def take(snapshot: Registry) -> bool:
         nonlocal choice
-        choice = _choose(_Seen(snapshot, owners, clearance, home.clock.now()), context, request)
+        choice = _choose_handle(_HandleChoiceInputs(snapshot, owners, clearance, home.clock.now()), context, request)
         if not choice.handle:
             return False
-        entry = _entry(context, request, stamp(home.clock.now()))
-        turn = turns.running(home, context.self_file, scratch.session_key(environ))
+        entry = _build_entry(context, request, format_timestamp(home.clock.now()))
+        turn = turns.get_running_turn(home, context.self_file, scratch.session_key(environ))
         if turn:  # the turn's prompt was not recorded, or only in the entry that this join replaces
-            entry = facts.apply(entry, Verb.PROMPT, None, turn.origin, entry["joined"])
+            entry = facts.apply_status(entry, StatusVerb.PROMPT, None, turn.origin, entry["joined"])
         snapshot.agents[choice.handle] = entry
         return True
 
-    if not request.name and not context.name and isinstance(registry.read(home), registry.Unread):
+    if not request.name and not context.name and isinstance(registry.read(home), registry.RegistryReadFailed):
         line = "comm: the registry could not be read, so no handle was derived; nothing was written"
-        return NotJoined((*earlier_notes, line), Exit.FAILED)
+        return JoinFailure((*earlier_notes, line), ExitCode.FAILED)
     if not context.row:  # query the daemon first, so that the registry lock is not held while waiting for it
-        clearance = row_claims.asked(home, environ, context, _candidates(context, request))
+        clearance = row_claims.query_daemon_rulings(home, environ, context, _candidate_handles(context, request))
         earlier_notes = (*earlier_notes, *clearance.notes)
-    written = registry.replace(home, take, request.wait)
-    if isinstance(written, NotWritten):
-        return NotJoined((*earlier_notes, written.sentence), Exit.FAILED, written.locked_out)
+    written = registry.update(home, take, request.wait)
+    if isinstance(written, RegistryWriteFailed):
+        return JoinFailure((*earlier_notes, written.message), ExitCode.FAILED, written.is_lock_failure)
     notes = (*earlier_notes, *choice.notes)
     if not choice.handle:
-        return NotJoined(notes, Exit.FAILED)
-    joined = _settle_in(home, context, choice.handle, written.registry, notes)
-    if isinstance(joined, NotJoined):
+        return JoinFailure(notes, ExitCode.FAILED)
+    joined = _create_inbox_and_self_file(home, context, choice.handle, written.registry, notes)
+    if isinstance(joined, JoinFailure):
         return joined
     if is_session:  # the dashboard's operator has no session
-        if displaced := _put_out(home, environ, joined, written.registry, watched=request.watched):
+        if displaced := _find_displaced_handle(home, environ, joined, written.registry, watched=request.interactive):
             suggested = (
-                owners.free(written.registry, context.handle_host, but=written.registry.agents)
+                owners.first_free_handle(written.registry, context.handle_host, exclude=written.registry.agents)
                 if displaced == choice.handle
                 else ""
             )
-            joined = joined._replace(notes=(*joined.notes, *_taken_over(home, displaced, suggested or choice.handle)))
-        identity_slots.note_owner(home, environ, choice.handle, context.project.root)
-        handle_links.note(home, environ, choice.handle, asked="", joins=True)
-    warning = row_claims.declared(home, environ, context, choice.handle) if context.row else ""
-    return joined._replace(stranded=choice.stranded, notes=(*joined.notes, *warning.splitlines()))
+            joined = joined._replace(
+                notes=(*joined.notes, *_format_displacement_warning(home, displaced, suggested or choice.handle))
+            )
+        self_files.record_owner(home, environ, choice.handle, context.project.root)
+        handle_links.record_link(home, environ, choice.handle, asked="", joins=True)
+    warning = row_claims.report_handle_to_daemon(home, environ, context, choice.handle) if context.row else ""
+    return joined._replace(skipped_live_handle=choice.skipped_live_handle, notes=(*joined.notes, *warning.splitlines()))
 
 
-def _put_out(home: Home, environ: Mapping[str, str], joined: Joined, snapshot: Registry, *, watched: bool) -> str:
+def _find_displaced_handle(
+    home: CommHome, environ: Mapping[str, str], joined: JoinSuccess, snapshot: Registry, *, watched: bool
+) -> str:
     """Return the handle of a session in another plain terminal that loses its address to this join; empty if none."""
-    if handle_links.is_anothers(home, environ, joined.handle):
+    if handle_links.is_used_by_other_agent(home, environ, joined.handle):
         return joined.handle
     slot = joined.context.self_file
     entry = snapshot.entry(slot.handle) if slot.shared and names.is_file_safe(slot.handle) else None
-    if entry is None or slot.handle == joined.handle or joined.context.held_by or joined.context.lost_to:
+    if entry is None or slot.handle == joined.handle or joined.context.held_by_row or joined.context.taken_by_project:
         return ""
     with suppress(OSError):
-        if home.disk.target_stat(_own_slot(home, slot.handle)).st_mtime + 1 >= (seconds_of(entry.get("joined")) or 0):
+        if home.disk.target_stat(_private_self_file_path(home, slot.handle)).st_mtime + 1 >= (
+            parse_timestamp(entry.get("joined")) or 0
+        ):
             return ""  # that session followed the advice and has its own self file
-    return slot.handle if watched or handle_links.is_anothers(home, environ, slot.handle) else ""
+    return slot.handle if watched or handle_links.is_used_by_other_agent(home, environ, slot.handle) else ""
 
 
-def _own_slot(home: Home, handle: str) -> str:
-    return (
-        f"{home.selves}/own-{names.hash6(handle)}.txt"  # hashed, because `__` in a self file's name would imply a row
-    )
+def _private_self_file_path(home: CommHome, handle: str) -> str:
+    return f"{home.self_folder}/own-{names.short_name_hash(handle)}.txt"  # hashed, because `__` in a self file's name would imply a row
 
 
-def _taken_over(home: Home, displaced: str, suggested: str) -> tuple[str, ...]:
+def _format_displacement_warning(home: CommHome, displaced: str, suggested: str) -> tuple[str, ...]:
     return (
         (
             f"comm-join.sh: WARNING — this join takes over the address of the terminal that joined as @{displaced}. To "
             f"keep both, run this line here, before an agent starts, and then `sot-tui join --name {displaced}` there:"
         ),
-        f"  export SOT_COMM_SELF_FILE={shlex.quote(_own_slot(home, suggested))}; sot-tui join --name {suggested}",
+        f"  export SOT_COMM_SELF_FILE={shlex.quote(_private_self_file_path(home, suggested))}; sot-tui join --name {suggested}",
     )
 
 
-def _refused_before(context: Context, request: Wish) -> NotJoined | None:
+def _check_join_preconditions(context: SessionIdentity, request: JoinRequest) -> JoinFailure | None:
     """Run the join checks that do not need the registry; None if they pass."""
     if request.name and not names.is_file_safe(request.name):
-        return NotJoined((f"comm-join.sh: {names.not_a_handle(request.name)}",), Exit.USAGE)
+        return JoinFailure((f"comm-join.sh: {names.format_invalid_handle(request.name)}",), ExitCode.USAGE)
     if "\n" in context.project.root or "\n" in context.project.repo:
         line = "comm-join.sh: this project's path holds a line break, which no self file can carry; nothing was written"
-        return NotJoined((line,), Exit.FAILED)
+        return JoinFailure((line,), ExitCode.FAILED)
     slot = context.self_file
-    if slot.shared or request.repin or not slot.is_of_another(context.project):
+    if slot.shared or request.repin or not slot.belongs_to_other_project(context.project):
         return None
     origin = (
         f"it is keyed by this shell's $SOT_WORKSPACE_ID ('{slot.row}')"
         if not slot.pinned
         else "it is the one this shell's $SOT_COMM_SELF_FILE names"
     )
-    claimed = f"the identity slot '{slot.path}' already names @{slot.handle}, claimed for {slot.claim()}"
+    claimed = f"the identity slot '{slot.path}' already names @{slot.handle}, claimed for {slot.describe_claim()}"
     refusal = (
         f"comm-join.sh: REFUSING to put a '{context.project.repo}' identity in that slot — {origin}, and a row that "
         "comes to name another project's session reads that session's mail. Either run this from inside the row it "
         f"belongs to, or, if this row really is '{context.project.repo}' now, re-run with --repin."
     )
-    return NotJoined((claimed, refusal), Exit.REFUSED)
+    return JoinFailure((claimed, refusal), ExitCode.REFUSED)
 
 
 # -- Choosing a handle -------------------------------------------------------------------------------------------------
 
 
-def _candidates(context: Context, request: Wish) -> Iterator[str]:
+def _candidate_handles(context: SessionIdentity, request: JoinRequest) -> Iterator[str]:
     """Lazily yield every handle that this join might take."""
     if request.name:
         yield request.name
         return
-    if previous := _own(context):
+    if previous := _self_file_handle(context):
         yield previous
     for tier in names.TIERS:
-        yield names.derived(context.project.folder, context.handle_host, tier)
+        yield names.derive_handle(context.project.folder, context.handle_host, tier)
 
 
-def _own(context: Context) -> str:
+def _self_file_handle(context: SessionIdentity) -> str:
     """Return the handle in this project's self file, even if another row or project now holds it."""
-    return context.name or (context.self_file.handle if context.held_by or context.lost_to else "")
+    return context.name or (context.self_file.handle if context.held_by_row or context.taken_by_project else "")
 
 
-class _Seen(NamedTuple):
+class _HandleChoiceInputs(NamedTuple):
     """The state that is needed to choose a handle."""
 
-    book: Registry
-    holders: Holders
-    cleared: Clearance
+    snapshot: Registry
+    owners: HandleOwners
+    clearance: DaemonRulings
     now: float
 
 
-def _choose(state: _Seen, context: Context, request: Wish) -> _Choice:
+def _choose_handle(state: _HandleChoiceInputs, context: SessionIdentity, request: JoinRequest) -> _HandleChoice:
     """Choose the handle to join as: the requested one, the self file's, or a derived one."""
     snapshot, _, clearance, _ = state
     if request.name:
-        row = _held(snapshot, request.name, context, clearance)
+        row = _find_blocking_row(snapshot, request.name, context, clearance)
         return (
-            _Choice("", (_refusal(request.name, row),))
+            _HandleChoice("", (_format_held_by_row_error(request.name, row),))
             if row
-            else _Choice(request.name, _taken_from(state, request.name))
+            else _HandleChoice(request.name, _takeover_warning(state, request.name))
         )
-    previous = _own(context)
+    previous = _self_file_handle(context)
     if not previous:
-        return _derive(state, context)
+        return _choose_derived_handle(state, context)
     # A handle known only from the self file is not pinned, so it is skipped like a derived one (HLD-11).
-    if _held(snapshot, previous, context, clearance):
-        skip = _Step(f"comm: @{previous} (named by this session's self file) is held by a row; {_FROM_OUTSIDE}")
-    elif _is_anothers(snapshot, previous, context) or (context.lost_to and state.holders.other(snapshot, previous)):
-        skip = _collision(state, previous)
+    if _find_blocking_row(snapshot, previous, context, clearance):
+        skip = _SkippedHandleNote(
+            f"comm: @{previous} (named by this session's self file) is held by a row; {_FROM_OUTSIDE}"
+        )
+    elif _belongs_to_other_project(snapshot, previous, context) or (
+        context.taken_by_project and state.owners.other_owner(snapshot, previous)
+    ):
+        skip = _describe_collision(state, previous)
     else:
-        return _Choice(previous)
-    derived = _derive(state, context)
-    return skip.choice(derived.handle) if derived.handle else derived
+        return _HandleChoice(previous)
+    derived = _choose_derived_handle(state, context)
+    return skip.to_choice(derived.handle) if derived.handle else derived
 
 
-def _taken_from(state: _Seen, handle: str) -> tuple[str, ...]:
+def _takeover_warning(state: _HandleChoiceInputs, handle: str) -> tuple[str, ...]:
     """Return a warning if an explicitly requested handle is taken over from another project (NAM-10)."""
-    other = state.holders.other(state.book, handle)
-    if not other or (other == UNKNOWN and not registry.is_live(state.book.entry(handle), state.now)):
+    other = state.owners.other_owner(state.snapshot, handle)
+    if not other or (other == UNKNOWN_PROJECT and not registry.is_live(state.snapshot.entry(handle), state.now)):
         return ()
     return (f"comm-join.sh: WARNING — @{handle} was held by {other}; from now on its mail is read here, and not there",)
 
 
-def _derive(state: _Seen, context: Context) -> _Choice:
+def _choose_derived_handle(state: _HandleChoiceInputs, context: SessionIdentity) -> _HandleChoice:
     """Choose the first available of the three derived handles, with a note on why an earlier one was skipped.
 
     A row's handle is skipped by processes outside rows. Another project's handle is always skipped.
     """
     handle = row = ""
-    first_skip: _Step | None = None
-    for handle in state.holders.tiers(state.book, context.handle_host):
-        row = _held(state.book, handle, context, state.cleared)
+    first_skip: _SkippedHandleNote | None = None
+    for handle in state.owners.candidate_handles(state.snapshot, context.handle_host):
+        row = _find_blocking_row(state.snapshot, handle, context, state.clearance)
         if row:
-            first_skip = first_skip or _Step(f"comm: @{handle} is held by a row; {_FROM_OUTSIDE}")
-        elif state.holders.other(state.book, handle):
-            first_skip = first_skip or _collision(state, handle)
+            first_skip = first_skip or _SkippedHandleNote(f"comm: @{handle} is held by a row; {_FROM_OUTSIDE}")
+        elif state.owners.other_owner(state.snapshot, handle):
+            first_skip = first_skip or _describe_collision(state, handle)
         else:
-            return first_skip.choice(handle) if first_skip else _Choice(handle)
+            return first_skip.to_choice(handle) if first_skip else _HandleChoice(handle)
     if row:
-        return _Choice("", (_refusal(handle, row),))
-    return _Choice("", (f"comm: every derived handle is held by another project, @{handle} too; give one with --name",))
+        return _HandleChoice("", (_format_held_by_row_error(handle, row),))
+    return _HandleChoice(
+        "", (f"comm: every derived handle is held by another project, @{handle} too; give one with --name",)
+    )
 
 
 _FROM_OUTSIDE = "a session outside any row joins as @"
 
 
-class _Step(NamedTuple):
+class _SkippedHandleNote(NamedTuple):
     """A message about a skipped handle, split into the text before and after the handle that replaces it."""
 
     before: str
     after: str = ""
-    live: str = ""
+    live_handle: str = ""
     """The skipped handle, if it is live. It may be this session's own earlier handle."""
 
-    def choice(self, handle: str) -> _Choice:
+    def to_choice(self, handle: str) -> _HandleChoice:
         line = f"{self.before}{handle}{self.after}"
-        return _Choice(handle, (line, _stranding(self.live, handle)), True) if self.live else _Choice(handle, (line,))
+        return (
+            _HandleChoice(handle, (line, _format_live_handle_warning(self.live_handle, handle)), True)
+            if self.live_handle
+            else _HandleChoice(handle, (line,))
+        )
 
 
-def _collision(state: _Seen, handle: str) -> _Step:
-    holder = state.holders.other(state.book, handle)
-    live = handle if registry.is_live(state.book.entry(handle), state.now) else ""
-    return _Step(f"comm: '@{handle}' is already held by {holder} — joining as '@", "' instead", live)
+def _describe_collision(state: _HandleChoiceInputs, handle: str) -> _SkippedHandleNote:
+    holder = state.owners.other_owner(state.snapshot, handle)
+    live = handle if registry.is_live(state.snapshot.entry(handle), state.now) else ""
+    return _SkippedHandleNote(f"comm: '@{handle}' is already held by {holder} — joining as '@", "' instead", live)
 
 
-def _stranding(live: str, taken: str) -> str:
+def _format_live_handle_warning(live: str, taken: str) -> str:
     return (
         f"comm-join.sh: WARNING — @{live} is live, so what is sent to it does not come here. If it was this session's "
         f"own and nobody else's, take it back: comm-leave.sh --name {taken}, then comm-join.sh --name {live}"
     )
 
 
-def _is_anothers(snapshot: Registry, handle: str, context: Context) -> bool:
+def _belongs_to_other_project(snapshot: Registry, handle: str, context: SessionIdentity) -> bool:
     """Return whether a handle's registry entry names another project."""
-    return identity.root_of(snapshot, handle) not in {"", context.project.root}
+    return identity.registered_root(snapshot, handle) not in {"", context.project.root}
 
 
-def _held(snapshot: Registry, handle: str, context: Context, clearance: Clearance) -> str:
+def _find_blocking_row(snapshot: Registry, handle: str, context: SessionIdentity, clearance: DaemonRulings) -> str:
     """Return the id of the row that prevents this process from taking `handle`; empty if none.
 
     A join from inside a row may take a handle back from any row.
     """
-    return "" if context.row else row_claims.holder(snapshot, handle, context, clearance)
+    return "" if context.row else row_claims.find_holding_row(snapshot, handle, context, clearance)
 
 
-def _refusal(handle: str, row: str) -> str:
+def _format_held_by_row_error(handle: str, row: str) -> str:
     return (
         f"comm-join.sh: REFUSING to join: @{handle} is held by a row (row {row}); "
         "a session outside any row cannot join as it"
@@ -352,7 +372,7 @@ def _refusal(handle: str, row: str) -> str:
 # -- Writing the entry and files ---------------------------------------------------------------------------------------
 
 
-def _entry(context: Context, request: Wish, now: str) -> dict[str, Any]:
+def _build_entry(context: SessionIdentity, request: JoinRequest, now: str) -> dict[str, Any]:
     """Build a new registry entry, which keeps nothing from an earlier session with the same handle."""
     return {
         "host": context.host,
@@ -366,29 +386,29 @@ def _entry(context: Context, request: Wish, now: str) -> dict[str, Any]:
     }
 
 
-def _settle_in(
-    home: Home, context: Context, handle: str, snapshot: Registry, notes: tuple[str, ...]
-) -> Joined | NotJoined:
+def _create_inbox_and_self_file(
+    home: CommHome, context: SessionIdentity, handle: str, snapshot: Registry, notes: tuple[str, ...]
+) -> JoinSuccess | JoinFailure:
     """Create the inbox and self file for a handle that has just been registered."""
     slot, inbox = context.self_file, home.inbox(handle)
     try:
         home.disk.close(home.disk.open(inbox, os.O_WRONLY | os.O_CREAT | os.O_APPEND))
         identity.write_self_file(home, slot.path, handle, context.project)
-        if slot.older:
-            identity.remove_self_file(home, slot.older)
+        if slot.legacy_path:
+            identity.remove_self_file(home, slot.legacy_path)
     except OSError as error:
         line = (
             f"FAILED: @{handle} stands in the registry, but its inbox or self file could not be written: "
-            f"{told_by(error)}; join again"
+            f"{describe_error(error)}; join again"
         )
-        return NotJoined((*notes, line), Exit.FAILED)
+        return JoinFailure((*notes, line), ExitCode.FAILED)
     if snapshot.version != PROTOCOL_VERSION:
-        notes = (*notes, _other_version(snapshot.version))
+        notes = (*notes, _format_version_warning(snapshot.version))
     others = tuple(name for name in snapshot.agents if name != handle)
-    return Joined(handle, context._replace(name=handle), inbox, others, notes)
+    return JoinSuccess(handle, context._replace(name=handle), inbox, others, notes)
 
 
-def _other_version(version: object) -> str:
+def _format_version_warning(version: object) -> str:
     label = "null" if version is None else version
     return (
         f"WARNING: registry protocol v{label} != client v{PROTOCOL_VERSION} — "
@@ -399,88 +419,94 @@ def _other_version(version: object) -> str:
 # -- Leaving -----------------------------------------------------------------------------------------------------------
 
 
-class Left(NamedTuple):
+class LeaveSuccess(NamedTuple):
     """The registry entry was removed, or did not exist."""
 
-    sentence: str
+    message: str
     notes: tuple[str, ...] = ()
     """Lines for stderr."""
 
 
-class NotLeft(NamedTuple):
+class LeaveFailure(NamedTuple):
     """The registry entry or self file could not be removed."""
 
-    sentence: str
+    message: str
     notes: tuple[str, ...] = ()
 
 
-def leave(home: Home, context: Context) -> Left | NotLeft:
+def leave(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailure:
     """Remove this session's registry entry and then its self file. The inbox and cursor are kept.
 
     An entry that another project or row has since taken over is left alone.
     """
     if context.row:
-        scratch.remove(home, scratch.join_owed(context.row))
-    if context.lost_to:
+        scratch.remove(home, scratch.pending_join_marker_name(context.row))
+    if context.taken_by_project:
         context = context._replace(name=context.self_file.handle)
     if not context.name:
-        return Left("Not joined — nothing to do.")
-    if isinstance(context.book, registry.Unread):
-        return NotLeft(_NOTHING_REMOVED)
-    _note_last_owner(home, os.environ, context.book, context.name)
+        return LeaveSuccess("Not joined — nothing to do.")
+    if isinstance(context.registry_snapshot, registry.RegistryReadFailed):
+        return LeaveFailure(_NOTHING_REMOVED)
+    _record_last_owner(home, os.environ, context.registry_snapshot, context.name)
 
     def drop(snapshot: Registry) -> bool:
-        other_row = identity.row_binding(snapshot, context.name, context.row)[0] is Binding.OTHER
-        if other_row or _is_anothers(snapshot, context.name, context):
+        other_row = identity.row_binding(snapshot, context.name, context.row)[0] is RowBinding.OTHER
+        if other_row or _belongs_to_other_project(snapshot, context.name, context):
             return False
         return snapshot.agents.pop(context.name, None) is not None
 
-    written = registry.replace(home, drop, Wait.RULED)
-    if isinstance(written, NotWritten):
-        return NotLeft(written.sentence)
+    written = registry.update(home, drop, RegistryTimeout.RULED)
+    if isinstance(written, RegistryWriteFailed):
+        return LeaveFailure(written.message)
     try:
         identity.remove_self_file(home, context.self_file.path)
-        if context.self_file.older:
-            identity.remove_self_file(home, context.self_file.older)
+        if context.self_file.legacy_path:
+            identity.remove_self_file(home, context.self_file.legacy_path)
     except OSError as error:
-        return NotLeft(f"FAILED: @{context.name} left the registry, but {error.filename} stays: {error.strerror}")
-    return Left(f"Left sot-comm (@{context.name} removed).")
+        return LeaveFailure(f"FAILED: @{context.name} left the registry, but {error.filename} stays: {error.strerror}")
+    return LeaveSuccess(f"Left sot-comm (@{context.name} removed).")
 
 
-def remove(home: Home, context: Context, handle: str, environ: Mapping[str, str] = os.environ) -> Left | NotLeft:
+def remove_entry(
+    home: CommHome, context: SessionIdentity, handle: str, environ: Mapping[str, str] = os.environ
+) -> LeaveSuccess | LeaveFailure:
     """Remove only the registry entry of another handle. A row's handle is kept unless the daemon says it is free."""
     row = ""
-    clearance = NOT_ASKED
+    clearance = NO_RULINGS
     existed = False
 
     def drop(snapshot: Registry) -> bool:
         nonlocal row, existed
-        row = row_claims.holder(snapshot, handle, context, clearance)
+        row = row_claims.find_holding_row(snapshot, handle, context, clearance)
         existed = handle in snapshot.agents
         return not row and snapshot.agents.pop(handle, None) is not None
 
     snapshot = registry.read(home)
-    if isinstance(snapshot, registry.Unread):
-        return NotLeft(_NOTHING_REMOVED)
-    if reason := operators.refusal(home, handle, home.procs.pid()):
-        return NotLeft(f"comm-leave.sh: REFUSING: {reason}")
-    _note_last_owner(home, environ, snapshot, handle)
-    if identity.row_binding(snapshot, handle, context.row)[0] is Binding.OTHER:
-        clearance = row_claims.asked(home, environ, context, (handle,))
-    written = registry.replace(home, drop, Wait.RULED)
-    if isinstance(written, NotWritten):
-        return NotLeft(written.sentence, clearance.notes)
+    if isinstance(snapshot, registry.RegistryReadFailed):
+        return LeaveFailure(_NOTHING_REMOVED)
+    if reason := operators.operator_refusal_reason(home, handle, home.procs.pid()):
+        return LeaveFailure(f"comm-leave.sh: REFUSING: {reason}")
+    _record_last_owner(home, environ, snapshot, handle)
+    if identity.row_binding(snapshot, handle, context.row)[0] is RowBinding.OTHER:
+        clearance = row_claims.query_daemon_rulings(home, environ, context, (handle,))
+    written = registry.update(home, drop, RegistryTimeout.RULED)
+    if isinstance(written, RegistryWriteFailed):
+        return LeaveFailure(written.message, clearance.notes)
     if row:
-        return NotLeft(f"comm-leave.sh: REFUSING to remove @{handle}: it is held by a row (row {row})", clearance.notes)
+        return LeaveFailure(
+            f"comm-leave.sh: REFUSING to remove @{handle}: it is held by a row (row {row})", clearance.notes
+        )
     if not existed:
-        return Left(f"@{handle} not in registry — nothing to do.", clearance.notes)
-    return Left(f"Removed @{handle} from the registry (row only; comm-despawn.sh does full teardown).", clearance.notes)
+        return LeaveSuccess(f"@{handle} not in registry — nothing to do.", clearance.notes)
+    return LeaveSuccess(
+        f"Removed @{handle} from the registry (row only; comm-despawn.sh does full teardown).", clearance.notes
+    )
 
 
-def _note_last_owner(home: Home, environ: Mapping[str, str], snapshot: Registry, handle: str) -> None:
+def _record_last_owner(home: CommHome, environ: Mapping[str, str], snapshot: Registry, handle: str) -> None:
     """Record which project owns the remaining inbox, in case an older version or another client made the entry."""
-    if names.is_file_safe(handle) and (root := identity.root_of(snapshot, handle)):
-        identity_slots.note_owner(home, environ, handle, root)
+    if names.is_file_safe(handle) and (root := identity.registered_root(snapshot, handle)):
+        self_files.record_owner(home, environ, handle, root)
 
 
 _NOTHING_REMOVED = "FAILED: the registry could not be read; nothing was removed"

@@ -7,37 +7,41 @@ is not enough, because a repository may be called `operator`.
 from __future__ import annotations
 
 from sot_tui.base.disk import read_head
-from sot_tui.base.errors import Unreadable, told_by
+from sot_tui.base.errors import UnreadableError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.session import ancestry
-from sot_tui.session.identity_slots import SELF_FILE_LIMIT, claim_in
+from sot_tui.session.self_files import MAX_SELF_FILE_BYTES, parse_self_file
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 PREFIX = "operator-"
 """The prefix of an operator's self file, and of the default operator handle."""
 
 
-def has(home: Home, handle: str) -> bool:
+def is_operator_handle(home: CommHome, handle: str) -> bool:
     """Return whether a handle belongs to a user rather than an agent. Raises UnreadableError."""
     try:
         slots = [
             name
-            for name in home.disk.listdir(home.selves)
+            for name in home.disk.listdir(home.self_folder)
             if name.startswith(PREFIX) and name.endswith(".txt") and "__" not in name
         ]
-        claims = [claim_in(read_head(home.disk, f"{home.selves}/{name}", SELF_FILE_LIMIT)) for name in slots]
+        claims = [
+            parse_self_file(read_head(home.disk, f"{home.self_folder}/{name}", MAX_SELF_FILE_BYTES)) for name in slots
+        ]
     except FileNotFoundError:
         return False
     except (OSError, ValueError) as error:
-        raise Unreadable(f"whether @{handle} is a person's handle could not be read: {told_by(error)}") from error
+        raise UnreadableError(
+            f"whether @{handle} is a person's handle could not be read: {describe_error(error)}"
+        ) from error
     return any(claim.handle.lower() == handle.lower() for claim in claims)
 
 
-def refusal(home: Home, handle: str, pid: int) -> str:
+def operator_refusal_reason(home: CommHome, handle: str, pid: int) -> str:
     """Return why process `pid` may not use an operator's handle; empty if it may, or if it is no operator's."""
-    reason = ancestry.not_a_person(home, pid) if handle and has(home, handle) else ""
+    reason = ancestry.non_user_reason(home, pid) if handle and is_operator_handle(home, handle) else ""
     return (
         reason
         and f"@{handle} is a person's handle, and not for this process: {reason}; nothing was read, sent or stamped"

@@ -9,66 +9,66 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base.clock import seconds_said
+from sot_tui.base.clock import read_env_seconds
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
 from sot_tui.session import rows, spawning
-from sot_tui.session.rows import NotDone
-from sot_tui.session.spawning import Done, Failed
+from sot_tui.session.rows import RowRequestFailure
+from sot_tui.session.spawning import RowCommandFailure, RowCommandSuccess
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any
 
-    from sot_tui.comm.home import Home
-    from sot_tui.session.identity import Context
-    from sot_tui.session.rows import Daemon
+    from sot_tui.comm.home import CommHome
+    from sot_tui.session.identity import SessionIdentity
+    from sot_tui.session.rows import DaemonTarget
 
 ORIGIN = "comm-probe"
 """The sender that the daemon records for input typed into a probe."""
 
 
-def probe(
-    home: Home, environ: Mapping[str, str], context: Context, name: str, line: str, endpoint: str = ""
-) -> Done | Failed:
+def run_probe(
+    home: CommHome, environ: Mapping[str, str], context: SessionIdentity, name: str, line: str, endpoint: str = ""
+) -> RowCommandSuccess | RowCommandFailure:
     """Find or create the probe row `name`, wait until it is ready, and type `line` into it if given.
 
     Raises UsageError if a timeout environment variable is invalid.
     """
-    timeout = seconds_said(environ, spawning.START_WAIT, spawning.START_SECS)
-    refused = spawning.no_identity("comm-probe.sh", context)
+    timeout = read_env_seconds(environ, spawning.START_TIMEOUT_VARIABLE, spawning.DEFAULT_START_SECS)
+    refused = spawning.missing_identity_error("comm-probe.sh", context)
     if refused:
-        return Failed(refused)
-    handle = f"probe-{name}-{names.host_piece(context.handle_host)}"
+        return RowCommandFailure(refused)
+    handle = f"probe-{name}-{names.host_suffix(context.handle_host)}"
     if not names.is_file_safe(handle):
-        return Failed(f"comm-probe.sh: {names.not_a_handle(handle)}")
-    daemon = rows.daemon_of(home, environ, context, endpoint)
-    if isinstance(daemon, NotDone):
-        return _not_probed(daemon)
-    row = _row(home, daemon, handle)
-    not_ready = row if isinstance(row, NotDone) else rows.until_ready(daemon, row, timeout)
-    if isinstance(row, NotDone) or not_ready is not None:
-        return _not_probed(not_ready or NotDone(""), daemon.notes)
-    message = f"Probe row {row} (@{handle}) at {folder_of(home, handle)}."
+        return RowCommandFailure(f"comm-probe.sh: {names.format_invalid_handle(handle)}")
+    daemon = rows.find_daemon(home, environ, context, endpoint)
+    if isinstance(daemon, RowRequestFailure):
+        return _probe_failure(daemon)
+    row = _find_or_create_row(home, daemon, handle)
+    not_ready = row if isinstance(row, RowRequestFailure) else rows.wait_until_ready(daemon, row, timeout)
+    if isinstance(row, RowRequestFailure) or not_ready is not None:
+        return _probe_failure(not_ready or RowRequestFailure(""), daemon.notes)
+    message = f"Probe row {row} (@{handle}) at {probe_folder(home, handle)}."
     if not line:
-        return Done(message, daemon.notes)
+        return RowCommandSuccess(message, daemon.notes)
     typed = rows.type_line(daemon, row, line, ORIGIN)
-    if isinstance(typed, NotDone):
-        return _not_probed(typed, daemon.notes)
-    return Done(f"{message} Typed; Enter: {typed or 'unknown'}.", daemon.notes)
+    if isinstance(typed, RowRequestFailure):
+        return _probe_failure(typed, daemon.notes)
+    return RowCommandSuccess(f"{message} Typed; Enter: {typed or 'unknown'}.", daemon.notes)
 
 
-def folder_of(home: Home, handle: str) -> str:
+def probe_folder(home: CommHome, handle: str) -> str:
     """Return the project root of a probe row."""
     return f"{home.path}/probe/{handle}"
 
 
-def _row(home: Home, daemon: Daemon, handle: str) -> str | NotDone:
+def _find_or_create_row(home: CommHome, daemon: DaemonTarget, handle: str) -> str | RowRequestFailure:
     """Return the id of the probe's row, creating the row if needed."""
-    existing_rows = rows.listed(daemon)
-    if isinstance(existing_rows, NotDone):
-        return existing_rows._replace(unknown=False)
-    folder = folder_of(home, handle)
+    existing_rows = rows.list_rows(daemon)
+    if isinstance(existing_rows, RowRequestFailure):
+        return existing_rows._replace(outcome_unknown=False)
+    folder = probe_folder(home, handle)
     real = os.path.realpath(folder)
     row_id = next((row.id for row in existing_rows if os.path.realpath(row.root) == real), "")
     if row_id:
@@ -78,7 +78,7 @@ def _row(home: Home, daemon: Daemon, handle: str) -> str | NotDone:
             with suppress(FileExistsError):
                 home.disk.mkdir(path)
     except OSError as error:
-        return NotDone(f"{folder} could not be made: {error.strerror}")
+        return RowRequestFailure(f"{folder} could not be made: {error.strerror}")
     request: dict[str, Any] = {
         "label": handle,
         "project_root": folder,
@@ -88,9 +88,9 @@ def _row(home: Home, daemon: Daemon, handle: str) -> str | NotDone:
         "task": "",
         "boot": True,
     }
-    return rows.create(daemon, request)
+    return rows.create_row(daemon, request)
 
 
-def _not_probed(failure: NotDone, notes: tuple[str, ...] = ()) -> Failed:
-    consequence = "what came of it is not known" if failure.unknown else "nothing was typed"
-    return Failed(f"FAILED: {failure.why}; {consequence}", notes)
+def _probe_failure(failure: RowRequestFailure, notes: tuple[str, ...] = ()) -> RowCommandFailure:
+    consequence = "what came of it is not known" if failure.outcome_unknown else "nothing was typed"
+    return RowCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)

@@ -11,7 +11,7 @@ import os
 from contextlib import contextmanager, suppress
 
 from sot_tui.base import paths
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import questions
 from sot_tui.session import routes
@@ -19,29 +19,31 @@ from sot_tui.session import routes
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-    from sot_tui.comm.home import Home
-    from sot_tui.comm.questions import Question, Reply
+    from sot_tui.comm.home import CommHome
+    from sot_tui.comm.questions import MailQuestion, QuestionReply
 
 LOCK_SECS = 20.0
 
 
-def send(home: Home, environ: Mapping[str, str], repo: str, question: Question, reply: Reply) -> str:
+def send_reply(
+    home: CommHome, environ: Mapping[str, str], repo: str, question: MailQuestion, reply: QuestionReply
+) -> str:
     """Reply from the handle that was asked, and return a confirmation. Raises RefusedError or UnreadableError."""
-    if not reply.text.strip() or len(reply.text) > questions.TEXT_CHARS:
-        raise Refused(f"an answer has 1 to {questions.TEXT_CHARS:,} characters")
+    if not reply.text.strip() or len(reply.text) > questions.MAX_TEXT_CHARS:
+        raise RefusedError(f"an answer has 1 to {questions.MAX_TEXT_CHARS:,} characters")
     final_kinds = (questions.ANSWER, reply.kind)
-    too_late = Refused(f"question {question.id} is already answered; nothing was sent")
-    with _marks(home, question.to) as marks:
-        if question.id in questions.marked(home, question.to, final_kinds):
+    too_late = RefusedError(f"question {question.id} is already answered; nothing was sent")
+    with _lock_marks_file(home, question.to) as marks:
+        if question.id in questions.read_replied_ids(home, question.to, final_kinds):
             raise too_late
-        effective_reply = questions.reply_to(home, question)
+        effective_reply = questions.find_reply(home, question)
         if effective_reply is None or effective_reply.kind not in final_kinds:
             effective_reply, sent = (
                 reply,
-                routes.send(home, question.to, repo, question.asker, reply.body(question), environ=environ),
+                routes.send(home, question.to, repo, question.asker, reply.format_body(question), environ=environ),
             )
-            if isinstance(sent, routes.Failed):
-                raise Refused(f"{sent.sentence}; question {question.id} stays open")
+            if isinstance(sent, routes.SendFailure):
+                raise RefusedError(f"{sent.message}; question {question.id} stays open")
         with suppress(OSError):  # the reply is delivered, and the next attempt adds the mark
             home.disk.write(marks, f"{effective_reply.kind} {question.id}\n".encode())
             home.disk.flush(marks)
@@ -51,11 +53,11 @@ def send(home: Home, environ: Mapping[str, str], repo: str, question: Question, 
 
 
 @contextmanager
-def _marks(home: Home, handle: str) -> Iterator[int]:
-    path, deadline = questions.marks_file(home, handle), home.clock.monotonic() + LOCK_SECS
+def _lock_marks_file(home: CommHome, handle: str) -> Iterator[int]:
+    path, deadline = questions.reply_log_path(home, handle), home.clock.monotonic() + LOCK_SECS
     marks = None
     try:
-        paths.make_folder(home.disk, home.scratch)
+        paths.make_folder(home.disk, home.state_folder)
         marks = home.disk.open(path, os.O_RDWR | os.O_CREAT | os.O_APPEND)
         while home.clock.monotonic() < deadline:
             with suppress(BlockingIOError):
@@ -63,10 +65,10 @@ def _marks(home: Home, handle: str) -> Iterator[int]:
                 break
             home.clock.sleep(0.02)
         else:
-            raise Refused(f"another answer of @{handle} is still being sent; try again")
+            raise RefusedError(f"another answer of @{handle} is still being sent; try again")
         yield marks
     except OSError as error:
-        raise Refused(f"{path} could not be written: {error.strerror}") from error
+        raise RefusedError(f"{path} could not be written: {error.strerror}") from error
     finally:
         if marks is not None:
             home.disk.close(marks)

@@ -11,14 +11,14 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import frames, inbox, inbox_lock, mounts, names, registry
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 NO_DAEMON = (
     "no sotd daemon found; `sotd topology relay-endpoint` gave no endpoint for this box, or no sotd is installed"
@@ -31,10 +31,10 @@ ANSWER_SECS = 3.0
 """Extra seconds to wait for the daemon beyond the lock timeout, so that a last-moment filing is seen (RES-07)."""
 
 
-class Filed(NamedTuple):
+class SendSuccess(NamedTuple):
     """The message was stored in the recipient's inbox."""
 
-    sentence: str
+    message: str
     """The result line, `filed -> @h`."""
     note: str = ""
     """A note for stderr: a dead writer's partial line was removed, or an endpoint was skipped."""
@@ -42,16 +42,16 @@ class Filed(NamedTuple):
     """Whether a daemon filed the message. The result of a direct append is printed indented."""
 
 
-class Failed(NamedTuple):
+class SendFailure(NamedTuple):
     """The message was not delivered."""
 
-    sentence: str
+    message: str
     """The result line, `FAILED -> @h: <reason>`."""
     note: str = ""
     """A note for stderr."""
 
 
-class _Message(NamedTuple):
+class _OutgoingMessage(NamedTuple):
     sender: str
     to: str
     text: str
@@ -59,7 +59,7 @@ class _Message(NamedTuple):
 
 
 def send(
-    home: Home,
+    home: CommHome,
     sender: str,
     repo: str,
     to: str,
@@ -67,35 +67,39 @@ def send(
     *,
     broadcast: bool = False,
     environ: Mapping[str, str] = os.environ,
-) -> Filed | Failed:
+) -> SendSuccess | SendFailure:
     """Send `msg` from the verified handle `sender` to the handle `to`. `broadcast` marks it as a broadcast copy.
 
     Raises UsageError if an environment variable for the lock timeout or liveness is invalid.
     """
     if not names.is_file_safe(to):
-        return _failed(to, names.not_a_handle(to))
+        return _send_failure(to, names.format_invalid_handle(to))
     snapshot = registry.read(home)
-    if isinstance(snapshot, registry.Unread):
-        return _failed(to, f"the registry could not be read, so identity @{sender} is unverified; nothing was sent")
+    if isinstance(snapshot, registry.RegistryReadFailed):
+        return _send_failure(
+            to, f"the registry could not be read, so identity @{sender} is unverified; nothing was sent"
+        )
     entry = snapshot.entry(to)
     host = entry.get("host") if entry is not None else None
-    message = _Message(sender, to, msg, broadcast)
+    message = _OutgoingMessage(sender, to, msg, broadcast)
     if not isinstance(host, str) or not host:
-        return _asked(home, environ, message, listed=False)
+        return _send_via_daemon(home, environ, message, listed=False)
     if not registry.is_live(entry, home.clock.now()):
-        return _failed(to, f"no live session holds @{to}")
-    manager = mounts.appends_here(home)
+        return _send_failure(to, f"no live session holds @{to}")
+    manager = mounts.lock_manager_for_append(home)
     if manager is None:
-        return _asked(home, environ, message, listed=True)
-    line = frames.frame(sender, "" if broadcast else to, repo, msg, stamp(home.clock.now()))
-    outcome = inbox.file_lines(home, to, line, manager)
-    note = inbox.cut_note(to, outcome)
+        return _send_via_daemon(home, environ, message, listed=True)
+    line = frames.encode_frame(sender, "" if broadcast else to, repo, msg, format_timestamp(home.clock.now()))
+    outcome = inbox.append_lines(home, to, line, manager)
+    note = inbox.format_truncation_note(to, outcome)
     if isinstance(outcome, inbox.NotFiled):
-        return _failed(to, outcome.reason, note)
-    return Filed(f"filed -> @{to}", note)
+        return _send_failure(to, outcome.reason, note)
+    return SendSuccess(f"filed -> @{to}", note)
 
 
-def _asked(home: Home, environ: Mapping[str, str], message: _Message, *, listed: bool) -> Filed | Failed:
+def _send_via_daemon(
+    home: CommHome, environ: Mapping[str, str], message: _OutgoingMessage, *, listed: bool
+) -> SendSuccess | SendFailure:
     """Ask a daemon to file the message, with a single request.
 
     A handle in the local registry goes to this machine's daemon, or else to the hub. Other handles go to the hub.
@@ -103,18 +107,18 @@ def _asked(home: Home, environ: Mapping[str, str], message: _Message, *, listed:
     from sot_tui.wire import client as wire, endpoints  # noqa: PLC0415  (most messages need no daemon)
 
     host = names.declared_host(environ, home.procs)
-    lookup = (endpoints.of_this_box_else_the_hub if listed else endpoints.of_the_hub)(home, environ, host)
-    note = "\n".join(lookup.notes)
+    lookup = (endpoints.find_local_daemon_or_hub if listed else endpoints.find_hub)(home, environ, host)
+    note = "\n".join(lookup.warnings)
     if not lookup.endpoint:
-        return _failed(message.to, NO_LOCK_HERE if listed else NO_DAEMON, note)
-    caller = wire.caller(environ, host, message.sender, home.path)
+        return _send_failure(message.to, NO_LOCK_HERE if listed else NO_DAEMON, note)
+    caller = wire.client_identity(environ, host, message.sender, home.path)
     request = {"from": message.sender, "to": message.to, "text": message.text, "broadcast": message.broadcast}
-    timeout = inbox_lock.wait_bound(inbox_lock.WRITE_WAIT, environ) + ANSWER_SECS
-    answer = wire.ask(home.clock, lookup.endpoint, caller, "comm.file", request, timeout)
-    if reason := wire.why_not_ok(answer):
-        return _failed(message.to, reason, note)
-    return Filed(f"filed -> @{message.to}", note, by_daemon=True)
+    timeout = inbox_lock.timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, environ) + ANSWER_SECS
+    answer = wire.send_request(home.clock, lookup.endpoint, caller, "comm.file", request, timeout)
+    if reason := wire.response_error(answer):
+        return _send_failure(message.to, reason, note)
+    return SendSuccess(f"filed -> @{message.to}", note, by_daemon=True)
 
 
-def _failed(to: str, reason: str, note: str = "") -> Failed:
-    return Failed(f"FAILED -> @{to}: {reason}", note)
+def _send_failure(to: str, reason: str, note: str = "") -> SendFailure:
+    return SendFailure(f"FAILED -> @{to}: {reason}", note)

@@ -7,104 +7,112 @@ moved to another row, or is on another machine, still counts as held. No answer 
 
 from __future__ import annotations
 
-from sot_tui.base.jsonline import text_at
+from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import registry
 from sot_tui.session import identity
-from sot_tui.session.identity import Binding
+from sot_tui.session.identity import RowBinding
 from sot_tui.wire import client as wire, endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from sot_tui.comm.home import Home
-    from sot_tui.comm.registry import Registry, Unread
-    from sot_tui.session.identity import Context
+    from sot_tui.comm.home import CommHome
+    from sot_tui.comm.registry import Registry, RegistryReadFailed
+    from sot_tui.session.identity import SessionIdentity
 
-_NO_ID = "unknown"
+_UNKNOWN_ROW = "unknown"
 """The placeholder row id for when the daemon reports a handle as held without naming the row."""
 
 
-class Ruling(NamedTuple):
+class HandleRuling(NamedTuple):
     """The daemon's answer to whether a row holds a handle."""
 
     held: bool
     row: str
     """The id of the row that holds the handle, according to the daemon."""
-    seen: tuple[object, ...] | None
+    prior_binding: tuple[object, ...] | None
     """The handle's registry binding just before the daemon was asked; None if it could not be read."""
 
 
-class Clearance(NamedTuple):
+class DaemonRulings(NamedTuple):
     """The daemon's rulings by handle. Handles that it did not rule on are absent."""
 
-    rulings: Mapping[str, Ruling]
+    rulings: Mapping[str, HandleRuling]
     notes: tuple[str, ...] = ()
     """Lines for stderr."""
 
 
-NOT_ASKED = Clearance({})
+NO_RULINGS = DaemonRulings({})
 """The empty result, for when the daemon was not asked."""
 
 
-def asked(home: Home, environ: Mapping[str, str], context: Context, handles: Iterable[str]) -> Clearance:
+def query_daemon_rulings(
+    home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handles: Iterable[str]
+) -> DaemonRulings:
     """Ask the local daemon whether a row holds each handle. Stops at the first request that gets no answer."""
-    lookup = endpoints.of_this_box(home, environ)
+    lookup = endpoints.find_local_daemon(home, environ)
     if not lookup.endpoint:
-        return Clearance({}, lookup.notes)
-    caller = wire.caller(environ, context.host, context.name, home.path)
+        return DaemonRulings({}, lookup.warnings)
+    caller = wire.client_identity(environ, context.host, context.name, home.path)
     snapshot = registry.read(home)
-    rulings: dict[str, Ruling] = {}
+    rulings: dict[str, HandleRuling] = {}
     for handle in dict.fromkeys(handles):
         request = {"workspace_id": "", "handle": handle}
-        answer = wire.ask(home.clock, lookup.endpoint, caller, "agent.join", request, wire.window(environ))
-        if isinstance(answer, wire.NoAnswer):
+        answer = wire.send_request(
+            home.clock, lookup.endpoint, caller, "agent.join", request, wire.response_timeout(environ)
+        )
+        if isinstance(answer, wire.NoResponse):
             break
         if answer.code == "held_by_row":
-            row_ids = (text_at(answer.payload, key) for key in ("held_by_row", "row", "workspace_id"))
-            rulings[handle] = Ruling(held=True, row=next(filter(None, row_ids), ""), seen=None)
+            row_ids = (get_str(answer.payload, key) for key in ("held_by_row", "row", "workspace_id"))
+            rulings[handle] = HandleRuling(held=True, row=next(filter(None, row_ids), ""), prior_binding=None)
         elif answer.payload.get("ok") is True and not answer.error:
-            rulings[handle] = Ruling(held=False, row="", seen=_binding_of(snapshot, handle))
-    return Clearance(rulings, lookup.notes)
+            rulings[handle] = HandleRuling(held=False, row="", prior_binding=_binding_fingerprint(snapshot, handle))
+    return DaemonRulings(rulings, lookup.warnings)
 
 
-def holder(snapshot: Registry, handle: str, context: Context, clearance: Clearance) -> str:
+def find_holding_row(snapshot: Registry, handle: str, context: SessionIdentity, clearance: DaemonRulings) -> str:
     """Return the id of the row that holds `handle` against this process, given the current registry; empty if none."""
     ruling = clearance.rulings.get(handle)
     binding, row = identity.row_binding(snapshot, handle, context.row)
     if ruling is not None and ruling.held:
-        return ruling.row or row or _NO_ID
-    if binding is not Binding.OTHER:
+        return ruling.row or row or _UNKNOWN_ROW
+    if binding is not RowBinding.OTHER:
         return ""
     if (
         ruling is None
-        or ruling.seen != _binding_of(snapshot, handle)
-        or not registry.is_of_host(snapshot.entry(handle) or {}, context.host)
+        or ruling.prior_binding != _binding_fingerprint(snapshot, handle)
+        or not registry.belongs_to_host(snapshot.entry(handle) or {}, context.host)
     ):
         return row
     return ""
 
 
-def declared(home: Home, environ: Mapping[str, str], context: Context, handle: str) -> str:
+def report_handle_to_daemon(home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handle: str) -> str:
     """Tell the daemon this row's handle. Returns a warning if that fails, otherwise an empty string."""
     warning = f"comm-join.sh: WARNING — this shell's identity names row '{context.row}' but "
     consequence = f"the daemon won't learn '@{handle}' until the next comm-session-start."
-    lookup = endpoints.of_this_box(home, environ)
+    lookup = endpoints.find_local_daemon(home, environ)
     if not lookup.endpoint:
-        return "\n".join((*lookup.notes, f"{warning}no daemon endpoint could be resolved; {consequence}"))
-    caller = wire.caller(environ, context.host, handle, home.path)
+        return "\n".join((*lookup.warnings, f"{warning}no daemon endpoint could be resolved; {consequence}"))
+    caller = wire.client_identity(environ, context.host, handle, home.path)
     request = {"workspace_id": context.row, "handle": handle}
-    answer = wire.ask(home.clock, lookup.endpoint, caller, "agent.join", request, wire.window(environ))
-    if isinstance(answer, wire.NoAnswer):
-        return f"{warning}{answer.why}; {consequence}"
+    answer = wire.send_request(
+        home.clock, lookup.endpoint, caller, "agent.join", request, wire.response_timeout(environ)
+    )
+    if isinstance(answer, wire.NoResponse):
+        return f"{warning}{answer.reason}; {consequence}"
     if answer.error or answer.payload.get("ok") is not True:
-        return f"{warning}the daemon did not take it: {answer.error or wire.shown(answer.payload)}; {consequence}"
+        return (
+            f"{warning}the daemon did not take it: {answer.error or wire.format_payload(answer.payload)}; {consequence}"
+        )
     return ""
 
 
-def _binding_of(snapshot: Registry | Unread, handle: str) -> tuple[object, ...] | None:
+def _binding_fingerprint(snapshot: Registry | RegistryReadFailed, handle: str) -> tuple[object, ...] | None:
     """Return the fields that distinguish a handle's binding from a later one: row, host and join time."""
-    if isinstance(snapshot, registry.Unread):
+    if isinstance(snapshot, registry.RegistryReadFailed):
         return None
     entry = snapshot.entry(handle) or {}
     return tuple(entry.get(key) for key in ("workspace_id", "host", "joined"))

@@ -16,111 +16,111 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
-SESSION_ID = "CLAUDE_CODE_SESSION_ID"
+SESSION_ID_VARIABLE = "CLAUDE_CODE_SESSION_ID"
 """The environment variable in which Claude Code passes the session id to hooks and commands."""
 
-_KEY_LIMIT = 100
+_MAX_KEY_CHARS = 100
 """The most characters of an id that are used in a file name. Agents' ids have 36."""
-_READ_LIMIT = 1 << 18
+_MAX_READ_BYTES = 1 << 18
 """The most bytes read from a scratch file. A normal one has one line, or one per blocked turn end."""
-_LETTERS = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-")
+_SAFE_CHARS = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-")
 
 
-def key(text: str) -> str:
+def file_safe_key(text: str) -> str:
     """Make an id safe for use in a file name, replacing unusual characters with underscores."""
-    return "".join(char if char in _LETTERS else "_" for char in text[:_KEY_LIMIT])
+    return "".join(char if char in _SAFE_CHARS else "_" for char in text[:_MAX_KEY_CHARS])
 
 
 def session_key(environ: Mapping[str, str], fallback_id: str = "") -> str:
     """Return the file-safe session id from the environment, or else from `fallback_id`. May be empty."""
-    return key(environ.get(SESSION_ID, "") or fallback_id)
+    return file_safe_key(environ.get(SESSION_ID_VARIABLE, "") or fallback_id)
 
 
-def asking(tool_use_id: str) -> str:
+def question_marker_name(tool_use_id: str) -> str:
     """Return the name of the marker file for an open question, given the id of the tool call that asked it."""
-    return f"askq-{key(tool_use_id)}.marker"
+    return f"askq-{file_safe_key(tool_use_id)}.marker"
 
 
-def join_owed(row: str) -> str:
+def pending_join_marker_name(row: str) -> str:
     """Return the name of the marker file for a row whose join has not succeeded yet. It holds the requested handle."""
-    return f"join-{key(row)}.marker"
+    return f"join-{file_safe_key(row)}.marker"
 
 
-def read(home: Home, name: str) -> str:
+def read(home: CommHome, name: str) -> str:
     """Return a scratch file's contents; empty if it is missing or unreadable."""
     try:
-        return read_head(home.disk, f"{home.scratch}/{name}", _READ_LIMIT).decode("utf-8", "replace")
+        return read_head(home.disk, f"{home.state_folder}/{name}", _MAX_READ_BYTES).decode("utf-8", "replace")
     except OSError:
         return ""
 
 
-def exists(home: Home, name: str) -> bool:
-    return age_s(home, name) is not None
+def exists(home: CommHome, name: str) -> bool:
+    return age_seconds(home, name) is not None
 
 
-def age_s(home: Home, name: str) -> float | None:
+def age_seconds(home: CommHome, name: str) -> float | None:
     """Return the seconds since a scratch file was last written; None if unknown."""
     try:
-        return home.clock.now() - home.disk.stat(f"{home.scratch}/{name}").st_mtime
+        return home.clock.now() - home.disk.stat(f"{home.state_folder}/{name}").st_mtime
     except OSError:
         return None
 
 
-def write(home: Home, name: str, text: str = "") -> bool:
+def write(home: CommHome, name: str, text: str = "") -> bool:
     """Overwrite a scratch file and return whether that succeeded. Readers treat a partial write as missing."""
-    return _put(home, f"{home.scratch}/{name}", os.O_TRUNC, text)
+    return _write_file(home, f"{home.state_folder}/{name}", os.O_TRUNC, text)
 
 
-def append(home: Home, name: str, line: str) -> bool:
+def append(home: CommHome, name: str, line: str) -> bool:
     """Append a line to a scratch file and return whether that succeeded."""
-    return _put(home, f"{home.scratch}/{name}", os.O_APPEND, line + "\n")
+    return _write_file(home, f"{home.state_folder}/{name}", os.O_APPEND, line + "\n")
 
 
-def remove(home: Home, name: str) -> None:
+def remove(home: CommHome, name: str) -> None:
     with suppress(OSError):  # it is already gone, or stays as a harmless leftover
-        home.disk.unlink(f"{home.scratch}/{name}")
+        home.disk.unlink(f"{home.state_folder}/{name}")
 
 
-class Draft(NamedTuple):
+class StagedScratchFile(NamedTuple):
     """A scratch file that has been written under a temporary name and not yet renamed into place."""
 
     path: str
-    place: str
+    target: str
 
 
-def draft(home: Home, name: str, text: str) -> Draft | None:
+def stage_file(home: CommHome, name: str, text: str) -> StagedScratchFile | None:
     """Write a temp file that `commit_staged_file` can rename into place; None if the write fails."""
-    target = f"{home.scratch}/{name}"
-    staged = Draft(f"{home.scratch}/.{name}.{home.procs.pid()}.{home.procs.serial()}", target)
-    if _put(home, staged.path, os.O_TRUNC, text):
+    target = f"{home.state_folder}/{name}"
+    staged = StagedScratchFile(f"{home.state_folder}/.{name}.{home.procs.pid()}.{home.procs.next_serial()}", target)
+    if _write_file(home, staged.path, os.O_TRUNC, text):
         return staged
-    drop(home, staged)
+    discard_staged_file(home, staged)
     return None
 
 
-def settle(home: Home, staged: Draft) -> None:
+def commit_staged_file(home: CommHome, staged: StagedScratchFile) -> None:
     """Rename a staged file into place, or discard it if that fails."""
     try:
-        home.disk.rename(staged.path, staged.place)
+        home.disk.rename(staged.path, staged.target)
     except OSError:
-        drop(home, staged)
+        discard_staged_file(home, staged)
 
 
-def drop(home: Home, staged: Draft) -> None:
+def discard_staged_file(home: CommHome, staged: StagedScratchFile) -> None:
     with suppress(OSError):  # a leftover file is harmless
         home.disk.unlink(staged.path)
 
 
-def _put(home: Home, path: str, flag: int, text: str) -> bool:
+def _write_file(home: CommHome, path: str, flag: int, text: str) -> bool:
     disk = home.disk
     try:
         try:
             descriptor = disk.open(path, os.O_WRONLY | os.O_CREAT | flag)
         except FileNotFoundError:
             with suppress(FileExistsError):  # another hook created it first
-                disk.mkdir(home.scratch)
+                disk.mkdir(home.state_folder)
             descriptor = disk.open(path, os.O_WRONLY | os.O_CREAT | flag)
         try:
             disk.write(descriptor, text.encode("utf-8", "replace"))

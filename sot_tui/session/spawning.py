@@ -12,33 +12,33 @@ from contextlib import suppress
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.agents.sessions import handle_links
-from sot_tui.base import typed_values
-from sot_tui.base.clock import seconds_said, stamp
+from sot_tui.base import user_input
+from sot_tui.base.clock import format_timestamp, read_env_seconds
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import visible
+from sot_tui.base.text import sanitize
 from sot_tui.comm import names, registry
-from sot_tui.comm.registry_lock import Wait
-from sot_tui.session import first_task, identity, identity_slots, person, rows, start_defaults
-from sot_tui.session.handle_owners import Holders, has_mail
-from sot_tui.session.rows import Daemon, NotDone, Row
+from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.session import first_task, identity, rows, self_files, start_defaults, user_check
+from sot_tui.session.handle_owners import HandleOwners, has_mail
+from sot_tui.session.rows import DaemonTarget, ListedRow, RowRequestFailure
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from typing import Any
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry import Registry
-    from sot_tui.session.identity import Context, Project
+    from sot_tui.session.identity import Project, SessionIdentity
 
-START_WAIT = "SOT_COMM_SPAWN_CAPSULE_WAIT"
+START_TIMEOUT_VARIABLE = "SOT_COMM_SPAWN_CAPSULE_WAIT"
 """The environment variable that sets how long to wait for a new row to become ready."""
-START_SECS = 90.0
-PROMISED = "is the handle of another row"
+DEFAULT_START_SECS = 90.0
+HANDLE_TAKEN_SUFFIX = "is the handle of another row"
 """The end of the daemon's error when a derived handle is taken. The next handle is then tried."""
 
 
-class Wish(NamedTuple):
+class SpawnRequest(NamedTuple):
     folder: str
     """The agent's working folder; empty for the root of the current project."""
     label: str = ""
@@ -52,162 +52,181 @@ class Wish(NamedTuple):
     """Extra arguments for the agent. If None and the user is spawning, the project's remembered arguments are used."""
 
 
-class Done(NamedTuple):
+class RowCommandSuccess(NamedTuple):
     """A successful spawn, despawn or probe."""
 
-    sentence: str
+    message: str
     notes: tuple[str, ...] = ()
     """Lines for stderr."""
 
 
-class Failed(NamedTuple):
+class RowCommandFailure(NamedTuple):
     """A spawn, despawn or probe that failed completely or in part. The message describes the resulting state."""
 
-    sentence: str
+    message: str
     notes: tuple[str, ...] = ()
-    started: str = ""
+    started_message: str = ""
     """The message about the started agent, if only the delivery of its task failed."""
-    lost_task: str = ""
+    undelivered_task: str = ""
     """The undelivered task, so that it can be printed."""
 
 
-def spawn(home: Home, environ: Mapping[str, str], context: Context, request: Wish) -> Done | Failed:
+def spawn(
+    home: CommHome, environ: Mapping[str, str], context: SessionIdentity, request: SpawnRequest
+) -> RowCommandSuccess | RowCommandFailure:
     """Create a row for the project in a folder, and wait until it is ready.
 
     Raises UsageError if a timeout environment variable is invalid.
     """
-    timeout = seconds_said(environ, START_WAIT, START_SECS)
-    project = _project(home, context, request)
-    if isinstance(project, Failed):
+    timeout = read_env_seconds(environ, START_TIMEOUT_VARIABLE, DEFAULT_START_SECS)
+    project = _validate_spawn_project(home, context, request)
+    if isinstance(project, RowCommandFailure):
         return project
     snapshot = registry.read(home)
-    if isinstance(snapshot, registry.Unread):
-        return Failed("FAILED: the registry could not be read; nothing was spawned")
-    daemon = rows.daemon_of(home, environ, context, request.endpoint)
-    if isinstance(daemon, NotDone):
-        return _not_spawned(daemon)
-    non_user_reason = person.why_not(home, environ, home.procs.pid())
-    with_arguments = _with_arguments(daemon, environ, project, request, from_user=not non_user_reason)
-    if isinstance(with_arguments, Failed):
+    if isinstance(snapshot, registry.RegistryReadFailed):
+        return RowCommandFailure("FAILED: the registry could not be read; nothing was spawned")
+    daemon = rows.find_daemon(home, environ, context, request.endpoint)
+    if isinstance(daemon, RowRequestFailure):
+        return _spawn_failure(daemon)
+    non_user_reason = user_check.user_refusal_reason(home, environ, home.procs.pid())
+    with_arguments = _resolve_agent_arguments(daemon, environ, project, request, from_user=not non_user_reason)
+    if isinstance(with_arguments, RowCommandFailure):
         return with_arguments
     request, daemon = with_arguments
     ended = ended_handles(home, environ, snapshot, project)
     attempts_left = len(names.TIERS)  # a concurrent spawn may take a handle first
     while True:
         attempts_left -= 1
-        plan = _planned(daemon, context, snapshot, Holders(home, environ, project), request, ended)
-        if not isinstance(plan, Plan):
+        plan = _plan_row(daemon, context, snapshot, HandleOwners(home, environ, project), request, ended)
+        if not isinstance(plan, SpawnPlan):
             return plan._replace(notes=daemon.notes)
-        row_id = rows.create(daemon, _request(plan, request))
-        if not attempts_left or not isinstance(row_id, NotDone) or not row_id.why.endswith(PROMISED):
+        row_id = rows.create_row(daemon, _build_create_request(plan, request))
+        if (
+            not attempts_left
+            or not isinstance(row_id, RowRequestFailure)
+            or not row_id.reason.endswith(HANDLE_TAKEN_SUFFIX)
+        ):
             break
-    if isinstance(row_id, NotDone):
-        return _not_spawned(row_id, daemon.notes)
-    notes = (*daemon.notes, *announce(home, plan, row_id, request.agent))
+    if isinstance(row_id, RowRequestFailure):
+        return _spawn_failure(row_id, daemon.notes)
+    notes = (*daemon.notes, *preregister_row(home, plan, row_id, request.agent))
     if context.name:
-        registry.touch(home, context.name)
-    return _start_with_task(
-        daemon._replace(notes=notes), context, plan, row_id, request, not_user=non_user_reason, seconds=timeout
+        registry.update_last_seen(home, context.name)
+    return _wait_and_deliver_task(
+        daemon._replace(notes=notes), context, plan, row_id, request, non_user_reason=non_user_reason, timeout=timeout
     )
 
 
-def _start_with_task(
-    daemon: Daemon, context: Context, plan: Plan, row_id: str, request: Wish, *, not_user: str, seconds: float
-) -> Done | Failed:
+def _wait_and_deliver_task(
+    daemon: DaemonTarget,
+    context: SessionIdentity,
+    plan: SpawnPlan,
+    row_id: str,
+    request: SpawnRequest,
+    *,
+    non_user_reason: str,
+    timeout: float,
+) -> RowCommandSuccess | RowCommandFailure:
     """Wait for a new row and deliver its task. `non_user_reason` is set if this process may not send prompts."""
     notes = daemon.notes
     has_task = bool(request.task.strip()) and request.agent != catalog.SHELL.key
-    if has_task and not not_user:
+    if has_task and not non_user_reason:
         with suppress(SotError):  # queued early, so that Ctrl+C during the wait loses nothing; repeated below
             first_task.queue_prompt(daemon, row_id, request.task)
-    not_ready = rows.until_ready(daemon, row_id, seconds)
+    not_ready = rows.wait_until_ready(daemon, row_id, timeout)
     message = f"Spawned @{plan.handle} (row {row_id}, '{plan.label}') at {plan.folder or plan.project.root}."
     if not_ready:
         cleanup_hint = f"it is not removed: comm-despawn.sh @{plan.handle} does that"
-        message = f"FAILED: row {row_id} of @{plan.handle} was made, but {not_ready.why}; {cleanup_hint}"
+        message = f"FAILED: row {row_id} of @{plan.handle} was made, but {not_ready.reason}; {cleanup_hint}"
     try:
-        if has_task and not_user:
-            first_task.send_mail(daemon, context, plan.handle, request.task, not_user, 0 if not_ready else seconds)
+        if has_task and non_user_reason:
+            first_task.send_mail(
+                daemon, context, plan.handle, request.task, non_user_reason, 0 if not_ready else timeout
+            )
             notes += (f"note: the task was sent as mail from @{context.name}; only the user can give a prompt",)
         elif has_task:
             first_task.queue_prompt(daemon, row_id, request.task)
         elif request.task.strip():
             notes += ("note: a shell takes no prompt, so the task only describes it",)
     except SotError as error:
-        undelivered = f"FAILED: its task was not delivered: {error.sentence}"
-        return Failed(
+        undelivered = f"FAILED: its task was not delivered: {error.message}"
+        return RowCommandFailure(
             undelivered, (*notes, message) if not_ready else notes, "" if not_ready else message, request.task
         )
-    return (Failed if not_ready else Done)(message, notes)
+    return (RowCommandFailure if not_ready else RowCommandSuccess)(message, notes)
 
 
-def _with_arguments(
-    daemon: Daemon, environ: Mapping[str, str], project: Project, request: Wish, *, from_user: bool
-) -> tuple[Wish, Daemon] | Failed:
+def _resolve_agent_arguments(
+    daemon: DaemonTarget, environ: Mapping[str, str], project: Project, request: SpawnRequest, *, from_user: bool
+) -> tuple[SpawnRequest, DaemonTarget] | RowCommandFailure:
     """Validate the agent's extra arguments. If the user gave none, use the remembered ones and add a note."""
     if request.arguments is None and from_user and not request.endpoint and request.agent != catalog.SHELL.key:
         try:
             remembered = start_defaults.read(daemon.home, environ, project.root).arguments.get(request.agent)
         except SotError as error:
-            return _not_spawned(NotDone(f"{error.sentence} (or end the command with -- for no arguments)"))
+            return _spawn_failure(RowRequestFailure(f"{error.message} (or end the command with -- for no arguments)"))
         if remembered:
-            note = f"note: using the remembered arguments {visible(' '.join(remembered))} (a bare -- clears them)"
+            note = f"note: using the remembered arguments {sanitize(' '.join(remembered))} (a bare -- clears them)"
             request, daemon = request._replace(arguments=remembered), daemon._replace(notes=(*daemon.notes, note))
-    if reason := arguments.problem(catalog.table_of(request.agent), request.arguments or (), from_user=from_user):
-        return _not_spawned(NotDone(reason))
-    if request.arguments and not rows.takes_arguments(daemon):
-        return _not_spawned(NotDone("the running daemon is too old to pass arguments to an agent; restart it"))
+    if reason := arguments.find_argument_error(
+        catalog.get_definition(request.agent), request.arguments or (), from_user=from_user
+    ):
+        return _spawn_failure(RowRequestFailure(reason))
+    if request.arguments and not rows.supports_agent_arguments(daemon):
+        return _spawn_failure(
+            RowRequestFailure("the running daemon is too old to pass arguments to an agent; restart it")
+        )
     return request, daemon
 
 
-def ended_handles(home: Home, environ: Mapping[str, str], snapshot: Registry, project: Project) -> set[str]:
+def ended_handles(home: CommHome, environ: Mapping[str, str], snapshot: Registry, project: Project) -> set[str]:
     """Return a project's handles whose agent ran in another terminal and has exited. New agents do not reuse them."""
-    links = handle_links.read(home, environ, snapshot.agents)
+    links = handle_links.read_links(home, environ, snapshot.agents)
     return {
         name for name, link in links.items() if link.gone and (snapshot.entry(name) or {}).get("root") == project.root
     }
 
 
 def despawn(
-    home: Home,
+    home: CommHome,
     environ: Mapping[str, str],
-    context: Context,
+    context: SessionIdentity,
     target: str,
     endpoint: str = "",
     *,
     listed_row: Callable[[], str] = str,
-) -> Done | Failed:
+) -> RowCommandSuccess | RowCommandFailure:
     """Stop the row with the given handle, id, slug or label, and remove its registry entry.
 
     If `target` matches none of those, `listed_row` supplies the id of the row that the dashboard lists by that name.
     """
-    refused = _may_not("comm-despawn.sh", context)
+    refused = _row_permission_error("comm-despawn.sh", context)
     if refused:
-        return Failed(refused)
-    if isinstance(registry.read(home), registry.Unread):
-        return Failed("FAILED: the registry could not be read; nothing was despawned")
-    daemon = rows.daemon_of(home, environ, context, endpoint)
-    if isinstance(daemon, NotDone):
-        return _not_despawned(daemon)
-    existing_rows = rows.listed(daemon)
-    row = _named(existing_rows, target) if isinstance(existing_rows, list) else existing_rows
-    if isinstance(row, NotDone) and isinstance(existing_rows, list) and (row_id := listed_row()):
-        row = _named(existing_rows, row_id)
-    ended = row if isinstance(row, NotDone) else rows.destroy(daemon, row.id)
-    if isinstance(row, NotDone) or isinstance(ended, NotDone):
-        assert isinstance(ended, NotDone)  # noqa: S101  (for the type checker)
-        return _not_despawned(ended, daemon.notes)
+        return RowCommandFailure(refused)
+    if isinstance(registry.read(home), registry.RegistryReadFailed):
+        return RowCommandFailure("FAILED: the registry could not be read; nothing was despawned")
+    daemon = rows.find_daemon(home, environ, context, endpoint)
+    if isinstance(daemon, RowRequestFailure):
+        return _despawn_failure(daemon)
+    existing_rows = rows.list_rows(daemon)
+    row = _find_target_row(existing_rows, target) if isinstance(existing_rows, list) else existing_rows
+    if isinstance(row, RowRequestFailure) and isinstance(existing_rows, list) and (row_id := listed_row()):
+        row = _find_target_row(existing_rows, row_id)
+    ended = row if isinstance(row, RowRequestFailure) else rows.destroy_row(daemon, row.id)
+    if isinstance(row, RowRequestFailure) or isinstance(ended, RowRequestFailure):
+        assert isinstance(ended, RowRequestFailure)  # noqa: S101  (for the type checker)
+        return _despawn_failure(ended, daemon.notes)
     description = f"@{row.handle} (row {row.id})" if row.handle else f"row {row.id}"
     # Remove anything that the daemon's own pruning left behind.
-    written = registry.replace(
-        home, lambda snapshot: registry.forget_row(snapshot, row.id, row.handle, None), Wait.RULED
+    written = registry.update(
+        home, lambda snapshot: registry.remove_row_entries(snapshot, row.id, row.handle, None), RegistryTimeout.RULED
     )
-    if isinstance(written, registry.NotWritten):
-        return Failed(f"{description} has ended, but its entry stays. {written.sentence}", daemon.notes)
-    return Done(f"Despawned {description}.", daemon.notes)
+    if isinstance(written, registry.RegistryWriteFailed):
+        return RowCommandFailure(f"{description} has ended, but its entry stays. {written.message}", daemon.notes)
+    return RowCommandSuccess(f"Despawned {description}.", daemon.notes)
 
 
-def no_identity(script: str, context: Context) -> str:
+def missing_identity_error(script: str, context: SessionIdentity) -> str:
     """Return an error message if this process has no identity and so may not act on rows; otherwise empty."""
     if context.refusal:
         return f"{script}: {context.refusal}"
@@ -216,23 +235,23 @@ def no_identity(script: str, context: Context) -> str:
     return f"{script}: your sot-comm identity did not resolve, so no row is touched. Join first: sot-tui join"
 
 
-def _may_not(script: str, context: Context) -> str:
+def _row_permission_error(script: str, context: SessionIdentity) -> str:
     """Return why this process may not start or stop rows; empty if it may. A plain shell needs no handle for this."""
-    needs_handle = context.row and not context.row.endswith(rows.SIDE_SHELL)
-    return no_identity(script, context) if context.refusal or needs_handle else ""
+    needs_handle = context.row and not context.row.endswith(rows.SIDE_SHELL_SUFFIX)
+    return missing_identity_error(script, context) if context.refusal or needs_handle else ""
 
 
-def label_fault(label: str, repo: str) -> str:
+def row_label_error(label: str, repo: str) -> str:
     """Return why `label` is invalid for a row of `repo`; empty if valid. An empty label means the repository's name.
 
     A label named after a task would not sort with the repository's other rows, so it is refused (NAM-02).
     """
-    if not label or names.slug(label) == names.slug(repo):
+    if not label or names.slugify(label) == names.slugify(repo):
         return ""
     return f"REFUSING the label '{label}': a row is named after its repository ('{repo}'), never after its task"
 
 
-def handle_fault(snapshot: Registry, handle: str) -> str:
+def handle_reuse_error(snapshot: Registry, handle: str) -> str:
     """Return why a new row may not use `handle`; empty if it may. A handle with a registry entry is never reused."""
     if not handle:
         return "REFUSING: every derived handle is held by another project; nothing was spawned"
@@ -244,7 +263,7 @@ def handle_fault(snapshot: Registry, handle: str) -> str:
 # -- Spawning ----------------------------------------------------------------------------------------------------------
 
 
-class Plan(NamedTuple):
+class SpawnPlan(NamedTuple):
     """The validated project, handle and label of a row that is about to be created."""
 
     project: Project
@@ -257,59 +276,71 @@ class Plan(NamedTuple):
     replaces_ended: bool = False
 
 
-def subfolder(project: Project, folder: str) -> str:
+def subfolder_or_empty(project: Project, folder: str) -> str:
     """Return the real path of `folder`; empty if it is the project's root."""
     real = os.path.realpath(folder) if folder else ""
     return "" if real == project.folder else real
 
 
-def _project(home: Home, context: Context, request: Wish) -> Project | Failed:
+def _validate_spawn_project(
+    home: CommHome, context: SessionIdentity, request: SpawnRequest
+) -> Project | RowCommandFailure:
     """Validate a spawn request locally, before contacting the daemon, and return its project."""
-    refused = _may_not("comm-spawn.sh", context)
+    refused = _row_permission_error("comm-spawn.sh", context)
     if refused:
-        return Failed(refused)
+        return RowCommandFailure(refused)
     folder = os.path.realpath(request.folder)
     if not os.path.isdir(folder):
-        return Failed(f"comm-spawn.sh: {request.folder} is not a folder; nothing was spawned")
-    project = identity.project_of(home, {}, folder)
-    error = label_fault(request.label, project.repo)
-    return Failed(f"comm-spawn.sh: {error}; say the task with --task") if error else project
+        return RowCommandFailure(f"comm-spawn.sh: {request.folder} is not a folder; nothing was spawned")
+    project = identity.find_project(home, {}, folder)
+    error = row_label_error(request.label, project.repo)
+    return RowCommandFailure(f"comm-spawn.sh: {error}; say the task with --task") if error else project
 
 
-def _planned(
-    daemon: Daemon, context: Context, snapshot: Registry, owners: Holders, request: Wish, ended: set[str]
-) -> Plan | Failed:
+def _plan_row(
+    daemon: DaemonTarget,
+    context: SessionIdentity,
+    snapshot: Registry,
+    owners: HandleOwners,
+    request: SpawnRequest,
+    ended: set[str],
+) -> SpawnPlan | RowCommandFailure:
     """Choose the new row's handle and label, or fail if they conflict with existing rows or the registry."""
     project = owners.project
-    host = rows.host_of(daemon)
-    if isinstance(host, NotDone):
-        return _not_spawned(host._replace(unknown=False))
-    existing_rows = rows.listed(daemon)
-    if isinstance(existing_rows, NotDone):
-        return _not_spawned(existing_rows._replace(unknown=False))
+    host = rows.query_daemon_host(daemon)
+    if isinstance(host, RowRequestFailure):
+        return _spawn_failure(host._replace(outcome_unknown=False))
+    existing_rows = rows.list_rows(daemon)
+    if isinstance(existing_rows, RowRequestFailure):
+        return _spawn_failure(existing_rows._replace(outcome_unknown=False))
     existing = next((row for row in existing_rows if os.path.realpath(row.root) == project.folder), None)
-    if existing and existing.phase not in rows.ENDED:
-        return Failed(_second_row(project, existing))
+    if existing and existing.phase not in rows.ENDED_PHASES:
+        return RowCommandFailure(_format_duplicate_row_error(project, existing))
     if existing:
         existing_rows.remove(existing)
-        registry.forget_row(
+        registry.remove_row_entries(
             snapshot, existing.id, existing.handle, host
         )  # only in our copy: the daemon is about to remove the row
     raw_host = context.handle_host if host.lower() == context.host.lower() else host
-    handle = request.name or owners.free(
-        snapshot, raw_host, but={context.name, *ended, *(row.handle for row in existing_rows)}
+    handle = request.name or owners.first_free_handle(
+        snapshot, raw_host, exclude={context.name, *ended, *(row.handle for row in existing_rows)}
     )
-    if error := handle_fault(snapshot, handle):
+    if error := handle_reuse_error(snapshot, handle):
         hint = f"If it is an orphan: comm-leave.sh --name {handle}" if handle else "Give one with --name"
-        return Failed(f"comm-spawn.sh: {error}. {hint}")
+        return RowCommandFailure(f"comm-spawn.sh: {error}. {hint}")
     if any(row.handle == handle for row in existing_rows):
-        return Failed(f"comm-spawn.sh: REFUSING: @{handle} {PROMISED}; nothing was spawned")
-    return Plan(
-        project, host, request.label or project.repo, handle, subfolder(project, request.folder), bool(existing)
+        return RowCommandFailure(f"comm-spawn.sh: REFUSING: @{handle} {HANDLE_TAKEN_SUFFIX}; nothing was spawned")
+    return SpawnPlan(
+        project,
+        host,
+        request.label or project.repo,
+        handle,
+        subfolder_or_empty(project, request.folder),
+        bool(existing),
     )
 
 
-def _request(plan: Plan, request: Wish) -> dict[str, Any]:
+def _build_create_request(plan: SpawnPlan, request: SpawnRequest) -> dict[str, Any]:
     """Build the `workspace.create` request, with its fields in protocol order."""
     return {
         "label": plan.label,
@@ -326,7 +357,7 @@ def _request(plan: Plan, request: Wish) -> dict[str, Any]:
     }
 
 
-def _second_row(project: Project, row: Row) -> str:
+def _format_duplicate_row_error(project: Project, row: ListedRow) -> str:
     handle_suffix = f", @{row.handle}" if row.handle else ""
     return (
         f"comm-spawn.sh: REFUSING: {project.root} already has the workspace '{row.label}' "
@@ -334,7 +365,7 @@ def _second_row(project: Project, row: Row) -> str:
     )
 
 
-def announce(home: Home, plan: Plan, row: str, agent: str) -> tuple[str, ...]:
+def preregister_row(home: CommHome, plan: SpawnPlan, row: str, agent: str) -> tuple[str, ...]:
     """Add a registry entry for a new row before its agent joins. An existing entry is left alone.
 
     `last_seen` stays empty: the session is not live until it or its daemon says so.
@@ -343,7 +374,9 @@ def announce(home: Home, plan: Plan, row: str, agent: str) -> tuple[str, ...]:
         return ()
     before = registry.read(home)
     last_owner = (
-        "" if isinstance(before, registry.Unread) else identity_slots.owner_of(home, os.environ, before, plan.handle)
+        ""
+        if isinstance(before, registry.RegistryReadFailed)
+        else self_files.last_owner_root(home, os.environ, before, plan.handle)
     )
     inherits = last_owner not in {"", plan.project.root} and has_mail(home, plan.handle)
     warnings = (
@@ -351,7 +384,7 @@ def announce(home: Home, plan: Plan, row: str, agent: str) -> tuple[str, ...]:
         if inherits
         else ()
     )
-    identity_slots.note_owner(home, os.environ, plan.handle, plan.project.root)
+    self_files.record_owner(home, os.environ, plan.handle, plan.project.root)
 
     def add(snapshot: Registry) -> bool:
         if snapshot.entry(plan.handle) is not None:
@@ -363,26 +396,26 @@ def announce(home: Home, plan: Plan, row: str, agent: str) -> tuple[str, ...]:
             "root": plan.project.root,
             "expertise": [],
             "status": "spawning",
-            "joined": stamp(home.clock.now()),
+            "joined": format_timestamp(home.clock.now()),
             "last_seen": "",
         }
         return True
 
-    written = registry.replace(home, add, Wait.RULED)
-    return (*warnings, written.sentence) if isinstance(written, registry.NotWritten) else warnings
+    written = registry.update(home, add, RegistryTimeout.RULED)
+    return (*warnings, written.message) if isinstance(written, registry.RegistryWriteFailed) else warnings
 
 
-def _not_spawned(failure: NotDone, notes: tuple[str, ...] = ()) -> Failed:
-    consequence = "whether a row was spawned is not known" if failure.unknown else "nothing was spawned"
-    return Failed(f"FAILED: {failure.why}; {consequence}", notes)
+def _spawn_failure(failure: RowRequestFailure, notes: tuple[str, ...] = ()) -> RowCommandFailure:
+    consequence = "whether a row was spawned is not known" if failure.outcome_unknown else "nothing was spawned"
+    return RowCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)
 
 
 # -- Despawning --------------------------------------------------------------------------------------------------------
 
 
-def _named(existing_rows: list[Row], target: str) -> Row | NotDone:
+def _find_target_row(existing_rows: list[ListedRow], target: str) -> ListedRow | RowRequestFailure:
     """Find the single row that `target` names, trying it as a handle, then as an id, then as a slug or label."""
-    handle = typed_values.handle(target)
+    handle = user_input.parse_handle(target)
     matches = [row for row in existing_rows if row.handle == handle]
     if not target.startswith("@") and not matches:
         matches = [row for row in existing_rows if row.id == target] or [
@@ -393,11 +426,11 @@ def _named(existing_rows: list[Row], target: str) -> Row | NotDone:
         return matches[0]
     if matches:
         listing = ", ".join(f"{row.id} ({row.root})" for row in matches)
-        return NotDone(f"more than one row is meant by '{target}': {listing}")
+        return RowRequestFailure(f"more than one row is meant by '{target}': {listing}")
     hint = f" (comm-leave.sh --name {handle} removes an orphan's entry)" if target.startswith("@") else ""
-    return NotDone(f"no row of this daemon is {target}{hint}")
+    return RowRequestFailure(f"no row of this daemon is {target}{hint}")
 
 
-def _not_despawned(failure: NotDone, notes: tuple[str, ...] = ()) -> Failed:
-    consequence = "whether the row has ended is not known" if failure.unknown else "nothing was despawned"
-    return Failed(f"FAILED: {failure.why}; {consequence}", notes)
+def _despawn_failure(failure: RowRequestFailure, notes: tuple[str, ...] = ()) -> RowCommandFailure:
+    consequence = "whether the row has ended is not known" if failure.outcome_unknown else "nothing was despawned"
+    return RowCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)

@@ -10,16 +10,16 @@ from __future__ import annotations
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.session import identity, joining
-from sot_tui.session.joining import Wish
+from sot_tui.session.joining import JoinRequest
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from sot_tui.comm.home import Home
-    from sot_tui.session.identity import Context
+    from sot_tui.comm.home import CommHome
+    from sot_tui.session.identity import SessionIdentity
 
 
-class Started(NamedTuple):
+class SessionStartResult(NamedTuple):
     handle: str
     """The handle that the session joined as; empty if the join failed."""
     lines: tuple[str, ...]
@@ -30,36 +30,46 @@ class Started(NamedTuple):
     """Whether the join failed only because the registry was locked."""
 
 
-def start(home: Home, environ: Mapping[str, str], cwd: str, expertise: Sequence[str] = ()) -> Started:
+def start_session(
+    home: CommHome, environ: Mapping[str, str], cwd: str, expertise: Sequence[str] = ()
+) -> SessionStartResult:
     """Join at session start. Errors are returned in the result, so that they never stop the session from starting."""
     try:
-        return _start(home, environ, cwd, expertise)
+        return _try_start_session(home, environ, cwd, expertise)
     except SotError as error:
-        return _failed((f"comm-session-start: {error.sentence}",))
+        return _start_failure((f"comm-session-start: {error.message}",))
 
 
-def _start(home: Home, environ: Mapping[str, str], cwd: str, expertise: Sequence[str]) -> Started:
-    context = identity.who_am_i(home, environ, cwd)
+def _try_start_session(
+    home: CommHome, environ: Mapping[str, str], cwd: str, expertise: Sequence[str]
+) -> SessionStartResult:
+    context = identity.resolve_identity(home, environ, cwd)
     pinned = environ.get("SOT_COMM_NAME", "")
     if context.refusal:
-        return _failed((*context.notes, f"comm-session-start: {context.refusal}"))
-    if not pinned and _is_taken(context):
-        return _failed((*context.notes, _refusal(context)))
-    other_row = context.held_by if context.row else ""
+        return _start_failure((*context.notes, f"comm-session-start: {context.refusal}"))
+    if not pinned and _is_self_file_taken(context):
+        return _start_failure((*context.notes, _format_self_file_taken_error(context)))
+    other_row = context.held_by_row if context.row else ""
     moved_notice = [f"@{context.self_file.handle} moved to row {other_row}; joining again"] if other_row else []
-    outcome = joining.join(home, environ, cwd, Wish(pinned, expertise))
-    if isinstance(outcome, joining.NotJoined):
-        return _failed(context.notes, (*moved_notice, *outcome.notes))._replace(locked_out=outcome.locked_out)
-    lines = (*moved_notice, *outcome.notes, *outcome.lines())
-    return Started(outcome.handle, (*lines, _arm(outcome.handle, stranded=outcome.stranded)), context.notes)
+    outcome = joining.join(home, environ, cwd, JoinRequest(pinned, expertise))
+    if isinstance(outcome, joining.JoinFailure):
+        return _start_failure(context.notes, (*moved_notice, *outcome.notes))._replace(locked_out=outcome.locked_out)
+    lines = (*moved_notice, *outcome.notes, *outcome.output_lines())
+    return SessionStartResult(
+        outcome.handle,
+        (*lines, _format_bootstrap_line(outcome.handle, stranded=outcome.skipped_live_handle)),
+        context.notes,
+    )
 
 
-def _is_taken(context: Context) -> bool:
+def _is_self_file_taken(context: SessionIdentity) -> bool:
     """Return whether the self file names another project's identity. Handles held by a row are treated separately."""
-    return bool(context.self_file.handle) and not context.name and not context.held_by and not context.lost_to
+    return (
+        bool(context.self_file.handle) and not context.name and not context.held_by_row and not context.taken_by_project
+    )
 
 
-def _refusal(context: Context) -> str:
+def _format_self_file_taken_error(context: SessionIdentity) -> str:
     return (
         f"REFUSED: {context.self_file.path} already names a different, validated identity (see the diagnostic line "
         "above) and no SOT_COMM_NAME pin was given — refusing to join over it. The session's launcher pins a distinct "
@@ -68,9 +78,9 @@ def _refusal(context: Context) -> str:
     )
 
 
-def _arm(handle: str, *, stranded: bool) -> str:
+def _format_bootstrap_line(handle: str, *, stranded: bool) -> str:
     return f"BOOTSTRAP-ARM handle={handle} identity={'MISMATCH' if stranded else 'ok'} WAKE: daemon"
 
 
-def _failed(notes: tuple[str, ...], lines: tuple[str, ...] = ()) -> Started:
-    return Started("", (*lines, "BOOTSTRAP-ARM handle=none identity=FAIL WAKE: n/a"), notes)
+def _start_failure(notes: tuple[str, ...], lines: tuple[str, ...] = ()) -> SessionStartResult:
+    return SessionStartResult("", (*lines, "BOOTSTRAP-ARM handle=none identity=FAIL WAKE: n/a"), notes)

@@ -13,17 +13,17 @@ from contextlib import suppress
 from sot_tui.agents import arguments, catalog
 from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import SotError
-from sot_tui.base.json_file import Damaged, JsonFile, expect
+from sot_tui.base.json_file import DamagedFileError, JsonFile, expect_type
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from typing import Any
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 MAX_PROJECTS = 200
-_WRITING = allocate_lock()
+_WRITE_LOCK = allocate_lock()
 
 
 class StartDefaults(NamedTuple):
@@ -34,37 +34,39 @@ class StartDefaults(NamedTuple):
     """Keyed by agent."""
 
 
-def read(home: Home, environ: Mapping[str, str], root: str) -> StartDefaults:
+def read(home: CommHome, environ: Mapping[str, str], root: str) -> StartDefaults:
     """Return the start defaults of the project at `root`. Raises SotError if the file cannot be read."""
-    return _parsed(_projects(home, environ).get(_main_checkout(home, root)))
+    return _parse_entry(_read_projects(home, environ).get(_main_checkout(home, root)))
 
 
-def remember(home: Home, environ: Mapping[str, str], root: str, agent: str, argv: Sequence[str] | None) -> None:
+def save_defaults(
+    home: CommHome, environ: Mapping[str, str], root: str, agent: str, argv: Sequence[str] | None
+) -> None:
     """Store the agent that the user has started, and its arguments unless they are None; raises SotError."""
     if agent == catalog.SHELL.key:
         return
-    with _WRITING:
-        projects, key = _projects(home, environ), _main_checkout(home, root)
-        by_agent = _parsed(projects.pop(key, None)).arguments
+    with _WRITE_LOCK:
+        projects, key = _read_projects(home, environ), _main_checkout(home, root)
+        by_agent = _parse_entry(projects.pop(key, None)).arguments
         if argv is not None:
-            by_agent[agent] = arguments.repeatable(catalog.table_of(agent), argv)
+            by_agent[agent] = arguments.repeatable_arguments(catalog.get_definition(agent), argv)
         projects[key] = {"agent": agent, "arguments": {name: list(args) for name, args in by_agent.items()}}
-        JsonFile(home.disk, _path(environ)).save({"projects": dict(list(projects.items())[-MAX_PROJECTS:])})
+        JsonFile(home.disk, _defaults_path(environ)).save({"projects": dict(list(projects.items())[-MAX_PROJECTS:])})
 
 
-def _projects(home: Home, environ: Mapping[str, str]) -> dict[str, Any]:
-    path = _path(environ)
+def _read_projects(home: CommHome, environ: Mapping[str, str]) -> dict[str, Any]:
+    path = _defaults_path(environ)
     try:
-        return JsonFile(home.disk, path).read(lambda fields: expect(dict, fields["projects"]))
+        return JsonFile(home.disk, path).read(lambda fields: expect_type(dict, fields["projects"]))
     except FileNotFoundError:
         return {}
-    except Damaged as error:
+    except DamagedFileError as error:
         raise SotError(f"{path} is damaged; delete it to remember arguments again") from error
     except OSError as error:
         raise SotError(f"{path} could not be read: {error.strerror}") from error
 
 
-def _parsed(entry: object) -> StartDefaults:
+def _parse_entry(entry: object) -> StartDefaults:
     fields = entry if isinstance(entry, dict) else {}
     stored = fields.get("arguments")
     by_agent = {
@@ -72,10 +74,10 @@ def _parsed(entry: object) -> StartDefaults:
         for agent, args in (stored.items() if isinstance(stored, dict) else ())
         if isinstance(args, list) and all(isinstance(arg, str) for arg in args)
     }
-    return StartDefaults(jsonline.text_at(fields, "agent"), by_agent)
+    return StartDefaults(jsonline.get_str(fields, "agent"), by_agent)
 
 
-def _main_checkout(home: Home, root: str) -> str:
+def _main_checkout(home: CommHome, root: str) -> str:
     """Return the main checkout if `root` is a worktree, otherwise `root` itself. Does not run git."""
     with suppress(OSError):
         link = os.fsdecode(home.disk.read_up_to(f"{root}/.git", 8192)).strip().removeprefix("gitdir: ")
@@ -85,5 +87,5 @@ def _main_checkout(home: Home, root: str) -> str:
     return os.path.realpath(root)
 
 
-def _path(environ: Mapping[str, str]) -> str:
-    return f"{paths.own_state(environ)}/start-defaults.json"
+def _defaults_path(environ: Mapping[str, str]) -> str:
+    return f"{paths.tui_state_folder(environ)}/start-defaults.json"

@@ -11,52 +11,58 @@ from sot_tui.agents.sessions import handle_links
 from sot_tui.base import program
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
-from sot_tui.session import identity, joining, own_identity, terminal_slots
+from sot_tui.session import identity, join_isolation, joining, terminal_self_files
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
-    from sot_tui.session.identity import Context
+    from sot_tui.comm.home import CommHome
+    from sot_tui.session.identity import SessionIdentity
 
 
-def join(home: Home, environ: Mapping[str, str], cwd: str) -> tuple[str, ...]:
+def auto_join(home: CommHome, environ: Mapping[str, str], cwd: str) -> tuple[str, ...]:
     """Join if the session has no address; return lines for stderr. Raises SotError and OSError."""
     if environ.get("CLAUDE_CODE_SESSION_ATTENDED") != "1":
         return ()
-    context = identity.who_am_i(home, environ, cwd)
-    slot = terminal_slots.path(home, environ, context.host)
+    context = identity.resolve_identity(home, environ, cwd)
+    slot = terminal_self_files.agent_self_file(home, environ, context.host)
     if context.refusal or not context.self_file.shared or not slot or _has_address(home, environ, context):
         return ()
     # The lock keeps terminals that are restored at the same time from choosing the same name.
-    with terminal_slots.locked(home, environ, context.host):
-        name = own_identity.free_name(home, environ, context)
-        request = joining.Wish(name, joining.expertise_in(environ.get("SOT_COMM_EXPERTISE", "")))
+    with terminal_self_files.join_lock(home, environ, context.host):
+        name = join_isolation.find_free_handle(home, environ, context)
+        request = joining.JoinRequest(name, joining.parse_expertise(environ.get("SOT_COMM_EXPERTISE", "")))
         return joining.join(home, {**environ, "SOT_COMM_SELF_FILE": slot}, cwd, request).notes if name else ()
 
 
-def leave(home: Home, environ: Mapping[str, str], cwd: str) -> None:
+def auto_leave(home: CommHome, environ: Mapping[str, str], cwd: str) -> None:
     """Release the handle that `auto_join` took. Unread mail is kept for the project's next session."""
-    if terminal_slots.existing(home, environ, names.declared_host(environ, home.procs)):
-        context = identity.who_am_i(home, environ, cwd)
-        is_own_slot = context.self_file.path == terminal_slots.path(home, environ, context.host)
-        if is_own_slot and not context.refusal and not handle_links.is_anothers(home, environ, context.name):
+    if terminal_self_files.find_private_self_file(home, environ, names.declared_host(environ, home.procs)):
+        context = identity.resolve_identity(home, environ, cwd)
+        is_own_slot = context.self_file.path == terminal_self_files.agent_self_file(home, environ, context.host)
+        if is_own_slot and not context.refusal and not handle_links.is_used_by_other_agent(home, environ, context.name):
             joining.leave(home, context)
 
 
-def extend_path(home: Home, environ: Mapping[str, str]) -> None:
+def extend_path(home: CommHome, environ: Mapping[str, str]) -> None:
     """Append the folders of `sot-tui` and the comm scripts to the session's PATH if needed. Raises OSError."""
-    wanted = {"comm-send.sh": f"{home.path}/bin", program.NAME: os.path.dirname(program.lasting_path(environ))}
-    folders = [folder for name, folder in wanted.items() if not program.on_path(name, environ)]
+    wanted = {
+        "comm-send.sh": f"{home.path}/bin",
+        program.NAME: os.path.dirname(program.stable_executable_path(environ)),
+    }
+    folders = [folder for name, folder in wanted.items() if not program.find_on_path(name, environ)]
     if folders and environ.get("CLAUDE_ENV_FILE"):
         file = home.disk.open(environ["CLAUDE_ENV_FILE"], os.O_WRONLY | os.O_CREAT | os.O_APPEND)
         try:
-            home.disk.write(file, os.fsencode(f'export PATH="$PATH":{program.shell_word(":".join(folders))}\n'))
+            home.disk.write(file, os.fsencode(f'export PATH="$PATH":{program.shell_quote(":".join(folders))}\n'))
         finally:
             home.disk.close(file)
 
 
-def _has_address(home: Home, environ: Mapping[str, str], context: Context) -> bool:
+def _has_address(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> bool:
     """Return whether the user joined from this project's shell, and no other running agent uses that handle."""
-    is_joined = isinstance(context.book, registry.Registry) and context.book.entry(context.name) is not None
-    return is_joined and not handle_links.is_anothers(home, environ, context.name)
+    is_joined = (
+        isinstance(context.registry_snapshot, registry.Registry)
+        and context.registry_snapshot.entry(context.name) is not None
+    )
+    return is_joined and not handle_links.is_used_by_other_agent(home, environ, context.name)

@@ -10,7 +10,7 @@ import os
 import re
 import stat
 
-from sot_tui.agents.sessions.tmux_panes import TIMEOUT_SECS, socket_in
+from sot_tui.agents.sessions.tmux_panes import TIMEOUT_SECS, parse_tmux_socket
 from sot_tui.base import processes, runner
 from sot_tui.base.light_typing import TYPE_CHECKING
 
@@ -37,22 +37,22 @@ def attach_command(session: Session) -> list[str]:
 
 def is_same_server(session: Session, environ: Mapping[str, str]) -> bool:
     """Return whether a process with this environment runs in the session's tmux server."""
-    socket = socket_in(environ.get("TMUX", ""))
+    socket = parse_tmux_socket(environ.get("TMUX", ""))
     return bool(socket) and os.path.realpath(socket) == os.path.realpath(session.tmux_socket)
 
 
-def select(session: Session) -> None:
+def select_pane(session: Session) -> None:
     """Make a session's pane the current one of its tmux session; raises TmuxError."""
-    _verify(session)
-    _tmux(session, "select-window", "-t", session.pane, ";", "select-pane", "-Z", "-t", session.pane)
+    _verify_pane(session)
+    _run_tmux(session, "select-window", "-t", session.pane, ";", "select-pane", "-Z", "-t", session.pane)
 
 
 def switch_client(session: Session) -> None:
     """Switch the tmux client that shows this process to a session's pane; raises TmuxError."""
-    _tmux(session, "switch-client", "-Z", "-t", session.pane)
+    _run_tmux(session, "switch-client", "-Z", "-t", session.pane)
 
 
-def _verify(session: Session) -> None:
+def _verify_pane(session: Session) -> None:
     if not has_pane(session):
         raise TmuxError("its tmux pane is not known")
     try:
@@ -61,14 +61,14 @@ def _verify(session: Session) -> None:
         raise TmuxError("its tmux server is gone") from error
     if not stat.S_ISSOCK(status.st_mode) or status.st_uid != os.getuid():
         raise TmuxError("its tmux server is not yours")
-    reply = _tmux(session, "display-message", "-p", "-t", session.pane, "#{pane_id} #{pane_pid} #{pane_tty}")
+    reply = _run_tmux(session, "display-message", "-p", "-t", session.pane, "#{pane_id} #{pane_pid} #{pane_tty}")
     pane, pid, terminal = [*reply.split(), "", "", ""][:3]
-    owners = {str(other) for other in (session.pid, *processes.above(session.pid))} if session.pid else {pid}
+    owners = {str(other) for other in (session.pid, *processes.iter_ancestors(session.pid))} if session.pid else {pid}
     if pane != session.pane or not (terminal == f"/dev/{session.terminal}" or pid in owners):
         raise TmuxError("it is not in that tmux pane any more")
 
 
-def _tmux(session: Session, *args: str) -> str:
+def _run_tmux(session: Session, *args: str) -> str:
     try:
         result = runner.run(["tmux", "-S", session.tmux_socket, *args], TIMEOUT_SECS)
     except TimeoutError as error:

@@ -10,39 +10,39 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base.clock import is_stamp_shape, stamp
+from sot_tui.base.clock import format_timestamp, has_timestamp_format
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.session import scratch
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.session.identity import SelfFile
 
 
-class Turn(NamedTuple):
+class RunningTurn(NamedTuple):
     origin: str
     """Who started the turn: `user` or `machine`."""
     since: str
     """The timestamp of the turn's prompt."""
 
 
-def begin(home: Home, slot: SelfFile, session: str, origin: str) -> None:
+def record_turn_start(home: CommHome, slot: SelfFile, session: str, origin: str) -> None:
     """Record the start of a turn. Does nothing if `session` is empty."""
     if session:
-        scratch.write(home, _name(slot), f"{origin} {stamp(home.clock.now())} {session}\n")
+        scratch.write(home, _turn_file_name(slot), f"{origin} {format_timestamp(home.clock.now())} {session}\n")
 
 
-def end(home: Home, slot: SelfFile) -> None:
-    scratch.remove(home, _name(slot))
+def record_turn_end(home: CommHome, slot: SelfFile) -> None:
+    scratch.remove(home, _turn_file_name(slot))
 
 
-def running(home: Home, slot: SelfFile, session: str) -> Turn | None:
+def get_running_turn(home: CommHome, slot: SelfFile, session: str) -> RunningTurn | None:
     """Return the turn that `session` is running; None if none is recorded."""
     if not session:
         return None
-    origin, since, recorded_session, *_ = [*scratch.read(home, _name(slot)).split(), "", "", ""]
-    return Turn(origin, since) if recorded_session == session and is_stamp_shape(since) else None
+    origin, since, recorded_session, *_ = [*scratch.read(home, _turn_file_name(slot)).split(), "", "", ""]
+    return RunningTurn(origin, since) if recorded_session == session and has_timestamp_format(since) else None
 
 
-def _name(slot: SelfFile) -> str:
-    return f"turn-{scratch.key(os.path.basename(slot.path).removesuffix('.txt'))}"
+def _turn_file_name(slot: SelfFile) -> str:
+    return f"turn-{scratch.file_safe_key(os.path.basename(slot.path).removesuffix('.txt'))}"

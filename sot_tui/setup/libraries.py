@@ -13,17 +13,17 @@ import sys
 from contextlib import suppress
 from importlib.util import find_spec
 
-from sot_tui.base.program import OWN_ENVIRONMENT
+from sot_tui.base.program import INSTALL_ADVICE
 
-_HOLDS = {"==": operator.eq, ">=": operator.ge, "<": operator.lt}
+_COMPARISONS = {"==": operator.eq, ">=": operator.ge, "<": operator.lt}
 
 
-def conflict(*, pinned_only: bool = False) -> str:
+def describe_conflict(*, pinned_only: bool = False) -> str:
     """Describe the first library that is missing or has the wrong version; empty if all match.
 
     With `pinned_only`, only `==` requirements are checked, since a version outside a range may still work.
     """
-    installed = _installed()
+    installed = _list_installed_packages()
     try:
         with open(f"{installed['sot_tui'][1]}/METADATA", encoding="utf-8", errors="replace") as file:
             requirements = re.findall(r"(?m)^Requires-Dist: (\w+)([<>=,.\d]+)$", file.read())
@@ -33,15 +33,17 @@ def conflict(*, pinned_only: bool = False) -> str:
         if name in installed:
             version = installed[name][0]
             bounds = re.findall(r"(==)([\d.]+)" if pinned_only else r"(==|>=|<)([\d.]+)", wanted)
-            fits = all(_HOLDS[comparison](_numbers(version), _numbers(bound)) for comparison, bound in bounds)
+            fits = all(
+                _COMPARISONS[comparison](_parse_version(version), _parse_version(bound)) for comparison, bound in bounds
+            )
         else:
             version, fits = "none", pinned_only or find_spec(name) is not None
         if not fits:
-            return f"it needs {name}{wanted}, but this Python environment has {version}; {OWN_ENVIRONMENT}"
+            return f"it needs {name}{wanted}, but this Python environment has {version}; {INSTALL_ADVICE}"
     return ""
 
 
-def _installed() -> dict[str, tuple[str, str]]:
+def _list_installed_packages() -> dict[str, tuple[str, str]]:
     """Map each installed package to its version and metadata folder. The first on `sys.path` wins."""
     packages: dict[str, tuple[str, str]] = {}
     for folder in sys.path:
@@ -53,5 +55,5 @@ def _installed() -> dict[str, tuple[str, str]]:
     return packages
 
 
-def _numbers(version: str) -> list[int]:
+def _parse_version(version: str) -> list[int]:
     return [*map(int, re.findall(r"\d+", version)), 0, 0][:3]

@@ -12,22 +12,22 @@ from enum import Enum
 
 from sot_tui.agents.sessions.claude_files import usage_folder
 from sot_tui.base import about, paths, program
-from sot_tui.base.errors import Refused, SotError, told_by
-from sot_tui.base.json_file import JsonFile, expect
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.json_file import JsonFile, expect_type
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, plugin, settings, skills, status_line
-from sot_tui.hooks.skills import Skill
+from sot_tui.hooks.skills import SkillFileState
 from sot_tui.setup import scripts
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any
 
-    from sot_tui.comm.home import Home
-    from sot_tui.hooks.install_targets import Target
+    from sot_tui.comm.home import CommHome
+    from sot_tui.hooks.install_targets import InstallTarget
 
 
-class Part(Enum):
+class SetupComponent(Enum):
     """A component that setup installs for an agent. Its value describes its purpose to the user."""
 
     HOOKS = "report its state, take your answers, announce messages"
@@ -42,22 +42,22 @@ class Part(Enum):
         return self.name.lower().replace("_", " ")
 
 
-class Change(NamedTuple):
+class AccountChange(NamedTuple):
     """The components to add to, or remove from, one account of an agent."""
 
-    target: Target
-    parts: tuple[Part, ...]
+    target: InstallTarget
+    parts: tuple[SetupComponent, ...]
 
     @property
     def title(self) -> str:
         return self.target.title
 
 
-class Plan(NamedTuple):
+class SetupPlan(NamedTuple):
     """The changes that setup or removal would make, and the problems found while planning."""
 
     removes: bool
-    changes: tuple[Change, ...]
+    changes: tuple[AccountChange, ...]
     scripts: str
     """The folder of the `comm-*.sh` scripts; empty if they do not change."""
     problems: tuple[str, ...]
@@ -71,165 +71,181 @@ class Plan(NamedTuple):
         return not self.changes and not self.scripts
 
 
-class Result(NamedTuple):
-    done: tuple[Change, ...]
+class SetupResult(NamedTuple):
+    done: tuple[AccountChange, ...]
     backups: tuple[str, ...]
     problems: tuple[str, ...]
     next_steps: tuple[str, ...]
 
 
-def plan(home: Home, environ: Mapping[str, str], *, remove: bool = False, notify: bool = False) -> Plan:
+def plan_setup(home: CommHome, environ: Mapping[str, str], *, remove: bool = False, notify: bool = False) -> SetupPlan:
     """Plan the setup, or its removal, for every agent that has a config folder on this machine.
 
     `notify` adds the hooks that send push notifications.
     """
     changes, problems, notes = [], [], []
-    targets = install_targets.present(environ)
+    targets = install_targets.existing_targets(environ)
     for target in targets:
         try:
-            parts = _parts_to_remove(home, target) if remove else _parts_to_add(home, target, notify=notify)
-            notes += _left_alone(home, target, remove=remove)
+            parts = _components_to_remove(home, target) if remove else _components_to_add(home, target, notify=notify)
+            notes += _list_kept_files(home, target, remove=remove)
         except SotError as error:
-            problems.append(f"{target.title}: {error.sentence}")
+            problems.append(f"{target.title}: {error.message}")
         else:
-            changes += [Change(target, parts)] if parts else []
-    script_status = scripts.standing(home, about.RELEASE)
+            changes += [AccountChange(target, parts)] if parts else []
+    script_status = scripts.inspect_scripts(home, about.RELEASE)
     if remove:
         changes_scripts = (
-            script_status.folder in _created(home, environ) and script_status.stand is not scripts.Stand.MISSING
+            script_status.folder in _read_created_paths(home, environ)
+            and script_status.state is not scripts.ScriptsState.MISSING
         )
     else:
-        changes_scripts = bool(targets) and script_status.stand not in {scripts.Stand.INSTALLED, scripts.Stand.FOREIGN}
-    return Plan(
+        changes_scripts = bool(targets) and script_status.state not in {
+            scripts.ScriptsState.INSTALLED,
+            scripts.ScriptsState.FOREIGN,
+        }
+    return SetupPlan(
         remove, tuple(changes), script_status.folder if changes_scripts else "", tuple(problems), tuple(notes), notify
     )
 
 
-def is_outdated(home: Home, environ: Mapping[str, str]) -> bool:
+def is_plugin_outdated(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether any account's installed plugin is incomplete or from another version."""
     with suppress(SotError):
         return any(
-            skills.standing(home, path, name) in {Skill.MISSING, Skill.OTHER}
-            for target in install_targets.present(environ)
-            for name, path in target.files().items()
+            skills.check_file_state(home, path, name) in {SkillFileState.MISSING, SkillFileState.OTHER}
+            for target in install_targets.existing_targets(environ)
+            for name, path in target.extra_files().items()
             if name in plugin.INSTALLED_FILES
         )
     return False
 
 
-def apply(home: Home, environ: Mapping[str, str], planned: Plan) -> Result:
+def apply_plan(home: CommHome, environ: Mapping[str, str], planned: SetupPlan) -> SetupResult:
     """Carry out a plan. Raises Refused, with nothing written, if this program runs from a cache."""
     if not planned.removes:
-        program.refuse_cache(environ)
+        program.require_permanent_install(environ)
     done, backups, problems = [], [], []
     for change in planned.changes:
         try:
-            backup = _remove(home, change.target) if planned.removes else _add(home, change, notify=planned.notify)
+            backup = (
+                _remove_components(home, change.target)
+                if planned.removes
+                else _install_components(home, change, notify=planned.notify)
+            )
         except (SotError, OSError) as error:
-            problems.append(f"{change.title}: {_sentence(error)}")
+            problems.append(f"{change.title}: {_describe_error(error)}")
         else:
             done.append(change)
             backups += [backup] if backup else []
     try:
         _apply_scripts(home, environ, planned)
     except (SotError, OSError) as error:
-        problems.append(f"Scripts: {_sentence(error)}")
-    steps = () if planned.removes else _next_steps(home, environ, done)
-    return Result(tuple(done), tuple(backups), tuple(problems), steps)
+        problems.append(f"Scripts: {_describe_error(error)}")
+    steps = () if planned.removes else _list_manual_steps(home, environ, done)
+    return SetupResult(tuple(done), tuple(backups), tuple(problems), steps)
 
 
-def _sentence(error: SotError | OSError) -> str:
-    return error.sentence if isinstance(error, SotError) else told_by(error)
+def _describe_error(error: SotError | OSError) -> str:
+    return error.message if isinstance(error, SotError) else describe_error(error)
 
 
-def _part_of(target: Target, name: str) -> Part:
-    named = {target.table.extension: Part.EXTENSION, target.table.sandbox_rules: Part.SANDBOX_RULES}
-    return Part.SKILLS if name in skills.SKILLS else named.get(name, Part.PLUGIN)
+def _component_for_file(target: InstallTarget, name: str) -> SetupComponent:
+    named = {target.table.extension: SetupComponent.EXTENSION, target.table.sandbox_rules: SetupComponent.SANDBOX_RULES}
+    return SetupComponent.SKILLS if name in skills.SKILLS else named.get(name, SetupComponent.PLUGIN)
 
 
-def _all_files(target: Target) -> dict[str, str]:
-    return target.files(sandbox=True, with_plugin=True)
+def _list_all_files(target: InstallTarget) -> dict[str, str]:
+    return target.extra_files(sandbox=True, with_plugin=True)
 
 
-def _parts_with_files(home: Home, target: Target, states: set[Skill]) -> set[Part]:
-    files = _all_files(target).items()
-    return {_part_of(target, name) for name, path in files if skills.standing(home, path, name) in states}
+def _components_with_file_state(
+    home: CommHome, target: InstallTarget, states: set[SkillFileState]
+) -> set[SetupComponent]:
+    files = _list_all_files(target).items()
+    return {
+        _component_for_file(target, name) for name, path in files if skills.check_file_state(home, path, name) in states
+    }
 
 
-def _parts_to_add(home: Home, target: Target, *, notify: bool) -> tuple[Part, ...]:
-    current = settings.read(home, target.path).settings
-    parts = _parts_with_files(home, target, {Skill.MISSING, Skill.OTHER})
-    if _with_hooks(target, current, notify=notify) != current:
-        parts.add(Part.HOOKS)
-    with suppress(Refused):  # `_list_kept_files` reports this
-        if target.table.status_line and status_line.installed(current, target.environ) != current:
-            parts.add(Part.STATUS_LINE)
-    return tuple(part for part in Part if part in parts)
+def _components_to_add(home: CommHome, target: InstallTarget, *, notify: bool) -> tuple[SetupComponent, ...]:
+    current = settings.read_settings(home, target.path).settings
+    parts = _components_with_file_state(home, target, {SkillFileState.MISSING, SkillFileState.OTHER})
+    if _add_hook_entries(target, current, notify=notify) != current:
+        parts.add(SetupComponent.HOOKS)
+    with suppress(RefusedError):  # `_list_kept_files` reports this
+        if target.table.status_line and status_line.with_status_line(current, target.environ) != current:
+            parts.add(SetupComponent.STATUS_LINE)
+    return tuple(part for part in SetupComponent if part in parts)
 
 
-def _with_hooks(target: Target, current: dict[str, Any], *, notify: bool) -> dict[str, Any]:
+def _add_hook_entries(target: InstallTarget, current: dict[str, Any], *, notify: bool) -> dict[str, Any]:
     try:
-        return hook_entries.installed(current, target.table.key, settings.program(target.environ), notify=notify)
-    except Refused as error:
-        raise Refused(f"{target.path} is left alone: {error.sentence}") from error
+        return hook_entries.with_hooks_installed(
+            current, target.table.key, settings.quoted_executable(target.environ), notify=notify
+        )
+    except RefusedError as error:
+        raise RefusedError(f"{target.path} is left alone: {error.message}") from error
 
 
-def _parts_to_remove(home: Home, target: Target) -> tuple[Part, ...]:
-    current = settings.read(home, target.path).settings
-    parts = _parts_with_files(home, target, {Skill.OURS, Skill.OTHER})
-    if hook_entries.uninstalled(current) != current:
-        parts.add(Part.HOOKS)
-    if status_line.uninstalled(current) != current:
-        parts.add(Part.STATUS_LINE)
-    return tuple(part for part in Part if part in parts)
+def _components_to_remove(home: CommHome, target: InstallTarget) -> tuple[SetupComponent, ...]:
+    current = settings.read_settings(home, target.path).settings
+    parts = _components_with_file_state(home, target, {SkillFileState.OURS, SkillFileState.OTHER})
+    if hook_entries.with_hooks_removed(current) != current:
+        parts.add(SetupComponent.HOOKS)
+    if status_line.without_status_line(current) != current:
+        parts.add(SetupComponent.STATUS_LINE)
+    return tuple(part for part in SetupComponent if part in parts)
 
 
-def _left_alone(home: Home, target: Target, *, remove: bool) -> list[str]:
+def _list_kept_files(home: CommHome, target: InstallTarget, *, remove: bool) -> list[str]:
     user_files = [
-        path for name, path in _all_files(target).items() if skills.standing(home, path, name) is Skill.FOREIGN
+        path
+        for name, path in _list_all_files(target).items()
+        if skills.check_file_state(home, path, name) is SkillFileState.FOREIGN
     ]
-    if not remove and plugin.is_for(target.table) and plugin.is_name_taken(target.folder):
+    if not remove and plugin.is_supported_by(target.table) and plugin.is_name_taken(target.folder):
         user_files.append(f"{target.folder}/{plugin.INSTALL_FOLDER}")
     notes = [f"{path} is your own or was edited, and stays as it is" for path in user_files]
-    current = settings.read(home, target.path).settings
-    if status_line.is_installed(status_line.uninstalled(current)):
+    current = settings.read_settings(home, target.path).settings
+    if status_line.is_installed(status_line.without_status_line(current)):
         notes.append(f"the status line in {target.path} was edited, and stays as it is")
     elif target.table.status_line and not remove:
         try:
-            status_line.installed(current, target.environ)
-        except Refused as error:
-            notes.append(f"{target.path} gets no status line: {error.sentence}")
+            status_line.with_status_line(current, target.environ)
+        except RefusedError as error:
+            notes.append(f"{target.path} gets no status line: {error.message}")
     return notes
 
 
-def _add(home: Home, change: Change, *, notify: bool) -> str:
+def _install_components(home: CommHome, change: AccountChange, *, notify: bool) -> str:
     """Install the planned components. Return the path of the settings backup, or "" if none was made."""
     target, parts = change
 
     def edit(current: dict[str, Any]) -> dict[str, Any]:
-        current = _with_hooks(target, current, notify=notify) if Part.HOOKS in parts else current
-        return status_line.installed(current, target.environ) if Part.STATUS_LINE in parts else current
+        current = _add_hook_entries(target, current, notify=notify) if SetupComponent.HOOKS in parts else current
+        return status_line.with_status_line(current, target.environ) if SetupComponent.STATUS_LINE in parts else current
 
-    if Part.STATUS_LINE in parts:
+    if SetupComponent.STATUS_LINE in parts:
         paths.make_folder(home.disk, usage_folder(target.environ))
     if not os.path.lexists(target.path):
-        _record(home, target.environ, target.path, created=True)
-    outcome = settings.change(home, target.path, edit)
-    for name, path in _all_files(target).items():
-        if _part_of(target, name) in parts:
+        _update_created_paths(home, target.environ, target.path, created=True)
+    outcome = settings.edit_settings(home, target.path, edit)
+    for name, path in _list_all_files(target).items():
+        if _component_for_file(target, name) in parts:
             skills.install(home, path, name)
-    return outcome.backup if isinstance(outcome, settings.Changed) else ""
+    return outcome.backup if isinstance(outcome, settings.SettingsChanged) else ""
 
 
-def _remove(home: Home, target: Target) -> str:
+def _remove_components(home: CommHome, target: InstallTarget) -> str:
     """Remove everything that sot-tui installed. Return the path of the settings backup, or "" if none was made."""
 
     def edit(current: dict[str, Any]) -> dict[str, Any]:
-        return hook_entries.uninstalled(status_line.uninstalled(current))
+        return hook_entries.with_hooks_removed(status_line.without_status_line(current))
 
-    current, backup = settings.read(home, target.path).settings, ""
+    current, backup = settings.read_settings(home, target.path).settings, ""
     if (
-        target.path in _created(home, target.environ)
+        target.path in _read_created_paths(home, target.environ)
         and current
         and not edit(current)
         and not os.path.islink(target.path)
@@ -238,48 +254,48 @@ def _remove(home: Home, target: Target) -> str:
         if "/" in target.table.hooks_file:
             with suppress(OSError):  # the folder has the user's files in it
                 home.disk.rmdir(os.path.dirname(target.path))
-    elif isinstance(outcome := settings.change(home, target.path, edit, make=False), settings.Changed):
+    elif isinstance(outcome := settings.edit_settings(home, target.path, edit, create=False), settings.SettingsChanged):
         backup = outcome.backup
-    for name, path in target.files().items():
+    for name, path in target.extra_files().items():
         skills.uninstall(home, path, name)
-    _record(home, target.environ, target.path, created=False)
+    _update_created_paths(home, target.environ, target.path, created=False)
     return backup
 
 
-def _apply_scripts(home: Home, environ: Mapping[str, str], planned: Plan) -> None:
+def _apply_scripts(home: CommHome, environ: Mapping[str, str], planned: SetupPlan) -> None:
     """Install or remove the scripts. Those that predate setup are kept, since other machines may share them."""
     if planned.scripts and planned.removes:
         scripts.uninstall(home)
-        _record(home, environ, planned.scripts, created=False)
+        _update_created_paths(home, environ, planned.scripts, created=False)
     elif planned.scripts:
-        if scripts.standing(home, about.RELEASE).stand is scripts.Stand.MISSING:
-            _record(home, environ, planned.scripts, created=True)
+        if scripts.inspect_scripts(home, about.RELEASE).state is scripts.ScriptsState.MISSING:
+            _update_created_paths(home, environ, planned.scripts, created=True)
         scripts.install(home, about.RELEASE)
 
 
-def _next_steps(home: Home, environ: Mapping[str, str], done: list[Change]) -> tuple[str, ...]:
+def _list_manual_steps(home: CommHome, environ: Mapping[str, str], done: list[AccountChange]) -> tuple[str, ...]:
     """Return the manual steps left for the user, such as trusting the new hooks."""
-    steps = [change.target.table.after_install for change in done if Part.HOOKS in change.parts]
+    steps = [change.target.table.after_install for change in done if SetupComponent.HOOKS in change.parts]
     for target, _ in done:
-        switches = disabled_hooks.off(home, target.environ, target.table)
-        steps += [f"{off.why}; next: {off.step}" for off in switches]
-    if done and not program.on_path(program.NAME, environ):
-        steps.append(f"Agents need sot-tui on their PATH: {program.to_link(environ)}")
+        switches = disabled_hooks.find_hook_blockers(home, target.environ, target.table)
+        steps += [f"{off.reason}; next: {off.fix}" for off in switches]
+    if done and not program.find_on_path(program.NAME, environ):
+        steps.append(f"Agents need sot-tui on their PATH: {program.add_to_path_command(environ)}")
     return tuple(dict.fromkeys(filter(None, steps)))
 
 
-def _record_file(environ: Mapping[str, str]) -> str:
-    return f"{paths.own_state(environ)}/setup.json"
+def _setup_record_path(environ: Mapping[str, str]) -> str:
+    return f"{paths.tui_state_folder(environ)}/setup.json"
 
 
-def _created(home: Home, environ: Mapping[str, str]) -> set[str]:
+def _read_created_paths(home: CommHome, environ: Mapping[str, str]) -> set[str]:
     """Return the paths that `setup` created; without a readable record, none is removed."""
-    file = JsonFile(home.disk, _record_file(environ))
-    return file.read_or(lambda fields: {expect(str, path) for path in expect(list, fields["created"])}, set())
+    file = JsonFile(home.disk, _setup_record_path(environ))
+    return file.read_or(lambda fields: {expect_type(str, path) for path in expect_type(list, fields["created"])}, set())
 
 
-def _record(home: Home, environ: Mapping[str, str], path: str, *, created: bool) -> None:
-    before = _created(home, environ)
+def _update_created_paths(home: CommHome, environ: Mapping[str, str], path: str, *, created: bool) -> None:
+    before = _read_created_paths(home, environ)
     after = before | {path} if created else before - {path}
     if after != before:
-        JsonFile(home.disk, _record_file(environ)).save({"created": sorted(after)})
+        JsonFile(home.disk, _setup_record_path(environ)).save({"created": sorted(after)})

@@ -6,9 +6,9 @@ that work.
 
 from __future__ import annotations
 
-from sot_tui.agents.catalog import SHIPPED
-from sot_tui.base.text import visible
-from sot_tui.setup.checks.finding import Finding, Level
+from sot_tui.agents.catalog import BUILT_IN
+from sot_tui.base.text import sanitize
+from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel
 
 _TITLES = {
     "comm home": "message folder",
@@ -62,11 +62,11 @@ _SILENT_WHEN_OK = frozenset(
 )
 
 
-def format_report(findings: list[Finding]) -> str:
+def format_report(findings: list[DoctorFinding]) -> str:
     """Return the faults, the warnings, the checks that passed and a summary, in that order."""
     faults, warnings, passed = (
         [finding for finding in findings if finding.level is level and _is_shown(finding)]
-        for level in (Level.FAULT, Level.WARN, Level.OK)
+        for level in (FindingLevel.FAULT, FindingLevel.WARN, FindingLevel.OK)
     )
     sections = ["".join(map(_format_finding, section)) for section in (faults + warnings, passed) if section]
     problems = {"fault": faults, "warning": warnings}
@@ -74,18 +74,18 @@ def format_report(findings: list[Finding]) -> str:
     return "\n".join([*sections, f"{', '.join(counts) or 'No problems found.'}\n"])
 
 
-def _is_shown(finding: Finding) -> bool:
-    return not finding.quiet and not (finding.level is Level.OK and finding.what in _SILENT_WHEN_OK)
+def _is_shown(finding: DoctorFinding) -> bool:
+    return not finding.quiet and not (finding.level is FindingLevel.OK and finding.what in _SILENT_WHEN_OK)
 
 
-def _format_finding(finding: Finding) -> str:
-    line = f"{finding.level.value:<6}{visible(f'{_format_title(finding.what)}: {finding.fact}')}\n"
-    return f"{line}      next: {visible(finding.step)}\n" if finding.step else line
+def _format_finding(finding: DoctorFinding) -> str:
+    line = f"{finding.level.value:<6}{sanitize(f'{_format_title(finding.what)}: {finding.fact}')}\n"
+    return f"{line}      next: {sanitize(finding.step)}\n" if finding.step else line
 
 
 def _format_title(what: str) -> str:
     for prefix, template in _AGENT_TITLES.items():
         if what.startswith(f"{prefix} "):
             key, space, account = what.removeprefix(f"{prefix} ").partition(" ")
-            return template.format(SHIPPED[key].name) + space + account
+            return template.format(BUILT_IN[key].name) + space + account
     return _TITLES.get(what, what)

@@ -14,13 +14,13 @@ from contextlib import suppress
 from enum import Enum
 
 from sot_tui.base.disk import FOLDER_MODE
-from sot_tui.base.errors import Refused, Unreadable, told_by
+from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.paths import make_folder
 from sot_tui.comm.home import ensure_home
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 SCRIPTS = {
     "comm-context.sh": "context",
@@ -49,14 +49,14 @@ STEWARD = "steward"
 STEWARD_VERBS = ("notify", "notifyd", "session-metadata")
 """The subcommands that the `steward` script forwards. Any other belongs to a different program."""
 
-RECORD = ".sot-comm-installed"
+MANIFEST = ".sot-comm-installed"
 """The file in `bin/` that lists the installed scripts, one per line (UPG-02)."""
 SCRIPT_MODE = 0o755
 """Mode of the scripts and of `bin/`. The private comm home already keeps other users out (LAY-02)."""
-STAMP = "sot-tui "
+VERSION_PREFIX = "sot-tui "
 """The start of a VERSION file written by sot-tui. The release follows."""
 
-_HEAD = b"#!/bin/sh\n# Written by `sot-tui install`"
+_SCRIPT_HEADER = b"#!/bin/sh\n# Written by `sot-tui install`"
 """Every release starts its scripts with these bytes, which is how they are recognised as ours."""
 _STUB = """\
 . It runs the sot-tui of this box, or what SOT_TUI_BIN names.
@@ -66,10 +66,10 @@ command -v "$tui" >/dev/null 2>&1 || {{
   exit 1
 }}
 """
-_RUN = """\
+_RUN_VERB = """\
 exec "$tui" {verb} "$@"
 """
-_CHOOSE = f"""\
+_STEWARD_DISPATCH = f"""\
 case ${{1-}} in
   {" | ".join(STEWARD_VERBS)}) exec "$tui" "$@" ;;
 esac
@@ -80,7 +80,7 @@ _READ_LIMIT = 1 << 16
 """Maximum bytes read from a script, the manifest or VERSION. Real ones are a few lines long."""
 
 
-class Installed(NamedTuple):
+class ScriptInstallResult(NamedTuple):
     folder: str
     written: tuple[str, ...]
     """Sorted names of the scripts written; empty if all were up to date."""
@@ -90,7 +90,7 @@ class Installed(NamedTuple):
     """The number of scripts now installed."""
 
 
-class Stand(Enum):
+class ScriptsState(Enum):
     """The state of the scripts in a comm home. The values appear in `info` and its JSON."""
 
     INSTALLED = "installed"
@@ -104,63 +104,63 @@ class Stand(Enum):
     UNREAD = "unreadable"
 
 
-class Standing(NamedTuple):
+class ScriptsStatus(NamedTuple):
     """The result of inspecting the scripts in `bin/`."""
 
-    stand: Stand
+    state: ScriptsState
     folder: str
     version: str = ""
     """The first line of VERSION, which another client may have written; empty if missing. Untrusted text."""
     names: tuple[str, ...] = ()
     """Sorted names of the scripts that are missing, from another client, or from another release."""
-    fault: str = ""
+    error: str = ""
 
 
-def verb_of(program: str) -> str:
+def verb_for_script(program: str) -> str:
     """Return the verb for a script's path or name, or "" if it is not one of the scripts."""
     return SCRIPTS.get(os.path.basename(program), "")
 
 
-def stub(name: str) -> bytes:
-    body = _CHOOSE if name == STEWARD else _RUN.format(verb=SCRIPTS[name])
-    return _HEAD + (_STUB.format(name=name) + body).encode()
+def render_script(name: str) -> bytes:
+    body = _STEWARD_DISPATCH if name == STEWARD else _RUN_VERB.format(verb=SCRIPTS[name])
+    return _SCRIPT_HEADER + (_STUB.format(name=name) + body).encode()
 
 
-def provide(home: Home, folder: str) -> None:
+def write_private_scripts(home: CommHome, folder: str) -> None:
     """Write all scripts to a private folder that goes on the PATH of rows. Raises OSError."""
     make_folder(home.disk, folder)
     for name in SCRIPTS:
-        _put(home, f"{folder}/{name}", stub(name), FOLDER_MODE)
+        _write_if_changed(home, f"{folder}/{name}", render_script(name), FOLDER_MODE)
 
 
-def standing(home: Home, release: str) -> Standing:
+def inspect_scripts(home: CommHome, release: str) -> ScriptsStatus:
     """Compare the scripts in `bin/` with the ones that `install` would write. Nothing is written."""
     folder = f"{home.path}/bin"
     try:
-        contents = {name: _text_of(home, f"{folder}/{name}") for name in sorted(SCRIPTS)}
-        steward_script = _text_of(home, f"{folder}/{STEWARD}")
-        version_file = _text_of(home, f"{home.path}/VERSION")
+        contents = {name: _read_file_start(home, f"{folder}/{name}") for name in sorted(SCRIPTS)}
+        steward_script = _read_file_start(home, f"{folder}/{STEWARD}")
+        version_file = _read_file_start(home, f"{home.path}/VERSION")
     except OSError as error:
-        return Standing(Stand.UNREAD, folder, fault=error.strerror or str(error))
+        return ScriptsStatus(ScriptsState.UNREAD, folder, error=error.strerror or str(error))
     version = (version_file or b"").partition(b"\n")[0].decode("utf-8", "replace")
-    if _is_ours(steward_script):
+    if _is_our_script(steward_script):
         contents[STEWARD] = steward_script
-    foreign = [name for name, text in contents.items() if _is_foreign(text)]
-    if version_file is not None and not version_file.startswith(STAMP.encode()):
+    foreign = [name for name, text in contents.items() if _is_other_clients_script(text)]
+    if version_file is not None and not version_file.startswith(VERSION_PREFIX.encode()):
         foreign.append("../VERSION")
     missing = [name for name, text in contents.items() if text is None]
-    older = [name for name, text in contents.items() if text is not None and text != stub(name)]
+    older = [name for name, text in contents.items() if text is not None and text != render_script(name)]
     if foreign:
-        return Standing(Stand.FOREIGN, folder, version, tuple(foreign))
+        return ScriptsStatus(ScriptsState.FOREIGN, folder, version, tuple(foreign))
     if missing:
-        stand = Stand.MISSING if len(missing) == len(SCRIPTS) else Stand.INCOMPLETE
-        return Standing(stand, folder, version, tuple(missing))
-    if older or version != f"{STAMP}{release}":
-        return Standing(Stand.OTHER_VERSION, folder, version, tuple(older))
-    return Standing(Stand.INSTALLED, folder, version)
+        stand = ScriptsState.MISSING if len(missing) == len(SCRIPTS) else ScriptsState.INCOMPLETE
+        return ScriptsStatus(stand, folder, version, tuple(missing))
+    if older or version != f"{VERSION_PREFIX}{release}":
+        return ScriptsStatus(ScriptsState.OTHER_VERSION, folder, version, tuple(older))
+    return ScriptsStatus(ScriptsState.INSTALLED, folder, version)
 
 
-def install(home: Home, release: str, *, force: bool = False, steward: bool | None = None) -> Installed:
+def install(home: CommHome, release: str, *, force: bool = False, steward: bool | None = None) -> ScriptInstallResult:
     """Write the scripts to `bin/`, and VERSION next to it. Files that are up to date are not touched.
 
     `steward` adds or removes the `steward` script; None leaves it as it is. The manifest is extended before the first
@@ -171,69 +171,75 @@ def install(home: Home, release: str, *, force: bool = False, steward: bool | No
     """
     try:
         ensure_home(home)
-        return _install(home, release, force=force, steward=steward)
+        return _write_scripts(home, release, force=force, steward=steward)
     except OSError as error:
-        raise Unreadable(f"the scripts could not all be installed: {told_by(error)}; run it again") from error
+        raise UnreadableError(
+            f"the scripts could not all be installed: {describe_error(error)}; run it again"
+        ) from error
 
 
-def uninstall(home: Home) -> None:
+def uninstall(home: CommHome) -> None:
     """Remove our scripts, VERSION and the manifest, and keep other clients' files. Raises OSError."""
     folder = f"{home.path}/bin"
-    recorded = _recorded(home, f"{folder}/{RECORD}")
+    recorded = _read_manifest(home, f"{folder}/{MANIFEST}")
     for name in {*SCRIPTS, *recorded} - {STEWARD}:  # installed services may still call it
-        if _is_ours(_text_of(home, f"{folder}/{name}")):
+        if _is_our_script(_read_file_start(home, f"{folder}/{name}")):
             home.disk.unlink(f"{folder}/{name}")
-    if kept := {name for name in recorded if _text_of(home, f"{folder}/{name}") is not None}:
-        _put(home, f"{folder}/{RECORD}", _record(kept), 0o644)
+    if kept := {name for name in recorded if _read_file_start(home, f"{folder}/{name}") is not None}:
+        _write_if_changed(home, f"{folder}/{MANIFEST}", _render_manifest(kept), 0o644)
         return
     with suppress(FileNotFoundError):
-        home.disk.unlink(f"{folder}/{RECORD}")
-    if (_text_of(home, f"{home.path}/VERSION") or b"").startswith(STAMP.encode()):
+        home.disk.unlink(f"{folder}/{MANIFEST}")
+    if (_read_file_start(home, f"{home.path}/VERSION") or b"").startswith(VERSION_PREFIX.encode()):
         home.disk.unlink(f"{home.path}/VERSION")
     with suppress(OSError):  # the folder has the user's files in it
         home.disk.rmdir(folder)
 
 
-def _install(home: Home, release: str, *, force: bool, steward: bool | None) -> Installed:
+def _write_scripts(home: CommHome, release: str, *, force: bool, steward: bool | None) -> ScriptInstallResult:
     folder = f"{home.path}/bin"
-    _make_bin(home, folder)
-    recorded = _recorded(home, f"{folder}/{RECORD}")
-    contents = {name: _text_of(home, f"{folder}/{name}") for name in {*SCRIPTS, STEWARD, *recorded}}
+    _create_bin_folder(home, folder)
+    recorded = _read_manifest(home, f"{folder}/{MANIFEST}")
+    contents = {name: _read_file_start(home, f"{folder}/{name}") for name in {*SCRIPTS, STEWARD, *recorded}}
     names = set(SCRIPTS)
-    if steward or (steward is None and STEWARD in recorded and _is_ours(contents[STEWARD])):
+    if steward or (steward is None and STEWARD in recorded and _is_our_script(contents[STEWARD])):
         names.add(STEWARD)
-    if STEWARD in names and _is_foreign(contents[STEWARD]):
-        raise Refused(f"{folder} has another program named {STEWARD}, which is never overwritten; nothing was written")
-    version_file = _text_of(home, f"{home.path}/VERSION")
+    if STEWARD in names and _is_other_clients_script(contents[STEWARD]):
+        raise RefusedError(
+            f"{folder} has another program named {STEWARD}, which is never overwritten; nothing was written"
+        )
+    version_file = _read_file_start(home, f"{home.path}/VERSION")
     if not force:
-        foreign = sorted(name for name in SCRIPTS if _is_foreign(contents[name]))
-        if version_file is not None and not version_file.startswith(STAMP.encode()):
+        foreign = sorted(name for name in SCRIPTS if _is_other_clients_script(contents[name]))
+        if version_file is not None and not version_file.startswith(VERSION_PREFIX.encode()):
             foreign.append("../VERSION")
         if foreign:
             listed = ", ".join(foreign[:3]) + (", ..." if len(foreign) > 3 else "")
-            raise Refused(
+            raise RefusedError(
                 f"{folder} has another program's scripts ({listed}); nothing was written; --force overwrites them"
             )
-    retired = [name for name in recorded if name not in names and _is_ours(contents[name])]
+    retired = [name for name in recorded if name not in names and _is_our_script(contents[name])]
     # Another client's entries that we do not ship stay in the manifest, since their files stay too.
     kept = [name for name in recorded if name not in retired]
-    _put(home, f"{folder}/{RECORD}", _record({*recorded, *names}), 0o644)
-    written = [name for name in sorted(names) if _put(home, f"{folder}/{name}", stub(name), SCRIPT_MODE)]
+    _write_if_changed(home, f"{folder}/{MANIFEST}", _render_manifest({*recorded, *names}), 0o644)
+    written = [
+        name for name in sorted(names) if _write_if_changed(home, f"{folder}/{name}", render_script(name), SCRIPT_MODE)
+    ]
     for name in retired:
         with suppress(FileNotFoundError):  # a concurrent install removed it
             home.disk.unlink(f"{folder}/{name}")
-    _put(home, f"{folder}/{RECORD}", _record({*kept, *names}), 0o644)
-    _put(home, f"{home.path}/VERSION", f"{STAMP}{release}\n".encode(), 0o644)
-    return Installed(folder, tuple(written), tuple(sorted(retired)), len(names))
+    _write_if_changed(home, f"{folder}/{MANIFEST}", _render_manifest({*kept, *names}), 0o644)
+    _write_if_changed(home, f"{home.path}/VERSION", f"{VERSION_PREFIX}{release}\n".encode(), 0o644)
+    return ScriptInstallResult(folder, tuple(written), tuple(sorted(retired)), len(names))
 
 
-def _make_bin(home: Home, folder: str) -> None:
+def _create_bin_folder(home: CommHome, folder: str) -> None:
     try:
         home.disk.mkdir(folder)
     except FileExistsError:
         mode = home.disk.stat(folder).st_mode
         if not stat.S_ISDIR(mode):
-            raise Refused(
+            raise RefusedError(
                 f"{folder} is a file or a link, not a folder; nothing was written; move it away first"
             ) from None
         if stat.S_IMODE(mode) != FOLDER_MODE:
@@ -242,18 +248,20 @@ def _make_bin(home: Home, folder: str) -> None:
     home.disk.chmod(folder, SCRIPT_MODE)
 
 
-def _recorded(home: Home, path: str) -> list[str]:
+def _read_manifest(home: CommHome, path: str) -> list[str]:
     """Return the script names in the manifest, skipping any that could point outside `bin/`."""
-    text = (_text_of(home, path) or b"").decode("utf-8", "replace")
+    text = (_read_file_start(home, path) or b"").decode("utf-8", "replace")
     names = [line.strip() for line in text.splitlines()]
-    return [name for name in names if name and "/" not in name and name not in {".", "..", RECORD} and "\0" not in name]
+    return [
+        name for name in names if name and "/" not in name and name not in {".", "..", MANIFEST} and "\0" not in name
+    ]
 
 
-def _record(names: set[str]) -> bytes:
+def _render_manifest(names: set[str]) -> bytes:
     return "".join(f"{name}\n" for name in sorted(names)).encode()
 
 
-def _text_of(home: Home, path: str) -> bytes | None:
+def _read_file_start(home: CommHome, path: str) -> bytes | None:
     """Return the start of a file; None if it is missing, and b"" if it is not a regular file."""
     try:
         if not stat.S_ISREG(home.disk.stat(path).st_mode):
@@ -267,22 +275,22 @@ def _text_of(home: Home, path: str) -> bytes | None:
         home.disk.close(descriptor)
 
 
-def _is_ours(text: bytes | None) -> bool:
-    return text is not None and text.startswith(_HEAD)
+def _is_our_script(text: bytes | None) -> bool:
+    return text is not None and text.startswith(_SCRIPT_HEADER)
 
 
-def _is_foreign(text: bytes | None) -> bool:
-    return text is not None and not text.startswith(_HEAD)
+def _is_other_clients_script(text: bytes | None) -> bool:
+    return text is not None and not text.startswith(_SCRIPT_HEADER)
 
 
-def _put(home: Home, path: str, data: bytes, mode: int) -> bool:
+def _write_if_changed(home: CommHome, path: str, data: bytes, mode: int) -> bool:
     """Atomically write `data` unless the file already has it, and set the mode. Return whether it was written."""
     disk = home.disk
-    if _text_of(home, path) == data:
+    if _read_file_start(home, path) == data:
         if stat.S_IMODE(disk.stat(path).st_mode) != mode:
             disk.chmod(path, mode)
         return False
     folder, name = os.path.split(path)
-    temp_path = f"{folder}/.{name}.{home.procs.pid()}.{home.procs.serial()}.tmp"
+    temp_path = f"{folder}/.{name}.{home.procs.pid()}.{home.procs.next_serial()}.tmp"
     disk.replace(temp_path, path, data, mode)
     return True

@@ -13,17 +13,17 @@ import sys
 from contextlib import suppress
 from enum import Enum
 
-from sot_tui.base import paths, program, typed_values
+from sot_tui.base import paths, program, user_input
 from sot_tui.base.disk import FILE_MODE
-from sot_tui.base.errors import Refused, Unreadable
+from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.program import shell_word
+from sot_tui.base.program import shell_quote
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.base.disk import Disk
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 NAME = "sotd"
 LAUNCHD_LABEL = "sot-tui.sotd"
@@ -33,13 +33,13 @@ STOP_SECS = 30
 """Timeout for shutdown. Work in progress gets five seconds, and threads get three."""
 RESTART_SECS = 15
 """Delay before a restart. Each attempt waits up to ten seconds for an engine that holds the lock."""
-SERVING = ("KillMode=process", "OOMPolicy=continue")
+REQUIRED_SETTINGS = ("KillMode=process", "OOMPolicy=continue")
 """Unit settings that keep rows running when the daemon stops, and the daemon running when a row is killed."""
-LINGER = "/var/lib/systemd/linger"
+LINGER_FOLDER = "/var/lib/systemd/linger"
 """Where systemd records the users whose services survive logout. Created when the first user enables it."""
-_MARK = "written by sot-tui service; sha256 of what follows: "
+_CHECKSUM_PREFIX = "written by sot-tui service; sha256 of what follows: "
 _READ_LIMIT = 1 << 16
-_HANDED_ON = (
+_COPIED_VARIABLES = (
     "PATH",
     "SHELL",
     "LANG",
@@ -70,12 +70,12 @@ _SECRETS = ("STEWARD_NTFY_URL", "STEWARD_NTFY_TOKEN")
 _TOPIC, _DISABLED = "STEWARD_NTFY_URL", "STEWARD_NTFY_DISABLED"
 
 
-class Manager(Enum):
+class ServiceManager(Enum):
     SYSTEMD = "systemd"
     LAUNCHD = "launchd"
 
 
-class Stand(Enum):
+class ServiceFileState(Enum):
     """The state of the service file. The values are shown to the user."""
 
     MISSING = "not installed"
@@ -87,16 +87,16 @@ class Stand(Enum):
     FOREIGN = "not a file that sot-tui wrote"
 
 
-class Service(NamedTuple):
+class ServiceFile(NamedTuple):
     """The path and expected contents of this user's service file."""
 
-    manager: Manager
+    manager: ServiceManager
     path: str
     text: str
     """The contents that `install` writes."""
 
 
-class Sender(Enum):
+class ServicePushState(Enum):
     """Whether the service's daemon can send push notifications. The values are shown to the user."""
 
     NONE = "sends no phone notifications: no topic is configured"
@@ -106,16 +106,16 @@ class Sender(Enum):
     PERHAPS = "sends phone notifications if its EnvironmentFile sets a topic"
 
 
-class Found(NamedTuple):
-    stand: Stand
+class ServiceFileStatus(NamedTuple):
+    state: ServiceFileState
     text: str = ""
     enabled: bool = False
     """Whether systemd starts it at login. Always False for launchd, which has no file that shows this."""
 
 
-def daemon_command() -> str:
+def find_daemon_command() -> str:
     """Return the path of `sotd`, next to this program or else on PATH; "" if it is not found."""
-    beside = f"{program.folder()}/{NAME}"
+    beside = f"{program.install_folder()}/{NAME}"
     folders = os.environ.get("PATH", os.defpath).split(os.pathsep)
     for candidate in (beside, *(f"{folder}/{NAME}" for folder in folders if folder.startswith("/"))):
         if os.path.isfile(candidate) and os.access(candidate, os.X_OK):
@@ -123,54 +123,64 @@ def daemon_command() -> str:
     return ""
 
 
-def service(environ: Mapping[str, str], command: str, platform: str = sys.platform) -> Service:
+def build_service_file(environ: Mapping[str, str], command: str, platform: str = sys.platform) -> ServiceFile:
     """Build the service file for this environment. Raises Refused if a value has an unprintable character."""
-    variables = {name: environ[name] for name in _HANDED_ON if environ.get(name)}
+    variables = {name: environ[name] for name in _COPIED_VARIABLES if environ.get(name)}
     variables |= {name: environ[name] for name in _PROXIES if environ.get(name) and "@" not in environ[name]}
     # The service manager starts the daemon in a different working directory.
-    variables |= {name: os.path.abspath(variables[name]) for name in map(_file_of, _SECRETS) if name in variables}
+    variables |= {
+        name: os.path.abspath(variables[name]) for name in map(_file_variable_name, _SECRETS) if name in variables
+    }
     for name, value in {**variables, NAME: command}.items():
         if not value.isprintable():
-            raise Refused(f"{name} contains an unprintable character, so no service file was written")
+            raise RefusedError(f"{name} contains an unprintable character, so no service file was written")
     if platform == "darwin":
         folder = f"{paths.home_folder(environ)}/Library/LaunchAgents"
         log = paths.daemon_log(environ)
-        return Service(Manager.LAUNCHD, f"{folder}/{LAUNCHD_LABEL}.plist", _plist(command, variables, log))
+        return ServiceFile(
+            ServiceManager.LAUNCHD, f"{folder}/{LAUNCHD_LABEL}.plist", _render_launchd_plist(command, variables, log)
+        )
     base = environ.get("XDG_CONFIG_HOME", "")
     base = base if base.startswith("/") else f"{paths.home_folder(environ)}/.config"
-    return Service(Manager.SYSTEMD, f"{base.rstrip('/')}/systemd/user/{NAME}.service", _unit(command, variables))
+    return ServiceFile(
+        ServiceManager.SYSTEMD,
+        f"{base.rstrip('/')}/systemd/user/{NAME}.service",
+        _render_systemd_unit(command, variables),
+    )
 
 
-def look(disk: Disk, service_file: Service) -> Found:
+def inspect_service_file(disk: Disk, service_file: ServiceFile) -> ServiceFileStatus:
     """Compare the service file on disk with the expected one. Raises Unreadable if it cannot be read."""
     try:
-        text = _text(disk, service_file.path)
-        enabled = service_file.manager is Manager.SYSTEMD and _is_there(disk, _link(service_file))
+        text = _read_text_or_none(disk, service_file.path)
+        enabled = service_file.manager is ServiceManager.SYSTEMD and _path_exists(
+            disk, _enable_symlink_path(service_file)
+        )
     except OSError as error:
-        raise Unreadable(f"{service_file.path} could not be read: {error.strerror}") from error
-    return Found(_stand(text, service_file.text), text or "", enabled)
+        raise UnreadableError(f"{service_file.path} could not be read: {error.strerror}") from error
+    return ServiceFileStatus(_classify_service_file(text, service_file.text), text or "", enabled)
 
 
-def _stand(text: str | None, expected: str) -> Stand:
+def _classify_service_file(text: str | None, expected: str) -> ServiceFileState:
     if text is None:
-        return Stand.MISSING
+        return ServiceFileState.MISSING
     if text == expected:
-        return Stand.INSTALLED
-    head, mark, rest = text.partition(_MARK)
+        return ServiceFileState.INSTALLED
+    head, mark, rest = text.partition(_CHECKSUM_PREFIX)
     if not mark or head not in {_UNIT_HEAD, _PLIST_HEAD}:
-        return Stand.FOREIGN
+        return ServiceFileState.FOREIGN
     digest, _, body = rest.partition("\n")
-    return Stand.OLDER if digest.split(" ")[0] == _digest(body) else Stand.CHANGED
+    return ServiceFileState.OLDER if digest.split(" ")[0] == _sha256_hex(body) else ServiceFileState.CHANGED
 
 
-def _text(disk: Disk, path: str) -> str | None:
+def _read_text_or_none(disk: Disk, path: str) -> str | None:
     try:
         return disk.read_up_to(path, _READ_LIMIT).decode("utf-8", "surrogateescape")
     except FileNotFoundError:
         return None
 
 
-def _is_there(disk: Disk, path: str) -> bool:
+def _path_exists(disk: Disk, path: str) -> bool:
     try:
         disk.stat(path)
     except FileNotFoundError:
@@ -178,104 +188,110 @@ def _is_there(disk: Disk, path: str) -> bool:
     return True
 
 
-def _link(service_file: Service) -> str:
+def _enable_symlink_path(service_file: ServiceFile) -> str:
     """Return the path of the symlink that `systemctl enable` creates for the unit."""
     return f"{os.path.dirname(service_file.path)}/default.target.wants/{NAME}.service"
 
 
-def install(home: Home, service_file: Service, *, force: bool = False) -> bool:
+def install(home: CommHome, service_file: ServiceFile, *, force: bool = False) -> bool:
     """Write the service file and return whether it changed.
 
     Raises Refused if someone else wrote or edited it, unless `force` is set.
     """
-    state = look(home.disk, service_file).stand
-    if state is Stand.INSTALLED:
+    state = inspect_service_file(home.disk, service_file).state
+    if state is ServiceFileState.INSTALLED:
         return False
-    if state in {Stand.FOREIGN, Stand.CHANGED} and not force:
-        raise Refused(f"{service_file.path} is {state.value}; nothing was written; --force overwrites it")
+    if state in {ServiceFileState.FOREIGN, ServiceFileState.CHANGED} and not force:
+        raise RefusedError(f"{service_file.path} is {state.value}; nothing was written; --force overwrites it")
     folder, name = os.path.split(service_file.path)
     try:
         paths.make_folder(home.disk, folder)
-        temp_path = f"{folder}/.{name}.{home.procs.pid()}.{home.procs.serial()}.tmp"
+        temp_path = f"{folder}/.{name}.{home.procs.pid()}.{home.procs.next_serial()}.tmp"
         home.disk.replace(temp_path, service_file.path, service_file.text.encode("utf-8", "surrogateescape"), FILE_MODE)
     except OSError as error:
-        raise Unreadable(f"{service_file.path} could not be written: {error.strerror}") from error
+        raise UnreadableError(f"{service_file.path} could not be written: {error.strerror}") from error
     return True
 
 
-def uninstall(home: Home, service_file: Service) -> bool:
+def uninstall(home: CommHome, service_file: ServiceFile) -> bool:
     """Remove the service file and return whether it existed.
 
     Raises Refused if someone else wrote or edited it, or if the service is still enabled.
     """
-    status = look(home.disk, service_file)
-    if status.stand is Stand.MISSING:
+    status = inspect_service_file(home.disk, service_file)
+    if status.state is ServiceFileState.MISSING:
         return False
-    if status.stand in {Stand.FOREIGN, Stand.CHANGED}:
-        raise Refused(
-            f"{service_file.path} is {status.stand.value}, so it was kept; delete it yourself if you do not need it"
+    if status.state in {ServiceFileState.FOREIGN, ServiceFileState.CHANGED}:
+        raise RefusedError(
+            f"{service_file.path} is {status.state.value}, so it was kept; delete it yourself if you do not need it"
         )
     if status.enabled:
-        raise Refused(f"the service is still enabled; first run: {stop_command(service_file)}")
+        raise RefusedError(f"the service is still enabled; first run: {stop_command(service_file)}")
     try:
         home.disk.unlink(service_file.path)
     except OSError as error:
-        raise Unreadable(f"{service_file.path} could not be removed: {error.strerror}") from error
+        raise UnreadableError(f"{service_file.path} could not be removed: {error.strerror}") from error
     return True
 
 
-def start_command(service_file: Service) -> str:
+def start_command(service_file: ServiceFile) -> str:
     """Return the shell command that loads the service file and starts the daemon, now and at each login."""
-    if service_file.manager is Manager.LAUNCHD:
-        return f"launchctl bootstrap gui/{os.getuid()} {shell_word(service_file.path)}"
+    if service_file.manager is ServiceManager.LAUNCHD:
+        return f"launchctl bootstrap gui/{os.getuid()} {shell_quote(service_file.path)}"
     return f"systemctl --user daemon-reload && systemctl --user enable --now {NAME}.service"
 
 
-def stop_command(service_file: Service) -> str:
+def stop_command(service_file: ServiceFile) -> str:
     """Return the shell command that stops and disables the service. Rows keep running."""
-    if service_file.manager is Manager.LAUNCHD:
+    if service_file.manager is ServiceManager.LAUNCHD:
         return f"launchctl bootout gui/{os.getuid()}/{LAUNCHD_LABEL}"
     return f"systemctl --user disable --now {NAME}.service"
 
 
-def forget_command(service_file: Service) -> str:
+def unload_command(service_file: ServiceFile) -> str:
     """Return the shell command that unloads the service after its file was removed."""
-    return stop_command(service_file) if service_file.manager is Manager.LAUNCHD else "systemctl --user daemon-reload"
+    return (
+        stop_command(service_file)
+        if service_file.manager is ServiceManager.LAUNCHD
+        else "systemctl --user daemon-reload"
+    )
 
 
-def lacks(disk: Disk, service_file: Service, text: str) -> tuple[str, ...]:
+def find_missing_settings(disk: Disk, service_file: ServiceFile, text: str) -> tuple[str, ...]:
     """Return the settings that protect rows and that the service file lacks.
 
     The last assignment of a key wins, and drop-in files come last.
     """
-    if service_file.manager is Manager.LAUNCHD:
+    if service_file.manager is ServiceManager.LAUNCHD:
         return () if "<key>AbandonProcessGroup</key><true/>" in text.replace("\n", "") else ("AbandonProcessGroup",)
-    assigned = dict(_assignments(disk, service_file, text))
-    return tuple(wanted for wanted in SERVING if assigned.get(wanted.partition("=")[0]) != wanted.partition("=")[2])
+    assigned = dict(_read_unit_assignments(disk, service_file, text))
+    return tuple(
+        wanted for wanted in REQUIRED_SETTINGS if assigned.get(wanted.partition("=")[0]) != wanted.partition("=")[2]
+    )
 
 
-def _assignments(disk: Disk, service_file: Service, text: str) -> list[tuple[str, str]]:
+def _read_unit_assignments(disk: Disk, service_file: ServiceFile, text: str) -> list[tuple[str, str]]:
     """Return the (key, value) assignments of a systemd unit in order, followed by those of its drop-in files."""
     try:
         drop_ins = sorted(name for name in disk.listdir(f"{service_file.path}.d") if name.endswith(".conf"))
-        texts = [text, *(_text(disk, f"{service_file.path}.d/{name}") or "" for name in drop_ins)]
+        texts = [text, *(_read_text_or_none(disk, f"{service_file.path}.d/{name}") or "" for name in drop_ins)]
     except FileNotFoundError:
         texts = [text]
     except OSError as error:
-        raise Unreadable(f"{service_file.path}.d could not be read: {error.strerror}") from error
+        raise UnreadableError(f"{service_file.path}.d could not be read: {error.strerror}") from error
     pairs = (line.strip().partition("=") for line in "\n".join(texts).splitlines())
     return [(key.strip(), value.strip()) for key, _, value in pairs]
 
 
-def left_out(environ: Mapping[str, str]) -> tuple[str, ...]:
+def find_omitted_secrets(environ: Mapping[str, str]) -> tuple[str, ...]:
     """Return the secret variables that are set without a `_FILE` variant, and so cannot go into a service file."""
-    return tuple(name for name in _SECRETS if environ.get(name) and not environ.get(_file_of(name)))
+    return tuple(name for name in _SECRETS if environ.get(name) and not environ.get(_file_variable_name(name)))
 
 
-def said_of(secrets: tuple[str, ...]) -> str:
+def describe_omitted_secrets(secrets: tuple[str, ...]) -> str:
     """Return a message that says which secrets the service file omits, the consequence, and the fix."""
     is_single = len(secrets) == 1
-    names, files = " and ".join(f"${name}" for name in secrets), " and ".join(map(_file_of, secrets))
+    names, files = " and ".join(f"${name}" for name in secrets), " and ".join(map(_file_variable_name, secrets))
     omission = (
         f"{names} {'is' if is_single else 'are'} secret, so the service file leaves {'it' if is_single else 'them'} out"
     )
@@ -284,28 +300,32 @@ def said_of(secrets: tuple[str, ...]) -> str:
     return f"{omission} and {consequence}: {fix}"
 
 
-def sender(disk: Disk, service_file: Service, text: str) -> Sender:
+def read_push_state(disk: Disk, service_file: ServiceFile, text: str) -> ServicePushState:
     """Return whether the service's daemon can send push notifications.
 
     Variables inherited from the service manager itself are not considered.
     """
-    variables, has_env_file = _variables(disk, service_file, text)
-    if typed_values.is_on(variables.get(_DISABLED, "")):
-        return Sender.OFF
+    variables, has_env_file = _read_service_environment(disk, service_file, text)
+    if user_input.is_truthy(variables.get(_DISABLED, "")):
+        return ServicePushState.OFF
     if variables.get(_TOPIC):
-        return Sender.HAS
-    path = variables.get(_file_of(_TOPIC), "")
+        return ServicePushState.HAS
+    path = variables.get(_file_variable_name(_TOPIC), "")
     if path:
         # A path that starts with a systemd specifier, such as %h, is not resolved here.
-        return Sender.HAS if not path.startswith("/") or _holds_something(disk, path) else Sender.UNREADABLE
-    if _holds_something(disk, paths.topic_file({"HOME": paths.home_folder(os.environ), **variables})):
-        return Sender.HAS
-    return Sender.PERHAPS if has_env_file else Sender.NONE
+        return (
+            ServicePushState.HAS
+            if not path.startswith("/") or _is_nonempty_file(disk, path)
+            else ServicePushState.UNREADABLE
+        )
+    if _is_nonempty_file(disk, paths.ntfy_url_file({"HOME": paths.home_folder(os.environ), **variables})):
+        return ServicePushState.HAS
+    return ServicePushState.PERHAPS if has_env_file else ServicePushState.NONE
 
 
-def _variables(disk: Disk, service_file: Service, text: str) -> tuple[Mapping[str, str], bool]:
+def _read_service_environment(disk: Disk, service_file: ServiceFile, text: str) -> tuple[Mapping[str, str], bool]:
     """Return the environment variables that a service file sets, and whether it also has an `EnvironmentFile`."""
-    if service_file.manager is Manager.LAUNCHD:
+    if service_file.manager is ServiceManager.LAUNCHD:
         import plistlib  # noqa: PLC0415  (only needed on macOS)
         from xml.parsers.expat import ExpatError  # noqa: PLC0415
 
@@ -318,7 +338,7 @@ def _variables(disk: Disk, service_file: Service, text: str) -> tuple[Mapping[st
 
     variables: dict[str, str] = {}
     has_env_file = False
-    for key, value in _assignments(disk, service_file, text):
+    for key, value in _read_unit_assignments(disk, service_file, text):
         # An empty value resets the earlier ones (systemd.exec(5)).
         if key == "EnvironmentFile":
             has_env_file = bool(value)
@@ -331,24 +351,24 @@ def _variables(disk: Disk, service_file: Service, text: str) -> tuple[Mapping[st
     return variables, has_env_file
 
 
-def _holds_something(disk: Disk, path: str) -> bool:
+def _is_nonempty_file(disk: Disk, path: str) -> bool:
     try:
         return bool(disk.read_up_to(path, _READ_LIMIT).strip())
     except (OSError, ValueError):
         return False
 
 
-def _file_of(name: str) -> str:
+def _file_variable_name(name: str) -> str:
     return f"{name}_FILE"
 
 
-def lingers(disk: Disk, folder: str = LINGER) -> bool | None:
+def is_linger_enabled(disk: Disk, folder: str = LINGER_FOLDER) -> bool | None:
     """Return whether this user's systemd services keep running after logout; None if unknown."""
     import pwd  # noqa: PLC0415  (few commands need it)
 
     try:
         disk.stat(os.path.dirname(folder))
-        return _is_there(disk, f"{folder}/{pwd.getpwuid(os.geteuid()).pw_name}")
+        return _path_exists(disk, f"{folder}/{pwd.getpwuid(os.geteuid()).pw_name}")
     except (OSError, KeyError):
         return None
 
@@ -396,41 +416,41 @@ _PLIST = """\
 """
 
 
-def _unit(command: str, environ: Mapping[str, str]) -> str:
-    lines = "".join(f"Environment={_quoted(f'{name}={value}')}\n" for name, value in environ.items())
+def _render_systemd_unit(command: str, environ: Mapping[str, str]) -> str:
+    lines = "".join(f"Environment={_quote_for_systemd(f'{name}={value}')}\n" for name, value in environ.items())
     body = _UNIT.format(
-        command=_quoted(command),
+        command=_quote_for_systemd(command),
         environment=lines,
         watchdog=WATCHDOG_SECS,
         stop=STOP_SECS,
         restart=RESTART_SECS,
     )
-    return f"{_UNIT_HEAD}{_MARK}{_digest(body)}\n{body}"
+    return f"{_UNIT_HEAD}{_CHECKSUM_PREFIX}{_sha256_hex(body)}\n{body}"
 
 
-def _quoted(text: str) -> str:
+def _quote_for_systemd(text: str) -> str:
     """Quote a string as one word of a systemd unit (systemd.syntax(7)), escaping `%` specifiers too."""
     return '"' + text.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%") + '"'
 
 
-def _plist(command: str, environ: Mapping[str, str], log: str) -> str:
-    lines = (f"    <key>{name}</key><string>{_escaped(value)}</string>\n" for name, value in environ.items())
+def _render_launchd_plist(command: str, environ: Mapping[str, str], log: str) -> str:
+    lines = (f"    <key>{name}</key><string>{_escape_xml(value)}</string>\n" for name, value in environ.items())
     body = _PLIST.format(
         label=LAUNCHD_LABEL,
-        command=_escaped(command),
+        command=_escape_xml(command),
         environment="".join(lines),
         restart=RESTART_SECS,
         stop=STOP_SECS,
-        log=_escaped(log),
+        log=_escape_xml(log),
     )
-    return f"{_PLIST_HEAD}{_MARK}{_digest(body)} -->\n{body}"
+    return f"{_PLIST_HEAD}{_CHECKSUM_PREFIX}{_sha256_hex(body)} -->\n{body}"
 
 
-def _escaped(text: str) -> str:
+def _escape_xml(text: str) -> str:
     return text.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
 
 
-def _digest(body: str) -> str:
+def _sha256_hex(body: str) -> str:
     from hashlib import sha256  # noqa: PLC0415  (only service files need it)
 
     return sha256(body.encode("utf-8", "surrogateescape")).hexdigest()

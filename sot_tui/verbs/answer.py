@@ -10,14 +10,14 @@ import re
 
 from sot_tui.agents.doors.effects import NO_NUMBER
 from sot_tui.base import options
-from sot_tui.base.errors import Exit, Refused
+from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import visible
+from sot_tui.base.text import sanitize
 from sot_tui.comm import questions, registry
-from sot_tui.comm.home import Home, home_here
+from sot_tui.comm.home import CommHome, current_home
 from sot_tui.session import identity, operators, replying
-from sot_tui.verbs.shared.console import answer, misused
-from sot_tui.wire.own_engine import NO_ENGINE, OwnEngine
+from sot_tui.verbs.shared.console import print_result, report_usage_error
+from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 
 if TYPE_CHECKING:
     from typing import Any
@@ -42,41 +42,45 @@ The exit code is 1 if the answer was not used, for example because the ID is unk
 
 def main(argv: list[str]) -> int:
     """Submit the answer. Exit codes: 0, 1 (answer not used), 2 (usage)."""
-    args = options.read(argv, USAGE)
-    text, words = args.values.get("--text", ""), " ".join(args.words[1:])
-    if args.wrong or not args.words or not (text + words).strip() or (words and args.values):
-        return misused(USAGE, f"sot-tui answer: {args.wrong or 'give an id, and either a number, words or --text'}")
-    home, request_id = home_here(), args.words[0].strip().lower()
-    caller = identity.who_am_i(home, os.environ, identity.working_folder())
-    is_session = not identity.sender_fault(caller) and not operators.has(home, caller.name)
-    if is_session and (question := questions.put_to(home, caller.name).get(request_id)):
-        reply = question.meaning(words) if words else questions.Reply(questions.ANSWER, text)
-        answer(visible(replying.send(home, os.environ, caller.project.repo, question, reply)))
-        registry.touch(home, caller.name)
-        return Exit.OK
+    args = options.parse_args(argv, USAGE)
+    text, words = args.values.get("--text", ""), " ".join(args.positionals[1:])
+    if args.error or not args.positionals or not (text + words).strip() or (words and args.values):
+        return report_usage_error(
+            USAGE, f"sot-tui answer: {args.error or 'give an id, and either a number, words or --text'}"
+        )
+    home, request_id = current_home(), args.positionals[0].strip().lower()
+    caller = identity.resolve_identity(home, os.environ, identity.working_folder())
+    is_session = not identity.send_refusal_reason(caller) and not operators.is_operator_handle(home, caller.name)
+    if is_session and (question := questions.read_questions(home, caller.name).get(request_id)):
+        reply = question.parse_answer(words) if words else questions.QuestionReply(questions.ANSWER, text)
+        print_result(sanitize(replying.send_reply(home, os.environ, caller.project.repo, question, reply)))
+        registry.update_last_seen(home, caller.name)
+        return ExitCode.OK
     try:
-        return _for_person(home, request_id, words, text)
-    except Refused as refused:
-        if is_session and refused.sentence.startswith((NO_ENGINE, "only a person")):
+        return _answer_as_user(home, request_id, words, text)
+    except RefusedError as refused:
+        if is_session and refused.message.startswith((NO_ENGINE, "only a person")):
             no_question = f"@{caller.name} was asked no question with the id {request_id[:40]}"
-            raise Refused(f"{no_question}; if it is from sot-tui needs: {refused.sentence}") from refused
+            raise RefusedError(f"{no_question}; if it is from sot-tui needs: {refused.message}") from refused
         raise
 
 
-def _for_person(home: Home, need_id: str, words: str, text: str) -> int:
-    engine = OwnEngine(home, os.environ)
+def _answer_as_user(home: CommHome, need_id: str, words: str, text: str) -> int:
+    engine = LocalEngineClient(home, os.environ)
     by_number = re.fullmatch(r" *(0|[1-9][0-9]{0,3})( *, *[0-9]{1,4})* *", words)
     numbers = [int(word) for word in words.split(",")] if by_number else []
-    if numbers == [NO_NUMBER] and any(_is_open_question(need, need_id) for need in engine.needs()["needs"]):
+    if numbers == [NO_NUMBER] and any(_is_free_text_question(need, need_id) for need in engine.fetch_needs()["needs"]):
         numbers, text = [], words  # the 0 is a literal answer, as to "How many retries?"
     elif words and not numbers:
         # Free text denies a permission, which is not what `answer ID yes` means.
-        if any((need["id"], need["kind"]) == (need_id, "permission") for need in engine.needs()["needs"]):
-            return misused(USAGE, "sot-tui answer: a permission takes a number, or --text to deny it with a reason")
+        if any((need["id"], need["kind"]) == (need_id, "permission") for need in engine.fetch_needs()["needs"]):
+            return report_usage_error(
+                USAGE, "sot-tui answer: a permission takes a number, or --text to deny it with a reason"
+            )
         text = words
-    answer(visible(engine.do("answer_need", id=need_id, numbers=numbers, text=text)["sentence"]))
-    return Exit.OK
+    print_result(sanitize(engine.run_command("answer_need", id=need_id, numbers=numbers, text=text)["sentence"]))
+    return ExitCode.OK
 
 
-def _is_open_question(need: dict[str, Any], need_id: str) -> bool:
+def _is_free_text_question(need: dict[str, Any], need_id: str) -> bool:
     return (need["id"], need["kind"], need["answers"]) == (need_id, "question", []) and bool(need["words"])

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import options, typed_values
-from sot_tui.base.errors import Exit
-from sot_tui.comm.home import home_here
-from sot_tui.verbs.shared.console import answer, misused
-from sot_tui.wire.own_engine import OwnEngine
+from sot_tui.base import options, user_input
+from sot_tui.base.errors import ExitCode
+from sot_tui.comm.home import current_home
+from sot_tui.verbs.shared.console import print_result, report_usage_error
+from sot_tui.wire.local_engine import LocalEngineClient
 
 USAGE = """\
 Examples:
@@ -28,9 +28,9 @@ To answer from your phone, also run sot-tui notify answers on.
 
 def main(argv: list[str]) -> int:
     """Set away mode. Exit codes: 0, 1 (failed), 2 (usage)."""
-    args = options.read(argv, USAGE)
-    away = typed_values.truth(" ".join(args.words)) if args.words else True
-    if args.wrong or away is None:
-        return misused(USAGE, f"sot-tui away: {args.wrong or 'say on or off'}")
-    answer(OwnEngine(home_here(), os.environ).do("set_away", away=away)["sentence"])
-    return Exit.OK
+    args = options.parse_args(argv, USAGE)
+    away = user_input.parse_bool(" ".join(args.positionals)) if args.positionals else True
+    if args.error or away is None:
+        return report_usage_error(USAGE, f"sot-tui away: {args.error or 'say on or off'}")
+    print_result(LocalEngineClient(current_home(), os.environ).run_command("set_away", away=away)["sentence"])
+    return ExitCode.OK

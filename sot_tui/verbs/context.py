@@ -5,9 +5,9 @@ from __future__ import annotations
 import shlex
 
 from sot_tui.base import options
-from sot_tui.base.errors import Exit
-from sot_tui.comm.home import home_here
-from sot_tui.verbs.shared.console import failed, misused, say, say_json, who_am_i
+from sot_tui.base.errors import ExitCode
+from sot_tui.comm.home import current_home
+from sot_tui.verbs.shared.console import identify_caller, print_json, report_failure, report_usage_error, write_stdout
 
 USAGE = """\
 Examples:
@@ -22,13 +22,13 @@ Usage: sot-tui context [--rebind] [--json]
 
 def main(argv: list[str]) -> int:
     """Print the session's identity. Exits with 1 if this process is refused an identity."""
-    args = options.read(argv, USAGE)
-    if args.stray:
-        return misused(USAGE, f"comm-context.sh: {args.stray}")
-    home = home_here()
-    caller = who_am_i(home, rebind=args.has("--rebind"))
+    args = options.parse_args(argv, USAGE)
+    if args.options_only_error:
+        return report_usage_error(USAGE, f"comm-context.sh: {args.options_only_error}")
+    home = current_home()
+    caller = identify_caller(home, rebind=args.has("--rebind"))
     if caller.refusal:
-        return failed(f"comm-context: {caller.refusal}")
+        return report_failure(f"comm-context: {caller.refusal}")
     fields = {
         "HOST": caller.host,
         "HANDLE_HOST": caller.handle_host,
@@ -37,7 +37,7 @@ def main(argv: list[str]) -> int:
         "REPO": caller.project.repo,
         "PROJECT_ROOT": caller.project.root,
         "NAME": caller.name,
-        "NAME_HELD_BY": caller.held_by,
+        "NAME_HELD_BY": caller.held_by_row,
         "SELF_FILE": caller.self_file.path,
         "COMM_HOME": home.path,
         "REGISTRY": home.registry,
@@ -45,15 +45,15 @@ def main(argv: list[str]) -> int:
         "READ_DIR": home.cursors,
     }
     if args.has("--json"):
-        say_json({key.lower(): value or None for key, value in fields.items()})
-        return Exit.OK
+        print_json({key.lower(): value or None for key, value in fields.items()})
+        return ExitCode.OK
     only_when_set = {"ROW_ID", "NAME_HELD_BY"}
     # Quote the values: users and scripts `eval` these lines, and a folder may have any name.
-    say(
+    write_stdout(
         "".join(
             f"{key}={value and shlex.quote(value)}\n"
             for key, value in fields.items()
             if value or key not in only_when_set
         )
     )
-    return Exit.OK
+    return ExitCode.OK

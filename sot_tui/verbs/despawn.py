@@ -8,12 +8,12 @@ from __future__ import annotations
 import os
 from functools import partial
 
-from sot_tui.base import config, options, typed_values
+from sot_tui.base import config, options, user_input
 from sot_tui.comm import registry
-from sot_tui.comm.home import Home, home_here
+from sot_tui.comm.home import CommHome, current_home
 from sot_tui.session import spawning
-from sot_tui.verbs.shared.console import misused, who_am_i
-from sot_tui.verbs.spawn import told
+from sot_tui.verbs.shared.console import identify_caller, report_usage_error
+from sot_tui.verbs.spawn import report_outcome
 
 USAGE = """\
 Examples:
@@ -29,23 +29,27 @@ Its messages and the project's files are kept. To remove an agent that sot-tui d
 
 def main(argv: list[str]) -> int:
     """Stop and remove the row. Exit codes: 0, 1 (failed), 2 (usage)."""
-    args = options.read(argv, USAGE)
-    values, operands, error = args.values, args.words, args.wrong
+    args = options.parse_args(argv, USAGE)
+    values, operands, error = args.values, args.positionals, args.error
     if error or len(operands) != 1 or operands[0] in {"", "@"}:
-        return misused(USAGE, f"comm-despawn.sh: {error or 'one handle or row'}")
-    home = home_here()
+        return report_usage_error(USAGE, f"comm-despawn.sh: {error or 'one handle or row'}")
+    home = current_home()
     endpoint = values.get("--endpoint", "")
-    listed_row = str if endpoint else partial(_listed_row, home, typed_values.handle(operands[0]))
-    return told(spawning.despawn(home, os.environ, who_am_i(home), operands[0], endpoint, listed_row=listed_row))
+    listed_row = str if endpoint else partial(_find_row_id_by_name, home, user_input.parse_handle(operands[0]))
+    return report_outcome(
+        spawning.despawn(home, os.environ, identify_caller(home), operands[0], endpoint, listed_row=listed_row)
+    )
 
 
-def _listed_row(home: Home, name: str) -> str:
+def _find_row_id_by_name(home: CommHome, name: str) -> str:
     """Return the id of the row with this display name, or "". Only an exact match is safe for stopping an agent."""
-    from sot_tui.fleet import labels, look, state as rules  # noqa: PLC0415  (only needed to look up a name)
+    from sot_tui.fleet import labels, scan, state as rules  # noqa: PLC0415  (only needed to look up a name)
 
     snapshot = registry.read(home)
-    if isinstance(snapshot, registry.Unread):
+    if isinstance(snapshot, registry.RegistryReadFailed):
         return ""
-    fleet = look.states(home, os.environ, config.read(os.environ, home.disk), snapshot)
-    rows = (rules.row_of(fleet, agent) for agent in rules.lines(fleet) if labels.name_of(fleet, agent) == name)
+    fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
+    rows = (
+        rules.find_row(fleet, agent) for agent in rules.list_agents(fleet) if labels.display_name(fleet, agent) == name
+    )
     return next((row.id for row in rows if row), "")

@@ -7,28 +7,28 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.agents.catalog import SHIPPED
+from sot_tui.agents.catalog import BUILT_IN
 from sot_tui.base import config, options, program
-from sot_tui.base.errors import Exit
+from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.setup import probes, report
 from sot_tui.setup.checks import (
     access_checks,
-    box_checks,
     crash_checks,
     daemon_checks,
     home_checks,
     hook_checks,
+    machine_checks,
     notifier_checks,
     terminal_checks,
 )
-from sot_tui.setup.checks.finding import Finding, Level, Subject
-from sot_tui.verbs.shared.console import misused, say, say_json, tell
+from sot_tui.setup.checks.finding import CheckContext, DoctorFinding, FindingLevel
+from sot_tui.verbs.shared.console import print_json, print_stderr, report_usage_error, write_stdout
 from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 USAGE = """\
 Examples:
@@ -42,33 +42,33 @@ Without --try nothing is changed. Exits with 1 if any check reports a FAULT; war
 """
 
 CHECKS = (
-    home_checks.check,
-    box_checks.check_names,
-    daemon_checks.check,
-    box_checks.check_installation,
-    box_checks.check_settings,
+    home_checks.check_comm_home,
+    machine_checks.check_host_and_operator,
+    daemon_checks.check_daemon,
+    machine_checks.check_installation,
+    machine_checks.check_settings,
     home_checks.check_state_root,
     daemon_checks.check_service,
-    box_checks.check_stored_marks,
-    crash_checks.check,
-    hook_checks.check,
-    notifier_checks.check,
-    terminal_checks.check,
+    machine_checks.check_snoozes_and_old_data,
+    crash_checks.check_crash_log,
+    hook_checks.check_agents,
+    notifier_checks.check_notifications,
+    terminal_checks.check_terminal,
 )
 
 
 def main(argv: list[str]) -> int:
     """Run the checks and print the findings. Exit with 1 if any is a fault, and 2 on a usage error."""
-    args = options.read(argv, USAGE)
-    if args.stray:
-        return misused(USAGE, f"sot-tui doctor: {args.stray}")
-    findings = _findings(home_here()) + (_tried(home_here()) if args.has("--try") else [])
-    findings = [finding._replace(step=program.as_typed(finding.step, os.environ)) for finding in findings]
+    args = options.parse_args(argv, USAGE)
+    if args.options_only_error:
+        return report_usage_error(USAGE, f"sot-tui doctor: {args.options_only_error}")
+    findings = _run_checks(current_home()) + (_run_live_tests(current_home()) if args.has("--try") else [])
+    findings = [finding._replace(step=program.make_command_runnable(finding.step, os.environ)) for finding in findings]
     if args.has("--json"):
-        say_json(
+        print_json(
             {
-                "ok": not _count(findings, Level.FAULT),
-                "counts": {level.value: _count(findings, level) for level in Level},
+                "ok": not _count_findings(findings, FindingLevel.FAULT),
+                "counts": {level.value: _count_findings(findings, level) for level in FindingLevel},
                 "findings": [
                     {
                         "level": finding.level.value,
@@ -81,29 +81,35 @@ def main(argv: list[str]) -> int:
             }
         )
     else:
-        say(report.format_report(findings))
-    return Exit.FAILED if _count(findings, Level.FAULT) else Exit.OK
+        write_stdout(report.format_report(findings))
+    return ExitCode.FAILED if _count_findings(findings, FindingLevel.FAULT) else ExitCode.OK
 
 
-def _count(findings: list[Finding], level: Level) -> int:
+def _count_findings(findings: list[DoctorFinding], level: FindingLevel) -> int:
     return sum(finding.level is level for finding in findings)
 
 
-def _findings(home: Home) -> list[Finding]:
-    subject = Subject(home, config.read(os.environ, home.disk), *probes.host_of(home))
-    return access_checks.corrected([finding for check in CHECKS for finding in check(subject)], home, os.environ)
+def _run_checks(home: CommHome) -> list[DoctorFinding]:
+    subject = CheckContext(home, config.load_config(os.environ, home.disk), *probes.read_host_name(home))
+    return access_checks.prepend_access_problems(
+        [finding for check in CHECKS for finding in check(subject)], home, os.environ
+    )
 
 
-def _tried(home: Home) -> list[Finding]:
-    from sot_tui.setup import door_trial  # noqa: PLC0415  (only needed for --try)
+def _run_live_tests(home: CommHome) -> list[DoctorFinding]:
+    from sot_tui.setup import live_agent_test  # noqa: PLC0415  (only needed for --try)
 
-    if not endpoints.of_this_box(home, os.environ).endpoint:
-        return [Finding(Level.FAULT, "doors", "--try needs the daemon, which is not running", "sotd run")]
+    if not endpoints.find_local_daemon(home, os.environ).endpoint:
+        return [DoctorFinding(FindingLevel.FAULT, "doors", "--try needs the daemon, which is not running", "sotd run")]
     findings = []
-    for table in SHIPPED.values():
-        if table.trial and program.on_path(table.program, os.environ) and os.path.isdir(table.folder_in(os.environ)):
-            tell(f"sot-tui doctor: {door_trial.COST.format(name=table.name)}; Ctrl+C stops it")
-            findings += door_trial.Trial(home, os.environ, table).run()
+    for table in BUILT_IN.values():
+        if (
+            table.trial
+            and program.find_on_path(table.program, os.environ)
+            and os.path.isdir(table.config_folder(os.environ))
+        ):
+            print_stderr(f"sot-tui doctor: {live_agent_test.COST_NOTICE.format(name=table.name)}; Ctrl+C stops it")
+            findings += live_agent_test.LiveAgentTest(home, os.environ, table).run()
     return findings or [
-        Finding(Level.WARN, "doors", "neither Claude Code nor Codex is set up here, so none was tested")
+        DoctorFinding(FindingLevel.WARN, "doors", "neither Claude Code nor Codex is set up here, so none was tested")
     ]

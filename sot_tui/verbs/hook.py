@@ -12,23 +12,23 @@ import os
 
 from sot_tui.agents import catalog, codex
 from sot_tui.agents.claude import ASK_TOOL
-from sot_tui.base import options, paths, typed_values
-from sot_tui.base.errors import Exit, SotError, Unheard
-from sot_tui.base.jsonline import compact
+from sot_tui.base import options, paths, user_input
+from sot_tui.base.errors import ExitCode, SotError, StdoutWriteError
+from sot_tui.base.jsonline import encode_compact
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.hooks import hook_input
-from sot_tui.hooks.hook_input import Unfit
+from sot_tui.hooks.hook_input import InvalidHookInput
 from sot_tui.session import scratch
-from sot_tui.verbs.shared.console import failed, say, tell
+from sot_tui.verbs.shared.console import print_stderr, report_failure, write_stdout
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.agents.doors.bell_files import Bell
-    from sot_tui.comm.home import Home
-    from sot_tui.hooks.hook_input import Input
-    from sot_tui.session.identity import Context
+    from sot_tui.agents.doors.mail_signals import MailSignalFile
+    from sot_tui.comm.home import CommHome
+    from sot_tui.hooks.hook_input import HookInput
+    from sot_tui.session.identity import SessionIdentity
 
 USAGE = """\
 Examples:
@@ -56,7 +56,7 @@ Events:
 --notify also sends a push when the turn ends (see sot-tui notify). SOT_COMM_HOOKS=off disables the hooks.
 """
 
-_TOLD_AS = {
+_AGENT_EVENT_NAMES = {
     "session-start": ("SessionStart",),
     "session-end": ("SessionEnd",),
     "allow-poll": ("PreToolUse",),
@@ -80,302 +80,318 @@ _TOLD_AS = {
 """The agents' own names for each event. Input that names a different event is ignored."""
 
 _NOTIFY = "--notify"
-_STOPS = frozenset({"stop", "stop-gently"})
+_STOP_EVENTS = frozenset({"stop", "stop-gently"})
 
-_WAKE = 2
+_WAKE_EXIT_CODE = 2
 """The exit code that makes the agent start a turn."""
 
 
-class _Call(NamedTuple):
+class _HookInvocation(NamedTuple):
     event: str
     agent: str
-    input: Input
+    input: HookInput
     session: str
 
 
 def main(argv: list[str]) -> int:
     """Handle an event. Bad arguments exit with 1, because 2 would block the agent."""
-    if _is_off() and _NOTIFY not in argv:
-        return Exit.OK
-    args = options.read(argv, USAGE)
-    values, operands, error = args.values, args.words, args.wrong
+    if _are_hooks_disabled() and _NOTIFY not in argv:
+        return ExitCode.OK
+    args = options.parse_args(argv, USAGE)
+    values, operands, error = args.values, args.positionals, args.error
     agent = values.get("--agent", catalog.DEFAULT.key)
-    if error or len(operands) != 1 or operands[0] not in _TOLD_AS or agent not in catalog.HOOKED:
-        return failed(f"sot-tui hook: {error or 'no such event'}; sot-tui hook --help lists them")
-    if args.has(_NOTIFY) and not (operands[0] in _STOPS and catalog.HOOKED[agent].push_hooks):
-        return failed("sot-tui hook: only Claude Code's stop is notified of; sot-tui hook --help says more")
-    continues = _guarded(operands[0], lambda: _act(operands[0], agent, notify=args.has(_NOTIFY)))
-    return _WAKE if continues and operands[0] == "bell" else Exit.OK
+    if error or len(operands) != 1 or operands[0] not in _AGENT_EVENT_NAMES or agent not in catalog.WITH_HOOKS:
+        return report_failure(f"sot-tui hook: {error or 'no such event'}; sot-tui hook --help lists them")
+    if args.has(_NOTIFY) and not (operands[0] in _STOP_EVENTS and catalog.WITH_HOOKS[agent].push_hooks):
+        return report_failure("sot-tui hook: only Claude Code's stop is notified of; sot-tui hook --help says more")
+    continues = _run_catching_errors(operands[0], lambda: _run_hook(operands[0], agent, notify=args.has(_NOTIFY)))
+    return _WAKE_EXIT_CODE if continues and operands[0] == "bell" else ExitCode.OK
 
 
-def _is_off() -> bool:
-    return typed_values.truth(os.environ.get("SOT_COMM_HOOKS")) is False
+def _are_hooks_disabled() -> bool:
+    return user_input.parse_bool(os.environ.get("SOT_COMM_HOOKS")) is False
 
 
-def _guarded(event: str, action: Callable[[], bool]) -> bool:
+def _run_catching_errors(event: str, action: Callable[[], bool]) -> bool:
     """Run `action`. If it raises, print one line to stderr and return False, so the agent's turn continues."""
     try:
         return action()
-    except Unheard:
+    except StdoutWriteError:
         pass  # the agent has closed our stdout
     except SotError as error:
-        tell(f"sot-tui hook {event}: {error.sentence}")
+        print_stderr(f"sot-tui hook {event}: {error.message}")
     except Exception as error:  # noqa: BLE001  (a bug here must not stop the agent's turn)
-        tell(f"sot-tui hook {event}: {type(error).__name__}: {error}")
+        print_stderr(f"sot-tui hook {event}: {type(error).__name__}: {error}")
     return False
 
 
-def _act(event: str, agent: str, *, notify: bool) -> bool:
-    home = home_here()
-    data = hook_input.receive(0, home.clock)
-    if not notify and _is_superseded(home, event, agent):
+def _run_hook(event: str, agent: str, *, notify: bool) -> bool:
+    home = current_home()
+    data = hook_input.read_input(0, home.clock)
+    if not notify and _is_hook_superseded(home, event, agent):
         return False
-    held = not _is_off() and _guarded(event, lambda: _does_hold(home, event, agent, data))
+    held = not _are_hooks_disabled() and _run_catching_errors(
+        event, lambda: _handle_hook_input(home, event, agent, data)
+    )
     # Push only when the turn really ends, not when it continues for new mail.
     if notify and not held and isinstance(data, bytes):
-        from sot_tui.verbs.notify import push  # noqa: PLC0415  (each event imports only what it needs)
+        from sot_tui.verbs.notify import push_hook_input  # noqa: PLC0415  (each event imports only what it needs)
 
-        push(data, "claude-code")
+        push_hook_input(data, "claude-code")
     return held
 
 
-def _is_superseded(home: Home, event: str, agent: str) -> bool:
+def _is_hook_superseded(home: CommHome, event: str, agent: str) -> bool:
     """Return whether this hook came from a row's start command, and an installed hook now replaces it."""
     if "SOT_WORKSPACE_ID" not in os.environ or not (event == "stop-gently" or "CLAUDE_PLUGIN_ROOT" in os.environ):
         return False
     from sot_tui.hooks import installed_hooks  # noqa: PLC0415  (each event imports only what it needs)
 
-    return installed_hooks.supersede(home, catalog.HOOKED[agent], os.environ, event)
+    return installed_hooks.is_hook_superseded(home, catalog.WITH_HOOKS[agent], os.environ, event)
 
 
-def _is_set_up(agent: str) -> bool:
+def _is_plugin_installed(agent: str) -> bool:
     """Return whether the user has run `sot-tui setup` for this agent's account."""
     from sot_tui.hooks import plugin  # noqa: PLC0415  (each event imports only what it needs)
 
-    return plugin.is_installed(catalog.HOOKED[agent].folder_in(os.environ))
+    return plugin.is_installed(catalog.WITH_HOOKS[agent].config_folder(os.environ))
 
 
-def _allow_poll(agent: str, event: Input) -> None:
-    if "poll" not in (event.below("tool_input").text("command") or event.below("toolArgs").text("command")):
+def _auto_approve_poll(agent: str, event: HookInput) -> None:
+    if "poll" not in (
+        event.get_object("tool_input").get_str("command") or event.get_object("toolArgs").get_str("command")
+    ):
         return
     from sot_tui.hooks import poll_permission  # noqa: PLC0415  (each event imports only what it needs)
 
-    if (os.environ.get("SOT_WORKSPACE_ID") or _is_set_up(agent)) and (
-        answer := poll_permission.decision(event, os.environ)
+    if (os.environ.get("SOT_WORKSPACE_ID") or _is_plugin_installed(agent)) and (
+        answer := poll_permission.allow_poll_command(event, os.environ)
     ):
-        _say_json(answer)
+        _print_json_line(answer)
 
 
-def _join_or_leave(home: Home, event: str, agent: str, payload: Input) -> bool:
+def _join_or_leave_plain_terminal(home: CommHome, event: str, agent: str, payload: HookInput) -> bool:
     """Register a session in a plain terminal when it starts, and unregister it when it ends."""
     from sot_tui.session import terminal_join  # noqa: PLC0415  (each event imports only what it needs)
 
-    if event == "session-end" and payload.text("reason") not in {"clear", "resume"}:
-        terminal_join.leave(home, os.environ, _project_folder(os.environ))
-    elif event == "session-start" and _is_set_up(agent):
-        if payload.text("source") not in {"clear", "compact"}:  # it may have left on purpose
-            tell(*terminal_join.join(home, os.environ, _project_folder(os.environ)))
+    if event == "session-end" and payload.get_str("reason") not in {"clear", "resume"}:
+        terminal_join.auto_leave(home, os.environ, _session_start_folder(os.environ))
+    elif event == "session-start" and _is_plugin_installed(agent):
+        if payload.get_str("source") not in {"clear", "compact"}:  # it may have left on purpose
+            print_stderr(*terminal_join.auto_join(home, os.environ, _session_start_folder(os.environ)))
         terminal_join.extend_path(home, os.environ)
     return False
 
 
-def _does_hold(home: Home, event: str, agent: str, data: bytes | Unfit) -> bool:
+def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | InvalidHookInput) -> bool:
     """Handle the hook's input. Return whether the agent must continue its turn or start a new one."""
-    payload = data if isinstance(data, Unfit) else hook_input.read(data)
-    if isinstance(payload, Unfit):
-        tell(f"sot-tui hook {event}: its input is not the agent's: {payload.why}; nothing was done")
+    payload = data if isinstance(data, InvalidHookInput) else hook_input.parse_input(data)
+    if isinstance(payload, InvalidHookInput):
+        print_stderr(f"sot-tui hook {event}: its input is not the agent's: {payload.reason}; nothing was done")
         return False
-    event_name = payload.text("hook_event_name")
-    if event_name and event_name not in _TOLD_AS[event]:
+    event_name = payload.get_str("hook_event_name")
+    if event_name and event_name not in _AGENT_EVENT_NAMES[event]:
         return False
-    if event == "prompt" and not payload.has_text("prompt"):
-        tell("sot-tui hook prompt: there is no prompt in its input; nothing was done")
+    if event == "prompt" and not payload.has_str("prompt"):
+        print_stderr("sot-tui hook prompt: there is no prompt in its input; nothing was done")
         return False
     if event in {"subagent", "allow-poll"}:
-        _deny(payload)
-        _allow_poll(agent, payload)
+        _deny_subagent_mail(payload)
+        _auto_approve_poll(agent, payload)
         return False
     if event in {"session-start", "session-end"} and not os.environ.get("SOT_WORKSPACE_ID"):
-        _guarded(event, lambda: _join_or_leave(home, event, agent, payload))
+        _run_catching_errors(event, lambda: _join_or_leave_plain_terminal(home, event, agent, payload))
     if event == "session-end":
         return False
     if agent == codex.TABLE.key:
         from sot_tui.session import codex_thread  # noqa: PLC0415  (each event imports only what it needs)
 
-        codex_thread.own_environment(home, os.environ, payload.session)
-    _guarded(event, lambda: _join_late(home, event))
-    call = _Call(event, agent, payload, scratch.session_key(os.environ, payload.text("session_id")))
-    return _by_protocol(home, call) if event == "heartbeat" else _at_doors(home, call)
+        codex_thread.apply_thread_identity(home, os.environ, payload.session)
+    _run_catching_errors(event, lambda: _retry_failed_join(home, event))
+    call = _HookInvocation(event, agent, payload, scratch.session_key(os.environ, payload.get_str("session_id")))
+    return _handle_protocol_event(home, call) if event == "heartbeat" else _dispatch_event(home, call)
 
 
-def _join_late(home: Home, event: str) -> bool:
+def _retry_failed_join(home: CommHome, event: str) -> bool:
     """Retry a row's failed join once.
 
     Skipped for events that run alongside the start hook, and for `interrupt`, which has only three seconds.
     """
     row = os.environ.get("SOT_WORKSPACE_ID", "")
-    if row and event not in {"session-start", "watch", "interrupt"} and scratch.exists(home, scratch.join_owed(row)):
+    if (
+        row
+        and event not in {"session-start", "watch", "interrupt"}
+        and scratch.exists(home, scratch.pending_join_marker_name(row))
+    ):
         from sot_tui.session import greeting  # noqa: PLC0415  (as above)
 
-        folder = os.environ.get("SOT_WORKSPACE_ROOT") or _project_folder(os.environ)
-        tell(*greeting.join_late(home, os.environ, folder, row))
+        folder = os.environ.get("SOT_WORKSPACE_ROOT") or _session_start_folder(os.environ)
+        print_stderr(*greeting.retry_pending_join(home, os.environ, folder, row))
     return False
 
 
-def _at_doors(home: Home, call: _Call) -> bool:
+def _dispatch_event(home: CommHome, call: _HookInvocation) -> bool:
     """Handle an event's permission requests and mail notices, in addition to the protocol's status updates."""
-    from sot_tui.agents.doors import bell_files  # noqa: PLC0415  (as above)
+    from sot_tui.agents.doors import mail_signals  # noqa: PLC0415  (as above)
     from sot_tui.wire import hook_to_engine  # noqa: PLC0415  (as above)
 
-    payload, state = call.input, hook_to_engine.state_of(home.procs.pid(), os.environ)
-    bell, is_main = bell_files.of(home, state, payload.session), not payload.text("agent_id")
+    payload, state = call.input, hook_to_engine.engine_environ_for_process(home.procs.pid(), os.environ)
+    bell, is_main = mail_signals.get_signal_file(home, state, payload.session), not payload.get_str("agent_id")
     if is_main and call.event in {"prompt", "after-tool"}:
-        bell.mark(bell_files.TURN)
+        bell.set_flag(mail_signals.TURN)
     match call.event:
         case "watch" if bell.path:
             from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
 
-            _say_json(mail_notice.watch(home, state, payload))
+            _print_json_line(mail_notice.watch_mail_signal(home, state, payload))
         case "bell":
-            signalled = payload.text("file_path") == bell.path and bell.hangs
-            return signalled and not bell.has(bell_files.TURN) and _tell_of_mail(home, call)
+            signalled = payload.get_str("file_path") == bell.path and bell.exists
+            return signalled and not bell.has_flag(mail_signals.TURN) and _announce_new_mail(home, call)
         case "ask" | "form":
-            _ask(home, call, state, bell)
+            _forward_permission_request(home, call, state, bell)
         case "mail":
-            _tell_of_mail(home, call)
+            _announce_new_mail(home, call)
         case "after-tool" | "tool-failed":
-            bell.unmark(payload.tool_mark(os.environ))
-            _by_protocol(home, call._replace(event="heartbeat"))
-            _tell_of_mail(home, call)
+            bell.clear_flag(payload.tool_call_hash(os.environ))
+            _handle_protocol_event(home, call._replace(event="heartbeat"))
+            _announce_new_mail(home, call)
         case _:
-            held = _by_protocol(home, call)
-            if is_main and not held and call.event in {*_STOPS, "failure"}:
-                bell.unmark(bell_files.TURN)
+            held = _handle_protocol_event(home, call)
+            if is_main and not held and call.event in {*_STOP_EVENTS, "failure"}:
+                bell.clear_flag(mail_signals.TURN)
             return held
     return False
 
 
-def _ask(home: Home, call: _Call, state: Mapping[str, str], bell: Bell) -> None:
+def _forward_permission_request(
+    home: CommHome, call: _HookInvocation, state: Mapping[str, str], bell: MailSignalFile
+) -> None:
     from sot_tui.hooks import permission_hook  # noqa: PLC0415  (as above)
 
-    table = catalog.HOOKED[call.agent]
-    dialog = permission_hook.Dialog(home, os.environ, table, bell, call.input)
-    if table in catalog.IN_CONTRACT and call.event == "ask":
-        _guarded(call.event, lambda: _by_protocol(home, call._replace(event="permission")))
-    permission_hook.ask(home, state, dialog, say)
+    table = catalog.WITH_HOOKS[call.agent]
+    dialog = permission_hook.PermissionDialogWatcher(home, os.environ, table, bell, call.input)
+    if table in catalog.PROTOCOL_AGENTS and call.event == "ask":
+        _run_catching_errors(call.event, lambda: _handle_protocol_event(home, call._replace(event="permission")))
+    permission_hook.forward_request(home, state, dialog, write_stdout)
 
 
-def _tell_of_mail(home: Home, call: _Call) -> bool:
+def _announce_new_mail(home: CommHome, call: _HookInvocation) -> bool:
     if not os.path.isdir(home.path):
         return False
-    from sot_tui.comm.registry import Unread  # noqa: PLC0415  (as above)
+    from sot_tui.comm.registry import RegistryReadFailed  # noqa: PLC0415  (as above)
     from sot_tui.session import identity  # noqa: PLC0415  (as above)
 
-    caller = identity.who_am_i(home, os.environ, _project_folder(os.environ))
-    if not caller.name or isinstance(caller.book, Unread):  # a poll would fail, yet the mail would count as announced
+    caller = identity.resolve_identity(home, os.environ, _session_start_folder(os.environ))
+    if not caller.name or isinstance(
+        caller.registry_snapshot, RegistryReadFailed
+    ):  # a poll would fail, yet the mail would count as announced
         return False
     from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
     from sot_tui.session.announced_mail import NOTICE  # noqa: PLC0415  (as above)
 
-    if not mail_notice.is_due(home, caller.name, call.input):
+    if not mail_notice.claim_notice_if_due(home, caller.name, call.input):
         return False
     if call.event == "bell":
-        tell(NOTICE)
+        print_stderr(NOTICE)
     else:
-        _say_json(mail_notice.as_context(call.input))
+        _print_json_line(mail_notice.build_notice_output(call.input))
     return True
 
 
-def _by_protocol(home: Home, call: _Call) -> bool:
+def _handle_protocol_event(home: CommHome, call: _HookInvocation) -> bool:
     """Update the session's status as the protocol requires. Return whether its turn must continue."""
     event, payload = call.event, call.input
     if not os.path.isdir(home.path) and not (event == "session-start" and os.environ.get("SOT_WORKSPACE_ID")):
         return False  # nobody has joined on this machine, and a hook must not create the comm home
-    if event == "heartbeat" and payload.text("tool_name") != ASK_TOOL:
+    if event == "heartbeat" and payload.get_str("tool_name") != ASK_TOOL:
         from sot_tui.hooks import heartbeat  # noqa: PLC0415  (each event imports only what it needs)
 
         if not heartbeat.is_due(home, call.session):
             return False
-    return _for_session(home, call)
+    return _handle_session_event(home, call)
 
 
-def _for_session(home: Home, call: _Call) -> bool:
+def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
     """Handle the event unless the session is refused an identity. Return whether its turn must continue."""
     from sot_tui.session import identity  # noqa: PLC0415  (as above)
 
-    caller = identity.who_am_i(home, os.environ, _project_folder(os.environ))
+    caller = identity.resolve_identity(home, os.environ, _session_start_folder(os.environ))
     if caller.refusal:
         return False
     if caller.name and caller.self_file.shared and (call.event, call.agent) != ("stop", catalog.DEFAULT.key):
         from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
 
-        if handle_links.is_anothers(home, os.environ, caller.name):
+        if handle_links.is_used_by_other_agent(home, os.environ, caller.name):
             caller = caller._replace(name="")  # this session has not joined; the name belongs to another agent
     if call.event == "session-start":
-        _greet(home, caller, call)
-        _note_session(home, caller, call)
+        _print_greeting(home, caller, call)
+        _record_conversation(home, caller, call)
         return False
-    from sot_tui.comm.registry import Unread  # noqa: PLC0415  (as above)
+    from sot_tui.comm.registry import RegistryReadFailed  # noqa: PLC0415  (as above)
 
-    if caller.name and isinstance(caller.book, Unread):
-        tell(f"sot-tui hook {call.event}: the registry could not be read ({caller.book.why}); nothing was done")
-        return call.event in _STOPS and _end_turn(home, caller, call)
+    if caller.name and isinstance(caller.registry_snapshot, RegistryReadFailed):
+        print_stderr(
+            f"sot-tui hook {call.event}: the registry could not be read ({caller.registry_snapshot.why}); nothing was done"
+        )
+        return call.event in _STOP_EVENTS and _handle_turn_end(home, caller, call)
     if call.event != "heartbeat":
-        _note_session(home, caller, call)
-    if call.event in _STOPS:
-        return _end_turn(home, caller, call)
-    if error := _stamp(home, caller, call):
-        tell(error)
+        _record_conversation(home, caller, call)
+    if call.event in _STOP_EVENTS:
+        return _handle_turn_end(home, caller, call)
+    if error := _record_event(home, caller, call):
+        print_stderr(error)
     return False
 
 
-def _stamp(home: Home, caller: Context, call: _Call) -> str:
+def _record_event(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> str:
     """Record the event in the registry. Return an error message for stderr, or ""."""
     from sot_tui.hooks import hook_events  # noqa: PLC0415  (as above)
 
-    tool, is_main = call.input.text("tool_name"), not call.input.text("agent_id")
+    tool, is_main = call.input.get_str("tool_name"), not call.input.get_str("agent_id")
     match call.event:
         case "prompt":
-            return hook_events.begin_turn(home, caller, call.input.text("prompt"), call.session)
+            return hook_events.begin_turn(home, caller, call.input.get_str("prompt"), call.session)
         case "blocked" if tool in {"", ASK_TOOL}:
-            return hook_events.ask(home, caller, call.input)
+            return hook_events.record_question(home, caller, call.input)
         case "permission" if tool != ASK_TOOL:
-            return hook_events.show_dialog(home, caller, call.input, call.session)
+            return hook_events.record_permission_dialog(home, caller, call.input, call.session)
         case "interrupt" if is_main:
-            return hook_events.interrupt(home, caller)
+            return hook_events.record_interrupt(home, caller)
         case "failure" if is_main:
-            return hook_events.fail(home, caller, call.input)
+            return hook_events.record_turn_failure(home, caller, call.input)
         case "heartbeat" if tool == ASK_TOOL:
-            return hook_events.answer(home, caller, call.input)
+            return hook_events.record_answer(home, caller, call.input)
         case "heartbeat":
-            hook_events.beat(home, caller, call.session, resumes=is_main)
+            hook_events.record_heartbeat(home, caller, call.session, resumes=is_main)
     return ""
 
 
-def _note_session(home: Home, caller: Context, call: _Call) -> None:
+def _record_conversation(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
     """Record the conversation id for the session's handle and row, and the text of any open question."""
     from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
 
-    session, asked = call.input.text("session_id"), None
+    session, asked = call.input.get_str("session_id"), None
     if call.event in {"blocked", "prompt"}:
         from sot_tui.hooks import hook_events  # noqa: PLC0415  (as above)
 
         if call.event == "blocked":
-            asked = hook_events.question_in(call.input)
-        elif hook_events.origin_of(call.input.text("prompt")) == "user":
+            asked = hook_events.summarize_question(call.input)
+        elif hook_events.prompt_origin(call.input.get_str("prompt")) == "user":
             asked = ""
-    if call.input.text("agent_id"):
+    if call.input.get_str("agent_id"):
         session = ""
     if caller.name:
-        handle_links.note(home, os.environ, caller.name, session, asked)
+        handle_links.record_link(home, os.environ, caller.name, session, asked)
     if caller.row:
         from sot_tui.agents import conversations  # noqa: PLC0415  (as above)
 
-        folder = os.path.abspath(catalog.table_of(call.agent).folder_in(os.environ))
-        conversations.follow(home, paths.row_folder(os.environ, caller.row), call.agent, session, folder)
+        folder = os.path.abspath(catalog.get_definition(call.agent).config_folder(os.environ))
+        conversations.record_reported_conversation(
+            home, paths.row_folder(os.environ, caller.row), call.agent, session, folder
+        )
 
 
-def _project_folder(environ: Mapping[str, str]) -> str:
+def _session_start_folder(environ: Mapping[str, str]) -> str:
     """Return the session's starting folder, which determines its identity even after a `cd`."""
     from sot_tui.session import identity  # noqa: PLC0415  (as above)
 
@@ -383,49 +399,55 @@ def _project_folder(environ: Mapping[str, str]) -> str:
     return folder if folder.startswith("/") and os.path.isdir(folder) else identity.working_folder()
 
 
-def _end_turn(home: Home, caller: Context, call: _Call) -> bool:
+def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> bool:
     from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
-    from sot_tui.comm.registry import Unread  # noqa: PLC0415  (as above)
+    from sot_tui.comm.registry import RegistryReadFailed  # noqa: PLC0415  (as above)
     from sot_tui.hooks import turn_end  # noqa: PLC0415  (as above)
-    from sot_tui.session import stamping, turns  # noqa: PLC0415  (as above)
+    from sot_tui.session import entry_updates, turns  # noqa: PLC0415  (as above)
 
-    registry_unreadable = bool(caller.name) and isinstance(caller.book, Unread)
-    if stamping.entry_of(caller) is None and not registry_unreadable:
-        turns.end(home, caller.self_file)
+    registry_unreadable = bool(caller.name) and isinstance(caller.registry_snapshot, RegistryReadFailed)
+    if entry_updates.get_own_entry(caller) is None and not registry_unreadable:
+        turns.record_turn_end(home, caller.self_file)
         return False
     is_installed = (
         call.event == "stop-gently" or call.agent != catalog.DEFAULT.key
     )  # plain `stop` is the protocol's hook
-    end = turn_end.TurnEnd(
+    end = turn_end.TurnEndEvent(
         call.session,
         call.input.is_true("stop_hook_active"),
-        call.input.text("transcript_path"),
-        call.input.text("last_assistant_message"),
-        turn_end.cap_said(os.environ),
-        _is_told_later(home, call),
-        is_installed and handle_links.is_anothers(home, os.environ, caller.name),
+        call.input.get_str("transcript_path"),
+        call.input.get_str("last_assistant_message"),
+        turn_end.read_hold_limit(os.environ),
+        _will_engine_queue_notice(home, call),
+        is_installed and handle_links.is_used_by_other_agent(home, os.environ, caller.name),
     )
-    outcome = (turn_end.check_blind if registry_unreadable else turn_end.check)(home, caller, end)
-    tell(*outcome.notes)
-    if isinstance(outcome, turn_end.Hold):
+    outcome = (turn_end.check_turn_end_without_registry if registry_unreadable else turn_end.check_turn_end)(
+        home, caller, end
+    )
+    print_stderr(*outcome.notes)
+    if isinstance(outcome, turn_end.TurnHeld):
         try:
-            _say_json(_holding(call, outcome.reason))
-        except Unheard:
-            turn_end.untold(home, outcome)
+            _print_json_line(_build_continue_response(call, outcome.reason))
+        except StdoutWriteError:
+            turn_end.discard_hold(home, outcome)
             raise
-        turn_end.told(home, outcome)
-    return isinstance(outcome, turn_end.Hold)
+        turn_end.commit_hold(home, outcome)
+    return isinstance(outcome, turn_end.TurnHeld)
 
 
-def _is_told_later(home: Home, call: _Call) -> bool:
+def _will_engine_queue_notice(home: CommHome, call: _HookInvocation) -> bool:
     """Return whether the engine will queue the mail notice. Codex shows every held turn as "Blocked by hook"."""
     from sot_tui.wire import hook_to_engine  # noqa: PLC0415  (as above)
 
     is_codex = (call.event, call.agent) == ("stop-gently", codex.TABLE.key)
-    return is_codex and hook_to_engine.connect(home, hook_to_engine.state_of(home.procs.pid(), os.environ)) is not None
+    return (
+        is_codex
+        and hook_to_engine.connect(home, hook_to_engine.engine_environ_for_process(home.procs.pid(), os.environ))
+        is not None
+    )
 
 
-def _holding(call: _Call, reason: str) -> dict[str, object]:
+def _build_continue_response(call: _HookInvocation, reason: str) -> dict[str, object]:
     """Return the hook output that makes a turn continue.
 
     A Claude Code that sends no `background_tasks` field is too old to support `additionalContext` here.
@@ -435,27 +457,29 @@ def _holding(call: _Call, reason: str) -> dict[str, object]:
     return {"decision": "block", "reason": reason}
 
 
-def _deny(event: Input) -> None:
+def _deny_subagent_mail(event: HookInput) -> None:
     """Deny a subagent's command if it uses mail. Works without a comm home or an identity."""
     from sot_tui.hooks import subagent  # noqa: PLC0415  (as above)
 
-    reason = subagent.denial(event)
+    reason = subagent.subagent_denial_reason(event)
     if reason:
         decision = {"permissionDecision": "deny", "permissionDecisionReason": reason}
-        _say_json({"hookSpecificOutput": {"hookEventName": "PreToolUse", **decision}})
+        _print_json_line({"hookSpecificOutput": {"hookEventName": "PreToolUse", **decision}})
 
 
-def _greet(home: Home, caller: Context, call: _Call) -> None:
+def _print_greeting(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
     """Print a starting session's identity. Rows, and sessions that had joined before, also join here.
 
     After a compaction or a clear, the session keeps its handle (CAS-02).
     """
     from sot_tui.session import greeting  # noqa: PLC0415  (as above)
 
-    text = greeting.greet(home, caller, os.environ, _project_folder(os.environ), call.input.text("source"))
+    text = greeting.join_and_greet(
+        home, caller, os.environ, _session_start_folder(os.environ), call.input.get_str("source")
+    )
     if text:
-        say(text)
+        write_stdout(text)
 
 
-def _say_json(value: dict[str, object]) -> None:
-    say(compact(value) + "\n")
+def _print_json_line(value: dict[str, object]) -> None:
+    write_stdout(encode_compact(value) + "\n")

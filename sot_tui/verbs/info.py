@@ -10,24 +10,24 @@ import os
 import sys
 
 from sot_tui.base import about, config, options, paths
-from sot_tui.base.clock import age_text, seconds_said
-from sot_tui.base.config import Source
-from sot_tui.base.errors import Exit
+from sot_tui.base.clock import format_age, read_env_seconds
+from sot_tui.base.config import SettingSource
+from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import visible
+from sot_tui.base.text import sanitize
 from sot_tui.comm import mounts
-from sot_tui.comm.home import PROTOCOL_VERSION, home_here
+from sot_tui.comm.home import PROTOCOL_VERSION, current_home
 from sot_tui.fleet import from_registry
 from sot_tui.setup import probes, scripts
 from sot_tui.setup.checks import daemon_checks
-from sot_tui.verbs.shared.console import misused, say, say_json, tell
+from sot_tui.verbs.shared.console import print_json, print_stderr, report_usage_error, write_stdout
 from sot_tui.wire import endpoints, topology
 
 if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.base.config import Config
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 USAGE = """\
 Examples:
@@ -42,111 +42,111 @@ It changes nothing. To check for problems, run `sot-tui doctor`.
 
 def main(argv: list[str]) -> int:
     """Print the information as text or JSON. Exit with 2 on a usage error."""
-    args = options.read(argv, USAGE)
-    if args.stray:
-        return misused(USAGE, f"sot-tui info: {args.stray}")
-    home = home_here()
-    settings = config.read(os.environ, home.disk)
-    tell(*(f"note: {warning}" for warning in settings.warnings))
-    facts = _facts(home, settings)
+    args = options.parse_args(argv, USAGE)
+    if args.options_only_error:
+        return report_usage_error(USAGE, f"sot-tui info: {args.options_only_error}")
+    home = current_home()
+    settings = config.load_config(os.environ, home.disk)
+    print_stderr(*(f"note: {warning}" for warning in settings.warnings))
+    facts = _gather_info(home, settings)
     if args.has("--json"):
-        say_json(facts)
+        print_json(facts)
     else:
-        say("".join(visible(line) + "\n" for line in _lines(facts)))
-    return Exit.OK
+        write_stdout("".join(sanitize(line) + "\n" for line in _format_info(facts)))
+    return ExitCode.OK
 
 
-def _facts(home: Home, settings: Config) -> dict[str, Any]:
-    host, error = probes.host_of(home)
+def _gather_info(home: CommHome, settings: Config) -> dict[str, Any]:
+    host, error = probes.read_host_name(home)
     return {
-        "versions": _versions(),
+        "versions": _gather_versions(),
         "host": host or None,
         "host_fault": error or None,
-        "operator": (from_registry.operator(host, settings) or None) if host else None,
-        "paths": _paths(home, settings),
+        "operator": (from_registry.operator_handle(host, settings) or None) if host else None,
+        "paths": _gather_paths(home, settings),
         "settings": [
             {"key": key.name, "value": settings.values[key.name], "source": settings.sources[key.name].value}
             for key in config.KEYS
         ],
-        "variables": [_variable(variable) for variable in probes.VARIABLES],
-        "topology": _topology(home, host),
-        "endpoints": _endpoints(home, host),
-        "links": _links(home, host),
-        "scripts": _scripts(home),
-        "notifier": _notifier(home, settings),
-        "mount": _mount(home),
-        "lock_manager": _lock_manager(home),
+        "variables": [_describe_variable(variable) for variable in probes.DURATION_VARIABLES],
+        "topology": _gather_topology(home, host),
+        "endpoints": _gather_endpoints(home, host),
+        "links": _gather_links(home, host),
+        "scripts": _gather_script_status(home),
+        "notifier": _gather_notifier_status(home, settings),
+        "mount": _gather_mount(home),
+        "lock_manager": _gather_lock_manager(home),
     }
 
 
-def _versions() -> dict[str, Any]:
+def _gather_versions() -> dict[str, Any]:
     versions: dict[str, Any] = {name: about.version(name, "") or None for name in ("sot-tui", "textual")}
     versions["python"] = ".".join(map(str, sys.version_info[:3]))
     versions["protocol"] = PROTOCOL_VERSION
     return versions
 
 
-def _paths(home: Home, settings: Config) -> list[dict[str, Any]]:
+def _gather_paths(home: CommHome, settings: Config) -> list[dict[str, Any]]:
     named = {
         "comm home": home.path,
         "registry": home.registry,
         "registry lock": home.lock,
         "inboxes": home.inboxes,
         "cursors": home.cursors,
-        "self files": home.selves,
+        "self files": home.self_folder,
         "lock manager": home.lock_manager,
         "settings": settings.path,
         "topology": paths.topology_file(os.environ),
         "state root": paths.state_root(os.environ),
         "daemon lock": paths.daemon_lock(os.environ),
-        "own state": paths.own_state(os.environ),
+        "own state": paths.tui_state_folder(os.environ),
         "events": paths.events_log(os.environ),
-        "set aside": paths.set_aside_file(os.environ),
+        "set aside": paths.snooze_file(os.environ),
     }
     entries = []
     for name, path in named.items():
-        entry = probes.entry_at(home, path)
-        exists = None if entry.fault else entry.mode is not None
+        entry = probes.stat_path(home, path)
+        exists = None if entry.error else entry.mode is not None
         entries.append({"name": name, "path": path, "there": exists})
     return entries
 
 
-def _variable(variable: probes.Variable) -> dict[str, Any]:
-    error = probes.fault_of(variable)
-    source = Source.ENVIRONMENT if os.environ.get(variable.name) else Source.DEFAULT
+def _describe_variable(variable: probes.DurationVariable) -> dict[str, Any]:
+    error = probes.find_variable_error(variable)
+    source = SettingSource.ENVIRONMENT if os.environ.get(variable.name) else SettingSource.DEFAULT
     return {
         "name": variable.name,
-        "value": None if error else seconds_said(os.environ, variable.name, variable.default),
+        "value": None if error else read_env_seconds(os.environ, variable.name, variable.default),
         "source": source.value,
         "help": variable.help,
         "fault": error or None,
     }
 
 
-def _topology(home: Home, host: str) -> dict[str, Any]:
+def _gather_topology(home: CommHome, host: str) -> dict[str, Any]:
     machines = topology.read(os.environ, home.disk)
     listed = machines if isinstance(machines, topology.Topology) else None
     return {
-        "role": daemon_checks.role(host, machines) or None,
+        "role": daemon_checks.describe_topology_role(host, machines) or None,
         "hub": listed.hub if listed else None,
-        "boxes": list(listed.boxes) if listed else [],
-        "fault": machines.why if isinstance(machines, topology.Unlisted) else None,
+        "boxes": list(listed.machines) if listed else [],
+        "fault": machines.reason if isinstance(machines, topology.NoRoute) else None,
     }
 
 
-def _endpoints(home: Home, host: str) -> dict[str, Any]:
-    own = endpoints.of_this_box(home, os.environ)
-    hub = endpoints.of_the_hub(home, os.environ, host)
+def _gather_endpoints(home: CommHome, host: str) -> dict[str, Any]:
+    own = endpoints.find_local_daemon(home, os.environ)
+    hub = endpoints.find_hub(home, os.environ, host)
     return {
-        "socket": endpoints.own_socket(home, os.environ) or None,
+        "socket": endpoints.local_socket_path(home, os.environ) or None,
         "daemon": own.endpoint or None,
         "relay": hub.endpoint or None,
-        "notes": list(dict.fromkeys((*own.notes, *hub.notes))),
+        "notes": list(dict.fromkeys((*own.warnings, *hub.warnings))),
     }
 
 
-def _links(home: Home, host: str) -> dict[str, Any] | None:
-    probe = probes.links_of(home, host)
+def _gather_links(home: CommHome, host: str) -> dict[str, Any] | None:
+    probe = probes.query_links(home, host)
     if probe is None:
         return None
     link_state = probe.standing._asdict() if probe.standing is not None else None
@@ -154,25 +154,25 @@ def _links(home: Home, host: str) -> dict[str, Any] | None:
         "to": probe.concern.hub or None,
         "from": list(probe.concern.others),
         "standing": link_state,
-        "fault": probe.fault or None,
+        "fault": probe.error or None,
     }
 
 
-def _scripts(home: Home) -> dict[str, Any]:
-    status = scripts.standing(home, probes.release())
+def _gather_script_status(home: CommHome) -> dict[str, Any]:
+    status = scripts.inspect_scripts(home, probes.current_release())
     return {
         "folder": status.folder,
-        "state": status.stand.value,
+        "state": status.state.value,
         "version": status.version or None,
         "names": list(status.names),
-        "fault": status.fault or None,
+        "fault": status.error or None,
     }
 
 
-def _notifier(home: Home, settings: Config) -> dict[str, Any]:
-    from sot_tui.notify.notifier_status import standing  # noqa: PLC0415  (slow to import, and not needed for a usage error)
+def _gather_notifier_status(home: CommHome, settings: Config) -> dict[str, Any]:
+    from sot_tui.notify.notifier_status import read_notifier_status  # noqa: PLC0415  (slow to import, and not needed for a usage error)
 
-    status = standing(home, os.environ, settings)
+    status = read_notifier_status(home, os.environ, settings)
     server, last = status.server, status.last
     return {
         "sender": status.sender,
@@ -195,109 +195,118 @@ def _notifier(home: Home, settings: Config) -> dict[str, Any]:
     }
 
 
-def _mount(home: Home) -> dict[str, Any]:
+def _gather_mount(home: CommHome) -> dict[str, Any]:
     mount = mounts.home_mount(home)
     return {
         "point": mount.point if mount else None,
-        "kind": mount.kind if mount else None,
+        "kind": mount.fs_type if mount else None,
         "source": mount.source if mount else None,
-        "fresh_reads": mounts.proves_fresh_reads(home),
+        "fresh_reads": mounts.home_has_fresh_reads(home),
     }
 
 
-def _lock_manager(home: Home) -> dict[str, Any]:
+def _gather_lock_manager(home: CommHome) -> dict[str, Any]:
     read_error = None
     try:
-        record = mounts.lock_record(home)
+        record = mounts.read_lock_manager_record(home)
     except OSError as error:
         record, read_error = None, error.strerror or str(error)
     return {
-        "here": mounts.lock_identity(home),
+        "here": mounts.identify_lock_manager(home),
         "recorded": record.manager if record else None,
         "writer": (record.writer or None) if record else None,
-        "files_here": mounts.appends_here(home) is not None,
+        "files_here": mounts.lock_manager_for_append(home) is not None,
         "fault": read_error,
     }
 
 
-_WIDE = 26
+_LABEL_WIDTH = 26
 """Width of the label column: the longest variable name plus two."""
 
 
-def _lines(facts: dict[str, Any]) -> list[str]:
+def _format_info(facts: dict[str, Any]) -> list[str]:
     versions, mount, manager = facts["versions"], facts["mount"], facts["lock_manager"]
     library_versions = [
         f"{name} {version}" for name, version in versions.items() if name in {"python", "textual"} and version
     ]
     lines = [
-        _line("version", f"sot-tui {versions['sot-tui'] or '(not installed)'}, sot-comm protocol v{PROTOCOL_VERSION}"),
-        _line("", ", ".join(library_versions)),
-        _line("machine", facts["host"] or f"none: {facts['host_fault']}"),
-        _line("your address", f"@{facts['operator']}" if facts["operator"] else "none"),
+        _format_line(
+            "version", f"sot-tui {versions['sot-tui'] or '(not installed)'}, sot-comm protocol v{PROTOCOL_VERSION}"
+        ),
+        _format_line("", ", ".join(library_versions)),
+        _format_line("machine", facts["host"] or f"none: {facts['host_fault']}"),
+        _format_line("your address", f"@{facts['operator']}" if facts["operator"] else "none"),
         "",
     ]
     lines += [
-        _line(_PATH_LABELS.get(item["name"], item["name"]), item["path"] + _THERE[item["there"]])
+        _format_line(_PATH_LABELS.get(item["name"], item["name"]), item["path"] + _EXISTENCE_NOTES[item["there"]])
         for item in facts["paths"]
     ]
     lines.append("")
-    lines += [_line(item["key"], f"{_value(item['value'])}  ({item['source']})") for item in facts["settings"]]
+    lines += [
+        _format_line(item["key"], f"{_format_setting_value(item['value'])}  ({item['source']})")
+        for item in facts["settings"]
+    ]
     lines.append("")
     for item in facts["variables"]:
         description = item["fault"] or f"{item['value']:g} s  ({item['source']}; {item['help']})"
-        lines.append(_line(item["name"], description))
+        lines.append(_format_line(item["name"], description))
     file_system = f"{mount['kind']}, {mount['source']} mounted on {mount['point']}" if mount["kind"] else "unknown"
     fresh = "reads are up to date" if mount["fresh_reads"] else "reads may be out of date"
     record = manager["recorded"] or (f"could not be read: {manager['fault']}" if manager["fault"] else "none")
     delivery = "sending works without a daemon" if manager["files_here"] else "sending needs a running daemon"
     machines, routes, script_facts = facts["topology"], facts["endpoints"], facts["scripts"]
-    role = daemon_checks.describe_role(machines["role"] or "")
+    role = daemon_checks.reword_role(machines["role"] or "")
     state = f"{script_facts['state']}{': ' + script_facts['fault'] if script_facts['fault'] else ''}"
     lines += [
         "",
-        _line("role", role or f"unknown: {machines['fault'] or 'this machine is not listed'}"),
-        _line("daemon socket", routes["socket"] or "none"),
-        _line("daemon", routes["daemon"] or "not running"),
-        _line("hub", routes["relay"] or "none"),
-        *(_line("", note) for note in routes["notes"]),
-        *_link_lines(facts["links"]),
-        _line(
+        _format_line("role", role or f"unknown: {machines['fault'] or 'this machine is not listed'}"),
+        _format_line("daemon socket", routes["socket"] or "none"),
+        _format_line("daemon", routes["daemon"] or "not running"),
+        _format_line("hub", routes["relay"] or "none"),
+        *(_format_line("", note) for note in routes["notes"]),
+        *_format_links(facts["links"]),
+        _format_line(
             "scripts",
             f"{state}{', ' + script_facts['version'] if script_facts['version'] else ''}, in {script_facts['folder']}",
         ),
-        *(_line("", name) for name in script_facts["names"] if script_facts["state"] != scripts.Stand.MISSING.value),
+        *(
+            _format_line("", name)
+            for name in script_facts["names"]
+            if script_facts["state"] != scripts.ScriptsState.MISSING.value
+        ),
     ]
-    lines += ["", *_notifier_lines(facts["notifier"])]
+    lines += ["", *_format_notifier(facts["notifier"])]
     lines += [
         "",
-        _line("file system", f"{file_system}; {fresh}"),
-        _line("file locks here", manager["here"]),
-        _line("file locks recorded", record + (f", by {manager['writer']}" if manager["writer"] else "")),
-        _line("", delivery),
+        _format_line("file system", f"{file_system}; {fresh}"),
+        _format_line("file locks here", manager["here"]),
+        _format_line("file locks recorded", record + (f", by {manager['writer']}" if manager["writer"] else "")),
+        _format_line("", delivery),
     ]
     return lines
 
 
-def _link_lines(links: dict[str, Any] | None) -> list[str]:
+def _format_links(links: dict[str, Any] | None) -> list[str]:
     if links is None:
         return []
     link_state, hub = links["standing"], links["to"]
     if link_state is None:
-        return [_line("link" if hub else "links", links["fault"] or "none: the daemon is not running")]
+        return [_format_line("link" if hub else "links", links["fault"] or "none: the daemon is not running")]
     if not hub:
         missing = f"; not linked: {', '.join(link_state['missing'])}" if link_state["missing"] else ""
-        return [_line("links", f"linked: {', '.join(link_state['linked']) or 'none'}{missing}")]
-    age = age_text(link_state["since_s"])
+        return [_format_line("links", f"linked: {', '.join(link_state['linked']) or 'none'}{missing}")]
+    age = format_age(link_state["since_s"])
     if link_state["up"]:
-        return [_line("link", f"connected to {link_state['hub']} for {age}")]
+        return [_format_line("link", f"connected to {link_state['hub']} for {age}")]
     if not link_state["hub"]:
-        return [_line("link", f"none: the daemon started before {hub} was set as the hub")]
+        return [_format_line("link", f"none: the daemon started before {hub} was set as the hub")]
     retry = f"next try in {link_state['next_try_s']} s" if link_state["next_try_s"] else "trying now"
     why = f"{link_state['why']}; " if link_state["why"] else ""
-    return [_line("link", f"disconnected from {link_state['hub']} for {age}: {why}{retry}")]
+    return [_format_line("link", f"disconnected from {link_state['hub']} for {age}: {why}{retry}")]
 
 
-def _notifier_lines(notifier: dict[str, Any]) -> list[str]:
+def _format_notifier(notifier: dict[str, Any]) -> list[str]:
     server, last, held = notifier["served_by"], notifier["last"], notifier["held"]
     sender = "switched off ($STEWARD_NTFY_DISABLED)" if notifier["disabled"] else "off: no topic is configured"
     hours = (
@@ -305,22 +314,22 @@ def _notifier_lines(notifier: dict[str, Any]) -> list[str]:
     )
     held_note = "the held notifications cannot be read" if held is None else f"{held} held back" if held else ""
     return [
-        _line("phone notifications", "on" if notifier["sender"] else sender),
-        _line("notification socket", notifier["socket"]),
-        _line("served by", f"the {server['what']} (pid {server['pid']})" if server else "nothing"),
+        _format_line("phone notifications", "on" if notifier["sender"] else sender),
+        _format_line("notification socket", notifier["socket"]),
+        _format_line("served by", f"the {server['what']} (pid {server['pid']})" if server else "nothing"),
         *(
-            _line(
+            _format_line(
                 "" if index else "senders",
-                f"the {process['what']} (pid {process['pid']}) {_SENDS[process['sends']]}{_reads(process)}",
+                f"the {process['what']} (pid {process['pid']}) {_SENDER_DESCRIPTIONS[process['sends']]}{_format_settings_note(process)}",
             )
             for index, process in enumerate(notifier["serving"])
         ),
-        _line("quiet hours", f"{hours}; {held_note}" if held_note else hours),
-        _line("last notification", f"{last['result']} at {last['at']} ({last['reason']})" if last else "none"),
+        _format_line("quiet hours", f"{hours}; {held_note}" if held_note else hours),
+        _format_line("last notification", f"{last['result']} at {last['at']} ({last['reason']})" if last else "none"),
     ]
 
 
-_SENDS = {
+_SENDER_DESCRIPTIONS = {
     "as here": "uses the same topic as this shell",
     "nowhere": "has no topic",
     "elsewhere": "uses a different topic or token than this shell",
@@ -329,11 +338,11 @@ _SENDS = {
 """Describes a running notification sender by how its topic compares with this shell's."""
 
 
-def _reads(process: dict[str, Any]) -> str:
+def _format_settings_note(process: dict[str, Any]) -> str:
     return f"; its settings are {process['settings']}" if process["settings"] else ""
 
 
-_THERE = {True: "", False: "  (does not exist)", None: "  (cannot be read)"}
+_EXISTENCE_NOTES = {True: "", False: "  (does not exist)", None: "  (cannot be read)"}
 _PATH_LABELS = {
     "comm home": "message folder",
     "registry": "agent list",
@@ -349,11 +358,11 @@ _PATH_LABELS = {
 }
 
 
-def _line(name: str, value: str) -> str:
-    return f"{name:<{_WIDE}}{value}"
+def _format_line(name: str, value: str) -> str:
+    return f"{name:<{_LABEL_WIDTH}}{value}"
 
 
-def _value(value: object) -> str:
+def _format_setting_value(value: object) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
     return f'"{value}"' if isinstance(value, str) else f"{value:g}"

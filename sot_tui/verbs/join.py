@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import options
-from sot_tui.base.errors import Exit
-from sot_tui.comm.home import home_here
-from sot_tui.session import identity, joining, own_identity
-from sot_tui.verbs.shared.console import answer, misused, tell
+from sot_tui.base.errors import ExitCode
+from sot_tui.comm.home import current_home
+from sot_tui.session import identity, join_isolation, joining
+from sot_tui.verbs.shared.console import print_result, print_stderr, report_usage_error
 
 USAGE = """\
 Examples:
@@ -29,33 +29,33 @@ Scripts without a terminal share one. To give a script its own: export SOT_COMM_
 
 def main(argv: list[str]) -> int:
     """Join and print the handle. Exit codes: 0, 1 (failed), 2 (usage), 3 (another project's identity file)."""
-    args = options.read(argv, USAGE)
-    values, operands, error = args.values, args.words, args.wrong
+    args = options.parse_args(argv, USAGE)
+    values, operands, error = args.values, args.positionals, args.error
     if error or len(operands) > 1:
-        return misused(USAGE, f"comm-join.sh: {error or 'one handle only'}")
+        return report_usage_error(USAGE, f"comm-join.sh: {error or 'one handle only'}")
     name = values.get("--name", operands[0] if operands else "")
     if not name.strip() and ("--name" in values or operands):
-        return misused(USAGE, "comm-join.sh: a handle cannot be empty")
+        return report_usage_error(USAGE, "comm-join.sh: a handle cannot be empty")
     expertise = values.get("--expertise", os.environ.get("SOT_COMM_EXPERTISE", ""))
-    home, cwd = home_here(), identity.working_folder()
-    with own_identity.for_join(home, os.environ, cwd, name) as environ:
-        request = joining.Wish(
+    home, cwd = current_home(), identity.working_folder()
+    with join_isolation.join_environment(home, os.environ, cwd, name) as environ:
+        request = joining.JoinRequest(
             name or environ.get("SOT_COMM_NAME", ""),
-            joining.expertise_in(expertise),
+            joining.parse_expertise(expertise),
             args.has("--repin"),
-            watched=_is_watched(),
+            interactive=_is_stderr_visible(),
         )
         outcome = joining.join(home, environ, cwd, request)
-    if isinstance(outcome, joining.NotJoined):
-        tell(*outcome.notes)
+    if isinstance(outcome, joining.JoinFailure):
+        print_stderr(*outcome.notes)
         return outcome.code
-    for line in outcome.lines():
-        answer(line)
-    tell(*outcome.notes)
-    return Exit.OK
+    for line in outcome.output_lines():
+        print_result(line)
+    print_stderr(*outcome.notes)
+    return ExitCode.OK
 
 
-def _is_watched() -> bool:
+def _is_stderr_visible() -> bool:
     """Return whether stderr is a terminal or is merged with stdout."""
     try:
         return os.isatty(2) or os.path.sameopenfile(1, 2)

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import options, typed_values
-from sot_tui.base.errors import Exit
-from sot_tui.comm.home import home_here
-from sot_tui.session import handle_spelling, joining, own_identity
-from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
+from sot_tui.base import options, user_input
+from sot_tui.base.errors import ExitCode
+from sot_tui.comm.home import current_home
+from sot_tui.session import handle_spelling, join_isolation, joining
+from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
 
 USAGE = """\
 Examples:
@@ -21,20 +21,20 @@ Usage: sot-tui leave [--name HANDLE]
 
 def main(argv: list[str]) -> int:
     """Remove the registry entry. Exit codes: 0, 1 (nothing removed), 2 (usage)."""
-    args = options.read(argv, USAGE)
-    values, operands, error = args.values, args.words, args.wrong
-    if error or operands or (values and not typed_values.handle(values["--name"])):
-        return misused(USAGE, f"comm-leave.sh: {error or 'a handle is given with --name'}")
-    home = home_here()
-    caller = who_am_i(home)
+    args = options.parse_args(argv, USAGE)
+    values, operands, error = args.values, args.positionals, args.error
+    if error or operands or (values and not user_input.parse_handle(values["--name"])):
+        return report_usage_error(USAGE, f"comm-leave.sh: {error or 'a handle is given with --name'}")
+    home = current_home()
+    caller = identify_caller(home)
     if caller.refusal:
-        return failed(f"comm-leave.sh: {caller.refusal}")
-    if not values and own_identity.is_borrowed(home, os.environ, caller):
+        return report_failure(f"comm-leave.sh: {caller.refusal}")
+    if not values and join_isolation.is_using_other_agents_handle(home, os.environ, caller):
         caller = caller._replace(name="")
-    handle = handle_spelling.listed(home, caller.book, values.get("--name", caller.name))
-    outcome = joining.leave(home, caller) if handle == caller.name else joining.remove(home, caller, handle)
-    tell(*outcome.notes)
-    if isinstance(outcome, joining.NotLeft):
-        return failed(outcome.sentence)
-    answer(outcome.sentence)
-    return Exit.OK
+    handle = handle_spelling.resolve_spelling(home, caller.registry_snapshot, values.get("--name", caller.name))
+    outcome = joining.leave(home, caller) if handle == caller.name else joining.remove_entry(home, caller, handle)
+    print_stderr(*outcome.notes)
+    if isinstance(outcome, joining.LeaveFailure):
+        return report_failure(outcome.message)
+    print_result(outcome.message)
+    return ExitCode.OK

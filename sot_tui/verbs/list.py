@@ -5,25 +5,25 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import config, options
-from sot_tui.base.clock import age_text, seconds_of
-from sot_tui.base.errors import Exit
-from sot_tui.base.jsonline import text_at
+from sot_tui.base.clock import format_age, parse_timestamp
+from sot_tui.base.errors import ExitCode
+from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import printable_line, visible
+from sot_tui.base.text import sanitize, sanitize_line_for_stdout
 from sot_tui.comm import registry
-from sot_tui.comm.home import home_here
-from sot_tui.comm.registry import Registry, Unread
-from sot_tui.fleet import labels, look, state as rules
+from sot_tui.comm.home import current_home
+from sot_tui.comm.registry import Registry, RegistryReadFailed
+from sot_tui.fleet import labels, scan, state as rules
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.values import State
 from sot_tui.session import identity
-from sot_tui.verbs.shared import fleet_look
-from sot_tui.verbs.shared.console import failed, misused, say, say_json, tell
+from sot_tui.verbs.shared import fleet_snapshot
+from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, report_usage_error, write_stdout
 
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.fleet.values import Agent, Fleet
 
 USAGE = """\
@@ -37,89 +37,92 @@ Usage: sot-tui list [--json]
 
 def main(argv: list[str]) -> int:
     """Print the agents. Exits with 1 if the registry cannot be read."""
-    args = options.read(argv, USAGE)
-    if args.stray:
-        return misused(USAGE, f"comm-list.sh: {args.stray}")
-    home = home_here()
+    args = options.parse_args(argv, USAGE)
+    if args.options_only_error:
+        return report_usage_error(USAGE, f"comm-list.sh: {args.options_only_error}")
+    home = current_home()
     # Anyone may list agents. Without an identity, only the "<- me" mark is missing.
-    caller = identity.who_am_i(home, os.environ, identity.working_folder())
-    snapshot = registry.read(home) if isinstance(caller.book, Unread) else caller.book
-    if isinstance(snapshot, Unread):
-        return failed("FAILED: the registry could not be read; nothing was listed")
+    caller = identity.resolve_identity(home, os.environ, identity.working_folder())
+    snapshot = (
+        registry.read(home) if isinstance(caller.registry_snapshot, RegistryReadFailed) else caller.registry_snapshot
+    )
+    if isinstance(snapshot, RegistryReadFailed):
+        return report_failure("FAILED: the registry could not be read; nothing was listed")
     if args.has("--json"):
-        return _as_json(home, caller.name)
-    say(_listing(home, snapshot, caller.name))
-    return Exit.OK
+        return _print_fleet_json(home, caller.name)
+    write_stdout(_format_agent_list(home, snapshot, caller.name))
+    return ExitCode.OK
 
 
-def _as_json(home: Home, me: str) -> Exit:
+def _print_fleet_json(home: CommHome, me: str) -> ExitCode:
     """Print all agents as JSON, in the dashboard's order."""
     from sot_tui.fleet import as_json  # noqa: PLC0415  (the text listing does not need it)
-    from sot_tui.verbs.worktree.changes import add_git  # noqa: PLC0415  (as above)
+    from sot_tui.verbs.worktree.changes import add_git_status  # noqa: PLC0415  (as above)
 
-    fleet = fleet_look.read(home)
+    fleet = fleet_snapshot.read_fleet(home)
     if fleet is None:
-        return Exit.FAILED
-    document = as_json.fleet_object(fleet, home.clock.now(), fleet_look.marks(home))
-    add_git(home, document["agents"] + document["sessions"])
-    say_json({"me": me or None, **document})
-    return Exit.OK
+        return ExitCode.FAILED
+    document = as_json.serialize_fleet(fleet, home.clock.now(), fleet_snapshot.read_user_marks(home))
+    add_git_status(home, document["agents"] + document["sessions"])
+    print_json({"me": me or None, **document})
+    return ExitCode.OK
 
 
-def _listing(home: Home, snapshot: Registry, me: str) -> str:
-    fleet, now = look.states(home, os.environ, config.read(os.environ, home.disk), snapshot), home.clock.now()
-    tell(*(f"note: {error.sentence}" for error in fleet.faults))
-    marks = fleet_look.marks(home)
+def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
+    fleet, now = (
+        scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot),
+        home.clock.now(),
+    )
+    print_stderr(*(f"note: {error.sentence}" for error in fleet.faults))
+    marks = fleet_snapshot.read_user_marks(home)
     lines = [f"sot-comm agents  ({home.registry}):"]
     for handle in snapshot.agents:
         entry = snapshot.entry(handle) or {}
-        lines.append(_entry_line(handle, entry, now) + ("  <- me" if handle == me else ""))
-        lines.append(_state_line(fleet, fleet.agents[handle], now))
-        lines += _label_lines(labels.label_of(fleet, fleet.agents[handle], marks))
+        lines.append(_format_registry_entry(handle, entry, now) + ("  <- me" if handle == me else ""))
+        lines.append(_format_status_line(fleet, fleet.agents[handle], now))
+        lines += _format_label_lines(labels.build_label(fleet, fleet.agents[handle], marks))
     if not snapshot.agents:
         lines.append("  (none)")
-    others = [agent for agent in rules.lines(fleet) if agent.label]
+    others = [agent for agent in rules.list_agents(fleet) if agent.label]
     if others:
         lines.append("on this machine, not joined (they get no mail):")
     for agent in others:
-        label = labels.label_of(fleet, agent, marks)
-        lines += [f"  {visible(label.name):<19} {visible(agent.root)}", _state_line(fleet, agent, now)]
-        lines += _label_lines(label)
-    return "\n".join(map(printable_line, lines)) + "\n\n"
+        label = labels.build_label(fleet, agent, marks)
+        lines += [f"  {sanitize(label.name):<19} {sanitize(agent.root)}", _format_status_line(fleet, agent, now)]
+        lines += _format_label_lines(label)
+    return "\n".join(map(sanitize_line_for_stdout, lines)) + "\n\n"
 
 
-def _label_lines(label: labels.Label) -> list[str]:
+def _format_label_lines(label: labels.AgentLabel) -> list[str]:
     """Return an extra line for the agent's title and location, if any. The protocol fixes the other two lines."""
-    runs = f"  ({label.runs})" if label.runs else ""
-    return [visible(f"    {label.heading}{runs}")] if label.title or label.place else []
+    runs = f"  ({label.kind_and_location})" if label.kind_and_location else ""
+    return [sanitize(f"    {label.heading}{runs}")] if label.title or label.place else []
 
 
-def _entry_line(handle: str, entry: dict[str, Any], now: float) -> str:
+def _format_registry_entry(handle: str, entry: dict[str, Any], now: float) -> str:
     expertise = entry.get("expertise")
     topics = "/".join(str(item) for item in expertise) if isinstance(expertise, list) else ""
-    return (
-        f"  @{handle:<18} {text_at(entry, 'host'):<12} {text_at(entry, 'repo'):<14} {_live(entry, now):<12} [{topics}]"
-    )
+    return f"  @{handle:<18} {get_str(entry, 'host'):<12} {get_str(entry, 'repo'):<14} {_format_liveness(entry, now):<12} [{topics}]"
 
 
-def _live(entry: dict[str, Any], now: float) -> str:
+def _format_liveness(entry: dict[str, Any], now: float) -> str:
     if registry.is_live(entry, now):
         return "live"
-    last_seen = seconds_of(entry.get("last_seen"))
+    last_seen = parse_timestamp(entry.get("last_seen"))
     return "stale" if last_seen is None else f"stale {max(0, int(now - last_seen))}s"
 
 
-def _state_line(fleet: Fleet, agent: Agent, now: float) -> str:
+def _format_status_line(fleet: Fleet, agent: Agent, now: float) -> str:
     """Format an agent's status line. A stale agent shows its last status, as the line above marks it stale."""
     if agent.handle == fleet.operator:
         return f"    [{State.YOU.value}]"
-    verdict = rules.verdict(fleet, agent, now)
-    if verdict.state is State.SILENT and not rules.is_here(fleet, agent):
+    verdict = rules.get_verdict(fleet, agent, now)
+    if verdict.state is State.SILENT and not rules.is_local(fleet, agent):
         return "    [idle]"  # the default without evidence, and what other clients print
-    summary = verdict.summary if verdict.fact or verdict.source == REGISTRY else visible(verdict.summary)
+    summary = verdict.summary if verdict.fact or verdict.source == REGISTRY else sanitize(verdict.summary)
     parts = [f"    [{verdict.state.value}]", *([" " + summary] if summary else [])]
-    return "".join(parts) + ("" if verdict.since is None else f" · {_ago(now - verdict.since)}")
+    return "".join(parts) + ("" if verdict.since is None else f" · {_format_time_ago(now - verdict.since)}")
 
 
-def _ago(seconds: float) -> str:
-    return f"{age_text(seconds)} ago" if seconds >= 60 else "just now"
+def _format_time_ago(seconds: float) -> str:
+    return f"{format_age(seconds)} ago" if seconds >= 60 else "just now"

@@ -6,10 +6,10 @@ It uses the protocol's reclaim steps instead of deleting the lock, and never cle
 from __future__ import annotations
 
 from sot_tui.base import options
-from sot_tui.base.errors import Exit
+from sot_tui.base.errors import ExitCode
 from sot_tui.comm import registry_lock
-from sot_tui.comm.home import home_here
-from sot_tui.verbs.shared.console import answer, failed, misused
+from sot_tui.comm.home import current_home
+from sot_tui.verbs.shared.console import print_result, report_failure, report_usage_error
 
 USAGE = """\
 Examples:
@@ -21,11 +21,11 @@ Usage: sot-tui lock-clear
 
 def main(argv: list[str]) -> int:
     """Clear the lock. Exit codes: 0 (cleared or already free), 1 (not cleared)."""
-    args = options.read(argv, USAGE)
-    if args.stray:
-        return misused(USAGE, f"comm-registry-lock-clear.sh: {args.stray}")
-    outcome = registry_lock.clear(home_here())
-    if isinstance(outcome, registry_lock.NotCleared):
-        return failed(outcome.sentence)
-    answer(outcome.sentence)
-    return Exit.OK
+    args = options.parse_args(argv, USAGE)
+    if args.options_only_error:
+        return report_usage_error(USAGE, f"comm-registry-lock-clear.sh: {args.options_only_error}")
+    outcome = registry_lock.clear_stale_lock(current_home())
+    if isinstance(outcome, registry_lock.LockNotCleared):
+        return report_failure(outcome.message)
+    print_result(outcome.message)
+    return ExitCode.OK

@@ -5,14 +5,14 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import options
-from sot_tui.base.errors import Exit
+from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import visible
-from sot_tui.comm.home import home_here
+from sot_tui.base.text import sanitize
+from sot_tui.comm.home import current_home
 from sot_tui.fleet import needs
-from sot_tui.verbs.shared import fleet_look
-from sot_tui.verbs.shared.console import failed, misused, say, say_json, tell
-from sot_tui.wire.own_engine import NO_ENGINE, OwnEngine
+from sot_tui.verbs.shared import fleet_snapshot
+from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, report_usage_error, write_stdout
+from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -31,31 +31,31 @@ Answer a request with sot-tui answer ID NUMBER. If it cannot be answered from he
 
 def main(argv: list[str]) -> int:
     """Print the requests. Exit codes: 0, 1 (could not be read), 2 (usage)."""
-    args = options.read(argv, USAGE)
-    if args.stray:
-        return misused(USAGE, f"sot-tui needs: {args.stray}")
-    home = home_here()
-    engine = OwnEngine(home, os.environ)
+    args = options.parse_args(argv, USAGE)
+    if args.options_only_error:
+        return report_usage_error(USAGE, f"sot-tui needs: {args.options_only_error}")
+    home = current_home()
+    engine = LocalEngineClient(home, os.environ)
     if engine.endpoint:
-        listing = engine.needs()
+        listing = engine.fetch_needs()
     elif not os.path.lexists(home.path):
-        return failed(f"sot-tui needs: {NO_ENGINE}")
+        return report_failure(f"sot-tui needs: {NO_ENGINE}")
     else:
-        fleet = fleet_look.read(home)
+        fleet = fleet_snapshot.read_fleet(home)
         if fleet is None:
-            return Exit.FAILED
-        listing = {"away": None, "needs": needs.listed(fleet, {}, home.clock.now())}
+            return ExitCode.FAILED
+        listing = {"away": None, "needs": needs.list_needs(fleet, {}, home.clock.now())}
     if args.has("--json"):
-        say_json(listing)
+        print_json(listing)
     else:
-        blocks = ("".join(f"{visible(line, len(line))}\n" for line in _lines(need)) for need in listing["needs"])
-        say("\n".join(blocks) or "nobody needs you\n")
+        blocks = ("".join(f"{sanitize(line, len(line))}\n" for line in _format_need(need)) for need in listing["needs"])
+        write_stdout("\n".join(blocks) or "nobody needs you\n")
     if not engine.endpoint and any(need["where"] for need in listing["needs"]):
-        tell(f"note: nothing can be answered, as {NO_ENGINE}")
-    return Exit.OK
+        print_stderr(f"note: nothing can be answered, as {NO_ENGINE}")
+    return ExitCode.OK
 
 
-def _lines(need: dict[str, Any]) -> Iterator[str]:
+def _format_need(need: dict[str, Any]) -> Iterator[str]:
     sender = f"@{need['handle']}" if need["handle"] else need["name"]
     sender += f" ({need['agent']} in {need['folder']})" if need["agent"] and need["folder"] else ""
     yield f"{need['id']}  {sender}{f', sub-agent {name}' if (name := need['subagent']) else ''}: {need['kind']}"

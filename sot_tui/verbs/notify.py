@@ -9,16 +9,16 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base import options as command_line, typed_values
-from sot_tui.base.errors import Exit
+from sot_tui.base import options as command_line, user_input
+from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import Home, home_here
+from sot_tui.comm.home import CommHome, current_home
 from sot_tui.notify import event as events, hook, settings
-from sot_tui.verbs.shared.console import misused, say, tell
+from sot_tui.verbs.shared.console import print_stderr, report_usage_error, write_stdout
 
 if TYPE_CHECKING:
-    from sot_tui.notify.settings import Target
-    from sot_tui.notify.socket_lines import Frame
+    from sot_tui.notify.settings import PushTarget
+    from sot_tui.notify.socket_lines import NotifyFrame
 
 USAGE = """\
 Examples:
@@ -42,114 +42,116 @@ TOTAL_SECS = 80
 STDIN_BYTES = 16 * 1024 * 1024
 """Far more than any real hook input. The rest is not read."""
 
-_NAME = "steward notify"
+_PREFIX = "steward notify"
 """The prefix of error messages."""
-_NOBODY = f"{_NAME}: no ntfy URL configured, skipping"
+_NO_URL_MESSAGE = f"{_PREFIX}: no ntfy URL configured, skipping"
 
 
-class Options:
+class NotifyOptions:
     def __init__(self, harness: str = "") -> None:
         self.harness = harness
-        self.base = ""
+        self.state_base = ""
         self.dry_run = False
-        self.others: list[str] = []
+        self.positionals: list[str] = []
 
 
 def main(argv: list[str]) -> int:
     """Send a push for the hook input on stdin. Exit codes: 0, 2 (usage)."""
     if argv == ["test"]:
-        return _test(home_here())
+        return _send_test_push(current_home())
     if argv[:1] == ["answers"]:
-        from sot_tui.verbs.shared import answers_switch  # noqa: PLC0415  (a hook does not need it)
+        from sot_tui.verbs.shared import phone_answers  # noqa: PLC0415  (a hook does not need it)
 
-        return answers_switch.main(argv[1:])
-    options = options_of(argv, USAGE)
+        return phone_answers.main(argv[1:])
+    options = parse_notify_options(argv, USAGE)
     if isinstance(options, str):
-        return misused(USAGE, f"sot-tui notify: {options}")
-    _notify(options)
-    return Exit.OK
+        return report_usage_error(USAGE, f"sot-tui notify: {options}")
+    _notify_if_configured(options)
+    return ExitCode.OK
 
 
-def push(data: bytes, harness: str) -> None:
+def push_hook_input(data: bytes, harness: str) -> None:
     """Send a push for hook input that another subcommand has already read."""
-    _notify(Options(harness), data)
+    _notify_if_configured(NotifyOptions(harness), data)
 
 
-def _notify(options: Options, data: bytes | None = None) -> None:
-    home = home_here()
-    target = None if options.dry_run else settings.target(home, os.environ)
-    if target is None and not options.dry_run and not _is_served_row():
-        tell(_NOBODY)
-    elif options.others:
-        tell(f"{_NAME}: does not accept positional arguments")
+def _notify_if_configured(options: NotifyOptions, data: bytes | None = None) -> None:
+    home = current_home()
+    target = None if options.dry_run else settings.read_push_target(home, os.environ)
+    if target is None and not options.dry_run and not _can_daemon_push_for_row():
+        print_stderr(_NO_URL_MESSAGE)
+    elif options.positionals:
+        print_stderr(f"{_PREFIX}: does not accept positional arguments")
     else:
-        _bound()
-        _run(home, options, target, data)
+        _set_exit_timer()
+        _parse_and_deliver(home, options, target, data)
 
 
-def options_of(argv: list[str], usage: str) -> Options | str:
+def parse_notify_options(argv: list[str], usage: str) -> NotifyOptions | str:
     """Parse the arguments, or return an error message. Options may start with one dash or two."""
-    known = command_line.declared(usage)
+    known = command_line.options_from_usage(usage)
     normalized: list[str] = []
     for arg in argv:
         name, equals, value = (f"-{arg}" if f"-{arg}".partition("=")[0] in known else arg).partition("=")
         if name != "--dry-run" or not equals:
             normalized.append(name + equals + value)
-        elif (dry_run := typed_values.truth(value)) is None:
+        elif (dry_run := user_input.parse_bool(value)) is None:
             return "--dry-run is true or false"
         else:
             normalized = [*normalized, name] if dry_run else [other for other in normalized if other != name]
-    args = command_line.read(normalized, usage)
-    if args.wrong:
-        return args.wrong
-    options = Options(args.values.get("--harness", ""))
-    options.base = typed_values.path(args.values.get("--state-base", ""), os.environ)
-    options.dry_run, options.others = args.has("--dry-run"), args.words
+    args = command_line.parse_args(normalized, usage)
+    if args.error:
+        return args.error
+    options = NotifyOptions(args.values.get("--harness", ""))
+    options.state_base = user_input.parse_path(args.values.get("--state-base", ""), os.environ)
+    options.dry_run, options.positionals = args.has("--dry-run"), args.positionals
     return options
 
 
-def _run(home: Home, options: Options, target: Target | None, data: bytes | None) -> None:
-    from sot_tui.notify.socket_lines import Frame  # noqa: PLC0415  (not needed when pushes are not configured)
+def _parse_and_deliver(home: CommHome, options: NotifyOptions, target: PushTarget | None, data: bytes | None) -> None:
+    from sot_tui.notify.socket_lines import NotifyFrame  # noqa: PLC0415  (not needed when pushes are not configured)
 
     try:
-        harness = hook.known_harness(options.harness)
-        payload = hook.parse(_stdin() if data is None else data, harness)
-    except hook.Unusable as error:
-        tell(f"{_NAME}: parsing hook input: {error.sentence}")
+        harness = hook.validate_harness(options.harness)
+        payload = hook.parse_payload(_read_stdin() if data is None else data, harness)
+    except hook.InvalidHookPayload as error:
+        print_stderr(f"{_PREFIX}: parsing hook input: {error.message}")
         return
     try:
-        event = hook.prepare(home, payload)
-        frame = Frame(event, settings.workspace(os.environ), options.dry_run)
-        if not events.is_metadata(frame.workspace, events.ID_BYTES):
+        event = hook.build_event(home, payload)
+        frame = NotifyFrame(event, settings.tmux_window_name(os.environ), options.dry_run)
+        if not events.is_valid_metadata(frame.workspace, events.ID_BYTES):
             frame = frame._replace(workspace="")  # a window name is untrusted; a bad one must not lose the push
     except events.InvalidEvent:
-        tell(f"{_NAME}: invalid event")
+        print_stderr(f"{_PREFIX}: invalid event")
         return
-    if _is_put_off(home, options, payload, event):
+    if _defer_for_background_work(home, options, payload, event):
         return
     if not options.dry_run:
-        from sot_tui.notify.client import hand_over  # noqa: PLC0415  (a dry run does not contact the daemon)
+        from sot_tui.notify.client import submit_event  # noqa: PLC0415  (a dry run does not contact the daemon)
 
-        if hand_over(frame, settings.socket_path(os.environ), home.clock):
+        if submit_event(frame, settings.socket_path(os.environ), home.clock):
             return
         if target is None:
-            tell(_NOBODY)
+            print_stderr(_NO_URL_MESSAGE)
             return
-    _deliver_here(home, options, target, frame)
+    _deliver_without_daemon(home, options, target, frame)
 
 
-def _is_served_row() -> bool:
+def _can_daemon_push_for_row() -> bool:
     """Return whether a daemon may push for this row. Rows are not given the ntfy topic, which is a secret."""
     is_off = settings.is_disabled(os.environ)
     return "SOT_WORKSPACE_ID" in os.environ and not is_off and os.path.exists(settings.socket_path(os.environ))
 
 
-def _is_put_off(home: Home, options: Options, payload: hook.Payload, event: events.Event) -> bool:
+def _defer_for_background_work(
+    home: CommHome, options: NotifyOptions, payload: hook.NotifyHookPayload, event: events.NotifyEvent
+) -> bool:
     """Return whether background work continues after the turn, and log that.
 
     The daemon's message format cannot express this, so the caller sends nothing.
     """
-    base = options.base or settings.state_base(os.environ)
+    base = options.state_base or settings.notify_state_dir(os.environ)
     seen_path = f"{base}/background/{payload.session_id}"
     if event.kind == events.CLEANUP:
         with suppress(OSError):
@@ -158,58 +160,64 @@ def _is_put_off(home: Home, options: Options, payload: hook.Payload, event: even
         return False
     from sot_tui.notify import background_work, decide, decision_log  # noqa: PLC0415  (most turns leave nothing running)
 
-    if not background_work.goes_on(home, seen_path, payload):
+    if not background_work.has_background_work(home, seen_path, payload):
         return False
     decision_log.append(
-        home, base, event, decision_log.Entry(decide.SILENT, background_work.REASON, dry_run=options.dry_run)
+        home, base, event, decision_log.DecisionLogEntry(decide.SILENT, background_work.REASON, dry_run=options.dry_run)
     )
     return True
 
 
-def _deliver_here(home: Home, options: Options, target: Target | None, frame: Frame) -> None:
+def _deliver_without_daemon(
+    home: CommHome, options: NotifyOptions, target: PushTarget | None, frame: NotifyFrame
+) -> None:
     """Deliver the event from this process, without a model summary or session labels."""
     # Imported only when the daemon did not take the event.
-    from sot_tui.notify.delivery import Channel, deliver  # noqa: PLC0415
+    from sot_tui.notify.delivery import DeliveryContext, deliver_event  # noqa: PLC0415
 
-    host, base = settings.host(home), options.base or settings.state_base(os.environ)
+    host, base = settings.short_host_name(home), options.state_base or settings.notify_state_dir(os.environ)
     if target is None:
-        deliver(Channel(home, base, host, None, say, tell), frame)
+        deliver_event(DeliveryContext(home, base, host, None, write_stdout, print_stderr), frame)
         return
     from sot_tui.notify import quiet_queue  # noqa: PLC0415  (a dry run ignores quiet hours)
-    from sot_tui.notify.sender import Sender  # noqa: PLC0415
+    from sot_tui.notify.sender import PushSender  # noqa: PLC0415
 
-    send = Sender.sharing(home, base, target, host).send
-    gate = quiet_queue.gate_of(home, os.environ, base)
-    deliver(Channel(home, base, host, lambda notice: gate.send(send, notice), say, tell), frame)
+    send = PushSender.with_shared_rate_limit(home, base, target, host).send
+    gate = quiet_queue.open_held_push_queue(home, os.environ, base)
+    deliver_event(
+        DeliveryContext(home, base, host, lambda notice: gate.send(send, notice), write_stdout, print_stderr), frame
+    )
     with suppress(OSError):  # a later process will send the digest if it is unreadable now
-        gate.release(host, send)
+        gate.send_digest(host, send)
 
 
-def _test(home: Home) -> int:
+def _send_test_push(home: CommHome) -> int:
     """Send a test push and print the result."""
-    target = settings.target(home, os.environ)
-    tell(*(f"sot-tui notify: {warning}" for warning in settings.doubts(home, os.environ)))
+    target = settings.read_push_target(home, os.environ)
+    print_stderr(*(f"sot-tui notify: {warning}" for warning in settings.find_config_warnings(home, os.environ)))
     if settings.is_disabled(os.environ):
-        tell("sot-tui notify: pushes are turned off; unset STEWARD_NTFY_DISABLED to turn them on")
-        return Exit.FAILED
+        print_stderr("sot-tui notify: pushes are turned off; unset STEWARD_NTFY_DISABLED to turn them on")
+        return ExitCode.FAILED
     if target is None:
-        tell("sot-tui notify: no ntfy URL configured: set STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE to a file with it")
-        return Exit.FAILED
+        print_stderr(
+            "sot-tui notify: no ntfy URL configured: set STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE to a file with it"
+        )
+        return ExitCode.FAILED
     from sot_tui.notify import sample_push, sender  # noqa: PLC0415  (a hook does not need it)
 
-    sent, logged, limited = sample_push.push(home, os.environ, target)
+    sent, logged, limited = sample_push.send_test_push(home, os.environ, target)
     if not logged:
-        tell("sot-tui notify: the decision log could not be written")
+        print_stderr("sot-tui notify: the decision log could not be written")
     if sent.delivered:
-        say(f"delivered: the server answered {sent.status}\n")
-        return Exit.OK
-    tell(f"sot-tui notify: not delivered: {sender.explain(sent)}")
+        write_stdout(f"delivered: the server answered {sent.status}\n")
+        return ExitCode.OK
+    print_stderr(f"sot-tui notify: not delivered: {sender.explain_failure(sent)}")
     if limited:
-        tell(f"sot-tui notify: {limited}")
-    return Exit.FAILED
+        print_stderr(f"sot-tui notify: {limited}")
+    return ExitCode.FAILED
 
 
-def _stdin() -> bytes:
+def _read_stdin() -> bytes:
     parts: list[bytes] = []
     remaining = STDIN_BYTES
     try:
@@ -217,13 +225,13 @@ def _stdin() -> bytes:
             parts.append(part)
             remaining -= len(part)
     except OSError as error:
-        raise hook.Unusable("stdin could not be read") from error
+        raise hook.InvalidHookPayload("stdin could not be read") from error
     return b"".join(parts)
 
 
-def _bound() -> None:
+def _set_exit_timer() -> None:
     """Exit with 0 after `TOTAL_SECS`, because a hanging hook blocks its agent."""
     import signal  # noqa: PLC0415  (only a hook that delivers needs it)
 
-    signal.signal(signal.SIGALRM, lambda *_: os._exit(Exit.OK))
+    signal.signal(signal.SIGALRM, lambda *_: os._exit(ExitCode.OK))
     signal.alarm(TOTAL_SECS)

@@ -9,21 +9,21 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import preload
-from sot_tui.base.errors import Exit, SotError
+from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import Home, home_here
+from sot_tui.comm.home import CommHome, current_home
 from sot_tui.notify import settings
-from sot_tui.verbs.notify import options_of
-from sot_tui.verbs.shared.console import failed, misused, say, tell
+from sot_tui.verbs.notify import parse_notify_options
+from sot_tui.verbs.shared.console import print_stderr, report_failure, report_usage_error, write_stdout
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from threading import Event
 
-    from sot_tui.notify.decide import Notice
-    from sot_tui.notify.decision_log import Sent
-    from sot_tui.notify.quiet_queue import Gate
-    from sot_tui.notify.settings import Target
+    from sot_tui.notify.decide import PushNotification
+    from sot_tui.notify.decision_log import SendResult
+    from sot_tui.notify.quiet_queue import HeldPushQueue
+    from sot_tui.notify.settings import PushTarget
 
 USAGE = """\
 Examples:
@@ -39,64 +39,74 @@ the service manager. $STEWARD_HELPER_BIN names a program that summarises each fi
 
 def main(argv: list[str]) -> int:
     """Run the notification server. Exit codes: 0 (stopped by a signal), 1 (failed), 2 (usage)."""
-    options = options_of(argv, USAGE)
-    if isinstance(options, str) or options.others:
-        return misused(USAGE, f"sot-tui notifyd: {options if isinstance(options, str) else 'unknown argument'}")
-    home = home_here()
-    target = None if options.dry_run else settings.target(home, os.environ)
+    options = parse_notify_options(argv, USAGE)
+    if isinstance(options, str) or options.positionals:
+        return report_usage_error(
+            USAGE, f"sot-tui notifyd: {options if isinstance(options, str) else 'unknown argument'}"
+        )
+    home = current_home()
+    target = None if options.dry_run else settings.read_push_target(home, os.environ)
     if target is None and not options.dry_run:
-        return failed("steward notifyd: no ntfy URL configured")
-    return _serve(home, options.base or settings.state_base(os.environ), target)
+        return report_failure("steward notifyd: no ntfy URL configured")
+    return _run_push_server(home, options.state_base or settings.notify_state_dir(os.environ), target)
 
 
-def _has_buttons(home: Home, target: Target | None, session: str) -> bool:
+def _engine_pushes_dialog(home: CommHome, target: PushTarget | None, session: str) -> bool:
     """Return whether the engine already pushes this session's dialog, with buttons, to the same topic."""
     from sot_tui.notify.phone import switch  # noqa: PLC0415  (only needed once the server runs)
-    from sot_tui.wire.own_engine import OwnEngine  # noqa: PLC0415
+    from sot_tui.wire.local_engine import LocalEngineClient  # noqa: PLC0415
 
     try:
         is_on = bool(switch.read(home, os.environ, target))
-        return is_on and session in OwnEngine(home, os.environ).ask("tui.person").get("pushes", ())
+        return is_on and session in LocalEngineClient(home, os.environ).send_request("tui.person").get("pushes", ())
     except SotError:
         return False
 
 
-def _serve(home: Home, base: str, target: Target | None) -> int:
+def _run_push_server(home: CommHome, base: str, target: PushTarget | None) -> int:
     import signal  # noqa: PLC0415  (only needed once the server runs)
     from threading import Event as Flag, Thread  # noqa: PLC0415
 
     from sot_tui.notify import delivery, quiet_queue, running_senders as records, server  # noqa: PLC0415
-    from sot_tui.notify.sender import Sender  # noqa: PLC0415
+    from sot_tui.notify.sender import PushSender  # noqa: PLC0415
 
-    preload.load(__name__)
-    host = settings.host(home)
-    send = None if target is None else Sender.sharing(home, base, target, host).send
-    gate = quiet_queue.gate_of(home, os.environ, base)
-    served = delivery.served(
-        home, os.environ, base, host, send and (lambda notice: gate.send(send, notice)), say=say, warn=tell
+    preload.import_reachable(__name__)
+    host = settings.short_host_name(home)
+    send = None if target is None else PushSender.with_shared_rate_limit(home, base, target, host).send
+    gate = quiet_queue.open_held_push_queue(home, os.environ, base)
+    served = delivery.create_server_delivery(
+        home,
+        os.environ,
+        base,
+        host,
+        send and (lambda notice: gate.send(send, notice)),
+        say=write_stdout,
+        warn=print_stderr,
     )
-    channel = served.channel._replace(has_buttons=lambda event: _has_buttons(home, target, event.session_id))
-    push_server = server.Server(channel, tell, cancel=served.cancel)
-    push_server.stop_at(signal.SIGTERM, signal.SIGINT)
+    channel = served.channel._replace(has_buttons=lambda event: _engine_pushes_dialog(home, target, event.session_id))
+    push_server = server.NotifyServer(channel, print_stderr, cancel=served.cancel)
+    push_server.stop_on_signals(signal.SIGTERM, signal.SIGINT)
     try:
         listening = server.listen(home, os.environ, settings.socket_path(os.environ))
     except server.CannotListen as error:
-        return failed(f"steward notifyd: {error.sentence}")
-    records.note_notifyd(home, os.environ, base, target)
+        return report_failure(f"steward notifyd: {error.message}")
+    records.record_notifyd_target(home, os.environ, base, target)
     stopped = Flag()
     if send is not None:
-        Thread(target=_release, args=(gate, host, send, stopped), daemon=True, name="digest").start()
+        Thread(target=_send_digests, args=(gate, host, send, stopped), daemon=True, name="digest").start()
     try:
         failure = push_server.serve(listening.listener)
     finally:
         stopped.set()
         server.close(home, listening)
     if failure:
-        return failed(f"steward notifyd: {failure}")
-    return Exit.OK
+        return report_failure(f"steward notifyd: {failure}")
+    return ExitCode.OK
 
 
-def _release(gate: Gate, host: str, send: Callable[[Notice], Sent], stopped: Event) -> None:
+def _send_digests(
+    gate: HeldPushQueue, host: str, send: Callable[[PushNotification], SendResult], stopped: Event
+) -> None:
     """Send a digest of held notifications whenever quiet hours end, until `stopped` is set."""
     from sot_tui.notify import engine_pushes, quiet_queue  # noqa: PLC0415  (as above)
 
@@ -104,11 +114,11 @@ def _release(gate: Gate, host: str, send: Callable[[Notice], Sent], stopped: Eve
     while not stopped.wait(pause):
         pause = quiet_queue.RELEASE_SECS
         try:
-            released = gate.release(host, send)
+            released = gate.send_digest(host, send)
         except OSError:
-            tell("steward notifyd: what quiet hours held back could not be read")
+            print_stderr("steward notifyd: what quiet hours held back could not be read")
             continue
         if released is None or released.delivered:
             failures = 0
         else:
-            pause, failures = engine_pushes.pause(failures), failures + 1
+            pause, failures = engine_pushes.retry_delay(failures), failures + 1

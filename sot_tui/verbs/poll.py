@@ -10,17 +10,24 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import options, paths
-from sot_tui.base.errors import Exit, Unreadable
+from sot_tui.base.errors import ExitCode, UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import printable_entry
+from sot_tui.base.text import format_stdout_entry
 from sot_tui.comm import frames, inbox, poll_pages, registry
-from sot_tui.comm.home import home_here
-from sot_tui.comm.registry import Unread
+from sot_tui.comm.home import current_home
+from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import operators
-from sot_tui.verbs.shared.console import answer, failed, misused, say, tell, who_am_i
+from sot_tui.verbs.shared.console import (
+    identify_caller,
+    print_result,
+    print_stderr,
+    report_failure,
+    report_usage_error,
+    write_stdout,
+)
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 USAGE = """\
 Examples:
@@ -38,75 +45,82 @@ Exit code 75 means that a message is being delivered right now; run it again.
 
 def main(argv: list[str]) -> int:
     """Print new messages. Exit codes: 0, 1 (nothing read), 75 (inbox being written; try again)."""
-    args = options.read(argv, USAGE)
-    if args.stray:
-        return misused(USAGE, f"comm-poll: {args.stray}")
-    home = home_here()
-    caller = who_am_i(home)
+    args = options.parse_args(argv, USAGE)
+    if args.options_only_error:
+        return report_usage_error(USAGE, f"comm-poll: {args.options_only_error}")
+    home = current_home()
+    caller = identify_caller(home)
     if caller.refusal:
-        return failed(f"comm-poll: {caller.refusal}")
+        return report_failure(f"comm-poll: {caller.refusal}")
     if not caller.name:
-        tell("comm-poll: this session is not joined, so it has no inbox; nothing was read. Join first: sot-tui join")
-        return Exit.FAILED
-    if isinstance(caller.book, Unread):
-        return failed("FAILED: the registry could not be read; nothing was read")
+        print_stderr(
+            "comm-poll: this session is not joined, so it has no inbox; nothing was read. Join first: sot-tui join"
+        )
+        return ExitCode.FAILED
+    if isinstance(caller.registry_snapshot, RegistryReadFailed):
+        return report_failure("FAILED: the registry could not be read; nothing was read")
     batch = inbox.read_batch(home, caller.name)
-    if isinstance(batch, inbox.Busy):
-        answer(batch.sentence)
-        return Exit.BUSY
-    if isinstance(batch, inbox.Failed):
-        return failed(inbox.read_failed(caller.name, batch))
-    code = _show(home, caller.name, batch, pages=not args.has("--all"))
-    registry.touch(home, caller.name)
+    if isinstance(batch, inbox.InboxBusy):
+        print_result(batch.message)
+        return ExitCode.BUSY
+    if isinstance(batch, inbox.InboxReadFailed):
+        return report_failure(inbox.format_read_error(caller.name, batch))
+    code = _print_messages(home, caller.name, batch, pages=not args.has("--all"))
+    registry.update_last_seen(home, caller.name)
     return code
 
 
-def _show(home: Home, handle: str, batch: inbox.Batch, *, pages: bool) -> Exit:
+def _print_messages(home: CommHome, handle: str, batch: inbox.UnreadBatch, *, pages: bool) -> ExitCode:
     """Print the messages, and advance the read cursor only past those that were fully written to stdout."""
     if batch.note:
-        tell(batch.note)
+        print_stderr(batch.note)
     if batch.warning:
-        say(batch.warning + "\n")
+        write_stdout(batch.warning + "\n")
     if not batch.lines:
-        say("No messages.\n" if batch.missing else "No new messages.\n")
-        return Exit.OK
+        write_stdout("No messages.\n" if batch.missing else "No new messages.\n")
+        return ExitCode.OK
     entries = [
-        printable_entry(shown.decode()).encode() if (shown := frames.shown(line)) else b"" for line in batch.lines
+        format_stdout_entry(shown.decode()).encode() if (shown := frames.format_for_poll(line)) else b""
+        for line in batch.lines
     ]
-    max_bytes = poll_pages.PAGE_BYTES - sum(len(frames.utf8(line)) + 1 for line in (batch.note, batch.warning) if line)
-    if pages and not poll_pages.fits(b"".join(entries), max_bytes) and _is_run_by_agent(home):
-        return _show_page(home, handle, batch, entries, max_bytes)
-    say(b"".join(entries))
-    if operators.has(home, handle):
+    max_bytes = poll_pages.PAGE_BYTES - sum(
+        len(frames.encode_utf8(line)) + 1 for line in (batch.note, batch.warning) if line
+    )
+    if pages and not poll_pages.fits_on_page(b"".join(entries), max_bytes) and _is_run_by_agent(home):
+        return _print_next_page(home, handle, batch, entries, max_bytes)
+    write_stdout(b"".join(entries))
+    if operators.is_operator_handle(home, handle):
         from sot_tui.fleet import unopened_mail  # noqa: PLC0415  (only needed for the user's own inbox)
 
         try:
-            unopened_mail.keep(home, paths.own_state(os.environ), handle, batch)
-        except Unreadable as error:
-            return failed(f"comm-poll: {error.sentence}; these messages stay unread")
-    return _move_cursor(home, handle, batch)
+            unopened_mail.record_batch(home, paths.tui_state_folder(os.environ), handle, batch)
+        except UnreadableError as error:
+            return report_failure(f"comm-poll: {error.message}; these messages stay unread")
+    return _advance_read_cursor(home, handle, batch)
 
 
-def _is_run_by_agent(home: Home) -> bool:
+def _is_run_by_agent(home: CommHome) -> bool:
     from sot_tui.session import paged_poll  # noqa: PLC0415  (only long output needs it)
 
     return paged_poll.is_run_by_agent(home, os.environ)
 
 
-def _show_page(home: Home, handle: str, batch: inbox.Batch, entries: list[bytes], max_bytes: int) -> Exit:
+def _print_next_page(
+    home: CommHome, handle: str, batch: inbox.UnreadBatch, entries: list[bytes], max_bytes: int
+) -> ExitCode:
     from sot_tui.session import paged_poll  # noqa: PLC0415  (as above)
 
     page = paged_poll.next_page(home, os.environ, handle, batch.start, entries, max_bytes)
-    say(page.text)
-    if not paged_poll.remember(home, os.environ, handle, batch.start, entries, page):
-        return failed(
-            f"comm-poll: {home.scratch} cannot be written, so this part will show again; use poll --all > FILE"
+    write_stdout(page.text)
+    if not paged_poll.save_position(home, os.environ, handle, batch.start, entries, page):
+        return report_failure(
+            f"comm-poll: {home.state_folder} cannot be written, so this part will show again; use poll --all > FILE"
         )
-    return _move_cursor(home, handle, batch._replace(lines=batch.lines[: page.entries]))
+    return _advance_read_cursor(home, handle, batch._replace(lines=batch.lines[: page.entries]))
 
 
-def _move_cursor(home: Home, handle: str, batch: inbox.Batch) -> Exit:
+def _advance_read_cursor(home: CommHome, handle: str, batch: inbox.UnreadBatch) -> ExitCode:
     moved = inbox.write_cursor(home, handle, batch)
-    if isinstance(moved, inbox.CursorStays):
-        return failed(moved.sentence)
-    return Exit.OK
+    if isinstance(moved, inbox.CursorNotSaved):
+        return report_failure(moved.message)
+    return ExitCode.OK

@@ -5,11 +5,11 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import options
-from sot_tui.base.errors import Exit
-from sot_tui.comm.home import home_here
+from sot_tui.base.errors import ExitCode
+from sot_tui.comm.home import current_home
 from sot_tui.session import probing
-from sot_tui.verbs.shared.console import misused, tell, who_am_i
-from sot_tui.verbs.spawn import told
+from sot_tui.verbs.shared.console import identify_caller, print_stderr, report_usage_error
+from sot_tui.verbs.spawn import report_outcome
 
 USAGE = """\
 Examples:
@@ -25,13 +25,15 @@ Using the same NAME again reuses the shell. To see it, select it in the dashboar
 
 def main(argv: list[str]) -> int:
     """Start the shell and print its row. Exit codes: 0, 1 (failed), 2 (usage)."""
-    args = options.read(argv, USAGE)
-    values, operands, error = args.values, args.words, args.wrong
+    args = options.parse_args(argv, USAGE)
+    values, operands, error = args.values, args.positionals, args.error
     if error or not operands or not operands[0]:
-        return misused(USAGE, f"comm-probe.sh: {error or 'a probe has a name'}")
-    home = home_here()
+        return report_usage_error(USAGE, f"comm-probe.sh: {error or 'a probe has a name'}")
+    home = current_home()
     line = " ".join(operands[1:])
-    code = told(probing.probe(home, os.environ, who_am_i(home), operands[0], line, values.get("--endpoint", "")))
-    if code is Exit.OK:
-        tell("  to see it: Enter on its line in the dashboard, sot-tui")
+    code = report_outcome(
+        probing.run_probe(home, os.environ, identify_caller(home), operands[0], line, values.get("--endpoint", ""))
+    )
+    if code is ExitCode.OK:
+        print_stderr("  to see it: Enter on its line in the dashboard, sot-tui")
     return code

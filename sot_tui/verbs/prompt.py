@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import options, saved_text
-from sot_tui.base.errors import Exit, Refused
-from sot_tui.base.text import visible
-from sot_tui.comm.home import home_here
-from sot_tui.fleet import glance
-from sot_tui.verbs.shared import agent_folder, fleet_look
-from sot_tui.verbs.shared.console import answer, failed, misused, say_json
-from sot_tui.wire.own_engine import NO_ENGINE, OwnEngine
+from sot_tui.base import options, text_encoding
+from sot_tui.base.errors import ExitCode, RefusedError
+from sot_tui.base.text import sanitize
+from sot_tui.comm.home import current_home
+from sot_tui.fleet import overview
+from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
+from sot_tui.verbs.shared.console import print_json, print_result, report_failure, report_usage_error
+from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 
 USAGE = """\
 Examples:
@@ -28,46 +28,48 @@ AGENT is a name from the dashboard, an address, or a session's ID. Only you can 
 The exit code is 0 if the prompt was delivered or queued, and 1 if it was neither.
 """
 
-_FILE_BYTES = 1 << 20
+_MAX_FILE_BYTES = 1 << 20
 
 
 def main(argv: list[str]) -> int:
     """Send or queue the prompt. Exit codes: 0, 1 (refused), 2 (usage)."""
-    args = options.read(argv, USAGE, text_after=1)
-    text, path, resumes = " ".join(args.words[1:]), args.values.get("--file", ""), args.has("--resume")
-    if args.wrong or not args.words or [bool(text.strip()), bool(path), resumes].count(True) != 1:
-        return misused(USAGE, f"sot-tui prompt: {args.wrong or 'give an agent, and either a text or --file'}")
-    home = home_here()
-    engine = OwnEngine(home, os.environ)
+    args = options.parse_args(argv, USAGE, text_after=1)
+    text, path, resumes = " ".join(args.positionals[1:]), args.values.get("--file", ""), args.has("--resume")
+    if args.error or not args.positionals or [bool(text.strip()), bool(path), resumes].count(True) != 1:
+        return report_usage_error(
+            USAGE, f"sot-tui prompt: {args.error or 'give an agent, and either a text or --file'}"
+        )
+    home = current_home()
+    engine = LocalEngineClient(home, os.environ)
     if not engine.endpoint:
-        return failed(f"sot-tui prompt: {NO_ENGINE}")
-    fleet = fleet_look.read(home)
+        return report_failure(f"sot-tui prompt: {NO_ENGINE}")
+    fleet = fleet_snapshot.read_fleet(home)
     if fleet is None:
-        return Exit.FAILED
+        return ExitCode.FAILED
     try:
-        to = glance.identity(fleet, agent_folder.named(home, fleet, args.words[0]))
+        to = overview.identity(fleet, agent_lookup.resolve_agent(home, fleet, args.positionals[0]))
         if resumes:
-            outcome = engine.do("pause_queue", to=to, paused=False)
+            outcome = engine.run_command("pause_queue", to=to, paused=False)
         else:
-            text = _read(path) if path else text
-            outcome = engine.do("send_prompt", to=to, text=text.encode("utf-8", "replace").decode())
-    except Refused as refused:
-        return failed(f"sot-tui prompt: {visible(refused.sentence)}")
+            text = _read_prompt_file(path) if path else text
+            outcome = engine.run_command("send_prompt", to=to, text=text.encode("utf-8", "replace").decode())
+    except RefusedError as refused:
+        return report_failure(f"sot-tui prompt: {sanitize(refused.message)}")
     if args.has("--json") and not resumes:
-        say_json({"id": outcome["id"], "delivered": outcome["delivered"], "text": outcome["sentence"]})
+        print_json({"id": outcome["id"], "delivered": outcome["delivered"], "text": outcome["sentence"]})
     else:
-        answer(visible(outcome["sentence"]))
-    return Exit.OK
+        print_result(sanitize(outcome["sentence"]))
+    return ExitCode.OK
 
 
-def _read(path: str) -> str:
+def _read_prompt_file(path: str) -> str:
     try:
         with open(0 if path == "-" else path, "rb", closefd=path != "-") as file:
-            data = file.read(_FILE_BYTES + 1)
-        if len(data) > _FILE_BYTES:
-            raise Refused(f"{path} is too large for a prompt; name the file in the prompt instead")
-        return saved_text.text(data)
+            data = file.read(_MAX_FILE_BYTES + 1)
+        if len(data) > _MAX_FILE_BYTES:
+            raise RefusedError(f"{path} is too large for a prompt; name the file in the prompt instead")
+        return text_encoding.decode_text(data)
     except OSError as error:
-        raise Refused(f"{path} could not be read: {error.strerror}") from error
+        raise RefusedError(f"{path} could not be read: {error.strerror}") from error
     except ValueError as error:
-        raise Refused(f"{path}: {error}") from error
+        raise RefusedError(f"{path}: {error}") from error

@@ -12,10 +12,10 @@ import select
 from contextlib import suppress
 
 from sot_tui.base import options, preload
-from sot_tui.base.errors import Exit
+from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import home_here
-from sot_tui.verbs.shared.console import misused
+from sot_tui.comm.home import current_home
+from sot_tui.verbs.shared.console import report_usage_error
 from sot_tui.wire import hook_to_engine
 
 if TYPE_CHECKING:
@@ -37,24 +37,24 @@ _CHUNK = 1 << 16
 
 def main(argv: list[str]) -> int:
     """Relay until the plugin closes stdin. Exit codes: 0, 2 (usage)."""
-    if stray := options.read(argv, USAGE).stray:
-        return misused(USAGE, f"sot-tui prompt-channel: {stray}")
-    preload.load(__name__)
+    if stray := options.parse_args(argv, USAGE).options_only_error:
+        return report_usage_error(USAGE, f"sot-tui prompt-channel: {stray}")
+    preload.import_reachable(__name__)
     gc.enable()  # subcommands start with it disabled, as most exit at once
-    home, plugin = home_here(), _Plugin()
-    state = hook_to_engine.state_of(home.procs.pid(), os.environ)
+    home, plugin = current_home(), _PluginLineReader()
+    state = hook_to_engine.engine_environ_for_process(home.procs.pid(), os.environ)
     with suppress(EOFError):
         while True:
             if engine := hook_to_engine.connect(home, state):
                 with suppress(OSError):
-                    _relay(plugin, engine)
+                    _relay_lines(plugin, engine)
                 engine.close()
             if select.select([_STDIN], [], [], RETRY_SECS)[0]:
                 plugin.read()
-    return Exit.OK
+    return ExitCode.OK
 
 
-class _Plugin:
+class _PluginLineReader:
     """Reads the plugin's messages from stdin, in whole lines so that a disconnect never splits a message."""
 
     def __init__(self) -> None:
@@ -72,7 +72,7 @@ class _Plugin:
         return b"".join(line + b"\n" for line in lines)
 
 
-def _relay(plugin: _Plugin, engine: socket) -> None:
+def _relay_lines(plugin: _PluginLineReader, engine: socket) -> None:
     engine.settimeout(None)
     engine.sendall(hook_to_engine.PROMPT_CHANNEL + plugin.state)
     partial = b""

@@ -9,17 +9,17 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import options
-from sot_tui.base.errors import Exit
+from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.session import routes
-from sot_tui.verbs.send import deliver, recipient
-from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
+from sot_tui.verbs.send import parse_recipient, send_message
+from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.wire import client as wire, endpoints
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 USAGE = """\
 Examples:
@@ -30,22 +30,22 @@ Usage: sot-tui relay send @HANDLE|--all MESSAGE...
 
 Put -- before a message that starts with a dash. To send a file, use sot-tui send --file.
 """
-_SHORT = 'usage: comm-relay.sh send @to "msg" | --all "msg"'
+_SHORT_USAGE = 'usage: comm-relay.sh send @to "msg" | --all "msg"'
 
 
 def main(argv: list[str]) -> int:
     """Send the message or notice. Exit codes: 0, 1 (failed), 2 (usage)."""
-    args = options.read(argv, USAGE, text_after(argv))
-    if args.wrong or (args.has("--all") and text_after(argv) > 1):
-        return misused(USAGE, f"comm-relay.sh: {args.wrong or 'give one recipient, or --all'}")
-    if args.words[:1] != ["send"] or args.has("--all"):
-        return _with_daemon(args.words[:1] == ["send"], " ".join(args.words[1:]))
-    target, parts = recipient(args.words[1:]), args.words[2:]
+    args = options.parse_args(argv, USAGE, text_after(argv))
+    if args.error or (args.has("--all") and text_after(argv) > 1):
+        return report_usage_error(USAGE, f"comm-relay.sh: {args.error or 'give one recipient, or --all'}")
+    if args.positionals[:1] != ["send"] or args.has("--all"):
+        return _find_hub_and_publish(args.positionals[:1] == ["send"], " ".join(args.positionals[1:]))
+    target, parts = parse_recipient(args.positionals[1:]), args.positionals[2:]
     if not target:
-        return failed(f"{_SHORT}  (no recipient)")
+        return report_failure(f"{_SHORT_USAGE}  (no recipient)")
     if not any(parts):
-        return failed(f"{_SHORT}  (empty message)")
-    return deliver(target, " ".join(parts))
+        return report_failure(f"{_SHORT_USAGE}  (empty message)")
+    return send_message(target, " ".join(parts))
 
 
 def text_after(argv: list[str]) -> int:
@@ -53,30 +53,30 @@ def text_after(argv: list[str]) -> int:
     return 1 if "--all" in argv[:2] else 2
 
 
-def _with_daemon(is_send: bool, text: str) -> Exit:
+def _find_hub_and_publish(is_send: bool, text: str) -> ExitCode:
     """Publish a notice. Like the shell scripts, look for the daemon before validating the text."""
-    home = home_here()
+    home = current_home()
     host = names.declared_host(os.environ, home.procs)
-    hub = endpoints.of_the_hub(home, os.environ, host)
-    tell(*hub.notes)
+    hub = endpoints.find_hub(home, os.environ, host)
+    print_stderr(*hub.warnings)
     if not hub.endpoint:
-        return failed(f"ERROR: {routes.NO_DAEMON}")
+        return report_failure(f"ERROR: {routes.NO_DAEMON}")
     if not (is_send and text):
-        return failed(f"{_SHORT}  (empty message)" if is_send else _SHORT)
-    return _publish(home, host, hub.endpoint, text)
+        return report_failure(f"{_SHORT_USAGE}  (empty message)" if is_send else _SHORT_USAGE)
+    return _publish_notice(home, host, hub.endpoint, text)
 
 
-def _publish(home: Home, host: str, endpoint: str, text: str) -> Exit:
-    caller = who_am_i(home)
+def _publish_notice(home: CommHome, host: str, endpoint: str, text: str) -> ExitCode:
+    caller = identify_caller(home)
     if caller.refusal:
-        return failed(f"ERROR: {caller.refusal}")
+        return report_failure(f"ERROR: {caller.refusal}")
     request = {"from": caller.name, "to": "", "text": text}
-    client = wire.caller(os.environ, host, caller.name, home.path)
-    reply = wire.ask(home.clock, endpoint, client, "agent.send", request, wire.window(os.environ))
-    error = wire.why_not_ok(reply)
-    if isinstance(reply, wire.NoAnswer) or error:
-        return failed(f"ERROR: {error}")
+    client = wire.client_identity(os.environ, host, caller.name, home.path)
+    reply = wire.send_request(home.clock, endpoint, client, "agent.send", request, wire.response_timeout(os.environ))
+    error = wire.response_error(reply)
+    if isinstance(reply, wire.NoResponse) or error:
+        return report_failure(f"ERROR: {error}")
     receivers = reply.payload.get("receivers")
     receiver_names = [str(name) for name in receivers] if isinstance(receivers, list) else []
-    answer(f"sent -> {', '.join(receiver_names) or 'nobody is connected'}")
-    return Exit.OK
+    print_result(f"sent -> {', '.join(receiver_names) or 'nobody is connected'}")
+    return ExitCode.OK

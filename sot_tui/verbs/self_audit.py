@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from sot_tui.base import options
-from sot_tui.base.errors import Exit
+from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import home_here
-from sot_tui.session.identity_slots import Finding, audit
-from sot_tui.verbs.shared.console import failed, say, say_json, tell
+from sot_tui.comm.home import current_home
+from sot_tui.session.self_files import SlugMatch, audit_self_files
+from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, write_stdout
 
 if TYPE_CHECKING:
-    from sot_tui.session.identity_slots import Slot
+    from sot_tui.session.self_files import SelfFileAudit
 
 USAGE = """\
 Examples:
@@ -29,15 +29,15 @@ _HINT = (
 
 def main(argv: list[str]) -> int:
     """Print mismatches and totals. Exit codes: 0, 1 (a mismatch was found), 2 (usage)."""
-    args = options.read(argv, USAGE)
-    if args.stray:
-        error = args.wrong or f"unknown argument '{args.words[0]}'"
-        tell(f"comm-self-audit.sh: {error} (see --help)")
-        return Exit.USAGE
-    slots = audit(home_here())
-    count = {finding: sum(slot.finding is finding for slot in slots) for finding in Finding}
+    args = options.parse_args(argv, USAGE)
+    if args.options_only_error:
+        error = args.error or f"unknown argument '{args.positionals[0]}'"
+        print_stderr(f"comm-self-audit.sh: {error} (see --help)")
+        return ExitCode.USAGE
+    slots = audit_self_files(current_home())
+    count = {finding: sum(slot.finding is finding for slot in slots) for finding in SlugMatch}
     if args.has("--json"):
-        say_json(
+        print_json(
             {
                 "counts": {finding.value: number for finding, number in count.items()},
                 "slots": [
@@ -51,28 +51,32 @@ def main(argv: list[str]) -> int:
                 ],
             }
         )
-        return Exit.FAILED if count[Finding.DIFFERS] else Exit.OK
-    lines = [line for slot in slots if (line := _line(slot)) and (args.options or slot.finding is Finding.DIFFERS)]
-    benign = count[Finding.SUFFIXED] + count[Finding.BY_PATH]
+        return ExitCode.FAILED if count[SlugMatch.DIFFERS] else ExitCode.OK
+    lines = [
+        line
+        for slot in slots
+        if (line := _format_audit_line(slot)) and (args.options or slot.finding is SlugMatch.DIFFERS)
+    ]
+    benign = count[SlugMatch.SUFFIXED] + count[SlugMatch.BY_PATH]
     lines.append(
-        f"comm-self-audit: {count[Finding.AGREES]} agree, {benign} benign, {count[Finding.DIFFERS]} differ, "
-        f"{count[Finding.NO_REPO]} without a repo= line, {count[Finding.NOT_KEYED]} not workspace-keyed"
+        f"comm-self-audit: {count[SlugMatch.AGREES]} agree, {benign} benign, {count[SlugMatch.DIFFERS]} differ, "
+        f"{count[SlugMatch.NO_REPO]} without a repo= line, {count[SlugMatch.NOT_KEYED]} not workspace-keyed"
     )
-    say("\n".join(lines) + "\n")
-    if not count[Finding.DIFFERS]:
-        return Exit.OK
-    return failed(_HINT)
+    write_stdout("\n".join(lines) + "\n")
+    if not count[SlugMatch.DIFFERS]:
+        return ExitCode.OK
+    return report_failure(_HINT)
 
 
-def _line(slot: Slot) -> str:
+def _format_audit_line(slot: SelfFileAudit) -> str:
     match slot.finding:
-        case Finding.AGREES:
+        case SlugMatch.AGREES:
             return f"agree     {slot.key}  (@{slot.handle}, repo={slot.repo})"
-        case Finding.SUFFIXED | Finding.BY_PATH:
+        case SlugMatch.SUFFIXED | SlugMatch.BY_PATH:
             return f"benign    {slot.key}  (@{slot.handle}, repo={slot.repo} — {slot.finding.value}, same project)"
-        case Finding.DIFFERS:
+        case SlugMatch.DIFFERS:
             return f"DIFFERS   {slot.key}  names @{slot.handle} with repo={slot.repo} (key slug '{slot.key_slug}')"
-        case Finding.NO_REPO:
+        case SlugMatch.NO_REPO:
             return f"no repo=  {slot.key}  (@{slot.handle})"
-        case Finding.NOT_KEYED:
+        case SlugMatch.NOT_KEYED:
             return ""

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import options, paths, saved_text, typed_values
-from sot_tui.base.errors import Exit
+from sot_tui.base import options, paths, text_encoding, user_input
+from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
-from sot_tui.comm.home import home_here
-from sot_tui.comm.registry import Registry, Unread
+from sot_tui.comm.home import current_home
+from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.session import handle_spelling, identity, routes
-from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
+from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
-    from sot_tui.session.identity import Context
+    from sot_tui.comm.home import CommHome
+    from sot_tui.session.identity import SessionIdentity
 
 USAGE = """\
 Examples:
@@ -29,7 +29,7 @@ Options go before the message. Put -- before a message that starts with a dash.
 Only the first word is the recipient, so a message can start with @.
 """
 
-ALL = "--broadcast"
+BROADCAST = "--broadcast"
 
 BODY_LIMIT = 64 << 20
 """Maximum message size in bytes. It stops reads from endless devices, and readers hold a whole line in memory."""
@@ -37,29 +37,29 @@ BODY_LIMIT = 64 << 20
 
 def main(argv: list[str]) -> int:
     """Send, and print `filed -> @h` or `FAILED -> @h: <reason>`. Exit codes: 0, 1 (failed), 2 (usage)."""
-    args = options.read(argv, USAGE, text_after(argv))
-    if args.wrong:
-        return misused(USAGE, f"comm-send: {args.wrong}")
-    if args.has(ALL) and (text_after(argv) or args.has("--file")):
-        return misused(USAGE, "comm-send: one target, and a file for a handle only")
-    if args.has(ALL):
-        return deliver(ALL, " ".join(args.words))
-    target, operands = recipient(args.words), args.words[1:]
+    args = options.parse_args(argv, USAGE, text_after(argv))
+    if args.error:
+        return report_usage_error(USAGE, f"comm-send: {args.error}")
+    if args.has(BROADCAST) and (text_after(argv) or args.has("--file")):
+        return report_usage_error(USAGE, "comm-send: one target, and a file for a handle only")
+    if args.has(BROADCAST):
+        return send_message(BROADCAST, " ".join(args.positionals))
+    target, operands = parse_recipient(args.positionals), args.positionals[1:]
     if not target:
-        return failed("no target; use @name or --broadcast")
+        return report_failure("no target; use @name or --broadcast")
     if not args.has("--file"):
-        return deliver(target, " ".join(operands))
+        return send_message(target, " ".join(operands))
     if operands or len(args.options) > 1:
-        return misused(USAGE, "comm-send: --file takes one path, and no further words")
-    return _send_file(target, typed_values.path(args.values["--file"], os.environ))
+        return report_usage_error(USAGE, "comm-send: --file takes one path, and no further words")
+    return _send_file(target, user_input.parse_path(args.values["--file"], os.environ))
 
 
 def text_after(argv: list[str]) -> int:
     """Return how many arguments precede the message: 1 for the recipient, or 0 for a broadcast."""
-    return 0 if argv[:1] == [ALL] else 1
+    return 0 if argv[:1] == [BROADCAST] else 1
 
 
-def recipient(operands: list[str]) -> str:
+def parse_recipient(operands: list[str]) -> str:
     """Return the first argument as `@handle`, or "".
 
     Without an `@` it could be message text, so it must then be a registered handle.
@@ -67,61 +67,70 @@ def recipient(operands: list[str]) -> str:
     first = operands[0].strip() if operands else ""
     if not first or first.startswith("@"):
         return first
-    snapshot = registry.read(home_here())
+    snapshot = registry.read(current_home())
     return (
         f"@{first}"
-        if isinstance(snapshot, Registry) and typed_values.handle(first, snapshot.agents) in snapshot.agents
+        if isinstance(snapshot, Registry) and user_input.parse_handle(first, snapshot.agents) in snapshot.agents
         else ""
     )
 
 
-def deliver(target: str, body: str) -> int:
+def send_message(target: str, body: str) -> int:
     """Send `body` to `@handle` or `--broadcast` from this session's own handle."""
-    home = home_here()
-    caller = who_am_i(home)
-    error = caller.refusal or identity.sender_fault(caller)
-    if error or isinstance(caller.book, Unread):
-        return failed(f"FAILED -> {target}: {error}")
+    home = current_home()
+    caller = identify_caller(home)
+    error = caller.refusal or identity.send_refusal_reason(caller)
+    if error or isinstance(caller.registry_snapshot, RegistryReadFailed):
+        return report_failure(f"FAILED -> {target}: {error}")
     if not body:
-        return failed(f"FAILED -> {target}: the message is empty")
+        return report_failure(f"FAILED -> {target}: the message is empty")
     if not body.isascii() and body.encode("utf-8", "replace").decode() != body:
-        tell("note: the message has bytes that are not UTF-8; each is sent as U+FFFD")
-    sent = _broadcast(home, caller, caller.book, body) if target == ALL else _directed(home, caller, target, body)
-    if sent or target == ALL:
-        registry.touch(home, caller.name)
-    return Exit.OK if sent else Exit.FAILED
+        print_stderr("note: the message has bytes that are not UTF-8; each is sent as U+FFFD")
+    sent = (
+        _broadcast_message(home, caller, caller.registry_snapshot, body)
+        if target == BROADCAST
+        else _send_direct_message(home, caller, target, body)
+    )
+    if sent or target == BROADCAST:
+        registry.update_last_seen(home, caller.name)
+    return ExitCode.OK if sent else ExitCode.FAILED
 
 
-def _directed(home: Home, caller: Context, target: str, body: str) -> bool:
-    exact, listed = typed_values.handle(target), handle_spelling.listed(home, caller.book, target)
-    is_local = listed.lower().endswith(f"-{names.host_piece(caller.handle_host).lower()}")
+def _send_direct_message(home: CommHome, caller: SessionIdentity, target: str, body: str) -> bool:
+    exact, listed = (
+        user_input.parse_handle(target),
+        handle_spelling.resolve_spelling(home, caller.registry_snapshot, target),
+    )
+    is_local = listed.lower().endswith(f"-{names.host_suffix(caller.handle_host).lower()}")
     if exact == listed or is_local or not os.path.lexists(paths.topology_file(os.environ)):
-        return _file(home, caller, listed, body)
-    sent = _file(home, caller, exact, body)  # another machine may have exactly this spelling
+        return _deliver_to_handle(home, caller, listed, body)
+    sent = _deliver_to_handle(home, caller, exact, body)  # another machine may have exactly this spelling
     if not sent:
-        tell(f"note: did you mean @{listed}?")
+        print_stderr(f"note: did you mean @{listed}?")
     return sent
 
 
-def _broadcast(home: Home, caller: Context, snapshot: Registry, body: str) -> bool:
+def _broadcast_message(home: CommHome, caller: SessionIdentity, snapshot: Registry, body: str) -> bool:
     others = sorted(handle for handle in snapshot.agents if handle != caller.name)
-    filed = sum(_file(home, caller, handle, body, broadcast=True) for handle in others)
+    filed = sum(_deliver_to_handle(home, caller, handle, body, broadcast=True) for handle in others)
     all_sent = filed == len(others)
-    answer(f"Broadcast to {filed} agent(s)." if all_sent else f"Broadcast to {filed} of {len(others)} agent(s).")
+    print_result(f"Broadcast to {filed} agent(s)." if all_sent else f"Broadcast to {filed} of {len(others)} agent(s).")
     return all_sent
 
 
-def _file(home: Home, caller: Context, handle: str, body: str, *, broadcast: bool = False) -> bool:
+def _deliver_to_handle(
+    home: CommHome, caller: SessionIdentity, handle: str, body: str, *, broadcast: bool = False
+) -> bool:
     if not names.is_file_safe(handle):
-        tell(f"FAILED -> @{handle}: {names.not_a_handle(handle)}")
+        print_stderr(f"FAILED -> @{handle}: {names.format_invalid_handle(handle)}")
         return False
     outcome = routes.send(home, caller.name, caller.project.repo, handle, body, broadcast=broadcast)
     if outcome.note:
-        tell(*outcome.note.split("\n"))
-    if isinstance(outcome, routes.Failed):
-        failed(outcome.sentence)
+        print_stderr(*outcome.note.split("\n"))
+    if isinstance(outcome, routes.SendFailure):
+        report_failure(outcome.message)
         return False
-    answer(outcome.sentence if outcome.by_daemon else f"  {outcome.sentence}")
+    print_result(outcome.message if outcome.by_daemon else f"  {outcome.message}")
     return True
 
 
@@ -131,11 +140,11 @@ def _send_file(target: str, path: str) -> int:
         with open(descriptor, "rb", closefd=path != "-") as file:
             body = file.read(BODY_LIMIT + 1)
     except OSError as error:
-        return failed(f"FAILED -> {target}: {path} could not be read: {error.strerror}; nothing was sent")
+        return report_failure(f"FAILED -> {target}: {path} could not be read: {error.strerror}; nothing was sent")
     if len(body) > BODY_LIMIT:
-        return failed(f"FAILED -> {target}: {path} holds more than {BODY_LIMIT >> 20} MiB; nothing was sent")
+        return report_failure(f"FAILED -> {target}: {path} holds more than {BODY_LIMIT >> 20} MiB; nothing was sent")
     try:
-        text = saved_text.text(body)
+        text = text_encoding.decode_text(body)
     except ValueError as error:
-        return failed(f"FAILED -> {target}: {'stdin' if path == '-' else path}: {error}; nothing was sent")
-    return deliver(target, text)
+        return report_failure(f"FAILED -> {target}: {'stdin' if path == '-' else path}: {error}; nothing was sent")
+    return send_message(target, text)

@@ -8,18 +8,18 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import options
-from sot_tui.base.errors import Exit, SotError
+from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.program import refuse_cache
-from sot_tui.comm.home import home_here
+from sot_tui.base.program import require_permanent_install
+from sot_tui.comm.home import current_home
 from sot_tui.setup import services
-from sot_tui.setup.services import Manager, Stand
-from sot_tui.verbs.shared.console import answer, failed, misused
+from sot_tui.setup.services import ServiceFileState, ServiceManager
+from sot_tui.verbs.shared.console import print_result, report_failure, report_usage_error
 from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
-    from sot_tui.setup.services import Service
+    from sot_tui.comm.home import CommHome
+    from sot_tui.setup.services import ServiceFile
 
 USAGE = """\
 Examples:
@@ -40,61 +40,67 @@ Agents keep running when the daemon stops. On Linux both end at your last logout
 
 def main(argv: list[str]) -> int:
     """Run the subcommand. Exit with 1 if it fails or `status` finds no current file, and 2 on a usage error."""
-    args = options.read(argv, USAGE)
-    if args.wrong:
-        return misused(USAGE, f"sot-tui service: {args.wrong}")
-    positional, force = args.words, args.has("--force")
+    args = options.parse_args(argv, USAGE)
+    if args.error:
+        return report_usage_error(USAGE, f"sot-tui service: {args.error}")
+    positional, force = args.positionals, args.has("--force")
     if (
         len(positional) != 1
         or positional[0] not in {"install", "uninstall", "status"}
         or (force and positional[0] != "install")
     ):
-        return misused(USAGE, "sot-tui service: expected install, uninstall or status")
-    home, command = home_here(), services.daemon_command()
+        return report_usage_error(USAGE, "sot-tui service: expected install, uninstall or status")
+    home, command = current_home(), services.find_daemon_command()
     if not command:
-        return failed("sot-tui service: cannot find `sotd` next to this program or on your PATH")
+        return report_failure("sot-tui service: cannot find `sotd` next to this program or on your PATH")
     try:
-        service_file = services.service(os.environ, command)
+        service_file = services.build_service_file(os.environ, command)
         if positional[0] == "install":
-            return _install(home, service_file, force=force)
-        return _uninstall(home, service_file) if positional[0] == "uninstall" else _status(home, service_file)
+            return _install_service(home, service_file, force=force)
+        return (
+            _uninstall_service(home, service_file)
+            if positional[0] == "uninstall"
+            else _print_status(home, service_file)
+        )
     except SotError as error:
-        return failed(f"sot-tui service: {error.sentence}")
+        return report_failure(f"sot-tui service: {error.message}")
 
 
-def _install(home: Home, service_file: Service, *, force: bool) -> Exit:
-    refuse_cache(os.environ)
+def _install_service(home: CommHome, service_file: ServiceFile, *, force: bool) -> ExitCode:
+    require_permanent_install(os.environ)
     written = services.install(home, service_file, force=force)
-    answer(f"wrote {service_file.path}" if written else f"{service_file.path} is up to date")
-    secrets = services.left_out(os.environ)
+    print_result(f"wrote {service_file.path}" if written else f"{service_file.path} is up to date")
+    secrets = services.find_omitted_secrets(os.environ)
     if secrets:
-        answer(f"  {services.said_of(secrets)}, and install again")
-    answer(f"  next: {services.start_command(service_file)}")
-    if service_file.manager is Manager.SYSTEMD and services.lingers(home.disk) is False:
-        answer("  linger is off, so the daemon and its agents end at your last logout; next: loginctl enable-linger")
-    return Exit.OK
+        print_result(f"  {services.describe_omitted_secrets(secrets)}, and install again")
+    print_result(f"  next: {services.start_command(service_file)}")
+    if service_file.manager is ServiceManager.SYSTEMD and services.is_linger_enabled(home.disk) is False:
+        print_result(
+            "  linger is off, so the daemon and its agents end at your last logout; next: loginctl enable-linger"
+        )
+    return ExitCode.OK
 
 
-def _uninstall(home: Home, service_file: Service) -> Exit:
+def _uninstall_service(home: CommHome, service_file: ServiceFile) -> ExitCode:
     if services.uninstall(home, service_file):
-        answer(f"removed {service_file.path}")
-        answer(f"  next: {services.forget_command(service_file)}")
+        print_result(f"removed {service_file.path}")
+        print_result(f"  next: {services.unload_command(service_file)}")
     else:
-        answer(f"{service_file.path} does not exist; nothing was removed")
-    return Exit.OK
+        print_result(f"{service_file.path} does not exist; nothing was removed")
+    return ExitCode.OK
 
 
-def _status(home: Home, service_file: Service) -> Exit:
-    status = services.look(home.disk, service_file)
-    answer(f"{service_file.path}: {status.stand.value}{', enabled' if status.enabled else ''}")
-    if status.stand is not Stand.MISSING:
-        answer(f"  its daemon {services.sender(home.disk, service_file, status.text).value}")
-        secrets = services.left_out(os.environ)
+def _print_status(home: CommHome, service_file: ServiceFile) -> ExitCode:
+    status = services.inspect_service_file(home.disk, service_file)
+    print_result(f"{service_file.path}: {status.state.value}{', enabled' if status.enabled else ''}")
+    if status.state is not ServiceFileState.MISSING:
+        print_result(f"  its daemon {services.read_push_state(home.disk, service_file, status.text).value}")
+        secrets = services.find_omitted_secrets(os.environ)
         if secrets:
-            answer(f"  {services.said_of(secrets)}")
-    holder = daemon_lock.holder(home, os.environ)
+            print_result(f"  {services.describe_omitted_secrets(secrets)}")
+    holder = daemon_lock.find_current_holder(home, os.environ)
     if holder.pid:
-        answer(f"  running now: {holder.what or 'process'}, pid {holder.pid}")
+        print_result(f"  running now: {holder.process_kind or 'process'}, pid {holder.pid}")
     else:
-        answer("  the daemon is not running; the dashboard or `sotd run` starts it")
-    return Exit.OK if status.stand is Stand.INSTALLED else Exit.FAILED
+        print_result("  the daemon is not running; the dashboard or `sotd run` starts it")
+    return ExitCode.OK if status.state is ServiceFileState.INSTALLED else ExitCode.FAILED

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import options, typed_values
-from sot_tui.base.errors import Exit
-from sot_tui.base.jsonline import compact
-from sot_tui.comm.home import home_here
+from sot_tui.base import options, user_input
+from sot_tui.base.errors import ExitCode
+from sot_tui.base.jsonline import encode_compact
+from sot_tui.comm.home import current_home
 from sot_tui.notify import event as events, hook, labels, settings
-from sot_tui.verbs.shared.console import say
+from sot_tui.verbs.shared.console import write_stdout
 
 USAGE = """\
 Examples:
@@ -30,17 +30,19 @@ _VERSION = 1
 
 def main(argv: list[str]) -> int:
     """Print the metadata as JSON. Exit codes: 0, 1 (could not print), 2 (invalid request)."""
-    request = _asked(argv)
+    request = _parse_request(argv)
     if request is None:
-        _print({"version": _VERSION, "status": "invalid_request"})
-        return Exit.USAGE
+        _print_json_line({"version": _VERSION, "status": "invalid_request"})
+        return ExitCode.USAGE
     harness, session, base = request
     try:
-        record = labels.look(home_here(), base or settings.state_base(os.environ), harness, session)
+        record = labels.read_label_record(
+            current_home(), base or settings.notify_state_dir(os.environ), harness, session
+        )
         status = "missing" if record is None else "known"
-    except labels.Unavailable:
+    except labels.LabelsUnavailable:
         record, status = None, "unavailable"
-    _print(
+    _print_json_line(
         {
             "version": _VERSION,
             "status": status,
@@ -53,20 +55,20 @@ def main(argv: list[str]) -> int:
             "label_generation": str(record.last_successful_refresh_exchange if record else 0),
         }
     )
-    return Exit.OK
+    return ExitCode.OK
 
 
-def _asked(argv: list[str]) -> tuple[str, str, str] | None:
+def _parse_request(argv: list[str]) -> tuple[str, str, str] | None:
     """Return (harness, session id, state folder), or None if an option is invalid or repeated."""
-    args = options.read(argv, USAGE)
+    args = options.parse_args(argv, USAGE)
     values = args.values
-    if args.stray or len(values) < len(args.options):
+    if args.options_only_error or len(values) < len(args.options):
         return None
     harness, session = values.get("--harness", ""), values.get("--session-id", "")
     if harness not in hook.HARNESSES or not events.is_identifier(session) or "\0" in values.get("--state-base", ""):
         return None
-    return harness, session, typed_values.path(values.get("--state-base", ""), os.environ)
+    return harness, session, user_input.parse_path(values.get("--state-base", ""), os.environ)
 
 
-def _print(fields: dict[str, object]) -> None:
-    say(compact(fields) + "\n")
+def _print_json_line(fields: dict[str, object]) -> None:
+    write_stdout(encode_compact(fields) + "\n")

@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import options
-from sot_tui.base.errors import Exit
-from sot_tui.comm.home import home_here
-from sot_tui.session import identity, joining, own_identity, start as session_start
-from sot_tui.verbs.shared.console import answer, tell
+from sot_tui.base.errors import ExitCode
+from sot_tui.comm.home import current_home
+from sot_tui.session import identity, join_isolation, joining, start as session_start
+from sot_tui.verbs.shared.console import print_result, print_stderr
 
 USAGE = """\
 Examples:
@@ -24,14 +24,14 @@ another name; an earlier line says how to get it back. FAIL means that it did no
 
 def main(argv: list[str]) -> int:
     """Join. Exits with 0 even on failure, so that the session still starts, or with 2 on a usage error."""
-    if options.read(argv, USAGE).stray:
-        tell("usage: comm-session-start.sh")
-        return Exit.USAGE
-    expertise = joining.expertise_in(os.environ.get("SOT_COMM_EXPERTISE", ""))
-    home, cwd = home_here(), identity.working_folder()
-    with own_identity.for_join(home, os.environ, cwd) as environ:
-        started = session_start.start(home, environ, cwd, expertise)
-    tell(*started.notes)
+    if options.parse_args(argv, USAGE).options_only_error:
+        print_stderr("usage: comm-session-start.sh")
+        return ExitCode.USAGE
+    expertise = joining.parse_expertise(os.environ.get("SOT_COMM_EXPERTISE", ""))
+    home, cwd = current_home(), identity.working_folder()
+    with join_isolation.join_environment(home, os.environ, cwd) as environ:
+        started = session_start.start_session(home, environ, cwd, expertise)
+    print_stderr(*started.notes)
     for line in started.lines:
-        answer(line)
-    return Exit.OK
+        print_result(line)
+    return ExitCode.OK

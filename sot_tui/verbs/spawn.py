@@ -5,12 +5,12 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog
-from sot_tui.base import options, typed_values
-from sot_tui.base.errors import Exit
+from sot_tui.base import options, user_input
+from sot_tui.base.errors import ExitCode
 from sot_tui.comm import names
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.session import spawning
-from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
+from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
 
 USAGE = """\
 Examples:
@@ -33,54 +33,54 @@ The command waits up to 90 seconds for the agent to start; set $SOT_COMM_SPAWN_C
 
 def main(argv: list[str]) -> int:
     """Start the agent and print its row. Exit codes: 0, 1 (failed), 2 (usage)."""
-    args = options.read(argv, USAGE)
-    values, error = args.values, args.wrong
-    operands, agent_args = split_arguments(argv, args)
+    args = options.parse_args(argv, USAGE)
+    values, error = args.values, args.error
+    operands, agent_args = split_agent_arguments(argv, args)
     fields = {option.removeprefix("--"): value for option, value in values.items()}
     if error or len(operands) > 1:
-        return misused(USAGE, f"comm-spawn.sh: {error or 'one folder only'}")
-    if not catalog.is_known(fields.get("agent", catalog.DEFAULT.key), os.environ):
-        return misused(USAGE, f"comm-spawn.sh: no such agent: {fields['agent']}")
-    if "name" in fields and not names.is_file_safe(typed_values.handle(fields["name"])):
-        return misused(USAGE, f"comm-spawn.sh: {names.not_a_handle(fields['name'])}")
+        return report_usage_error(USAGE, f"comm-spawn.sh: {error or 'one folder only'}")
+    if not catalog.is_known_agent(fields.get("agent", catalog.DEFAULT.key), os.environ):
+        return report_usage_error(USAGE, f"comm-spawn.sh: no such agent: {fields['agent']}")
+    if "name" in fields and not names.is_file_safe(user_input.parse_handle(fields["name"])):
+        return report_usage_error(USAGE, f"comm-spawn.sh: {names.format_invalid_handle(fields['name'])}")
     if agent_args and fields.get("agent") == catalog.SHELL.key:
-        return misused(USAGE, "comm-spawn.sh: a shell takes no arguments")
-    fields["name"] = typed_values.handle(fields.get("name", ""))
-    home = home_here()
-    request = spawning.Wish(
-        typed_values.path(operands[0], os.environ) if operands else "", arguments=agent_args, **fields
+        return report_usage_error(USAGE, "comm-spawn.sh: a shell takes no arguments")
+    fields["name"] = user_input.parse_handle(fields.get("name", ""))
+    home = current_home()
+    request = spawning.SpawnRequest(
+        user_input.parse_path(operands[0], os.environ) if operands else "", arguments=agent_args, **fields
     )
-    return told(spawning.spawn(home, os.environ, who_am_i(home), request))
+    return report_outcome(spawning.spawn(home, os.environ, identify_caller(home), request))
 
 
-def split_arguments(argv: list[str], args: options.Given) -> tuple[list[str], tuple[str, ...] | None]:
+def split_agent_arguments(argv: list[str], args: options.ParsedArgs) -> tuple[list[str], tuple[str, ...] | None]:
     """Return this command's positional arguments, and the agent's arguments after `--` (None without `--`).
 
     For compatibility, a lone `-- WORD` names the folder, unless WORD is an option.
     """
     if "--" not in argv or args.values.get("--task") == "--":
-        return args.words, None
+        return args.positionals, None
     agent_args = argv[argv.index("--") + 1 :]
-    own_args = args.words[: len(args.words) - len(agent_args)]
+    own_args = args.positionals[: len(args.positionals) - len(agent_args)]
     if not own_args and len(agent_args) == 1 and (not agent_args[0].startswith("-") or os.path.isdir(agent_args[0])):
-        return args.words, None
+        return args.positionals, None
     return own_args, tuple(agent_args)
 
 
-def told(outcome: spawning.Done | spawning.Failed) -> Exit:
+def report_outcome(outcome: spawning.RowCommandSuccess | spawning.RowCommandFailure) -> ExitCode:
     """Print the result to stdout and any errors to stderr, and return the exit code."""
-    tell(*outcome.notes)
-    if isinstance(outcome, spawning.Failed):
-        if outcome.started:
-            answer(outcome.started)
-        code = failed(outcome.sentence)
-        print_lost_task(outcome.lost_task)
+    print_stderr(*outcome.notes)
+    if isinstance(outcome, spawning.RowCommandFailure):
+        if outcome.started_message:
+            print_result(outcome.started_message)
+        code = report_failure(outcome.message)
+        print_undelivered_task(outcome.undelivered_task)
         return code
-    answer(outcome.sentence)
-    return Exit.OK
+    print_result(outcome.message)
+    return ExitCode.OK
 
 
-def print_lost_task(task: str) -> None:
+def print_undelivered_task(task: str) -> None:
     """Print a task that was not delivered, so that its text is not lost."""
     if task.strip():
-        tell("The task was:", *task.split("\n"))
+        print_stderr("The task was:", *task.split("\n"))

@@ -10,20 +10,20 @@ import os
 
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import options
-from sot_tui.base.errors import Exit
+from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import facts, names
-from sot_tui.comm.facts import EVENTS, ROW_EVENTS, Verb
-from sot_tui.comm.home import home_here
-from sot_tui.comm.registry import NotWritten, Unread
-from sot_tui.comm.registry_lock import Wait
-from sot_tui.session import ancestry, identity, scratch, stamping, turns
-from sot_tui.session.stamping import Discarded, Said
-from sot_tui.verbs.shared.console import failed, tell
+from sot_tui.comm.facts import EVENTS, ROW_EVENTS, StatusVerb
+from sot_tui.comm.home import current_home
+from sot_tui.comm.registry import RegistryReadFailed, RegistryWriteFailed
+from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.session import ancestry, entry_updates, identity, scratch, turns
+from sot_tui.session.entry_updates import StatusUpdate, UpdateDiscarded
+from sot_tui.verbs.shared.console import print_stderr, report_failure
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
-    from sot_tui.session.identity import Context
+    from sot_tui.comm.home import CommHome
+    from sot_tui.session.identity import SessionIdentity
 
 USAGE = """\
 Examples:
@@ -40,31 +40,31 @@ with the same text. Without TEXT, blocked and waiting keep the previous text.
 Hooks also send the events prompt, stop, dialog, resumed and join. $COMM_STATUS_ORIGIN says who started the turn: user,
 or anything else for a program.
 """
-ASKED_BY = "SOT_COMM_ASKQ_ID"
+QUESTION_ID_VARIABLE = "SOT_COMM_ASKQ_ID"
 """The variable in which the scripts' hook passes the id of the tool call that asked a `blocked` question."""
-_VERBS = "|".join(verb.value for verb in Verb)
+_VERBS = "|".join(verb.value for verb in StatusVerb)
 
 
 def main(argv: list[str]) -> int:
     """Write the status to the registry. Exit codes: 0, 1 (update discarded), 2 (usage)."""
-    _, operands, error = options.read(argv, USAGE, text_after(argv))
+    _, operands, error = options.parse_args(argv, USAGE, text_after(argv))
     if error:
-        tell(f"comm-status.sh: {error}")
-        return Exit.USAGE
+        print_stderr(f"comm-status.sh: {error}")
+        return ExitCode.USAGE
     if not operands:
-        tell(f'usage: comm-status.sh <{_VERBS}> ["text"]')
-        return Exit.USAGE
+        print_stderr(f'usage: comm-status.sh <{_VERBS}> ["text"]')
+        return ExitCode.USAGE
     try:
-        verb = Verb(operands[0])
+        verb = StatusVerb(operands[0])
     except ValueError:
-        tell(f"comm-status.sh: invalid verb '{operands[0]}' (want {_VERBS})")
-        return Exit.USAGE
+        print_stderr(f"comm-status.sh: invalid verb '{operands[0]}' (want {_VERBS})")
+        return ExitCode.USAGE
     text = " ".join(operands[1:]) if operands[1:] else None
     if text and len(text) > facts.TEXT_LIMIT and verb not in EVENTS:
-        tell(f"note: a status holds {facts.TEXT_LIMIT} characters; the rest was cut")
-    home = home_here()
+        print_stderr(f"note: a status holds {facts.TEXT_LIMIT} characters; the rest was cut")
+    home = current_home()
     row_handle = os.environ.get("SOT_COMM_ROW_HANDLE", "")
-    return _for_row(home, row_handle, verb, text) if row_handle else _for_session(home, verb, text)
+    return _update_row_status(home, row_handle, verb, text) if row_handle else _update_session_status(home, verb, text)
 
 
 def text_after(_argv: list[str]) -> int:
@@ -72,60 +72,68 @@ def text_after(_argv: list[str]) -> int:
     return 1
 
 
-def _for_session(home: Home, verb: Verb, text: str | None) -> Exit:
-    caller = identity.who_am_i(home, os.environ, identity.working_folder())
+def _update_session_status(home: CommHome, verb: StatusVerb, text: str | None) -> ExitCode:
+    caller = identity.resolve_identity(home, os.environ, identity.working_folder())
     is_event = verb in EVENTS
     if not is_event:
-        tell(*caller.notes)
+        print_stderr(*caller.notes)
     if caller.refusal:
-        return _discarded(verb, caller.refusal)
-    _keep_turn(home, caller, verb)
+        return _report_discarded_update(verb, caller.refusal)
+    _record_turn_boundary(home, caller, verb)
     if not caller.name:
-        return _discarded(verb, "no registry row for this session; stamp discarded")
-    if isinstance(caller.book, Unread):
-        return failed("FAILED: the registry could not be read; stamp discarded")
-    tool_call_id = os.environ.get(ASKED_BY, "")
-    handle_links.note(
-        home, os.environ, caller.name, asked=(tool_call_id and text) or "" if verb is Verb.BLOCKED else None
+        return _report_discarded_update(verb, "no registry row for this session; stamp discarded")
+    if isinstance(caller.registry_snapshot, RegistryReadFailed):
+        return report_failure("FAILED: the registry could not be read; stamp discarded")
+    tool_call_id = os.environ.get(QUESTION_ID_VARIABLE, "")
+    handle_links.record_link(
+        home, os.environ, caller.name, asked=(tool_call_id and text) or "" if verb is StatusVerb.BLOCKED else None
     )
-    if verb is Verb.BLOCKED and tool_call_id:
-        scratch.write(home, scratch.asking(tool_call_id))  # lets the heartbeat after the answer find its question
-    return _write(home, caller.name, caller.row, verb, text)
+    if verb is StatusVerb.BLOCKED and tool_call_id:
+        scratch.write(
+            home, scratch.question_marker_name(tool_call_id)
+        )  # lets the heartbeat after the answer find its question
+    return _write_status(home, caller.name, caller.row, verb, text)
 
 
-def _keep_turn(home: Home, caller: Context, verb: Verb) -> None:
+def _record_turn_boundary(home: CommHome, caller: SessionIdentity, verb: StatusVerb) -> None:
     """Record a turn's start or end, even before the session has joined, since it may join mid-turn."""
-    if verb is Verb.PROMPT:
+    if verb is StatusVerb.PROMPT:
         by_user = os.environ.get("COMM_STATUS_ORIGIN", "") == facts.USER
-        turns.begin(home, caller.self_file, scratch.session_key(os.environ), facts.USER if by_user else facts.MACHINE)
-    elif verb is Verb.STOP:
-        turns.end(home, caller.self_file)
+        turns.record_turn_start(
+            home, caller.self_file, scratch.session_key(os.environ), facts.USER if by_user else facts.MACHINE
+        )
+    elif verb is StatusVerb.STOP:
+        turns.record_turn_end(home, caller.self_file)
 
 
-def _for_row(home: Home, handle: str, verb: Verb, text: str | None) -> Exit:
+def _update_row_status(home: CommHome, handle: str, verb: StatusVerb, text: str | None) -> ExitCode:
     """Record a dialog event that a daemon detected on a row's screen."""
     if verb not in ROW_EVENTS:
-        tell(f"comm-status.sh: SOT_COMM_ROW_HANDLE takes only dialog and resumed, not {verb.value}")
-        return Exit.USAGE
+        print_stderr(f"comm-status.sh: SOT_COMM_ROW_HANDLE takes only dialog and resumed, not {verb.value}")
+        return ExitCode.USAGE
     if not names.is_handle(handle):
-        tell(f"comm-status.sh: SOT_COMM_ROW_HANDLE: {names.not_a_handle(handle)}")
-        return Exit.USAGE
+        print_stderr(f"comm-status.sh: SOT_COMM_ROW_HANDLE: {names.format_invalid_handle(handle)}")
+        return ExitCode.USAGE
     if ancestry.parent_name(home, home.procs.pid()) != "sotd":
-        tell("comm-status.sh: SOT_COMM_ROW_HANDLE is taken only from a process whose parent is sotd; stamp discarded")
-        return Exit.FAILED
-    return _write(home, handle, None, verb, text)
+        print_stderr(
+            "comm-status.sh: SOT_COMM_ROW_HANDLE is taken only from a process whose parent is sotd; stamp discarded"
+        )
+        return ExitCode.FAILED
+    return _write_status(home, handle, None, verb, text)
 
 
-def _write(home: Home, handle: str, row: str | None, verb: Verb, text: str | None) -> Exit:
+def _write_status(home: CommHome, handle: str, row: str | None, verb: StatusVerb, text: str | None) -> ExitCode:
     """Write the status under the registry lock. `row` is the caller's verified row, or None for a daemon."""
     origin = os.environ.get("COMM_STATUS_ORIGIN", "")
-    result = stamping.say(home, handle, row, [Said(verb, text, origin)], Wait.RULED)
-    if isinstance(result, NotWritten):
-        return failed(result.sentence)
-    return _discarded(verb, result.why) if isinstance(result, Discarded) else Exit.OK
+    result = entry_updates.apply_status_updates(
+        home, handle, row, [StatusUpdate(verb, text, origin)], RegistryTimeout.RULED
+    )
+    if isinstance(result, RegistryWriteFailed):
+        return report_failure(result.message)
+    return _report_discarded_update(verb, result.reason) if isinstance(result, UpdateDiscarded) else ExitCode.OK
 
 
-def _discarded(verb: Verb, reason: str) -> Exit:
+def _report_discarded_update(verb: StatusVerb, reason: str) -> ExitCode:
     if verb in EVENTS:
-        return Exit.OK
-    return failed(f"comm-status.sh: {reason}")
+        return ExitCode.OK
+    return report_failure(f"comm-status.sh: {reason}")

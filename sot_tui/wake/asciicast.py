@@ -12,23 +12,23 @@ import re
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.base import saved_text
-from sot_tui.base.text import visible
+from sot_tui.base import text_encoding
+from sot_tui.base.text import sanitize
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from sot_tui.wake.replay import Event
+    from sot_tui.wake.replay import RecordedEvent
 
-_SIZES = range(1, 1001)
-_MOST_SECS = 1e12
+_VALID_SIZES = range(1, 1001)
+_MAX_SECS = 1e12
 
 
-def parse(data: bytes) -> tuple[int, int, list[Event]]:
+def parse(data: bytes) -> tuple[int, int, list[RecordedEvent]]:
     """Return the columns, lines and events of an asciinema recording. Raises ValueError if it is invalid."""
-    if saved_text.encoding(data) == "UTF-8":
+    if text_encoding.detect_encoding(data) == "UTF-8":
         data = data.rstrip(bytes(range(0x80, 0x100)))  # it may be truncated in the middle of a character
-    values = _values(saved_text.text(data))
+    values = _parse_json_values(text_encoding.decode_text(data))
     location, header = next(values, ("", None))
     if not isinstance(header, dict):
         raise ValueError("it does not start with an asciinema header")  # noqa: TRY004  (a bad file, not a bad argument)
@@ -38,11 +38,15 @@ def parse(data: bytes) -> tuple[int, int, list[Event]]:
     size = f"{header.get('width', '?')}x{header.get('height', '?')}"
     if version == 3 and isinstance(term, dict):
         size = f"{term.get('cols', '?')}x{term.get('rows', '?')}"
-    columns, lines = _size(location, size)
-    return columns, lines, list(_events(_frames(header) if version == 1 else values, relative=version != 2))
+    columns, lines = _parse_size(location, size)
+    return (
+        columns,
+        lines,
+        list(_parse_events(_convert_v1_frames(header) if version == 1 else values, relative=version != 2)),
+    )
 
 
-def _values(text: str) -> Iterator[tuple[str, Any]]:
+def _parse_json_values(text: str) -> Iterator[tuple[str, Any]]:
     with suppress(ValueError, RecursionError):  # format 1 is one document, on any number of lines
         yield "line 1", json.loads(text)
         return
@@ -56,13 +60,13 @@ def _values(text: str) -> Iterator[tuple[str, Any]]:
                     raise ValueError(f"line {number} is not JSON") from error
 
 
-def _frames(header: dict[str, Any]) -> Iterator[tuple[str, Any]]:
+def _convert_v1_frames(header: dict[str, Any]) -> Iterator[tuple[str, Any]]:
     frames = header.get("stdout")
     for number, frame in enumerate(frames if isinstance(frames, list) else [None], 1):
         yield f"frame {number}", [*frame[:1], "o", *frame[1:]] if isinstance(frame, list) else None
 
 
-def _events(values: Iterator[tuple[str, Any]], *, relative: bool) -> Iterator[Event]:
+def _parse_events(values: Iterator[tuple[str, Any]], *, relative: bool) -> Iterator[RecordedEvent]:
     timestamp = 0.0
     decoder = codecs.getincrementaldecoder("utf-16-le")("replace")  # joins a surrogate pair split across two events
     for location, value in values:
@@ -71,21 +75,21 @@ def _events(values: Iterator[tuple[str, Any]], *, relative: bool) -> Iterator[Ev
             timestamp = float(seconds) + (timestamp if relative else 0)
         except (ValueError, TypeError, OverflowError) as error:
             raise ValueError(f'{location} is not an event like [0.5, "o", "text"]') from error
-        if not abs(timestamp) < _MOST_SECS:
+        if not abs(timestamp) < _MAX_SECS:
             raise ValueError(f"{location} has an impossible time")
         if kind == "o" and not isinstance(data, str):
             raise ValueError(f"{location} has output that is not text")
         if kind == "o":
             data = decoder.decode(data.encode("utf-16-le", "surrogatepass"))
         elif kind == "r":
-            data = "{}x{}".format(*_size(location, str(data)))
+            data = "{}x{}".format(*_parse_size(location, str(data)))
         yield timestamp, str(kind), str(data)
 
 
-def _size(location: str, text: str) -> tuple[int, int]:
+def _parse_size(location: str, text: str) -> tuple[int, int]:
     match = re.fullmatch(r" *(\d{1,4})(?:\.0)? *[xX] *(\d{1,4})(?:\.0)? *", text)
-    if not match or int(match[1]) not in _SIZES or int(match[2]) not in _SIZES:
+    if not match or int(match[1]) not in _VALID_SIZES or int(match[2]) not in _VALID_SIZES:
         raise ValueError(
-            f"{location} has a size of {visible(text, 40)}; sizes go from 1x1 to {_SIZES[-1]}x{_SIZES[-1]}"
+            f"{location} has a size of {sanitize(text, 40)}; sizes go from 1x1 to {_VALID_SIZES[-1]}x{_VALID_SIZES[-1]}"
         )
     return int(match[1]), int(match[2])

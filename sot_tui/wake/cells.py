@@ -34,111 +34,111 @@ class Cell(NamedTuple):
     """The URL of the cell's hyperlink."""
 
 
-Look = tuple[str, str, bool, bool, bool, int, str, bool, bool, bool, bool, bool, str]
+CellAttributes = tuple[str, str, bool, bool, bool, int, str, bool, bool, bool, bool, bool, str]
 """All of a cell's fields except its character, in the same order."""
 
 BLANK = Cell(" ")
 """A cell that was never written."""
-PLAIN: Look = BLANK[1:]
+PLAIN: CellAttributes = BLANK[1:]
 """The default attributes."""
 
 _NAMES = ("black", "red", "green", "yellow", "blue", "magenta", "cyan", "white")
-NAMED = (*_NAMES, *(f"bright{name}" for name in _NAMES))
+NAMED_COLORS = (*_NAMES, *(f"bright{name}" for name in _NAMES))
 """The sixteen colours that a theme defines, by index."""
 
 
-def _cube() -> tuple[str, ...]:
+def _build_xterm_colors() -> tuple[str, ...]:
     steps = (0x00, 0x5F, 0x87, 0xAF, 0xD7, 0xFF)
     cube = [f"{red:02x}{green:02x}{blue:02x}" for red in steps for green in steps for blue in steps]
     grays = [f"{level:02x}" * 3 for level in range(8, 248, 10)]
-    return (*NAMED, *cube, *grays)
+    return (*NAMED_COLORS, *cube, *grays)
 
 
-COLORS = _cube()
+COLORS = _build_xterm_colors()
 """xterm's 256 colours, by index."""
 
-_FRESH_CELLS = 4096
+_MAX_CACHED_CELLS = 4096
 """How many cells a palette creates before it clears its cache: about 1 MiB."""
 _CELL_BYTES = 256
-_KNOWN_WIDTHS = 8192
+_MAX_CACHED_WIDTHS = 8192
 """Maximum number of character widths to cache."""
-_REGIONAL = ("\U0001f1e6", "\U0001f1ff")
+_REGIONAL_INDICATORS = ("\U0001f1e6", "\U0001f1ff")
 """The range of regional indicator symbols, two of which form a flag."""
-_DISPUTED = (
+_IRREGULAR_WIDTHS = (
     (0x1160, 0x11FF), (0x2630, 0x2637), (0x268A, 0x268F), (0x3164, 0x3164), (0x4DC0, 0x4DFF), (0xD7B0, 0xD7FF),
     (0xFFA0, 0xFFA0), (0x1D300, 0x1D37F), (0x1F3FB, 0x1F3FF),
 )  # fmt: skip
 """Characters whose width does not follow from Python's Unicode tables: parts of Hangul, trigrams, skin tones."""
 
 
-class Style(dict[str, Cell]):
+class CellStyle(dict[str, Cell]):
     """The cells that share one set of attributes, by character. A missing cell is created on demand."""
 
-    __slots__ = ("_palette", "erased", "look", "turns")
+    __slots__ = ("_palette", "attributes", "erased", "transitions")
 
-    def __init__(self, attributes: Look, erased: Cell, palette: Palette) -> None:
-        self.look = attributes
+    def __init__(self, attributes: CellAttributes, erased: Cell, palette: CellPalette) -> None:
+        self.attributes = attributes
         self.erased = erased
         """The cell that erasing leaves in this style: a space with only its background colour."""
-        self.turns: dict[str, Style] = {}
+        self.transitions: dict[str, CellStyle] = {}
         """Caches the style that each SGR parameter string leads to from this one."""
         self._palette = palette
 
     def __missing__(self, data: str) -> Cell:
-        self._palette.count(self)
-        cell = self[data] = Cell._make((data, *self.look))
+        self._palette.record_allocation(self)
+        cell = self[data] = Cell._make((data, *self.attributes))
         return cell
 
 
-class Palette:
+class CellPalette:
     """Interns the cells and styles of one terminal, so that equal cells share one object."""
 
     def __init__(self) -> None:
-        self.made = 0
+        self.cells_created = 0
         """Total cells created so far; never reset. It bounds how many cells a range of history rows can keep alive."""
-        self._fresh = 0
-        self._styles: dict[Look, Style] = {}
-        self._filled: dict[int, Style] = {}
+        self._cached_cells = 0
+        self._styles: dict[CellAttributes, CellStyle] = {}
+        self._filled: dict[int, CellStyle] = {}
         """The styles with cached contents, by `id`, since a style that was evicted may still be in use."""
         self._erased: dict[str, Cell] = {}
-        self.plain = self.style(PLAIN)
+        self.plain = self.get_style(PLAIN)
 
-    def turn(self, style: Style, params: str, attributes: Look) -> Style:
+    def add_transition(self, style: CellStyle, params: str, attributes: CellAttributes) -> CellStyle:
         """Return the style for `attributes`, and cache it as the result of applying SGR `params` to `style`."""
-        self.count(style)
-        target = style.turns[params] = self.style(attributes)
+        self.record_allocation(style)
+        target = style.transitions[params] = self.get_style(attributes)
         return target
 
-    def with_link(self, style: Style, address: str) -> Style:
+    def with_link(self, style: CellStyle, address: str) -> CellStyle:
         """Return `style` with a different hyperlink. A new URL counts towards the cache limit by its size."""
-        attributes = (*style.look[:-1], address)
+        attributes = (*style.attributes[:-1], address)
         if attributes not in self._styles:
-            self.count(style, 1 + len(address) // _CELL_BYTES)
-        return self.style(attributes)
+            self.record_allocation(style, 1 + len(address) // _CELL_BYTES)
+        return self.get_style(attributes)
 
-    def count(self, style: Style, cells: int = 1) -> None:
+    def record_allocation(self, style: CellStyle, cells: int = 1) -> None:
         """Record that cells were created for a style, and clear the caches if they have grown too large."""
-        self.made += cells
-        self._fresh += cells
-        if self._fresh > _FRESH_CELLS:
-            self._fresh = 0
+        self.cells_created += cells
+        self._cached_cells += cells
+        if self._cached_cells > _MAX_CACHED_CELLS:
+            self._cached_cells = 0
             for filled in self._filled.values():
                 filled.clear()
-                filled.turns.clear()
+                filled.transitions.clear()
             # Styles in use stay valid. Their later cells are new objects with equal values.
             self._filled.clear()
             self._erased.clear()
             self._styles = {PLAIN: self.plain}
         self._filled[id(style)] = style
 
-    def style(self, attributes: Look) -> Style:
+    def get_style(self, attributes: CellAttributes) -> CellStyle:
         """Return the interned style for a set of attributes."""
         cached = self._styles.get(attributes)
         if cached is None:
-            cached = self._styles[attributes] = Style(attributes, self._blank(attributes[1]), self)
+            cached = self._styles[attributes] = CellStyle(attributes, self._blank_cell(attributes[1]), self)
         return cached
 
-    def _blank(self, bg: str) -> Cell:
+    def _blank_cell(self, bg: str) -> Cell:
         if bg == BLANK.bg:
             return BLANK
         cell = self._erased.get(bg)
@@ -147,25 +147,25 @@ class Palette:
         return cell
 
 
-class _Widths(dict[str, int]):
+class _CharWidthCache(dict[str, int]):
     """A cache of character widths in columns: 0, 1 or 2, or negative for a character that is not shown."""
 
     def __missing__(self, char: str) -> int:
-        if len(self) >= _KNOWN_WIDTHS:
+        if len(self) >= _MAX_CACHED_WIDTHS:
             self.clear()
-        width = self[char] = _width(char)
+        width = self[char] = _char_width(char)
         return width
 
 
-def _width(char: str) -> int:
+def _char_width(char: str) -> int:
     """Return a character's width as wcwidth does. Its tables take 2 MB, so `unicodedata` is used where they agree."""
-    if _REGIONAL[0] <= char <= _REGIONAL[1]:
+    if _REGIONAL_INDICATORS[0] <= char <= _REGIONAL_INDICATORS[1]:
         return 1  # so that a flag (two of these) takes two columns, as in agents and tmux
     category = unicodedata.category(char)
     if char in "\u200d\ufe0e\ufe0f" or "\u0300" <= char <= "\u036f":
         return 0
     if (category[0] in "LNPS" or category in {"Zs", "Co"}) and not any(
-        low <= ord(char) <= high for low, high in _DISPUTED
+        low <= ord(char) <= high for low, high in _IRREGULAR_WIDTHS
     ):
         return 2 if unicodedata.east_asian_width(char) in {"W", "F"} else 1
     try:
@@ -175,5 +175,5 @@ def _width(char: str) -> int:
     return wcwidth(char)
 
 
-WIDTHS = _Widths()
+WIDTHS = _CharWidthCache()
 """The width in columns of each character."""

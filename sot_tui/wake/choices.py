@@ -11,17 +11,17 @@ import textwrap
 from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents.doors.effects import DENY, effect_in_dialog
+from sot_tui.agents.doors.effects import DENY, classify_dialog_option
 from sot_tui.wake import dialog
-from sot_tui.wake.dialog import OPTION, Frame
-from sot_tui.wake.prompt import text_of
+from sot_tui.wake.dialog import OPTION, DialogFrame
+from sot_tui.wake.prompt import screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.wake.terminal import ScreenSnapshot
 
-_CUT = re.compile(r"[↑↓] \d+ more\b|\[… \d+ lines?\]|\.\.\. (?:\w+ )?\d+ .*hidden|^ *[↑↓] +[1-9]\. | {2}[↑↓]$")
+_TRUNCATED = re.compile(r"[↑↓] \d+ more\b|\[… \d+ lines?\]|\.\.\. (?:\w+ )?\d+ .*hidden|^ *[↑↓] +[1-9]\. | {2}[↑↓]$")
 """Matches the notes with which agents mark a truncated dialog."""
 
 _NAMED_KEY = re.compile(r"(enter|esc|shift\+tab) to (.+)", re.IGNORECASE)
@@ -30,10 +30,10 @@ _MORE_THAN_NO = re.compile(r"\(esc\b|always|again|future|\bblock|\btell\b", re.I
 """Matches a No that is remembered, opens a text field, or has Esc as its shortcut."""
 _SPACE_TICKS = re.compile(r"\bspace (?:to )?(?:toggle|select)", re.IGNORECASE)
 _MARK = re.compile(r"^( *)[❯›●] ")
-_MOST = 9
+_MAX_OPTIONS = 9
 
 
-class Way(Enum):
+class SelectionMethod(Enum):
     """The keys used to select an option in a dialog."""
 
     NUMBER = "its number"
@@ -42,20 +42,20 @@ class Way(Enum):
     NAMED = "the key that the dialog names"
 
 
-class Offer(NamedTuple):
+class ParsedDialog(NamedTuple):
     """A dialog's full text and options, and how to select them."""
 
     lines: tuple[str, ...]
     """The text without its frame, and without empty lines at either end."""
     labels: tuple[str, ...]
-    way: Way
+    method: SelectionMethod
     focused: int = 0
     """The 0-based index of the option that Enter would select."""
-    matter: tuple[str, ...] = ()
+    body: tuple[str, ...] = ()
     """The lines above the options, which do not change when the selection moves."""
     numbered: bool = False
-    named: tuple[str, ...] = ()
-    cut: bool = False
+    named_keys: tuple[str, ...] = ()
+    is_truncated: bool = False
     kind: str = ""
     """A `dialog.DialogKind` value; empty if unknown."""
     space_ticks: bool = False
@@ -64,68 +64,74 @@ class Offer(NamedTuple):
     @property
     def effects(self) -> tuple[str, ...]:
         """The effect of each option that has a number key."""
-        return tuple(effect_in_dialog(self.kind, label) for label in self.labels[:_MOST])
+        return tuple(classify_dialog_option(self.kind, label) for label in self.labels[:_MAX_OPTIONS])
 
     @property
-    def refusal(self) -> int | None:
+    def refusal_index(self) -> int | None:
         """The 0-based index of the dialog's plain No, or None if it must be refused with Esc."""
-        noes = (choice for choice, effect in enumerate(self.effects) if effect == DENY and not self.needs_more(choice))
+        noes = (
+            choice for choice, effect in enumerate(self.effects) if effect == DENY and not self.needs_more_input(choice)
+        )
         return next((choice for choice in noes if not _MORE_THAN_NO.search(self.labels[choice])), None)
 
     @property
     def keys(self) -> tuple[str, ...]:
         """The number keys with which the user can choose an option."""
-        return tuple(str(number) for number in range(1, min(len(self.labels), _MOST) + 1))
+        return tuple(str(number) for number in range(1, min(len(self.labels), _MAX_OPTIONS) + 1))
 
-    def needs_more(self, choice: int) -> bool:
+    def needs_more_input(self, choice: int) -> bool:
         """Return whether an option only toggles a checkbox or opens a text field, leaving the dialog open."""
         label = self.labels[choice]
         return self.space_ticks or bool(_TAKES_TEXT.match(label) or re.match(r"\[.\] ", label))
 
     def next_key(self, choice: int) -> tuple[str, bool]:
         """Return the next key to press to choose an option (0-based), and whether that key is the last one needed."""
-        if self.way is Way.NUMBER:
+        if self.method is SelectionMethod.NUMBER:
             return str(choice + 1), True
-        if self.way is Way.NAMED:
-            return self.named[choice], True
+        if self.method is SelectionMethod.NAMED:
+            return self.named_keys[choice], True
         if choice == self.focused:
             return ("space" if self.space_ticks else "enter"), True
-        back, forth = ("up", "down") if self.way is Way.DOWN else ("left", "right")
+        back, forth = ("up", "down") if self.method is SelectionMethod.DOWN else ("left", "right")
         return (forth if choice > self.focused else back), False
 
 
-def offered(screen: Screen) -> Offer | None:
+def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
     """Parse the dialog on a screen. Returns None unless it is clear that there is one and how to answer it."""
-    texts = text_of(screen)
-    frame = dialog.frame_on(texts, screen.columns) or _any_menu(texts, screen.columns)
+    texts = screen_lines(screen)
+    frame = dialog.find_dialog_frame(texts, screen.columns) or _find_unframed_menu(texts, screen.columns)
     if frame is None:
         return None
     below = frame.lines[frame.options :]
     if below:
-        offer = _numbered(below) or _marked(below, screen.columns)
+        offer = _parse_numbered_options(below) or _parse_unnumbered_options(below, screen.columns)
     else:
-        offer = _named(frame.lines) or _side_by_side(screen, texts)
+        offer = _parse_key_hints(frame.lines) or _parse_buttons(screen, texts)
     if offer is None:
         return None
-    cut = frame.partial or any(map(_CUT.search, frame.lines))
-    body, kind = _tidy(frame.lines[: frame.options]), dialog.kind_of(frame)
+    cut = frame.partial or any(map(_TRUNCATED.search, frame.lines))
+    body, kind = _normalize_lines(frame.lines[: frame.options]), dialog.classify_dialog(frame)
     if below and _SPACE_TICKS.search(dialog.last_paragraph(below)):
         offer = offer._replace(space_ticks=True)
-    return offer._replace(lines=_tidy(frame.lines), matter=body, cut=cut, kind=kind.value if kind else "")
+    return offer._replace(
+        lines=_normalize_lines(frame.lines), body=body, is_truncated=cut, kind=kind.value if kind else ""
+    )
 
 
-def _any_menu(texts: Sequence[str], columns: int) -> Frame | None:
+def _find_unframed_menu(texts: Sequence[str], columns: int) -> DialogFrame | None:
     """Find a numbered menu at the bottom of the screen, including the text above it up to a horizontal rule."""
-    lines = dialog.trimmed(texts)
+    lines = dialog.strip_trailing_blank_lines(texts)
     options = [(row, match) for row, line in enumerate(lines) if (match := OPTION.match(line))]
     first = max((row for row, match in options if match["number"] == "1"), default=len(lines))
-    if dialog.has_box(lines, columns) or not any(match["mark"] == "❯" for row, match in options if row >= first):
+    if dialog.has_input_box(lines, columns) or not any(match["mark"] == "❯" for row, match in options if row >= first):
         return None
     top = max((row + 1 for row in range(first) if re.fullmatch("─{3,}", lines[row])), default=0)
-    return Frame(tuple(lines[top:]), first - top, has_menu=True, partial=top == 0 and len(lines) >= len(texts) - 1)
+    return DialogFrame(
+        tuple(lines[top:]), first - top, has_menu=True, partial=top == 0 and len(lines) >= len(texts) - 1
+    )
 
 
-def _numbered(lines: Sequence[str]) -> Offer | None:
+def _parse_numbered_options(lines: Sequence[str]) -> ParsedDialog | None:
     options = [match for line in lines if (match := OPTION.match(line))]
     if len(options) < 2 or [int(match["number"]) for match in options] != list(range(1, len(options) + 1)):
         return None
@@ -134,12 +140,12 @@ def _numbered(lines: Sequence[str]) -> Offer | None:
     # selection.
     last = len(options) - 1 - any(line.startswith("───") for line in lines)  # an option below a rule is not an answer
     in_field = focused >= last or _TAKES_TEXT.match(options[focused]["label"])
-    only_moves = options[focused]["mark"] == "›" and not dialog.is_approval(lines)
-    way = Way.DOWN if in_field or only_moves else Way.NUMBER
-    return Offer((), tuple(match["label"] for match in options), way, focused, numbered=True)
+    only_moves = options[focused]["mark"] == "›" and not dialog.is_codex_approval(lines)
+    way = SelectionMethod.DOWN if in_field or only_moves else SelectionMethod.NUMBER
+    return ParsedDialog((), tuple(match["label"] for match in options), way, focused, numbered=True)
 
 
-def _marked(lines: Sequence[str], columns: int) -> Offer | None:
+def _parse_unnumbered_options(lines: Sequence[str], columns: int) -> ParsedDialog | None:
     """Parse an unnumbered menu: the selected line, and adjacent lines with the same indentation."""
     lines = lines[: lines.index("")] if "" in lines else lines
     mark = next(filter(None, map(_MARK.match, lines)), None)
@@ -155,16 +161,18 @@ def _marked(lines: Sequence[str], columns: int) -> Offer | None:
         is_wrapped = labels and line is not mark.string and len(line.split()[0]) >= columns_left
         labels.append(f"{labels.pop()} {line.strip()}" if is_wrapped else line[mark.end() :])
         columns_left = columns - len(line)
-    return Offer((), tuple(labels), Way.DOWN, focused)
+    return ParsedDialog((), tuple(labels), SelectionMethod.DOWN, focused)
 
 
-def _named(lines: Sequence[str]) -> Offer | None:
+def _parse_key_hints(lines: Sequence[str]) -> ParsedDialog | None:
     hints = [match for hint in dialog.last_paragraph(lines).split(" · ") if (match := _NAMED_KEY.fullmatch(hint))]
     named = tuple(match[1].lower().replace("esc", "escape") for match in hints)
-    return Offer((), tuple(match[2] for match in hints), Way.NAMED, named=named) if hints else None
+    return (
+        ParsedDialog((), tuple(match[2] for match in hints), SelectionMethod.NAMED, named_keys=named) if hints else None
+    )
 
 
-def _side_by_side(screen: Screen, texts: Sequence[str]) -> Offer | None:
+def _parse_buttons(screen: ScreenSnapshot, texts: Sequence[str]) -> ParsedDialog | None:
     """Parse a line of buttons, in which the selected one has a different background colour."""
     for row in reversed(range(len(texts))):
         match = re.match(r" *┃ {3}([A-Z][a-z]+(?: [a-z]+)*(?: {3}[A-Z][a-z]+(?: [a-z]+)*)+)", texts[row])
@@ -172,10 +180,10 @@ def _side_by_side(screen: Screen, texts: Sequence[str]) -> Offer | None:
             labels, cells = tuple(match[1].split("   ")), screen.rows[row]
             background = cells[match.start(1) + len(labels[0]) + 1].bg
             chosen = [index for index, label in enumerate(labels) if cells[texts[row].index(label)].bg != background]
-            return Offer((), labels, Way.RIGHT, chosen[0]) if len(chosen) == 1 else None
+            return ParsedDialog((), labels, SelectionMethod.RIGHT, chosen[0]) if len(chosen) == 1 else None
     return None
 
 
-def _tidy(lines: Sequence[str]) -> tuple[str, ...]:
+def _normalize_lines(lines: Sequence[str]) -> tuple[str, ...]:
     """Dedent the lines, and collapse consecutive empty lines."""
     return tuple(re.sub(r"\n{3,}", "\n\n", textwrap.dedent("\n".join(lines))).strip("\n").split("\n"))

@@ -14,22 +14,22 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import catalog
-from sot_tui.agents.report import BLOCKED, SCREEN, Report
-from sot_tui.wake.prompt import is_rule, text_of
+from sot_tui.agents.report import BLOCKED, SCREEN, StatusReport
+from sot_tui.wake.prompt import is_horizontal_rule, screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.wake.terminal import ScreenSnapshot
 
-AGAIN_SECS = 0.5
+RECHECK_SECS = 0.5
 """The delay before the second read. An answered dialog may stay on screen for this long."""
 
 _INPUT_GLYPH = "❯\u00a0"
 """The prefix of the main input box. Menus use an ASCII space instead."""
 
 
-class Kind(Enum):
+class DialogKind(Enum):
     """The subject of a dialog. The value is the word that is displayed."""
 
     PERMISSION = "permission"
@@ -48,31 +48,31 @@ class Kind(Enum):
     """Any other question with numbered answers."""
 
 
-class Waiting(NamedTuple):
+class OpenDialog(NamedTuple):
     """The kind and title of a dialog that is waiting for the user."""
 
-    kind: Kind
+    kind: DialogKind
     line: str
     """The dialog's title line."""
 
-    def as_report(self, since: float) -> Report:
+    def as_report(self, since: float) -> StatusReport:
         """Convert the dialog to a `blocked` status report."""
-        return Report(BLOCKED, self.line, SCREEN, since, self.kind.value)
+        return StatusReport(BLOCKED, self.line, SCREEN, since, self.kind.value)
 
 
-class Looks(NamedTuple):
+class DialogDebouncer(NamedTuple):
     """Debounces dialog detection: a change only counts after two consecutive equal reads."""
 
-    settled: Waiting | None = None
+    settled: OpenDialog | None = None
     """The last result on which two consecutive reads agreed."""
-    last: Waiting | None = None
+    last: OpenDialog | None = None
 
-    def after(self, seen: Waiting | None) -> Looks:
+    def with_reading(self, seen: OpenDialog | None) -> DialogDebouncer:
         """Return the state after another read of the screen."""
-        return Looks(seen if seen == self.last else self.settled, seen)
+        return DialogDebouncer(seen if seen == self.last else self.settled, seen)
 
 
-class Frame(NamedTuple):
+class DialogFrame(NamedTuple):
     """A dialog's lines, and the position of its first option."""
 
     lines: tuple[str, ...]
@@ -87,9 +87,9 @@ class Frame(NamedTuple):
 _MARKED = re.compile(r" *❯ \S")
 _NUMBERED = re.compile(r" *(?:❯ )?[1-9]\. \S")
 _HINT = re.compile(r"[Ee]nter to |[Ee]sc to |ctrl\+g to edit|\(esc\)")
-_DECIDES = re.compile(r"[Ee]nter to .*[Ee]sc to ")
+_KEY_HINTS = re.compile(r"[Ee]nter to .*[Ee]sc to ")
 """Matches the last line of a dialog that is answered with named keys instead of options."""
-_CUT = re.compile(r" *↑ \d+ more lines?$")
+_TRUNCATED = re.compile(r" *↑ \d+ more lines?$")
 """Matches the note in a dialog that is taller than the screen."""
 _TABS = re.compile(r"^ *(?:(?:← +)?[☐☒✔] |Ask ·)")
 """Matches a question's first line, which has a checkbox for each of its parts."""
@@ -100,16 +100,18 @@ _HINT_LINES = 4
 _OPENING = 4
 """The number of lines at the top of a dialog that may hold its heading."""
 
-_NAMED = [
-    (Kind(kind), re.compile(words, re.MULTILINE), early)
+_KIND_PATTERNS = [
+    (DialogKind(kind), re.compile(words, re.MULTILINE), early)
     for early in (True, False)
-    for table in catalog.SHIPPED.values()
+    for table in catalog.BUILT_IN.values()
     for kind, words in (table.headings if early else table.phrases)
 ]
 """Each dialog kind, its pattern, and whether the pattern applies only to the opening lines."""
 
-_WITHOUT_MENU = frozenset({Kind.AUTO_MODE, Kind.TRUST, Kind.LOGIN, Kind.MCP})
-_NAMED_BY_HEADING = frozenset({Kind.TRUST, Kind.AUTO_MODE, Kind.LOGIN, Kind.MCP, Kind.LIMIT, Kind.RESUME})
+_WITHOUT_MENU = frozenset({DialogKind.AUTO_MODE, DialogKind.TRUST, DialogKind.LOGIN, DialogKind.MCP})
+_NAMED_BY_HEADING = frozenset(
+    {DialogKind.TRUST, DialogKind.AUTO_MODE, DialogKind.LOGIN, DialogKind.MCP, DialogKind.LIMIT, DialogKind.RESUME}
+)
 
 APPROVAL = "Press enter to confirm or esc to cancel"
 """The last line of Codex's approval dialogs."""
@@ -127,64 +129,71 @@ _BAR_LINES = 15
 """The height at which opencode silently truncates a permission dialog, whatever the terminal's size."""
 
 
-def read(screen: Screen) -> Waiting | None:
+def detect_dialog(screen: ScreenSnapshot) -> OpenDialog | None:
     """Return the dialog that is waiting for the user on this screen, or None if there is not clearly one."""
-    frame = frame_on(text_of(screen), screen.columns)
-    kind = frame and kind_of(frame)
+    frame = find_dialog_frame(screen_lines(screen), screen.columns)
+    kind = frame and classify_dialog(frame)
     if frame is None or kind is None or (not frame.has_menu and kind not in _WITHOUT_MENU):
         return None
-    return Waiting(kind, _name(kind, frame))
+    return OpenDialog(kind, _dialog_title(kind, frame))
 
 
-def frame_on(lines: Sequence[str], columns: int) -> Frame | None:
+def find_dialog_frame(lines: Sequence[str], columns: int) -> DialogFrame | None:
     """Find a framed, interactive dialog at the bottom of the screen."""
-    lines = trimmed(lines)
-    if lines and is_rule(lines[-1], columns) and lines[-1].strip("─"):  # the session's name is drawn below the dialog
-        lines = trimmed(lines[:-1])
-    if not lines or has_box(lines, columns):
+    lines = strip_trailing_blank_lines(lines)
+    if (
+        lines and is_horizontal_rule(lines[-1], columns) and lines[-1].strip("─")
+    ):  # the session's name is drawn below the dialog
+        lines = strip_trailing_blank_lines(lines[:-1])
+    if not lines or has_input_box(lines, columns):
         return None
-    return _boxed(lines) or _barred(lines) or _below_transcript(lines) or _below_rule(lines, columns)
+    return (
+        _find_boxed_frame(lines)
+        or _find_frame_beside_bar(lines)
+        or _find_frame_below_transcript(lines)
+        or _find_frame_below_rule(lines, columns)
+    )
 
 
-def is_approval(lines: Sequence[str]) -> bool:
+def is_codex_approval(lines: Sequence[str]) -> bool:
     """Return whether the lines end like a Codex approval dialog. A sub-agent's dialog lists one more key."""
     return bool(lines) and lines[-1].strip().startswith(APPROVAL)
 
 
-def trimmed(lines: Sequence[str]) -> Sequence[str]:
+def strip_trailing_blank_lines(lines: Sequence[str]) -> Sequence[str]:
     return lines[: max((row for row, line in enumerate(lines) if line.strip()), default=-1) + 1]
 
 
-def has_box(lines: Sequence[str], columns: int) -> bool:
+def has_input_box(lines: Sequence[str], columns: int) -> bool:
     """Return whether the screen shows an input box, including one in shell mode."""
     return any(
-        line.lstrip(" ").startswith((_INPUT_GLYPH, "!\u00a0")) and is_rule(above, columns)
+        line.lstrip(" ").startswith((_INPUT_GLYPH, "!\u00a0")) and is_horizontal_rule(above, columns)
         for above, line in pairwise(lines)
     )
 
 
-def _below_rule(lines: Sequence[str], columns: int) -> Frame | None:
+def _find_frame_below_rule(lines: Sequence[str], columns: int) -> DialogFrame | None:
     """Find a dialog that extends from a horizontal rule to the bottom of the screen (Claude Code)."""
     end = len(lines)
-    rules = [row for row in range(end) if is_rule(lines[row], columns) or lines[row] == "▔" * columns]
+    rules = [row for row in range(end) if is_horizontal_rule(lines[row], columns) or lines[row] == "▔" * columns]
     marked = next((row for row in range(end - 1, -1, -1) if _MARKED.match(lines[row])), None)
-    if marked is None or (rules and marked < rules[-1] and not _goes_on(lines, rules[-1])):
-        if not rules or not _DECIDES.search(last_paragraph(lines)):
+    if marked is None or (rules and marked < rules[-1] and not _continues_below_rule(lines, rules[-1])):
+        if not rules or not _KEY_HINTS.search(last_paragraph(lines)):
             return None
         inside = tuple(lines[rules[-1] + 1 : end])
-        return Frame(inside, len(inside), has_menu=False)
-    first = _first_option(lines, marked)
+        return DialogFrame(inside, len(inside), has_menu=False)
+    first = _find_first_option(lines, marked)
     above = [row for row in rules if row < first]
     top = above[-1] + 1 if above else 0
     inside = tuple(lines[top:end])
-    if not above and not any(_CUT.match(line) for line in inside):
+    if not above and not any(_TRUNCATED.match(line) for line in inside):
         return None
-    last = max((row for row in range(marked, end) if _is_option(lines, row, marked)), default=marked)
+    last = max((row for row in range(marked, end) if _is_option_line(lines, row, marked)), default=marked)
     hints = [line for line in lines[last + 1 : end] if line]
-    if not any(_HINT.search(line) for line in lines[last:end]) or sum(map(_is_no_more_of, hints)) > _HINT_LINES:
+    if not any(_HINT.search(line) for line in lines[last:end]) or sum(map(_is_outside_option, hints)) > _HINT_LINES:
         return None
-    count = sum(_is_option(lines, row, marked) for row in range(first, end))
-    return Frame(inside, first - top, has_menu=count > 1, partial=not above)
+    count = sum(_is_option_line(lines, row, marked) for row in range(first, end))
+    return DialogFrame(inside, first - top, has_menu=count > 1, partial=not above)
 
 
 def last_paragraph(lines: Sequence[str]) -> str:
@@ -193,12 +202,12 @@ def last_paragraph(lines: Sequence[str]) -> str:
     return " ".join(line.strip() for line in lines[gap + 1 :][-_HINT_LINES:])
 
 
-def _goes_on(lines: Sequence[str], rule: int) -> bool:
+def _continues_below_rule(lines: Sequence[str], rule: int) -> bool:
     """Return whether a dialog continues with another numbered option below a horizontal rule."""
     return rule + 1 < len(lines) and _NUMBERED.match(lines[rule + 1]) is not None
 
 
-def _is_option(lines: Sequence[str], row: int, marked: int) -> bool:
+def _is_option_line(lines: Sequence[str], row: int, marked: int) -> bool:
     if row == marked:
         return True
     if _NUMBERED.match(lines[marked]):
@@ -209,10 +218,10 @@ def _is_option(lines: Sequence[str], row: int, marked: int) -> bool:
     )
 
 
-def _first_option(lines: Sequence[str], marked: int) -> int:
+def _find_first_option(lines: Sequence[str], marked: int) -> int:
     if not _NUMBERED.match(lines[marked]):
         row = marked
-        while row > 0 and _is_option(lines, row - 1, marked):
+        while row > 0 and _is_option_line(lines, row - 1, marked):
             row -= 1
         return row
     for row in range(marked, -1, -1):
@@ -221,44 +230,48 @@ def _first_option(lines: Sequence[str], marked: int) -> int:
     return marked
 
 
-def _is_no_more_of(line: str) -> bool:
+def _is_outside_option(line: str) -> bool:
     """Return whether a line below the last option is indented too little to be part of that option."""
     return len(line) - len(line.lstrip(" ")) < _OPENING
 
 
-def kind_of(frame: Frame) -> Kind | None:
+def classify_dialog(frame: DialogFrame) -> DialogKind | None:
     """Determine a dialog's kind from its text. Returns None for a menu that asks no question."""
     texts = [line.strip(" ") for line in frame.lines if line.strip(" ╌")]
-    for kind, pattern, heading_only in _NAMED:
+    for kind, pattern, heading_only in _KIND_PATTERNS:
         if pattern.search("\n".join(texts[:_OPENING] if heading_only else texts)):
             return kind
     above = [line.strip(" ") for line in frame.lines[: frame.options]]
-    if is_approval(texts) or any(_ASKS.match(text) for text in above):
-        return Kind.PERMISSION
+    if is_codex_approval(texts) or any(_ASKS.match(text) for text in above):
+        return DialogKind.PERMISSION
     if texts and ("enter submit" in texts[-1] or "esc dismiss" in texts[-1]):
-        return Kind.QUESTION
-    return Kind.OTHER if any(text.endswith("?") for text in above) else None
+        return DialogKind.QUESTION
+    return DialogKind.OTHER if any(text.endswith("?") for text in above) else None
 
 
-def _name(kind: Kind, frame: Frame) -> str:
+def _dialog_title(kind: DialogKind, frame: DialogFrame) -> str:
     """Return a dialog's title: its heading, or its question if that is more informative."""
     above = [text for line in frame.lines[: frame.options] if (text := line.strip(" ╌"))]
     heading = next((text for text in above if not _TABS.match(text)), "")
-    question = next((text for text in reversed(above) if _is_asked(text)), "")
+    question = next((text for text in reversed(above) if _is_question_line(text)), "")
     command = next((text[2:] for text in above if text.startswith("$ ")), "")
-    if kind is Kind.PERMISSION and command:
+    if kind is DialogKind.PERMISSION and command:
         return f"approve: {command}"
-    if kind in _NAMED_BY_HEADING or not question or (question == _GENERIC and not any(map(_CUT.match, frame.lines))):
+    if (
+        kind in _NAMED_BY_HEADING
+        or not question
+        or (question == _GENERIC and not any(map(_TRUNCATED.match, frame.lines)))
+    ):
         return heading or kind.value
-    return heading if kind is Kind.PLAN else question
+    return heading if kind is DialogKind.PLAN else question
 
 
-def _is_asked(text: str) -> bool:
+def _is_question_line(text: str) -> bool:
     """Return whether a line is the dialog's question, rather than the agent's stated reason for asking."""
     return text.removesuffix(" (select all that apply)").endswith("?") and not text.startswith("Reason:")
 
 
-def _below_transcript(lines: Sequence[str]) -> Frame | None:
+def _find_frame_below_transcript(lines: Sequence[str]) -> DialogFrame | None:
     """Find an unframed dialog below the transcript, whose entries start at the left edge (Codex)."""
     marked = next((row for row in reversed(range(len(lines))) if _CODEX_MARKED.match(lines[row])), None)
     if marked is None or not _CODEX_ENDS.search(last_paragraph(lines)):
@@ -266,12 +279,12 @@ def _below_transcript(lines: Sequence[str]) -> Frame | None:
     below = max((row + 1 for row in range(marked) if lines[row].startswith(("•", "›"))), default=0)
     # Use the first possible heading, because a later one could be a line of the command to approve.
     top = next((row for row in range(below, marked) if _CODEX_BEGINS.match(lines[row])), None)
-    if top is None and not is_approval(lines):
+    if top is None and not is_codex_approval(lines):
         return None
-    return _numbered(lines[below if top is None else top :])._replace(partial=top is None and not below)
+    return _build_numbered_frame(lines[below if top is None else top :])._replace(partial=top is None and not below)
 
 
-def _boxed(lines: Sequence[str]) -> Frame | None:
+def _find_boxed_frame(lines: Sequence[str]) -> DialogFrame | None:
     """Find a dialog drawn in a box at the bottom of the screen (Gemini CLI, Copilot CLI)."""
     left = lines[-1].find("╰")
     if left < 0 or lines[-1][:left].strip():
@@ -282,23 +295,23 @@ def _boxed(lines: Sequence[str]) -> Frame | None:
     inside = [line[left + 1 :].removesuffix("│").rstrip() for line in lines[top:-1]]
     if not any(match["mark"] for line in inside if (match := OPTION.match(line))):
         return None
-    return _numbered(inside)._replace(partial=top == 0)
+    return _build_numbered_frame(inside)._replace(partial=top == 0)
 
 
-def _barred(lines: Sequence[str]) -> Frame | None:
+def _find_frame_beside_bar(lines: Sequence[str]) -> DialogFrame | None:
     """Find a dialog drawn next to a vertical bar at the bottom of the screen (opencode)."""
     top = len(lines)
     while top > 0 and lines[top - 1].lstrip().startswith("┃"):
         top -= 1
-    inside = trimmed([line.lstrip()[1:] for line in lines[top:]])
+    inside = strip_trailing_blank_lines([line.lstrip()[1:] for line in lines[top:]])
     if not inside or not _BAR_ENDS.search(inside[-1]):
         return None
     if "ctrl+f " not in inside[-1]:
-        return _numbered(inside)._replace(partial=top == 0)
+        return _build_numbered_frame(inside)._replace(partial=top == 0)
     # A permission dialog is answered with buttons, so any numbered lines in it belong to the command.
-    return Frame(tuple(inside), len(inside), has_menu=True, partial=top <= 1 or len(lines) - top >= _BAR_LINES)
+    return DialogFrame(tuple(inside), len(inside), has_menu=True, partial=top <= 1 or len(lines) - top >= _BAR_LINES)
 
 
-def _numbered(inside: Sequence[str]) -> Frame:
+def _build_numbered_frame(inside: Sequence[str]) -> DialogFrame:
     firsts = (row for row, line in enumerate(inside) if (match := OPTION.match(line)) and match["number"] == "1")
-    return Frame(tuple(inside), max(firsts, default=len(inside)), has_menu=True)
+    return DialogFrame(tuple(inside), max(firsts, default=len(inside)), has_menu=True)

@@ -14,16 +14,25 @@ from typing import TYPE_CHECKING, Any
 
 from pyte.screens import Cursor
 
-from sot_tui.wake.cells import BLANK, WIDTHS, Cell, Palette
-from sot_tui.wake.movements import CURSOR, INSERT, NEWLINE, ORIGIN, WRAP, Movements, Saved
-from sot_tui.wake.screen_rows import Kept, LogRow, Row, fit, for_history, freeze, from_history, part
+from sot_tui.wake.cells import BLANK, WIDTHS, Cell, CellPalette
+from sot_tui.wake.movements import CURSOR, INSERT, NEWLINE, ORIGIN, WRAP, CursorMovements, SavedCursor
+from sot_tui.wake.screen_rows import (
+    GridRow,
+    HistoryEntry,
+    LazyGridRow,
+    erase_split_wide_char,
+    freeze_row,
+    from_history_entry,
+    resize_row,
+    to_history_entry,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-_LINES = dict(zip(range(0x5F, 0x7F), "\u00a0◆▒␉␌␍␊°±␤␋┘┐┌└┼⎺⎻─⎼⎽├┤┴┬│≤≥π≠£·", strict=True))
+_LINE_DRAWING = dict(zip(range(0x5F, 0x7F), "\u00a0◆▒␉␌␍␊°±␤␋┘┐┌└┼⎺⎻─⎼⎽├┤┴┬│≤≥π≠£·", strict=True))
 """The VT100 line drawing character set."""
-_LONGEST_CELL = 32
+_MAX_CELL_CODE_POINTS = 32
 """Maximum code points in one cell. The longest emoji in use has ten; anything longer is stacked accents."""
 _HISTORY_CELLS = 8192
 """How many distinct cells the history may keep alive: about 2 MiB."""
@@ -36,12 +45,12 @@ _NARROW = {1}
 """The set of character widths in a run of text that can be written in one step."""
 
 
-class Grid(Movements):
+class ScreenGrid(CursorMovements):
     """A pyte screen with our own rows, cells and cursor movement."""
 
     def __init__(self, columns: int, lines: int, history: int) -> None:
-        self.palette = Palette()
-        self.history: deque[Kept] = deque(maxlen=max(0, history))
+        self.palette = CellPalette()
+        self.history: deque[HistoryEntry] = deque(maxlen=max(0, history))
         """The rows that have scrolled off the top of the main screen."""
         self.history_total = 0
         """How many rows have scrolled off in total, minus those that came back."""
@@ -56,18 +65,18 @@ class Grid(Movements):
         """The last DECSCUSR value, 0 to 6."""
         self.style = self.palette.plain
         self.rows = self._blank_rows(self.lines, BLANK)
-        self.parked: list[Row] | None = None
+        self.main_rows: list[GridRow] | None = None
         """The main screen's rows while the alternate screen is active."""
-        self._parked_cursor: Saved | None = None
+        self._main_cursor: SavedCursor | None = None
         """The main screen's cursor, as saved by mode 1049."""
-        self._parked_y = 0
+        self._main_y = 0
         """The cursor's row when the main screen was left."""
         self.modes = {WRAP, CURSOR}
         """The modes that are set: DEC private modes by their number, ANSI modes by their negated number."""
         self.tabstops = set(range(8, self.columns, 8))
         self.title = self.icon_name = ""
         self._top, self._bottom = 0, self.lines - 1
-        self._forget()
+        self._reset_cursor_state()
 
     def soft_reset(self) -> None:
         """Reset the style, modes and margins without erasing any text (DECSTR)."""
@@ -75,14 +84,14 @@ class Grid(Movements):
         self.modes -= {ORIGIN, INSERT, NEWLINE, 1, 66}
         self.modes |= {WRAP, CURSOR}
         self._top, self._bottom = 0, self.lines - 1
-        self._forget()
+        self._reset_cursor_state()
 
-    def _blank_rows(self, count: int, cell: Cell) -> list[Row]:
-        return [Row([cell] * self.columns) for _ in range(count)]
+    def _blank_rows(self, count: int, cell: Cell) -> list[GridRow]:
+        return [GridRow([cell] * self.columns) for _ in range(count)]
 
-    def frozen(self, earlier: tuple[tuple[Cell, ...], ...]) -> tuple[tuple[Cell, ...], ...]:
+    def freeze_rows(self, earlier: tuple[tuple[Cell, ...], ...]) -> tuple[tuple[Cell, ...], ...]:
         """Return the rows as immutable tuples, reusing the objects in `earlier` for rows that have not changed."""
-        return tuple([row.frozen or freeze(row, earlier, y) for y, row in enumerate(self.rows)])
+        return tuple([row.frozen or freeze_row(row, earlier, y) for y, row in enumerate(self.rows)])
 
     @property
     def display(self) -> list[str]:
@@ -101,18 +110,18 @@ class Grid(Movements):
         self.tabstops |= {stop for stop in range(8, columns, 8) if stop >= self.columns}
         self.columns, self.lines = columns, lines
         cursor = self.cursor
-        if self.parked is None:
-            self.rows, cursor.y = self._fitted(self.rows, cursor.y, is_main=True)
+        if self.main_rows is None:
+            self.rows, cursor.y = self._fit_rows(self.rows, cursor.y, is_main=True)
         else:
-            self.rows, cursor.y = self._fitted(self.rows, cursor.y, is_main=False)
-            self.parked, y = self._fitted(self.parked, self._parked_y, is_main=True)
-            if self._parked_cursor:
-                self._parked_cursor = self._parked_cursor._replace(y=y)
-            self._parked_y = y
+            self.rows, cursor.y = self._fit_rows(self.rows, cursor.y, is_main=False)
+            self.main_rows, y = self._fit_rows(self.main_rows, self._main_y, is_main=True)
+            if self._main_cursor:
+                self._main_cursor = self._main_cursor._replace(y=y)
+            self._main_y = y
         cursor.x = min(cursor.x, columns)  # a cursor that was further right now has a pending wrap
         self._top, self._bottom = 0, lines - 1
 
-    def _fitted(self, rows: list[Row], y: int, *, is_main: bool) -> tuple[list[Row], int]:
+    def _fit_rows(self, rows: list[GridRow], y: int, *, is_main: bool) -> tuple[list[GridRow], int]:
         """Fit `rows` to the current screen size. Return them and the new index of the cursor's row."""
         y = min(y, len(rows) - 1)
         surplus = len(rows) - self.lines
@@ -120,21 +129,21 @@ class Grid(Movements):
             from_below = min(surplus, len(rows) - 1 - y)
             del rows[len(rows) - from_below :]
             if from_below:
-                rows[-1].end()
+                rows[-1].clear_wrap()
             from_above = surplus - from_below
             if is_main:
                 for row in rows[:from_above]:
-                    self._put_away(row)
+                    self._add_to_history(row)
             del rows[:from_above]
             y -= from_above
         else:
             restored = min(-surplus, len(self.history)) if is_main else 0
-            rows = [from_history(self.history.pop(), self.palette) for _ in range(restored)][::-1] + rows
+            rows = [from_history_entry(self.history.pop(), self.palette) for _ in range(restored)][::-1] + rows
             self.history_total -= restored
             y += restored
-            rows += [Row([]) for _ in range(self.lines - len(rows))]
+            rows += [GridRow([]) for _ in range(self.lines - len(rows))]
         for row in rows:
-            fit(row, self.columns)
+            resize_row(row, self.columns)
         return rows, y
 
     # -- text ---------------------------------------------------------------------------------------------------------
@@ -142,11 +151,11 @@ class Grid(Movements):
     def draw(self, data: str) -> None:
         """Write text at the cursor. A run of single-width characters takes one slice assignment per row."""
         if self._line_drawing[self._shifted]:
-            data = data.translate(_LINES)
+            data = data.translate(_LINE_DRAWING)
         modes = self.modes
-        is_narrow = data.isascii() or (set(map(WIDTHS.__getitem__, data)) == _NARROW and not self._is_joining())
+        is_narrow = data.isascii() or (set(map(WIDTHS.__getitem__, data)) == _NARROW and not self._follows_joiner())
         if INSERT in modes or not is_narrow:
-            self._draw_each(data)
+            self._draw_each_char(data)
             return
         cursor = self.cursor
         columns = self.columns
@@ -156,7 +165,7 @@ class Grid(Movements):
             x = cursor.x
             if x >= columns:
                 if WRAP in modes:
-                    self._wrap()
+                    self._wrap_line()
                     x = 0
                 else:
                     x = columns - 1
@@ -181,23 +190,23 @@ class Grid(Movements):
             cursor.x = end_x if end_x < columns or WRAP in modes else columns - 1
             offset = stop
 
-    def _is_joining(self) -> bool:
+    def _follows_joiner(self) -> bool:
         """Return whether the cell before the cursor ends in a zero-width joiner, which the next character joins."""
         x = self.cursor.x
         cells = self.rows[self.cursor.y].cells
         return x > 0 and (cells[x - 1].data or cells[x - 2].data)[-1] == _JOINER
 
-    def _draw_each(self, data: str) -> None:
+    def _draw_each_char(self, data: str) -> None:
         """Write text one character at a time, as insert mode and mixed widths require."""
         for char in data:
             width = WIDTHS[char]
             if width < 0:
                 continue
-            if (width == 0 or char >= "\x80") and self._join(char, is_needed=width == 0):
+            if (width == 0 or char >= "\x80") and self._join_previous_cell(char, is_zero_width=width == 0):
                 continue
-            self._put(char, width)
+            self._put_char(char, width)
 
-    def _join(self, char: str, *, is_needed: bool) -> bool:
+    def _join_previous_cell(self, char: str, *, is_zero_width: bool) -> bool:
         """Append a zero-width character, or one that follows a joiner, to the cell before the cursor.
 
         Returns whether the character was consumed. A zero-width character with no cell before it is dropped.
@@ -207,18 +216,18 @@ class Grid(Movements):
         if x > 0 and not row.cells[x].data:
             x -= 1
         if x < 0:
-            return is_needed
+            return is_zero_width
         last = row.cells[x]
-        if not is_needed and last.data[-1] != _JOINER:
+        if not is_zero_width and last.data[-1] != _JOINER:
             return False
-        if len(last.data) >= _LONGEST_CELL:
-            return is_needed
-        self.palette.count(self.style)
+        if len(last.data) >= _MAX_CELL_CODE_POINTS:
+            return is_zero_width
+        self.palette.record_allocation(self.style)
         row.cells[x] = last._replace(data=last.data + char)
         row.frozen = None
         return True
 
-    def _put(self, char: str, width: int) -> None:
+    def _put_char(self, char: str, width: int) -> None:
         """Write one character that is one or two columns wide."""
         cursor = self.cursor
         columns = self.columns
@@ -226,7 +235,7 @@ class Grid(Movements):
             return
         if WRAP in self.modes:
             if cursor.x > columns - width:
-                self._wrap()
+                self._wrap_line()
         elif cursor.x > columns - width:
             if width > 1:
                 return
@@ -237,8 +246,8 @@ class Grid(Movements):
         row.frozen = None
         if INSERT in self.modes:
             self._shift_right(cells, x, width, BLANK)
-        part(cells, x)
-        part(cells, x + width)
+        erase_split_wide_char(cells, x)
+        erase_split_wide_char(cells, x + width)
         cells[x] = self.style[char]
         if width > 1:
             cells[x + 1] = self.style[""]
@@ -246,12 +255,12 @@ class Grid(Movements):
         if cursor.x >= columns and WRAP not in self.modes:
             cursor.x = columns - 1
 
-    def _wrap(self) -> None:
+    def _wrap_line(self) -> None:
         """Wrap the cursor to the start of the next row."""
         row = self.rows[self.cursor.y]
         row.wrapped = True
         row.joined = min(self.cursor.x, self.columns)
-        self._advance(BLANK)
+        self._move_down_or_scroll(BLANK)
         self.cursor.x = 0
 
     def repeat(self, char: str, count: int) -> None:
@@ -262,13 +271,13 @@ class Grid(Movements):
 
     def index(self) -> None:
         """Move the cursor down a row (IND), scrolling at the bottom of the scroll region."""
-        self.rows[self.cursor.y].end()
-        self._advance(self.style.erased)
+        self.rows[self.cursor.y].clear_wrap()
+        self._move_down_or_scroll(self.style.erased)
 
     def linefeed(self) -> None:
         """Move the cursor down a row, and to the first column in newline mode."""
-        self.rows[self.cursor.y].end()
-        self._advance(self.style.erased)
+        self.rows[self.cursor.y].clear_wrap()
+        self._move_down_or_scroll(self.style.erased)
         if NEWLINE in self.modes:
             self.cursor.x = 0
 
@@ -277,7 +286,7 @@ class Grid(Movements):
         self.index()
         self.cursor.x = 0
 
-    def scroll_in(self, line: str, text: str) -> bool:
+    def append_log_line(self, line: str, text: str) -> bool:
         """Fast path for log output: scroll, and store `line` as the last row without creating its cells.
 
         Returns False and does nothing unless that is all that CR LF and the line would do. The caller updates the
@@ -294,14 +303,14 @@ class Grid(Movements):
             or not (text.isascii() or set(map(WIDTHS.__getitem__, text)) == _NARROW)
         ):
             return False
-        rows[-1].end()
-        rows.append(LogRow(line, style.look, self.palette, self.columns))
-        if self.parked is None:
-            self._put_away(rows[0])
+        rows[-1].clear_wrap()
+        rows.append(LazyGridRow(line, style.attributes, self.palette, self.columns))
+        if self.main_rows is None:
+            self._add_to_history(rows[0])
         del rows[0]
         return True
 
-    def _advance(self, cell: Cell) -> None:
+    def _move_down_or_scroll(self, cell: Cell) -> None:
         cursor = self.cursor
         if cursor.y == self._bottom:
             self._scroll_up(self._top, self._bottom, 1, cell)
@@ -332,17 +341,17 @@ class Grid(Movements):
     def delete_lines(self, count: int | None = None) -> None:
         """Delete rows starting at the cursor (DL), if it is inside the scroll region."""
         if self._top <= self.cursor.y <= self._bottom:
-            self._end_above(self.cursor.y)
-            self._take_out(self.cursor.y, self._bottom, count or 1, self.style.erased)
+            self._unwrap_row_above(self.cursor.y)
+            self._delete_rows(self.cursor.y, self._bottom, count or 1, self.style.erased)
 
     def _scroll_up(self, top: int, bottom: int, count: int, cell: Cell) -> None:
         count = min(count, bottom - top + 1)
-        if top == 0 and self.parked is None:
+        if top == 0 and self.main_rows is None:
             for row in self.rows[:count]:
-                self._put_away(row)
-        self._take_out(top, bottom, count, cell)
+                self._add_to_history(row)
+        self._delete_rows(top, bottom, count, cell)
 
-    def _take_out(self, top: int, bottom: int, count: int, cell: Cell) -> None:
+    def _delete_rows(self, top: int, bottom: int, count: int, cell: Cell) -> None:
         count = min(count, bottom - top + 1)
         rows = self.rows
         if top:
@@ -352,24 +361,24 @@ class Grid(Movements):
 
     def _scroll_down(self, top: int, bottom: int, count: int) -> None:
         count = min(count, bottom - top + 1)
-        self._end_above(top)
+        self._unwrap_row_above(top)
         rows = self.rows
         del rows[bottom + 1 - count : bottom + 1]
         rows[top:top] = self._blank_rows(count, self.style.erased)
         rows[bottom].joined = 0
 
-    def _end_above(self, y: int) -> None:
+    def _unwrap_row_above(self, y: int) -> None:
         """Mark the row above `y` as not wrapped, because its continuation was erased or moved."""
         if y:
-            self.rows[y - 1].end()
-        elif self.parked is None and self.history and self.history[-1][2]:
+            self.rows[y - 1].clear_wrap()
+        elif self.main_rows is None and self.history and self.history[-1][2]:
             self.history[-1] = (*self.history[-1][:2], 0, self.history[-1][3])
 
-    def _put_away(self, row: Row) -> None:
+    def _add_to_history(self, row: GridRow) -> None:
         """Add a row to the history, and drop the oldest rows if they keep too many cells alive."""
-        cells_created = self.palette.made
+        cells_created = self.palette.cells_created
         history = self.history
-        history.append(for_history(row, cells_created))
+        history.append(to_history_entry(row, cells_created))
         self.history_total += 1
         while history and cells_created - history[0][0] > _HISTORY_CELLS:
             history.popleft()
@@ -385,8 +394,8 @@ class Grid(Movements):
 
     def _shift_right(self, cells: list[Cell], x: int, count: int, cell: Cell) -> None:
         count = min(count, self.columns - x)
-        part(cells, x)
-        part(cells, self.columns - count)
+        erase_split_wide_char(cells, x)
+        erase_split_wide_char(cells, self.columns - count)
         del cells[self.columns - count :]
         cells[x:x] = [cell] * count
 
@@ -399,25 +408,25 @@ class Grid(Movements):
         row.frozen = None
         cells = row.cells
         count = min(count or 1, self.columns - x)
-        part(cells, x)
-        part(cells, x + count)
+        erase_split_wide_char(cells, x)
+        erase_split_wide_char(cells, x + count)
         del cells[x : x + count]
         cells += [self.style.erased] * count
 
     def erase_characters(self, count: int | None = None) -> None:
         """Erase characters starting at the cursor (ECH)."""
         x = self.cursor.x
-        self._erase(self.cursor.y, x, min(x + (count or 1), self.columns))
+        self._erase_span(self.cursor.y, x, min(x + (count or 1), self.columns))
 
     def erase_in_line(self, how: int = 0, private: bool = False) -> None:  # noqa: ARG002  (pyte's signature)
         """Erase the row from the cursor (0), up to the cursor (1), or entirely (2)."""
         cursor = self.cursor
         if how == 0:
-            self._erase(cursor.y, cursor.x, self.columns)
+            self._erase_span(cursor.y, cursor.x, self.columns)
         elif how == 1:
-            self._erase(cursor.y, 0, min(cursor.x + 1, self.columns))
+            self._erase_span(cursor.y, 0, min(cursor.x + 1, self.columns))
         elif how == 2:
-            self._erase(cursor.y, 0, self.columns)
+            self._erase_span(cursor.y, 0, self.columns)
 
     def erase_in_display(self, how: int = 0, *args: Any, **kwargs: Any) -> None:  # noqa: ARG002  (pyte's signature)
         """Erase the screen from the cursor (0), up to the cursor (1) or entirely (2), or clear the history (3)."""
@@ -433,24 +442,24 @@ class Grid(Movements):
         elif how == 3:
             self.history.clear()
 
-    def _erase(self, y: int, start: int, stop: int) -> None:
+    def _erase_span(self, y: int, start: int, stop: int) -> None:
         if start >= stop:
             return
         row = self.rows[y]
         row.frozen = None
         cells = row.cells
-        part(cells, start)
-        part(cells, stop)
+        erase_split_wide_char(cells, start)
+        erase_split_wide_char(cells, stop)
         cells[start:stop] = [self.style.erased] * (stop - start)
         if stop == self.columns:
             row.joined = 0  # a program that redraws a row erases the rest of it
         if stop - start == self.columns:
-            row.end()
-            self._end_above(y)
+            row.clear_wrap()
+            self._unwrap_row_above(y)
 
     def _erase_rows(self, indexes: Iterable[int]) -> None:
         for y in indexes:
-            self._erase(y, 0, self.columns)
+            self._erase_span(y, 0, self.columns)
 
     def alignment_display(self) -> None:
         """Fill the screen with E (DECALN)."""
@@ -465,17 +474,17 @@ class Grid(Movements):
 
     def switch_screen(self, *, to_alternate: bool, with_cursor: bool) -> None:
         """Switch to a blank alternate screen, or back to the main screen as it was left (modes 47, 1047, 1049)."""
-        if to_alternate and self.parked is None:
+        if to_alternate and self.main_rows is None:
             if with_cursor:
-                self._parked_cursor = self._cursor_now()
-            self.parked, self._parked_y = self.rows, self.cursor.y
+                self._main_cursor = self._capture_cursor()
+            self.main_rows, self._main_y = self.rows, self.cursor.y
             self.rows = self._blank_rows(self.lines, BLANK)
         elif not to_alternate:
-            if with_cursor and self._parked_cursor:
-                self._restore(self._parked_cursor)
-            if self.parked is not None:
-                self.rows, self.parked = self.parked, None
-                self._come_back()
+            if with_cursor and self._main_cursor:
+                self._apply_saved_cursor(self._main_cursor)
+            if self.main_rows is not None:
+                self.rows, self.main_rows = self.main_rows, None
+                self._cancel_pending_wrap()
 
     def clear_and_home(self) -> None:
         """Erase the screen and home the cursor, as DECCOLM does, but without changing the width."""

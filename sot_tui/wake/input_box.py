@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents import input_boxes
 from sot_tui.agents.input_boxes import BARRED, BORDERED, OPEN
 from sot_tui.wake import dialog
-from sot_tui.wake.prompt import text_of
+from sot_tui.wake.prompt import screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.agents.input_boxes import BoxStyle
+    from sot_tui.agents.input_boxes import InputBoxStyle
     from sot_tui.wake.cells import Cell
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.wake.terminal import ScreenSnapshot
 
 DIALOG = "it is waiting for an answer"
 NO_BOX = "its input box is not on the screen"
@@ -31,7 +31,7 @@ WORKING = "it is working"
 
 _BORDER = re.compile(r"─+(?: \S.* ─+)?|[╻╹]?(?:▄+|▀+)")
 _DIALOG_KEYS = re.compile(r"(?i)\benter (?:to )?(?:submit|confirm|select)|\besc\S* (?:to )?(?:cancel|go back)")
-_GREY = re.compile(r"(..)\1\1|brightblack")
+_GREY_COLOR = re.compile(r"(..)\1\1|brightblack")
 _BAR, _BAR_END = "┃", "╹"
 _STATUS_LINES = 6
 """How many lines above the box may show that the agent is working."""
@@ -54,48 +54,51 @@ class InputBox(NamedTuple):
     """Whether the box shows no model name yet. It then accepts text but ignores Enter."""
 
 
-def find(screen: Screen, style: BoxStyle) -> InputBox | None:
+def find_input_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox | None:
     """Return the input box that contains the cursor, or None."""
     if style.shape == BARRED:
-        return _beside_bar(screen)
-    return _between_borders(screen, style) if style.shape == BORDERED else _behind_mark(screen, style)
+        return _find_barred_box(screen)
+    return _find_bordered_box(screen, style) if style.shape == BORDERED else _find_borderless_box(screen, style)
 
 
-def why_not_empty(screen: Screen, style: BoxStyle) -> str:
+def why_not_ready(screen: ScreenSnapshot, style: InputBoxStyle) -> str:
     """Return why a prompt must not be typed on this screen, or "" if it shows an idle agent's empty input box."""
-    box = find(screen, style)
+    box = find_input_box(screen, style)
     if box is None:
-        return DIALOG if dialog.read(screen) else NO_BOX
-    if mode := _other_mode(screen, style, box):
+        return DIALOG if dialog.detect_dialog(screen) else NO_BOX
+    if mode := _detect_special_mode(screen, style, box):
         return mode
     if is_working(screen, style, box):
         return WORKING
-    if not _is_empty(screen, style, box):
+    if not _is_box_empty(screen, style, box):
         return DRAFT
     return STARTING if box.is_loading else ""
 
 
-def is_working(screen: Screen, style: BoxStyle, box: InputBox) -> bool:
+def is_working(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox) -> bool:
     """Return whether the lines around the input box show that the agent is working."""
-    lines = text_of(screen)
+    lines = screen_lines(screen)
     above, below = lines[: box.first][-_STATUS_LINES:], lines[box.last + 1 :]
     return bool(
         re.search(style.busy, "\n".join((*above[-1:], *below))) or re.search(style.busy_above, "\n".join(above))
     )
 
 
-def holds(screen: Screen, style: BoxStyle, text: str) -> bool:
+def contains_only(screen: ScreenSnapshot, style: InputBoxStyle, text: str) -> bool:
     """Return whether the visible part of the input box contains only `text`, with the cursor at its end.
 
     Long text may be scrolled so that only its end is visible, or replaced by placeholders.
     """
-    box = find(screen, style)
-    if box is None or _other_mode(screen, style, box, with_hint=False):
+    box = find_input_box(screen, style)
+    if box is None or _detect_special_mode(screen, style, box, with_hint=False):
         return False
-    shown = "".join("".join(_lines(screen, style, box, to_cursor=True)).split())
+    shown = "".join("".join(_box_lines(screen, style, box, to_cursor=True)).split())
     if not shown:
         return False
-    expected, parts = _comparable(text), [_comparable(part) for part in re.split(style.collapsed, shown)]
+    expected, parts = (
+        _normalize_for_comparison(text),
+        [_normalize_for_comparison(part) for part in re.split(style.collapsed, shown)],
+    )
     may_scroll = "\n" in text or 2 * len(text) > box.right - box.left
     if len(parts) == 1:
         return expected == parts[0] or (may_scroll and bool(parts[0]) and expected.endswith(parts[0]))
@@ -107,39 +110,41 @@ def holds(screen: Screen, style: BoxStyle, text: str) -> bool:
     return expected[offset:].endswith(parts[-1])
 
 
-def has_gone(screen: Screen, style: BoxStyle, text: str) -> bool:
+def has_left_box(screen: ScreenSnapshot, style: InputBoxStyle, text: str) -> bool:
     """Return whether `text` is no longer in the input box. The user may have started typing something else."""
-    box = find(screen, style)
-    if box is None or _is_empty(screen, style, box):
+    box = find_input_box(screen, style)
+    if box is None or _is_box_empty(screen, style, box):
         return True
-    shown = "".join("".join(_lines(screen, style, box)).split())
-    start = _comparable(shown)[:20]
-    is_ours = len(start) >= min(20, len(_comparable(text))) and start in _comparable(text)
-    return not (is_ours or holds(screen, style, text) or re.search(style.collapsed, shown))
+    shown = "".join("".join(_box_lines(screen, style, box)).split())
+    start = _normalize_for_comparison(shown)[:20]
+    is_ours = len(start) >= min(20, len(_normalize_for_comparison(text))) and start in _normalize_for_comparison(text)
+    return not (is_ours or contains_only(screen, style, text) or re.search(style.collapsed, shown))
 
 
-def menu_choice(screen: Screen, style: BoxStyle, before: Screen) -> str:
+def selected_menu_entry(screen: ScreenSnapshot, style: InputBoxStyle, before: ScreenSnapshot) -> str:
     """Return the command that Enter would pick from a menu that has opened since the screen `before`, or ""."""
-    box, old = find(screen, style), set(text_of(before))
+    box, old = find_input_box(screen, style), set(screen_lines(before))
     if box is None:
         return ""
-    new = (line for row, line in enumerate(text_of(screen)) if line not in old and not box.first <= row <= box.last)
+    new = (
+        line for row, line in enumerate(screen_lines(screen)) if line not in old and not box.first <= row <= box.last
+    )
     return next((entry[1] for line in new if (entry := re.match(style.menu_entry, line))), "")
 
 
-def stopped_by(screen: Screen, agent: str) -> str:
+def detect_stop_cause(screen: ScreenSnapshot, agent: str) -> str:
     """Return "esc" or "error" if the screen shows that the last turn was interrupted or failed, otherwise ""."""
-    style = input_boxes.style_of(agent)
-    box = find(screen, style) if style else None
+    style = input_boxes.get_input_box_style(agent)
+    box = find_input_box(screen, style) if style else None
     if style is None or box is None or is_working(screen, style, box):
         return ""
     rows = screen.rows[: max(box.first - (style.shape != OPEN), 0)]
-    above = "\n".join(line for row in rows if (line := _text(row[: box.right]).rstrip()))
+    above = "\n".join(line for row in rows if (line := _cells_to_text(row[: box.right]).rstrip()))
     return next((cause for cause, pattern in style.stops if re.search(pattern, above)), "")
 
 
-def _between_borders(screen: Screen, style: BoxStyle) -> InputBox | None:
-    lines, cursor = text_of(screen), screen.cursor_y
+def _find_bordered_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox | None:
+    lines, cursor = screen_lines(screen), screen.cursor_y
     borders = [row for row, line in enumerate(lines) if _is_border(screen, row, line)]
     top = max((row for row in borders if row < cursor), default=None)
     bottom = min((row for row in borders if row > cursor), default=None)
@@ -157,12 +162,12 @@ def _between_borders(screen: Screen, style: BoxStyle) -> InputBox | None:
     return InputBox(top + 1, bottom - 1, 0, screen.columns) if is_scrolled else None
 
 
-def _is_border(screen: Screen, row: int, line: str) -> bool:
+def _is_border(screen: ScreenSnapshot, row: int, line: str) -> bool:
     return screen.rows[row][-1].data.strip() != "" and _BORDER.fullmatch(line) is not None
 
 
-def _behind_mark(screen: Screen, style: BoxStyle) -> InputBox | None:
-    lines = text_of(screen)
+def _find_borderless_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox | None:
+    lines = screen_lines(screen)
     if not screen.cursor_visible:
         return None
     for row in range(screen.cursor_y, -1, -1):
@@ -174,46 +179,46 @@ def _behind_mark(screen: Screen, style: BoxStyle) -> InputBox | None:
     return None
 
 
-def _beside_bar(screen: Screen) -> InputBox | None:
+def _find_barred_box(screen: ScreenSnapshot) -> InputBox | None:
     """Find an input box with a bar on its left, laid out as: empty line, text, empty line, model name."""
     rows, cursor = screen.rows, screen.cursor_y
-    bar = text_of(screen)[cursor].find(_BAR)
-    if not screen.cursor_visible or not 0 <= bar < screen.cursor_x or _text(rows[cursor][:bar]).strip():
+    bar = screen_lines(screen)[cursor].find(_BAR)
+    if not screen.cursor_visible or not 0 <= bar < screen.cursor_x or _cells_to_text(rows[cursor][:bar]).strip():
         return None
     top = end = cursor
     while end < screen.lines and rows[end][bar].data == _BAR:
         end += 1
     if end < screen.lines and rows[end][bar].data != _BAR_END:
         return None
-    edge = re.match(f"{_BAR_END}▀+", _text(rows[end][bar:])) if end < screen.lines else None
+    edge = re.match(f"{_BAR_END}▀+", _cells_to_text(rows[end][bar:])) if end < screen.lines else None
     right = bar + edge.end() if edge else screen.columns  # a wide screen has a sidebar
     # A row that also has a bar on its right belongs to a menu.
     while top > 0 and rows[top - 1][bar].data == _BAR and rows[top - 1][right - 1].data != _BAR:
         top -= 1
-    filled = [row for row in range(cursor + 1, end) if _text(rows[row][bar + 1 : right]).strip()]
+    filled = [row for row in range(cursor + 1, end) if _cells_to_text(rows[row][bar + 1 : right]).strip()]
     name = max((row for row in filled if row - 1 not in {cursor, *filled}), default=0)
-    is_padded = top < cursor and not _text(rows[top][bar + 1 : right]).strip()
+    is_padded = top < cursor and not _cells_to_text(rows[top][bar + 1 : right]).strip()
     return InputBox(top + is_padded, max(cursor, name - 2), bar + 1, right, is_loading=not name)
 
 
-def _other_mode(screen: Screen, style: BoxStyle, box: InputBox, *, with_hint: bool = True) -> str:
+def _detect_special_mode(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox, *, with_hint: bool = True) -> str:
     if box.in_shell_mode:
         return SHELL_MODE
-    below = "\n".join(_text(row[: box.right]) for row in screen.rows[box.last + 1 :])
+    below = "\n".join(_cells_to_text(row[: box.right]) for row in screen.rows[box.last + 1 :])
     if style.shape == OPEN:  # only the last line has hints; those above quote the user's first prompt
         below = below.rstrip().rpartition("\n")[2]
     if with_hint and _DIALOG_KEYS.search(below):
         return DIALOG
-    hint = _text(screen.rows[box.first][box.left : box.right]).strip() if with_hint else ""
+    hint = _cells_to_text(screen.rows[box.first][box.left : box.right]).strip() if with_hint else ""
     return next((reason for reason, pattern in style.modes if re.search(pattern, f"{hint}\n{below}")), "")
 
 
-def _is_empty(screen: Screen, style: BoxStyle, box: InputBox) -> bool:
+def _is_box_empty(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox) -> bool:
     if screen.cursor_y != box.first or screen.cursor_x > box.left + _PADDING:
         return False
-    if _text(screen.rows[box.first][box.left : screen.cursor_x]).strip():
+    if _cells_to_text(screen.rows[box.first][box.left : screen.cursor_x]).strip():
         return False
-    shown = " ".join(_lines(screen, style, box)).strip()
+    shown = " ".join(_box_lines(screen, style, box)).strip()
     if not shown:
         # Without a bottom border, only the hint proves that no text follows an empty first line.
         return box.first == box.last and style.shape != OPEN
@@ -225,22 +230,22 @@ def _is_empty(screen: Screen, style: BoxStyle, box: InputBox) -> bool:
     letters = [cell for cell in cells if cell.data.strip()]
     if len(letters) > 1 and letters[0].reverse:  # the agent's own cursor hides the first letter's style
         del letters[0]
-    return all(cell.dim or (style.grey_hints and _GREY.fullmatch(cell.fg)) for cell in letters)
+    return all(cell.dim or (style.grey_hints and _GREY_COLOR.fullmatch(cell.fg)) for cell in letters)
 
 
-def _lines(screen: Screen, style: BoxStyle, box: InputBox, *, to_cursor: bool = False) -> list[str]:
+def _box_lines(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox, *, to_cursor: bool = False) -> list[str]:
     """Return the lines of text in the input box, or only those before the cursor."""
     lines = []
     for row in range(box.first, (screen.cursor_y if to_cursor else box.last) + 1):
         right = _cursor_column(screen) if to_cursor and row == screen.cursor_y else box.right
         if row == box.first or style.shape == BARRED:
-            lines.append(_text(screen.rows[row][box.left : right]))
+            lines.append(_cells_to_text(screen.rows[row][box.left : right]))
         else:
-            lines.append(re.sub(f"^(?:{style.margin})", "", _text(screen.rows[row][:right])))
+            lines.append(re.sub(f"^(?:{style.margin})", "", _cells_to_text(screen.rows[row][:right])))
     return lines
 
 
-def _cursor_column(screen: Screen) -> int:
+def _cursor_column(screen: ScreenSnapshot) -> int:
     """Return the cursor's column, preferring the cursor that the agent draws itself.
 
     After an emoji, the agent leaves the terminal's hidden cursor in the wrong column.
@@ -249,11 +254,11 @@ def _cursor_column(screen: Screen) -> int:
     return drawn[-1] if drawn and not screen.cursor_visible else screen.cursor_x
 
 
-def _text(cells: Sequence[Cell]) -> str:
+def _cells_to_text(cells: Sequence[Cell]) -> str:
     return "".join(cell.data for cell in cells)
 
 
-def _comparable(text: str) -> str:
+def _normalize_for_comparison(text: str) -> str:
     """Keep only the characters that all agents draw faithfully: no spaces, emoji, accents or right-to-left text."""
     return "".join(
         char

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from pyte.screens import Screen
 
 if TYPE_CHECKING:
-    from sot_tui.wake.cells import Palette, Style
-    from sot_tui.wake.screen_rows import Row
+    from sot_tui.wake.cells import CellPalette, CellStyle
+    from sot_tui.wake.screen_rows import GridRow
 
 ORIGIN = 6
 """DEC private mode: rows are counted from the top margin."""
@@ -26,25 +26,25 @@ NEWLINE = -20
 """ANSI mode: a line feed also does a carriage return."""
 
 
-class Saved(NamedTuple):
+class SavedCursor(NamedTuple):
     """The cursor state that DECSC saves and DECRC restores."""
 
     x: int
     y: int
-    style: Style
+    style: CellStyle
     charsets: tuple[bool, bool]
     shifted: bool
     is_origin: bool
 
 
-class Movements(Screen):
+class CursorMovements(Screen):
     """A pyte screen with our own cursor movement."""
 
-    palette: Palette
-    style: Style
-    rows: list[Row]
+    palette: CellPalette
+    style: CellStyle
+    rows: list[GridRow]
     modes: set[int]
-    _saved: Saved | None
+    _saved: SavedCursor | None
     _shifted: bool
     _line_drawing: list[bool]
 
@@ -61,16 +61,16 @@ class Movements(Screen):
         cursor = self.cursor
         stop = self._top if cursor.y >= self._top else 0
         cursor.y = max(stop, cursor.y - (count or 1))
-        self._come_back()
+        self._cancel_pending_wrap()
 
     def cursor_down(self, count: int | None = None) -> None:
         """Move the cursor down, stopping at the bottom of the scroll region unless it is already below it."""
         cursor = self.cursor
         stop = self._bottom if cursor.y <= self._bottom else self.lines - 1
         cursor.y = min(stop, cursor.y + (count or 1))
-        self._come_back()
+        self._cancel_pending_wrap()
 
-    def _come_back(self) -> None:
+    def _cancel_pending_wrap(self) -> None:
         """Move a cursor that is past the last column back onto it."""
         self.cursor.x = min(self.cursor.x, self.columns - 1)
 
@@ -128,17 +128,19 @@ class Movements(Screen):
 
     def save_cursor(self) -> None:
         """Save the cursor's position, style and character sets (DECSC)."""
-        self._saved = self._cursor_now()
+        self._saved = self._capture_cursor()
 
-    def _cursor_now(self) -> Saved:
+    def _capture_cursor(self) -> SavedCursor:
         first, second = self._line_drawing
-        return Saved(self.cursor.x, self.cursor.y, self.style, (first, second), self._shifted, ORIGIN in self.modes)
+        return SavedCursor(
+            self.cursor.x, self.cursor.y, self.style, (first, second), self._shifted, ORIGIN in self.modes
+        )
 
     def restore_cursor(self) -> None:
         """Restore the saved cursor (DECRC). If none was saved, home the cursor and reset its style."""
-        self._restore(self._saved or Saved(0, 0, self.palette.plain, (False, False), False, False))
+        self._apply_saved_cursor(self._saved or SavedCursor(0, 0, self.palette.plain, (False, False), False, False))
 
-    def _restore(self, saved: Saved) -> None:
+    def _apply_saved_cursor(self, saved: SavedCursor) -> None:
         self.cursor.x = min(saved.x, self.columns - 1)
         self.cursor.y = min(saved.y, self.lines - 1)
         self.style = saved.style
@@ -148,7 +150,7 @@ class Movements(Screen):
         if saved.is_origin:
             self.modes.add(ORIGIN)
 
-    def choose_set(self, slot: str, name: str) -> None:
+    def select_charset(self, slot: str, name: str) -> None:
         """Select the character set for G0 or G1. Every set other than line drawing is treated as ASCII."""
         self._line_drawing[slot == ")"] = name == "0"
 
@@ -160,7 +162,7 @@ class Movements(Screen):
         """Switch to the G0 character set."""
         self._shifted = False
 
-    def _forget(self) -> None:
+    def _reset_cursor_state(self) -> None:
         """Discard the saved cursor and reset the character sets."""
         self._line_drawing = [False, False]
         self._shifted = False

@@ -16,19 +16,19 @@ COPY_LIMIT = 1 << 19
 
 _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f]")
 _NEEDS_ESCAPE = re.compile(r'[^!-~]|["<>\\`]')
-_WEB = re.compile(r"https?://[^/?#@]+(?:[/?#].*)?|mailto:.+", re.IGNORECASE)
+_WEB_URL = re.compile(r"https?://[^/?#@]+(?:[/?#].*)?|mailto:.+", re.IGNORECASE)
 """Rejects a user name before the host, because `https://github.com@example.org` is misleading."""
-_FILE = re.compile(r"file://([^/]*)/(?!/|%2f|%5c).*", re.IGNORECASE)
+_FILE_URL = re.compile(r"file://([^/]*)/(?!/|%2f|%5c).*", re.IGNORECASE)
 _UNSAFE_IN_COPY = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 
 
-def safe_link(address: str) -> str:
+def sanitize_link(address: str) -> str:
     """Return a web, mail or local file URL as printable ASCII, or "" for any other URL."""
     if len(address) > LINK_LIMIT or _CONTROLS.search(address):
         return ""
     address = _NEEDS_ESCAPE.sub(_percent_encode, address)
-    file = _FILE.fullmatch(address)
-    is_allowed = file[1] in {"", "localhost", os.uname().nodename} if file else _WEB.fullmatch(address)
+    file = _FILE_URL.fullmatch(address)
+    is_allowed = file[1] in {"", "localhost", os.uname().nodename} if file else _WEB_URL.fullmatch(address)
     return address if is_allowed and len(address) <= LINK_LIMIT else ""
 
 
@@ -36,14 +36,14 @@ def _percent_encode(match: re.Match[str]) -> str:
     return "".join([f"%{byte:02X}" for byte in match[0].encode("utf-8", "replace")])
 
 
-def copy_payload(arguments: str) -> str:
+def parse_clipboard_write(arguments: str) -> str:
     """Return the base64 payload of an OSC 52 clipboard write, or "" for a query, a clear or another selection."""
     selections, _, payload = arguments.partition(";")
     is_clipboard = not selections or "c" in selections or "s" in selections
-    return payload if is_clipboard and copied_text(payload) else ""
+    return payload if is_clipboard and decode_clipboard_text(payload) else ""
 
 
-def copied_text(payload: str) -> str:
+def decode_clipboard_text(payload: str) -> str:
     """Decode an OSC 52 payload, dropping control characters that could act when pasted. Return "" if it is invalid."""
     if len(payload) > COPY_LIMIT:
         return ""

@@ -6,21 +6,21 @@ import re
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from sot_tui.agents.input_boxes import BoxStyle
+    from sot_tui.agents.input_boxes import InputBoxStyle
 
 _CONTROLS = re.compile("(?:\x1b\\[|\x9b)20[01]~|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 
 
-class Untypable(Exception):
+class UntypablePrompt(Exception):
     """The agent would not accept this text as a prompt. The message says why."""
 
 
-def plain_text(prompt: str) -> str:
+def sanitize_prompt(prompt: str) -> str:
     """Remove bracketed-paste markers, control characters other than tab and newline, and trailing whitespace."""
     return _CONTROLS.sub("", prompt.replace("\r\n", "\n").replace("\r", "\n")).rstrip()
 
 
-def menu_command(text: str, style: BoxStyle) -> set[str]:
+def menu_command_names(text: str, style: InputBoxStyle) -> set[str]:
     """Return the names under which the agent's menu may list this command. Empty if the text opens no menu."""
     if not re.fullmatch(style.menu_for, text):
         return set()
@@ -28,14 +28,14 @@ def menu_command(text: str, style: BoxStyle) -> set[str]:
     return {word, dict(style.aliases).get(word, word)}
 
 
-def pastes_for(text: str, style: BoxStyle) -> list[str]:
+def split_into_pastes(text: str, style: InputBoxStyle) -> list[str]:
     """Return the strings to paste, in order, for text that `sanitize_prompt` has cleaned."""
     if not text:
-        raise Untypable("the prompt is empty")
+        raise UntypablePrompt("the prompt is empty")
     if text.lstrip().startswith("!"):
         if style.before_bang is None:
-            raise Untypable("it would run a text that starts with ! as a shell command")
+            raise UntypablePrompt("it would run a text that starts with ! as a shell command")
         text = style.before_bang + text
-    if re.search(style.needs_space, text) and not menu_command(text, style):
+    if re.search(style.needs_space, text) and not menu_command_names(text, style):
         text += " "
     return re.findall(style.piece, text)

@@ -12,16 +12,16 @@ from __future__ import annotations
 from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents import catalog, terminal_signs
-from sot_tui.fleet.evidence import main_turn
+from sot_tui.agents import catalog, terminal_status
+from sot_tui.fleet.evidence import main_turn_state
 from sot_tui.fleet.values import State
 from sot_tui.wake import dialog, prompt
-from sot_tui.wake.prompt import Prompt, Verdict
+from sot_tui.wake.prompt import PromptState, PromptVerdict
 
 if TYPE_CHECKING:
-    from sot_tui.agents.report import Report
-    from sot_tui.wake.prompt import Box
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.agents.report import StatusReport
+    from sot_tui.wake.prompt import PromptBoxPosition
+    from sot_tui.wake.terminal import ScreenSnapshot
 
 STILL_SECS = 1.5
 """Seconds that the screen must be unchanged before anything is typed (WAK-03)."""
@@ -31,14 +31,14 @@ STOP_AHEAD_SECS = 1.0
 """How many seconds in the future a `stop_at` may be and still count."""
 REMIND_SECS = 600.0
 """Seconds after which an agent is reminded of unread mail (WAK-08)."""
-PERSON_SECS = 2.5
+USER_TYPING_SECS = 2.5
 """Seconds after the user's last keystroke during which nothing is typed into that row."""
-WEAK_SECS = 25.0
+WEAK_EVIDENCE_SECS = 25.0
 """Seconds of an unchanged screen after which a busy title or status report is ignored.
 
 This is longer than any pause observed in a turn (19 s), and lets us wake an agent whose last report was `working`.
 """
-STRONG_SECS = 180.0
+STRONG_EVIDENCE_SECS = 180.0
 """The same limit for busy indicators in and below the input box, which another version might draw while idle."""
 AGENTS_STILL_SECS = 3.0
 """The same limit when background agents may be the reason that the title or status says `working`."""
@@ -56,7 +56,7 @@ _BRAILLE = ("\u2800", "\u28ff")
 _QUEUED_HINT = "edit queued messages"
 
 
-class Act(Enum):
+class WakeAction(Enum):
     """What may be sent to a row to wake it. The value is the word that `sot-tui screen` prints."""
 
     TYPE = "type"
@@ -64,33 +64,33 @@ class Act(Enum):
     NO = "no"
 
 
-class Judged(NamedTuple):
+class WakeDecision(NamedTuple):
     """Whether a row may be typed into right now, and the reason if not."""
 
-    act: Act
+    action: WakeAction
     reason: str = ""
-    prompt: Prompt = Prompt(Verdict.REFUSED)
-    waits: bool = False
+    prompt: PromptState = PromptState(PromptVerdict.REFUSED)
+    retry_soon: bool = False
     """Whether the same screen would be accepted after a short wait."""
 
 
-class Sight(NamedTuple):
+class TerminalObservation(NamedTuple):
     """A row's screen at one point in time, with the state of its input and output."""
 
-    screen: Screen
+    screen: ScreenSnapshot
     lag: int = 0
     """Bytes of the agent's output that are not on the screen yet."""
     synchronizing: bool = False
     """Whether the agent is in the middle of drawing a synchronized frame."""
     queued: int = 0
     """Bytes of input that the agent has not read yet."""
-    person_s: float | None = None
+    user_idle_s: float | None = None
     """Seconds since the user last typed into the row, or None if they never have."""
-    report: Report | None = None
+    report: StatusReport | None = None
     """The status that the agent has reported to the terminal. If None, it is taken from `screen`."""
 
 
-class RowFacts(NamedTuple):
+class RowWakeContext(NamedTuple):
     """What the wake policy knows about a row besides its screen."""
 
     agent: str = catalog.DEFAULT.key
@@ -104,43 +104,43 @@ class RowFacts(NamedTuple):
     """Whether the registry says that a dialog or a question is waiting for the user."""
 
 
-class Stretch(NamedTuple):
+class StillnessTracker(NamedTuple):
     """Tracks how long the relevant part of a screen has been unchanged."""
 
     part: object = None
     since: float = 0.0
 
-    def watched(self, screen: Screen, now: float) -> Stretch:
+    def observe(self, screen: ScreenSnapshot, now: float) -> StillnessTracker:
         """Return this tracker, or a new one that starts at `now` if the screen has changed."""
-        part = watched_part(screen)
-        return self if part == self.part else Stretch(part, now)
+        part = watched_screen_region(screen)
+        return self if part == self.part else StillnessTracker(part, now)
 
 
-UNSEEN = Stretch()
+UNSEEN = StillnessTracker()
 """The initial value, for a screen that has not been observed yet."""
 DIALOG_OPEN = "dialog open"
-MOVING = "screen moving"
-LAGS = "its screen lags behind"
+SCREEN_CHANGING = "screen moving"
+SCREEN_LAGGING = "its screen lags behind"
 UNREAD_KEYS = "its agent has not read its keys"
-PERSON = "someone is typing"
+USER_TYPING = "someone is typing"
 STOP_HOOK = "stop hook running"
 VIM = "vim mode: never typed into"
 WORKING = "a turn is at work"
 
 
-def watched_part(screen: Screen) -> object:
+def watched_screen_region(screen: ScreenSnapshot) -> object:
     """Return the part of a screen that must be unchanged before typing.
 
     That is the cursor and the rows down to the input box's lower border, or all rows if there is no box.
     """
-    lower = prompt.lower_rule(screen)
+    lower = prompt.find_lower_border(screen)
     rows = screen.rows if lower is None else screen.rows[: lower + 1]
     return (screen.columns, screen.cursor_x, screen.cursor_y, rows)
 
 
-def row_refused(row: RowFacts) -> str:
+def why_row_is_off_limits(row: RowWakeContext) -> str:
     """Return why a row must not be typed into regardless of its screen, or ""."""
-    if not catalog.table_of(row.agent).woken:
+    if not catalog.get_definition(row.agent).woken:
         return f"{row.agent}: never typed into"
     if row.vim:
         return VIM
@@ -149,21 +149,26 @@ def row_refused(row: RowFacts) -> str:
     return ""
 
 
-def work_seen(observation: Sight, row: RowFacts, prompt_state: Prompt, rest_s: float) -> str:
+def find_work_evidence(
+    observation: TerminalObservation, row: RowWakeContext, prompt_state: PromptState, rest_s: float
+) -> str:
     """Return evidence that a turn is running although the prompt looks free, or "" if there is none."""
     screen, box = observation.screen, prompt_state.box
     if box is None:
         return ""
-    if rest_s < STRONG_SECS:
-        drawn = _work_drawn(screen, box)
+    if rest_s < STRONG_EVIDENCE_SECS:
+        drawn = _find_busy_indicator(screen, box)
         if drawn:
             return drawn
-    state = main_turn(observation.report or terminal_signs.meaning(terminal_signs.of_status(screen.status)))
+    state = main_turn_state(
+        observation.report
+        or terminal_status.interpret_terminal_status(terminal_status.terminal_status_from_screen(screen.status))
+    )
     if state is State.BLOCKED:
         return "status report: blocked"
     if row.floor_age is not None and row.floor_age < FLOOR_SECS:
         return "fresh heartbeat"
-    expiry_s = AGENTS_STILL_SECS if has_background_agents(observation, prompt_state) else WEAK_SECS
+    expiry_s = AGENTS_STILL_SECS if has_background_agents(observation, prompt_state) else WEAK_EVIDENCE_SECS
     if rest_s >= expiry_s:
         return ""  # the title and status stay busy while background agents run, even with a free prompt
     if screen.title.startswith(tuple(_BUSY_TITLES)) or _BRAILLE[0] <= screen.title[:1] <= _BRAILLE[1]:
@@ -171,77 +176,83 @@ def work_seen(observation: Sight, row: RowFacts, prompt_state: Prompt, rest_s: f
     return "status report: working" if state is State.WORKING else ""
 
 
-def _work_drawn(screen: Screen, box: Box) -> str:
+def _find_busy_indicator(screen: ScreenSnapshot, box: PromptBoxPosition) -> str:
     """Return the indicator in or below the input box that shows a running turn, or ""."""
     glyph = screen.rows[box.upper + 1][box.glyph]
     if glyph.fg != _IDLE_COLOR or glyph.dim:
         return "colour of the prompt"
-    lines = prompt.text_of(screen)
+    lines = prompt.screen_lines(screen)
     below = [line for line in lines[box.lower + 1 :] if line][:_HINT_ROWS]
     if any(_INTERRUPT in line for line in below):
         return "interrupt hint"
     return "messages are queued" if _QUEUED_HINT in lines[box.upper + 1] else ""
 
 
-def has_background_agents(observation: Sight, prompt_state: Prompt) -> bool:
+def has_background_agents(observation: TerminalObservation, prompt_state: PromptState) -> bool:
     """Return whether sub-agents are running, according to the status report or their panel below the input box."""
     if prompt_state.box is None:
         return False
     if observation.report is not None and any(not part.command for part in observation.report.parts):
         return True
-    return any(line.startswith("  ● main") for line in prompt.text_of(observation.screen)[prompt_state.box.lower + 1 :])
+    return any(
+        line.startswith("  ● main") for line in prompt.screen_lines(observation.screen)[prompt_state.box.lower + 1 :]
+    )
 
 
-def judge(observation: Sight, row: RowFacts, still_s: float, rest_s: float = 0.0) -> Judged:
+def decide_wake(
+    observation: TerminalObservation, row: RowWakeContext, still_s: float, rest_s: float = 0.0
+) -> WakeDecision:
     """Decide what may be typed into a row with unread mail, whose screen has been unchanged for `still_s` seconds.
 
     `rest_s` is the same duration measured by polls that are seconds apart. That is enough to expire evidence of work,
     but never to allow typing.
     """
-    prompt_state = prompt.read(observation.screen)
+    prompt_state = prompt.read_claude_prompt(observation.screen)
 
-    def refuse(reason: str, *, waits: bool = False) -> Judged:
-        return Judged(Act.NO, reason, prompt_state, waits)
+    def refuse(reason: str, *, waits: bool = False) -> WakeDecision:
+        return WakeDecision(WakeAction.NO, reason, prompt_state, waits)
 
-    refused = row_refused(row)
+    refused = why_row_is_off_limits(row)
     if refused:
         return refuse(refused)
     if prompt_state.vim:
         return refuse(VIM)
     if observation.lag or observation.synchronizing:
-        return refuse(LAGS, waits=True)
-    if prompt_state.verdict is Verdict.REFUSED:
-        is_open = prompt_state.box is None and (row.dialog or dialog.read(observation.screen) is not None)
+        return refuse(SCREEN_LAGGING, waits=True)
+    if prompt_state.verdict is PromptVerdict.REFUSED:
+        is_open = prompt_state.box is None and (row.dialog or dialog.detect_dialog(observation.screen) is not None)
         return refuse(DIALOG_OPEN if is_open else prompt_state.reason)
-    work = work_seen(observation, row, prompt_state, max(still_s, rest_s))
+    work = find_work_evidence(observation, row, prompt_state, max(still_s, rest_s))
     if work:
         return refuse(f"{WORKING} ({work})", waits=has_background_agents(observation, prompt_state))
     if observation.queued:
         return refuse(UNREAD_KEYS, waits=True)
-    if observation.person_s is not None and observation.person_s < PERSON_SECS:
-        return refuse(PERSON, waits=True)
+    if observation.user_idle_s is not None and observation.user_idle_s < USER_TYPING_SECS:
+        return refuse(USER_TYPING, waits=True)
     if still_s < STILL_SECS:
-        return refuse(MOVING, waits=True)
-    return Judged(Act.TYPE if prompt_state.verdict is Verdict.FREE else Act.ENTER, "", prompt_state)
+        return refuse(SCREEN_CHANGING, waits=True)
+    return WakeDecision(
+        WakeAction.TYPE if prompt_state.verdict is PromptVerdict.FREE else WakeAction.ENTER, "", prompt_state
+    )
 
 
 # -- when mail calls for a wake ----------------------------------------------------------------------------------------
 
 
-class Rung(NamedTuple):
+class LastWake(NamedTuple):
     """The daemon's in-memory record of the last wake of a handle."""
 
     newest: int
     """The 1-based inbox line number of the newest unread message when the wake line was typed."""
     at: float
     """The monotonic time at which it was typed."""
-    owed: bool = False
+    enter_pending: bool = False
     """Whether the wake line was typed but has not been submitted."""
     not_before: float = 0.0
     """The monotonic time before which Enter is not retried, since a hung agent may not have read the last one yet."""
 
 
-class Due(Enum):
+class DueWakeAction(Enum):
     """The wake action that a handle's unread mail calls for."""
 
     NOTHING = "nothing"
@@ -253,16 +264,16 @@ class Due(Enum):
     """Only press Enter, once the input box contains exactly the wake line."""
 
 
-def due(unread: int, newest: int, last_wake: Rung | None, now: float) -> Due:
+def due_action(unread: int, newest: int, last_wake: LastWake | None, now: float) -> DueWakeAction:
     """Return the wake action for a handle with `unread` messages, the newest of which is on line `newest`.
 
     A pending Enter takes priority, even if the mail has since been read (WAK-09). For ten minutes the line is then not
     typed again, even if new mail arrives.
     """
-    if last_wake is not None and last_wake.owed and now - last_wake.at < REMIND_SECS:
-        return Due.COMPLETE if now >= last_wake.not_before else Due.NOTHING
+    if last_wake is not None and last_wake.enter_pending and now - last_wake.at < REMIND_SECS:
+        return DueWakeAction.COMPLETE if now >= last_wake.not_before else DueWakeAction.NOTHING
     if not unread:
-        return Due.FORGET if last_wake is not None else Due.NOTHING
+        return DueWakeAction.FORGET if last_wake is not None else DueWakeAction.NOTHING
     if last_wake is None or newest > last_wake.newest or now - last_wake.at >= REMIND_SECS:
-        return Due.WAKE
-    return Due.NOTHING
+        return DueWakeAction.WAKE
+    return DueWakeAction.NOTHING

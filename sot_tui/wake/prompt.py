@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.wake.cells import Cell
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.wake.terminal import ScreenSnapshot
 
 WAKE_LINE = "[sot-comm] you have mail: run comm-poll.sh"
 """The only line that a wake ever types (WAK-04)."""
@@ -28,9 +28,9 @@ NO_BREAK = "\u00a0"
 """The character after the glyph on the input line. In a menu, the glyph is followed by a plain space."""
 CODEX_GLYPH = "›"
 """The symbol that starts Codex's input line, U+203A. A plain space follows it."""
-SHELL_MARK = "!"
+SHELL_GLYPH = "!"
 """Replaces the glyph while Claude Code is in shell mode."""
-MOST_ROWS = 3
+MAX_ROWS = 3
 """Maximum rows that the wake line may take. In a narrower box it may scroll, and could not be read back in full."""
 _WRAP_SLACK = 6
 """Columns that word wrapping may leave unused: the margin, the cursor, and a few to spare."""
@@ -47,7 +47,7 @@ _OTHER_AGENT = re.compile(r"Message @\S")
 """The start of the hint in another agent's input box."""
 
 
-class Verdict(Enum):
+class PromptVerdict(Enum):
     """Whether a prompt is free, contains the wake line, or neither. The value is what `sot-tui screen` prints."""
 
     FREE = "free"
@@ -55,7 +55,7 @@ class Verdict(Enum):
     REFUSED = "refused"
 
 
-class Box(NamedTuple):
+class PromptBoxPosition(NamedTuple):
     """The position of Claude Code's input box on the screen."""
 
     upper: int
@@ -65,13 +65,13 @@ class Box(NamedTuple):
     """The column of the glyph."""
 
 
-class Prompt(NamedTuple):
+class PromptState(NamedTuple):
     """The state of an agent's prompt on one screen."""
 
-    verdict: Verdict
+    verdict: PromptVerdict
     reason: str = ""
     """Why the prompt is not free. Empty if it is."""
-    box: Box | None = None
+    box: PromptBoxPosition | None = None
     """The main input box, if there is one."""
     vim: bool = False
     """Whether the screen shows a vim mode indicator."""
@@ -90,87 +90,87 @@ VIM_MODE = "vim mode is on"
 NO_GLYPH = "no prompt glyph under the cursor"
 
 
-def read(screen: Screen, wake_line: str = WAKE_LINE) -> Prompt:
+def read_claude_prompt(screen: ScreenSnapshot, wake_line: str = WAKE_LINE) -> PromptState:
     """Return the state of the prompt on a Claude Code screen."""
-    lines = text_of(screen)
-    box = _box(screen, lines)
+    lines = screen_lines(screen)
+    box = _find_box(screen, lines)
     if box is None:
-        return Prompt(Verdict.REFUSED, _why_no_box(screen, lines))
+        return PromptState(PromptVerdict.REFUSED, _why_no_box(screen, lines))
     vim = any(_VIM.search(line) for line in lines[box.lower + 1 :])
-    refused = _around(screen, lines, box) or (VIM_MODE if vim else "")
+    refused = _check_box_surroundings(screen, lines, box) or (VIM_MODE if vim else "")
     if refused:
-        return Prompt(Verdict.REFUSED, refused, box, vim)
-    content = _held(screen, box)
+        return PromptState(PromptVerdict.REFUSED, refused, box, vim)
+    content = _read_box_text(screen, box)
     if content == wake_line:
-        if not _is_cursor_behind(screen, box):
-            return Prompt(Verdict.REFUSED, NOT_AT_THE_END, box)
-        return Prompt(Verdict.HOLDS, f"it holds {wake_line}", box)
+        if not _is_cursor_at_end(screen, box):
+            return PromptState(PromptVerdict.REFUSED, NOT_AT_THE_END, box)
+        return PromptState(PromptVerdict.HOLDS, f"it holds {wake_line}", box)
     shown = "".join(cell.data for cell in screen.rows[box.upper + 1])
     if _PLACEHOLDER.search(shown):
-        return Prompt(Verdict.REFUSED, PASTED, box)
+        return PromptState(PromptVerdict.REFUSED, PASTED, box)
     if _OTHER_AGENT.search(shown):
-        return Prompt(Verdict.REFUSED, ANOTHER_AGENT, box)
+        return PromptState(PromptVerdict.REFUSED, ANOTHER_AGENT, box)
     if content:  # a multi-row box never reads as empty, so an empty first row is not a free prompt
-        return Prompt(Verdict.REFUSED, DRAFT, box)
+        return PromptState(PromptVerdict.REFUSED, DRAFT, box)
     if not box.glyph + 1 <= screen.cursor_x <= box.glyph + 2:
-        return Prompt(Verdict.REFUSED, CURSOR_ELSEWHERE, box)
-    return Prompt(Verdict.FREE, "", box)
+        return PromptState(PromptVerdict.REFUSED, CURSOR_ELSEWHERE, box)
+    return PromptState(PromptVerdict.FREE, "", box)
 
 
-def read_codex(screen: Screen) -> Prompt:
+def read_codex_prompt(screen: ScreenSnapshot) -> PromptState:
     """Return the state of the prompt on a Codex screen. This is only for display: Codex is never woken by typing."""
-    lines = text_of(screen)
+    lines = screen_lines(screen)
     cursor_row = screen.cursor_y
     line = lines[cursor_row]
     if not line.startswith(f"{CODEX_GLYPH} ") and line != CODEX_GLYPH:
-        return Prompt(Verdict.REFUSED, NO_GLYPH)
-    content = undimmed(screen.rows[cursor_row][2:]).rstrip(" ")
+        return PromptState(PromptVerdict.REFUSED, NO_GLYPH)
+    content = text_without_dim(screen.rows[cursor_row][2:]).rstrip(" ")
     if content == WAKE_LINE and screen.cursor_x == 2 + len(WAKE_LINE):
-        return Prompt(Verdict.HOLDS, f"it holds {WAKE_LINE}")
+        return PromptState(PromptVerdict.HOLDS, f"it holds {WAKE_LINE}")
     below = screen.rows[cursor_row + 1] if cursor_row + 1 < screen.lines else ()
-    if content or undimmed(below).strip(" "):
-        return Prompt(Verdict.REFUSED, DRAFT)
+    if content or text_without_dim(below).strip(" "):
+        return PromptState(PromptVerdict.REFUSED, DRAFT)
     if screen.cursor_x != 2 or not screen.cursor_visible:
-        return Prompt(Verdict.REFUSED, CURSOR_ELSEWHERE)
-    return Prompt(Verdict.FREE)
+        return PromptState(PromptVerdict.REFUSED, CURSOR_ELSEWHERE)
+    return PromptState(PromptVerdict.FREE)
 
 
-_last: list[tuple[Sequence[Sequence[Cell]], tuple[str, ...]]] = [((), ())]
+_line_cache: list[tuple[Sequence[Sequence[Cell]], tuple[str, ...]]] = [((), ())]
 """The last rows read and their text. One check needs them five times, and the next screen shares most rows."""
 
 
-def text_of(screen: Screen) -> tuple[str, ...]:
+def screen_lines(screen: ScreenSnapshot) -> tuple[str, ...]:
     """Return the text of each screen row, stripped of trailing spaces but not of no-break spaces."""
-    rows, texts = _last[0]
+    rows, texts = _line_cache[0]
     if screen.rows is not rows:
         by_id = dict(zip(map(id, rows), texts, strict=True))
         by_id |= {
             id(row): "".join(cell.data for cell in row).rstrip(" ") for row in screen.rows if id(row) not in by_id
         }
         texts = tuple(by_id[id(row)] for row in screen.rows)
-        _last[0] = (screen.rows, texts)
+        _line_cache[0] = (screen.rows, texts)
     return texts
 
 
-def undimmed(cells: Sequence[Cell]) -> str:
+def text_without_dim(cells: Sequence[Cell]) -> str:
     """Return the text of `cells`, with dim characters replaced by spaces."""
     return "".join(" " * len(cell.data) if cell.dim else cell.data for cell in cells)
 
 
-def is_rule(line: str, columns: int) -> bool:
+def is_horizontal_rule(line: str, columns: int) -> bool:
     """Return whether a line is a full-width horizontal rule, either plain or with one space-padded label."""
     if len(line) != columns or not line.startswith(_RULE) or not line.endswith(_RULE):
         return False
     return not line.strip(_RULE) or _LABEL.fullmatch(line) is not None
 
 
-def lower_rule(screen: Screen) -> int | None:
+def find_lower_border(screen: ScreenSnapshot) -> int | None:
     """Return the row of the main input box's lower border, or None if the cursor is not in such a box."""
-    box = _box(screen, text_of(screen))
+    box = _find_box(screen, screen_lines(screen))
     return None if box is None else box.lower
 
 
-def room(width: int) -> int:
+def wake_line_height(width: int) -> int:
     """Return how many rows the wake line takes in a box of this width, using Claude Code's word wrapping."""
     rows, used = 1, 0
     for word in WAKE_LINE.split(" "):
@@ -179,42 +179,44 @@ def room(width: int) -> int:
         else:
             used += len(word) + bool(used)
         if len(word) > width:
-            return MOST_ROWS + 1
+            return MAX_ROWS + 1
     return rows
 
 
-def _box(screen: Screen, lines: Sequence[str]) -> Box | None:
+def _find_box(screen: ScreenSnapshot, lines: Sequence[str]) -> PromptBoxPosition | None:
     """Return the input box around the cursor: the nearest rules above and below it, with the glyph on the first row."""
     cursor_row = screen.cursor_y
-    upper = next((row for row in range(cursor_row - 1, -1, -1) if is_rule(lines[row], screen.columns)), None)
-    lower = next((row for row in range(cursor_row + 1, len(lines)) if is_rule(lines[row], screen.columns)), None)
-    if upper is None or lower is None or is_rule(lines[cursor_row], screen.columns):
+    upper = next((row for row in range(cursor_row - 1, -1, -1) if is_horizontal_rule(lines[row], screen.columns)), None)
+    lower = next(
+        (row for row in range(cursor_row + 1, len(lines)) if is_horizontal_rule(lines[row], screen.columns)), None
+    )
+    if upper is None or lower is None or is_horizontal_rule(lines[cursor_row], screen.columns):
         return None
     first = lines[upper + 1]
     glyph = len(first) - len(first.lstrip(" "))
     if not first[glyph:].startswith(GLYPH + NO_BREAK):
         return None
-    return Box(upper, lower, glyph)
+    return PromptBoxPosition(upper, lower, glyph)
 
 
-def _why_no_box(screen: Screen, lines: Sequence[str]) -> str:
+def _why_no_box(screen: ScreenSnapshot, lines: Sequence[str]) -> str:
     cursor_row, columns = screen.cursor_y, screen.columns
     if (
         0 < cursor_row < len(lines) - 1
-        and is_rule(lines[cursor_row - 1], columns)
-        and is_rule(lines[cursor_row + 1], columns)
+        and is_horizontal_rule(lines[cursor_row - 1], columns)
+        and is_horizontal_rule(lines[cursor_row + 1], columns)
     ):
-        return SHELL_MODE if lines[cursor_row].startswith(SHELL_MARK + NO_BREAK) else NO_GLYPH
-    if cursor_row > 0 and any(is_rule(line, columns) and _MORE.search(line) for line in lines):
+        return SHELL_MODE if lines[cursor_row].startswith(SHELL_GLYPH + NO_BREAK) else NO_GLYPH
+    if cursor_row > 0 and any(is_horizontal_rule(line, columns) and _MORE.search(line) for line in lines):
         return DRAFT  # a scrolled box shows no glyph, and only a draft is that long
     return NO_BOX
 
 
-def _around(screen: Screen, lines: Sequence[str], box: Box) -> str:
+def _check_box_surroundings(screen: ScreenSnapshot, lines: Sequence[str], box: PromptBoxPosition) -> str:
     """Return why the input box's size or surroundings forbid typing into it, or ""."""
     if any(_MORE.search(lines[row]) for row in (box.upper, box.lower)):
         return SCROLLED
-    if room(screen.columns - box.glyph - 4) > MOST_ROWS:
+    if wake_line_height(screen.columns - box.glyph - 4) > MAX_ROWS:
         return TOO_NARROW
     marked = [line for line in lines[box.lower + 1 :] if any(mark in line for mark in _PANEL_MARKS)]
     dotted = [line for line in marked if "●" in line]
@@ -223,17 +225,17 @@ def _around(screen: Screen, lines: Sequence[str], box: Box) -> str:
     return ""
 
 
-def _held(screen: Screen, box: Box) -> str:
+def _read_box_text(screen: ScreenSnapshot, box: PromptBoxPosition) -> str:
     """Return the text in the input box, with word-wrapped rows joined."""
     parts = []
     for row in range(box.upper + 1, box.lower):
         cells = list(screen.rows[row])
         start = box.glyph + 2
         if row == screen.cursor_y:
-            cells = _without_own_cursor(cells, screen.cursor_x)
-        if row != box.upper + 1 and undimmed(cells[:start]).strip(" "):
+            cells = _without_drawn_cursor(cells, screen.cursor_x)
+        if row != box.upper + 1 and text_without_dim(cells[:start]).strip(" "):
             return DRAFT  # a row that is not indented like the first is not a wrapped line
-        parts.append(undimmed(cells[start:]).rstrip(" "))
+        parts.append(text_without_dim(cells[start:]).rstrip(" "))
     width = screen.columns - box.glyph - 2 - _WRAP_SLACK
     for part, following in pairwise(parts):
         if len(part) + 1 + len(following.partition(" ")[0]) <= width:
@@ -241,7 +243,7 @@ def _held(screen: Screen, box: Box) -> str:
     return " ".join(parts)
 
 
-def _without_own_cursor(cells: list[Cell], column: int) -> list[Cell]:
+def _without_drawn_cursor(cells: list[Cell], column: int) -> list[Cell]:
     """Return a row without the block cursor that Claude Code draws itself.
 
     The first letter of a suggestion is in reverse video and not dim, but so is that of a draft with the cursor at its
@@ -253,7 +255,7 @@ def _without_own_cursor(cells: list[Cell], column: int) -> list[Cell]:
     return cells
 
 
-def _is_cursor_behind(screen: Screen, box: Box) -> bool:
+def _is_cursor_at_end(screen: ScreenSnapshot, box: PromptBoxPosition) -> bool:
     row = screen.rows[box.lower - 1]
     last = len("".join(cell.data for cell in row).rstrip(" "))
     return screen.cursor_y == box.lower - 1 and screen.cursor_x == last

@@ -6,14 +6,14 @@ until its cells are needed, since most lines scroll through the screen and histo
 
 from __future__ import annotations
 
-from sot_tui.wake.attributes import SELECTION, selected
-from sot_tui.wake.cells import BLANK, PLAIN, Cell, Look, Palette
+from sot_tui.wake.attributes import SGR_PATTERN, apply_sgr_to_style
+from sot_tui.wake.cells import BLANK, PLAIN, Cell, CellAttributes, CellPalette
 
-Kept = tuple[int, tuple[Cell, ...] | str, int, Look]
+HistoryEntry = tuple[int, tuple[Cell, ...] | str, int, CellAttributes]
 """A history entry: the palette's cell count at the time, cells or raw text, `joined`, and initial attributes."""
 
 
-class Row:
+class GridRow:
     """One row of the emulated screen: its cells, and a cached immutable copy that is dropped when they change."""
 
     __slots__ = ("cells", "frozen", "joined", "wrapped")
@@ -26,53 +26,53 @@ class Row:
         self.joined = 0
         """How many of its cells belong to a line that continues on the next row. 0 if readers should not join them."""
 
-    def end(self) -> None:
+    def clear_wrap(self) -> None:
         """Mark the row as not wrapping onto the next one."""
         self.wrapped = False
         self.joined = 0
 
 
-class LogRow(Row):
+class LazyGridRow(GridRow):
     """A screen row that is stored as raw text until its cells are first accessed."""
 
-    __slots__ = ("_columns", "_palette", "line", "look")
+    __slots__ = ("_columns", "_palette", "attributes", "line")
 
-    def __init__(self, line: str, attributes: Look, palette: Palette, columns: int) -> None:
+    def __init__(self, line: str, attributes: CellAttributes, palette: CellPalette, columns: int) -> None:
         self.line: str | None = line
         """None once the cells have been created."""
-        self.look, self._palette, self._columns = attributes, palette, columns
+        self.attributes, self._palette, self._columns = attributes, palette, columns
         self.frozen, self.wrapped, self.joined = None, False, 0
 
     def __getattr__(self, name: str) -> list[Cell]:
         """Create `cells` on first access. It is the only slot that may be unset."""
         if name != "cells" or self.line is None:
             raise AttributeError(name)
-        cells = cells_of(self.line, self.look, self._palette)
+        cells = line_to_cells(self.line, self.attributes, self._palette)
         self.cells, self.line = cells + [BLANK] * (self._columns - len(cells)), None
         return self.cells
 
 
-def cells_of(line: tuple[Cell, ...] | str, attributes: Look, palette: Palette) -> list[Cell]:
+def line_to_cells(line: tuple[Cell, ...] | str, attributes: CellAttributes, palette: CellPalette) -> list[Cell]:
     """Return the cells of a stored line, rendering it first if it is raw single-width text with SGR sequences."""
     if not isinstance(line, str):
         return list(line)
-    style = palette.style(attributes)
+    style = palette.get_style(attributes)
     cells: list[Cell] = []
-    for index, piece in enumerate(SELECTION.split(line)):
+    for index, piece in enumerate(SGR_PATTERN.split(line)):
         if index % 2:
-            style = selected(palette, style, piece)
+            style = apply_sgr_to_style(palette, style, piece)
         else:
             cells += map(style.__getitem__, piece)
     return cells
 
 
-def part(cells: list[Cell], x: int) -> None:
+def erase_split_wide_char(cells: list[Cell], x: int) -> None:
     """Erase a wide character that would be split by an edit starting or ending at column `x`."""
     if 0 < x < len(cells) and not cells[x].data:
         cells[x - 1] = cells[x] = BLANK
 
 
-def freeze(row: Row, earlier: tuple[tuple[Cell, ...], ...], y: int) -> tuple[Cell, ...]:
+def freeze_row(row: GridRow, earlier: tuple[tuple[Cell, ...], ...], y: int) -> tuple[Cell, ...]:
     """Return a row's cells as a tuple and cache it, reusing the object `earlier[y]` if it is equal."""
     frozen = tuple(row.cells)
     if y < len(earlier) and frozen == earlier[y]:
@@ -81,11 +81,11 @@ def freeze(row: Row, earlier: tuple[tuple[Cell, ...], ...], y: int) -> tuple[Cel
     return frozen
 
 
-def fit(row: Row, columns: int) -> None:
+def resize_row(row: GridRow, columns: int) -> None:
     """Truncate or pad a row to `columns` cells."""
     cells = row.cells
     if len(cells) != columns:
-        part(cells, columns)
+        erase_split_wide_char(cells, columns)
         del cells[columns:]
         cells += [BLANK] * (columns - len(cells))
         row.frozen = None
@@ -93,10 +93,10 @@ def fit(row: Row, columns: int) -> None:
         row.joined = 0  # the text up to the old edge was truncated
 
 
-def for_history(row: Row, cells_created: int) -> Kept:
+def to_history_entry(row: GridRow, cells_created: int) -> HistoryEntry:
     """Convert a row to a history entry: its raw text, or its cells without most trailing spaces."""
-    if isinstance(row, LogRow) and row.line is not None:
-        return cells_created, row.line, row.joined, row.look
+    if isinstance(row, LazyGridRow) and row.line is not None:
+        return cells_created, row.line, row.joined, row.attributes
     cells = row.cells
     length = len(cells)
     step = length // 2
@@ -107,9 +107,9 @@ def for_history(row: Row, cells_created: int) -> Kept:
     return cells_created, tuple(cells[:length]), row.joined, PLAIN
 
 
-def from_history(entry: Kept, palette: Palette) -> Row:
+def from_history_entry(entry: HistoryEntry, palette: CellPalette) -> GridRow:
     """Convert a history entry back to a screen row."""
     _, line, joined, attributes = entry
-    row = Row(cells_of(line, attributes, palette))
+    row = GridRow(line_to_cells(line, attributes, palette))
     row.wrapped, row.joined = joined > 0, joined
     return row

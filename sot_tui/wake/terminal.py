@@ -10,20 +10,20 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from sot_tui.wake.cells import Cell, Palette
-from sot_tui.wake.grid import Grid
+from sot_tui.wake.cells import Cell, CellPalette
+from sot_tui.wake.grid import ScreenGrid
 from sot_tui.wake.movements import CURSOR
-from sot_tui.wake.screen_rows import fit, from_history
-from sot_tui.wake.sequences import LOUD, Sequences
-from sot_tui.wake.tokens import Tokens
+from sot_tui.wake.screen_rows import from_history_entry, resize_row
+from sot_tui.wake.sequences import NON_DRAWING_SEQUENCE, SequenceInterpreter
+from sot_tui.wake.tokens import OutputTokenizer
 
-__all__ = ["Cell", "Screen", "Terminal"]
+__all__ = ["Cell", "ScreenSnapshot", "TerminalEmulator"]
 
 _SYNCHRONIZED_S = 1.0
 """How long to wait for an unfinished synchronized frame, as tmux and other terminals do."""
 
 
-class Screen(NamedTuple):
+class ScreenSnapshot(NamedTuple):
     """An immutable snapshot of a terminal's last complete screen."""
 
     columns: int
@@ -52,55 +52,55 @@ class Screen(NamedTuple):
     """Changes whenever any other field does."""
 
 
-class Terminal(Sequences):
+class TerminalEmulator(SequenceInterpreter):
     """A terminal emulator for one program."""
 
     def __init__(self, columns: int, lines: int, history: int = 2000) -> None:
-        super().__init__(Grid(columns, lines, history))
-        self._tokens = Tokens(self)
-        self._is_touched = self._ends_whole = False
-        self._shown = Screen(0, 0, (), 0, 0, True, 0, "", "", "", False, frozenset(), (), 0)
-        self._show()
+        super().__init__(ScreenGrid(columns, lines, history))
+        self._tokenizer = OutputTokenizer(self)
+        self._is_dirty = self._chunk_ends_frame = False
+        self._snapshot = ScreenSnapshot(0, 0, (), 0, 0, True, 0, "", "", "", False, frozenset(), (), 0)
+        self._update_snapshot()
 
     # -- called by the owner of the pseudo-terminal --------------------------------------------------------------------
 
     def feed(self, data: bytes, now: float) -> None:
         """Process a chunk of the program's output, which may end in the middle of a character or sequence."""
         self._now = now
-        self._give_up(now)
-        self._is_touched = True
-        self._ends_whole = data.endswith(b"\x1b[?2026l")
-        self._tokens.feed(data)
+        self._expire_synchronized_frame(now)
+        self._is_dirty = True
+        self._chunk_ends_frame = data.endswith(b"\x1b[?2026l")
+        self._tokenizer.feed(data)
 
-    def only_draws(self, data: bytes) -> bool:
+    def is_drawing_only(self, data: bytes) -> bool:
         """Return whether feeding `data` next would only draw: no queries, no reports, and no unfinished sequence."""
-        return not self._tokens.is_inside and not LOUD.search(data)
+        return not self._tokenizer.is_inside_sequence and not NON_DRAWING_SEQUENCE.search(data)
 
     def resize(self, columns: int, lines: int) -> None:
         """Resize the terminal. An unfinished synchronized frame is shown as it is, since the program will redraw."""
         self._grid.resize(lines, columns)
-        self._held_since = None
-        self._is_touched = True
+        self._frame_started_at = None
+        self._is_dirty = True
 
     # -- called by readers of the screen -------------------------------------------------------------------------------
 
     @property
     def revision(self) -> int:
         """A number that increases whenever the visible screen changes."""
-        if self._is_touched and self._held_since is None:
-            self._show()
-        return self._shown.revision
+        if self._is_dirty and self._frame_started_at is None:
+            self._update_snapshot()
+        return self._snapshot.revision
 
-    def synchronizing(self, now: float) -> bool:
+    def is_synchronizing(self, now: float) -> bool:
         """Return whether a synchronized frame is in progress and has not timed out."""
-        return self._held_since is not None and now - self._held_since < _SYNCHRONIZED_S
+        return self._frame_started_at is not None and now - self._frame_started_at < _SYNCHRONIZED_S
 
-    def snapshot(self, now: float) -> Screen:
+    def snapshot(self, now: float) -> ScreenSnapshot:
         """Return the last complete screen."""
-        self._give_up(now)
-        if self._is_touched and self._held_since is None:
-            self._show()
-        return self._shown
+        self._expire_synchronized_frame(now)
+        if self._is_dirty and self._frame_started_at is None:
+            self._update_snapshot()
+        return self._snapshot
 
     @property
     def history_length(self) -> int:
@@ -118,32 +118,32 @@ class Terminal(Sequences):
     def history_rows(self, start: int, stop: int) -> list[tuple[Cell, ...]]:
         """Return a range of history rows (0 is the oldest), fitted to the screen's width."""
         grid = self._grid
-        palette = Palette()  # creating cells in the grid's own palette would evict history rows
+        palette = CellPalette()  # creating cells in the grid's own palette would evict history rows
         rows = []
         for index in range(max(0, start), min(stop, len(grid.history))):
-            row = from_history(grid.history[index], palette)
-            fit(row, grid.columns)
+            row = from_history_entry(grid.history[index], palette)
+            resize_row(row, grid.columns)
             rows.append(tuple(row.cells))
         return rows
 
-    def history_wrapped(self, start: int, stop: int) -> list[int]:
+    def history_wrap_counts(self, start: int, stop: int) -> list[int]:
         """For a range of history rows, return how many cells of each belong to a line that wraps onto the next row."""
         history, columns = self._grid.history, self._grid.columns
         joined = [history[index][2] for index in range(max(0, start), min(stop, len(history)))]
         return [count if count <= columns else 0 for count in joined]
 
-    def _give_up(self, now: float) -> None:
-        if self._held_since is not None and now - self._held_since >= _SYNCHRONIZED_S:
-            self._held_since = None
+    def _expire_synchronized_frame(self, now: float) -> None:
+        if self._frame_started_at is not None and now - self._frame_started_at >= _SYNCHRONIZED_S:
+            self._frame_started_at = None
 
-    def _show(self) -> None:
+    def _update_snapshot(self) -> None:
         """Update the screen snapshot from the grid."""
-        self._is_touched = False
-        grid, previous = self._grid, self._shown
+        self._is_dirty = False
+        grid, previous = self._grid, self._snapshot
         fields = (
             grid.columns,
             grid.lines,
-            grid.frozen(previous.rows),
+            grid.freeze_rows(previous.rows),
             min(grid.cursor.x, grid.columns - 1),
             grid.cursor.y,
             CURSOR in grid.modes,
@@ -151,14 +151,14 @@ class Terminal(Sequences):
             self._title,
             self._icon,
             self._status,
-            grid.parked is not None,
+            grid.main_rows is not None,
             previous.modes if previous.modes == grid.modes else frozenset(grid.modes),
             tuple([row.joined for row in grid.rows]),
         )
         if fields != previous[:-1]:
-            self._shown = Screen(*fields, previous.revision + 1)
+            self._snapshot = ScreenSnapshot(*fields, previous.revision + 1)
 
-    def _frame_begins(self) -> None:
-        if not self._ends_whole:  # otherwise the frame completes before anyone can read the screen
-            self._show()
-            self._is_touched = True  # the rest of the chunk will change it
+    def _begin_synchronized_frame(self) -> None:
+        if not self._chunk_ends_frame:  # otherwise the frame completes before anyone can read the screen
+            self._update_snapshot()
+            self._is_dirty = True  # the rest of the chunk will change it

@@ -27,50 +27,50 @@ _TOKEN = re.compile(
 )
 _SEQUENCE = re.compile(r"[0-?]*[ -/]*[@-~]")
 _STRING_END = re.compile(r"[\x07\x18\x1a\x1b]")
-_LONGEST_SEQUENCE = 256
+_MAX_SEQUENCE_CHARS = 256
 """Maximum characters of a control sequence. A longer one is consumed and ignored."""
-_LONGEST_STRING = 16384
+_MAX_STRING_CHARS = 16384
 """Maximum characters of an OSC command other than a clipboard write. A longer one is consumed and ignored."""
 
-_STRINGS = {"P": "dcs", "X": "sos", "^": "pm", "_": "apc", "]": "osc", "k": "name"}
+_STRING_INTRODUCERS = {"P": "dcs", "X": "sos", "^": "pm", "_": "apc", "]": "osc", "k": "name"}
 """The characters that start a string sequence. `k` sets the window name in screen and tmux."""
 
 
-class Sink(Protocol):
+class TokenHandler(Protocol):
     """Receives the tokens that the tokenizer finds in a program's output."""
 
-    def text(self, text: str) -> None:
+    def handle_text(self, text: str) -> None:
         """Handle a run of printable text."""
 
-    def lines(self, lines: list[str]) -> None:
+    def handle_lines(self, lines: list[str]) -> None:
         """Handle lines that contain only text and SGR sequences. Each is preceded and followed by CR LF."""
 
-    def control(self, char: str) -> None:
+    def handle_control(self, char: str) -> None:
         """Handle one C0 control character."""
 
-    def escape(self, sequence: str) -> None:
+    def handle_escape(self, sequence: str) -> None:
         """Handle an escape sequence, given as its intermediates and final character."""
 
-    def sequence(self, sequence: str) -> None:
+    def handle_csi(self, sequence: str) -> None:
         """Handle a complete control sequence, including its `ESC [`."""
 
-    def command(self, payload: str, end: str) -> None:
+    def handle_osc(self, payload: str, end: str) -> None:
         """Handle an OSC command, given its payload and its terminator."""
 
 
-class Tokens:
+class OutputTokenizer:
     """An incremental tokenizer for terminal output, which can resume in the middle of a sequence."""
 
-    def __init__(self, sink: Sink) -> None:
+    def __init__(self, sink: TokenHandler) -> None:
         self._sink = sink
         self._decode = codecs.getincrementaldecoder("utf-8")("replace").decode
         self._state = ""
         """Empty between sequences. Otherwise `esc`, `inter`, `csi`, `skip` (too long), or the kind of a string."""
-        self._kept: list[str] = []
-        self._kept_length = 0
+        self._buffer: list[str] = []
+        self._buffer_length = 0
 
     @property
-    def is_inside(self) -> bool:
+    def is_inside_sequence(self) -> bool:
         """Whether the last chunk ended in the middle of a sequence."""
         return bool(self._state)
 
@@ -78,11 +78,11 @@ class Tokens:
         """Tokenize a chunk of output, which may end in the middle of a character or sequence."""
         text = self._decode(data)
         sink = self._sink
-        draw, sequence, control = sink.text, sink.sequence, sink.control
+        draw, sequence, control = sink.handle_text, sink.handle_csi, sink.handle_control
         offset, end = 0, len(text)
         while offset < end:
             if self._state:
-                offset = self._resume(text, offset)
+                offset = self._resume_sequence(text, offset)
                 continue
             for match in _TOKEN.finditer(text, offset):
                 kind = match.lastindex
@@ -93,36 +93,36 @@ class Tokens:
                 elif kind == 7:
                     control(match[0])
                 elif kind == 4:
-                    sink.command(match[3], match[4])
+                    sink.handle_osc(match[3], match[4])
                 elif kind == 5:
-                    sink.escape(match[5])
+                    sink.handle_escape(match[5])
                 elif kind == 6:
-                    sink.lines(match[0][2:].split("\r\n"))
+                    sink.handle_lines(match[0][2:].split("\r\n"))
                 elif kind == 8:
-                    self._open("esc")
+                    self._enter_state("esc")
                     offset = match.end()
                     break
             else:
                 return
 
-    def _open(self, state: str) -> None:
+    def _enter_state(self, state: str) -> None:
         self._state = state
-        self._kept.clear()
-        self._kept_length = 0
+        self._buffer.clear()
+        self._buffer_length = 0
 
-    def _keep(self, text: str, limit: int) -> bool:
+    def _append_to_buffer(self, text: str, limit: int) -> bool:
         """Buffer part of an unfinished sequence. Return whether it is still within `limit`."""
-        self._kept_length += len(text)
-        if self._kept_length > limit:
+        self._buffer_length += len(text)
+        if self._buffer_length > limit:
             return False
-        self._kept.append(text)
+        self._buffer.append(text)
         return True
 
-    def _resume(self, text: str, offset: int) -> int:
+    def _resume_sequence(self, text: str, offset: int) -> int:
         """Continue an unfinished sequence until it or the text ends. Return the new offset."""
         while self._state and offset < len(text):
-            if self._state in _STRINGS.values():
-                offset = self._string(text, offset)
+            if self._state in _STRING_INTRODUCERS.values():
+                offset = self._consume_string(text, offset)
                 continue
             char = text[offset]
             if char >= "\x80":
@@ -131,50 +131,50 @@ class Tokens:
                 return offset
             offset += 1
             if char == "\x1b":
-                self._open("esc")
+                self._enter_state("esc")
             elif char in "\x18\x1a":
                 self._state = ""
             elif char < " ":
-                self._sink.control(char)
+                self._sink.handle_control(char)
             elif char != "\x7f":
-                self._step(char)
+                self._consume_sequence_char(char)
         return offset
 
-    def _step(self, char: str) -> None:
+    def _consume_sequence_char(self, char: str) -> None:
         """Process one printable character inside a sequence."""
         if self._state in {"csi", "skip"}:
-            within = self._keep(char, _LONGEST_SEQUENCE)
+            within = self._append_to_buffer(char, _MAX_SEQUENCE_CHARS)
             if "@" <= char <= "~":
                 self._state = ""
-                body = "".join(self._kept)
+                body = "".join(self._buffer)
                 if within and _SEQUENCE.fullmatch(body):
-                    self._sink.sequence(f"\x1b[{body}")
+                    self._sink.handle_csi(f"\x1b[{body}")
             return
-        if self._state == "esc" and char in _STRINGS:
-            self._open(_STRINGS[char])
+        if self._state == "esc" and char in _STRING_INTRODUCERS:
+            self._enter_state(_STRING_INTRODUCERS[char])
         elif self._state == "esc" and char == "[":
-            self._open("csi")
+            self._enter_state("csi")
         elif char < "0":
             self._state = "inter"
-            self._keep(char, _LONGEST_SEQUENCE)
+            self._append_to_buffer(char, _MAX_SEQUENCE_CHARS)
         else:
             self._state = ""
-            if self._keep(char, _LONGEST_SEQUENCE):
-                self._sink.escape("".join(self._kept))
+            if self._append_to_buffer(char, _MAX_SEQUENCE_CHARS):
+                self._sink.handle_escape("".join(self._buffer))
 
-    def _string(self, text: str, offset: int) -> int:
+    def _consume_string(self, text: str, offset: int) -> int:
         """Consume a string sequence's payload until its terminator or the end of the text. Return the new offset."""
         is_command = self._state == "osc"
         match = _STRING_END.search(text, offset)
         stop = match.start() if match else len(text)
-        is_copy = "".join([*self._kept[:3], text[offset : offset + 3]]).startswith("52;")
-        fits = is_command and self._keep(text[offset:stop], COPY_LIMIT if is_copy else _LONGEST_STRING)
+        is_copy = "".join([*self._buffer[:3], text[offset : offset + 3]]).startswith("52;")
+        fits = is_command and self._append_to_buffer(text[offset:stop], COPY_LIMIT if is_copy else _MAX_STRING_CHARS)
         if not match:
             return stop
         end = match[0]
         if end == "\x07" and not is_command:
             return match.end()  # BEL terminates only OSC strings
         if fits and end in "\x07\x1b":
-            self._sink.command("".join(self._kept), end)
-        self._open("esc" if end == "\x1b" else "")
+            self._sink.handle_osc("".join(self._buffer), end)
+        self._enter_state("esc" if end == "\x1b" else "")
         return match.end()

@@ -16,33 +16,33 @@ from sot_tui.wire import client as wire
 if TYPE_CHECKING:
     from _socket import socket
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 CONNECT_SECS = 5.0
 """How long to keep trying while the daemon's accept queue is full."""
 _CHUNK = 1 << 16
-_SURE = 4096
+_PIPE_BUF = 4096
 """A writable pipe accepts this many bytes without blocking (POSIX PIPE_BUF)."""
 
 
-def run(home: Home, path: str, source: int = 0, target: int = 1) -> str:
+def run(home: CommHome, path: str, source: int = 0, target: int = 1) -> str:
     """Copy data between two descriptors and the daemon's socket until either side closes.
 
     Return an error message, or "" after a clean close.
     """
-    connection = wire.connected(home.clock, path, home.clock.monotonic() + CONNECT_SECS)
+    connection = wire.connect_unix_socket(home.clock, path, home.clock.monotonic() + CONNECT_SECS)
     if isinstance(connection, str):
         return connection or f"{path}: nobody answers there"
     try:
         connection.setblocking(False)
-        return _carried(connection, source, target)
+        return _copy_until_closed(connection, source, target)
     except OSError as error:
         return f"{path}: {error.strerror or error}"
     finally:
         connection.close()
 
 
-def _carried(connection: socket, source: int, target: int) -> str:
+def _copy_until_closed(connection: socket, source: int, target: int) -> str:
     daemon = connection.fileno()
     to_daemon, to_target = b"", b""
     ended = False
@@ -54,7 +54,7 @@ def _carried(connection: socket, source: int, target: int) -> str:
         writing = ([daemon] if to_daemon else []) + ([target] if to_target else [])
         readable, writable, _ = select.select(reading, writing, [])
         if target in writable:
-            to_target = to_target[os.write(target, to_target[:_SURE]) :]
+            to_target = to_target[os.write(target, to_target[:_PIPE_BUF]) :]
         if daemon in writable:
             to_daemon = to_daemon[connection.send(to_daemon) :]
         if source in readable:

@@ -12,12 +12,12 @@ import os
 from contextlib import suppress
 
 from sot_tui.base import jsonline, peers, processes
-from sot_tui.base.clock import seconds_said
+from sot_tui.base.clock import read_env_seconds
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
-from sot_tui.base.program import NO_PROGRAMS
+from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.comm import frames
 from sot_tui.wire import endpoints
-from sot_tui.wire.endpoints import Remote
+from sot_tui.wire.endpoints import SshEndpoint
 
 if TYPE_CHECKING:
     from _socket import socket
@@ -31,7 +31,7 @@ PROTOCOL = 3
 """The protocol version, on which both sides must agree (docs/reference/socket.md)."""
 FRAME_LIMIT = 1 << 20
 """The maximum frame size in bytes, without the newline (docs/reference/socket.md)."""
-WINDOW_SECS = 10.0
+RESPONSE_TIMEOUT_SECS = 10.0
 """The default response timeout. `$SOT_SEND_TIMEOUT`, or else `$SEND_TIMEOUT`, overrides it.
 
 See docs/reference/socket.md.
@@ -39,20 +39,20 @@ See docs/reference/socket.md.
 NOT_LISTENING = "no daemon is listening (`sotd run` starts one)"
 
 _CHUNK = 1 << 16
-_NUMBER_LIMIT = (1 << 64) - 1
+_MAX_REQUEST_ID = (1 << 64) - 1
 _BUSY_PAUSE_S = 0.02
 """The delay between connection attempts while the socket's accept queue is full."""
-_QUOTED_LIMIT = 200
+_MAX_QUOTED_CHARS = 200
 _STDERR_LIMIT = 4096
 """How many bytes of ssh's stderr to report when no response arrives."""
 
 _SSH = ("ssh", "-T", "-o", "BatchMode=yes", "-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=3")
-OWN_CONNECTION = ("-o", "ControlMaster=no", "-o", "ControlPath=none")
+NO_CONNECTION_SHARING = ("-o", "ControlMaster=no", "-o", "ControlPath=none")
 """Options that turn off ssh connection sharing, even if the user's ssh config enables it."""
-_PRELUDE = 'PATH="$HOME/.local/share/sot/bin:$HOME/.cargo/bin:$HOME/.local/bin:$PATH"'
+_REMOTE_PATH_SETUP = 'PATH="$HOME/.local/share/sot/bin:$HOME/.cargo/bin:$HOME/.local/bin:$PATH"'
 
 
-class Caller(NamedTuple):
+class ClientIdentity(NamedTuple):
     """The client's identity, as sent in the hello frame."""
 
     host: str
@@ -65,12 +65,12 @@ class Caller(NamedTuple):
     """Lets a local daemon refuse the request if it serves a different comm home. Not sent if empty."""
 
 
-def caller(environ: Mapping[str, str], host: str, name: str, comm_home: str = "") -> Caller:
+def client_identity(environ: Mapping[str, str], host: str, name: str, comm_home: str = "") -> ClientIdentity:
     """Return the identity that this process presents to a daemon."""
-    return Caller(host, name, "agent" if environ.get("SOT_WORKSPACE") else "cli", comm_home)
+    return ClientIdentity(host, name, "agent" if environ.get("SOT_WORKSPACE") else "cli", comm_home)
 
 
-class Answer(NamedTuple):
+class DaemonResponse(NamedTuple):
     """A response from the daemon, either a success or a refusal."""
 
     payload: dict[str, Any]
@@ -81,23 +81,23 @@ class Answer(NamedTuple):
         error = self.payload.get("error")
         if error is None:
             return ""
-        return error if isinstance(error, str) and error else shown(error)
+        return error if isinstance(error, str) and error else format_payload(error)
 
     @property
     def code(self) -> str:
         """The error code of a refusal, or "" if there is none."""
-        return jsonline.text_at(self.payload, "code")
+        return jsonline.get_str(self.payload, "code")
 
 
-class NoAnswer(NamedTuple):
+class NoResponse(NamedTuple):
     """A request that got no response. The daemon may still have carried it out, unless `unsent` is set."""
 
-    why: str
+    reason: str
     """The error message to show to the user."""
     unsent: bool = False
 
 
-class Frame(NamedTuple):
+class DaemonFrame(NamedTuple):
     """A decoded frame of the daemon protocol."""
 
     kind: str
@@ -130,76 +130,76 @@ class _Transport(Protocol):
 def encode(number: int, kind: str, op: str, payload: Mapping[str, Any], rev: int | None = None) -> bytes:
     """Encode a frame as a JSON line. Invalid Unicode becomes U+FFFD, as in inbox lines."""
     revision = {} if rev is None else {"rev": rev}
-    text = jsonline.compact({"v": 1, "id": number, "kind": kind, "op": op, **revision, "payload": payload})
-    return frames.utf8(text) + b"\n"
+    text = jsonline.encode_compact({"v": 1, "id": number, "kind": kind, "op": op, **revision, "payload": payload})
+    return frames.encode_utf8(text) + b"\n"
 
 
-def decode(line: bytes) -> Frame | None:
+def decode(line: bytes) -> DaemonFrame | None:
     """Parse a line as a frame. Return None if it is not a valid version 1 envelope."""
     try:
         fields = jsonline.decode_object(line)
-    except jsonline.NotStrict:
+    except jsonline.StrictJsonError:
         return None
     kind, op = fields.get("kind"), fields.get("op")
     if fields.get("v") != 1 or not isinstance(kind, str) or not isinstance(op, str) or "payload" not in fields:
         return None
     number = fields.get("id")
-    if not isinstance(number, int) or isinstance(number, bool) or not 0 <= number <= _NUMBER_LIMIT:
+    if not isinstance(number, int) or isinstance(number, bool) or not 0 <= number <= _MAX_REQUEST_ID:
         number = -1
-    return Frame(kind, op, fields["payload"], number)
+    return DaemonFrame(kind, op, fields["payload"], number)
 
 
-def window(environ: Mapping[str, str]) -> float:
+def response_timeout(environ: Mapping[str, str]) -> float:
     """Return the default response timeout in seconds. Raises Misuse if the environment sets an invalid one."""
     name = "SOT_SEND_TIMEOUT" if environ.get("SOT_SEND_TIMEOUT") else "SEND_TIMEOUT"
-    return seconds_said(environ, name, WINDOW_SECS)
+    return read_env_seconds(environ, name, RESPONSE_TIMEOUT_SECS)
 
 
-def ask(
+def send_request(
     clock: Clock,
     endpoint: str,
-    identity: Caller,
+    identity: ClientIdentity,
     op: str,
     payload: Mapping[str, Any],
-    seconds: float,
+    timeout: float,
     *,
-    who: str = "the daemon",
-) -> Answer | NoAnswer:
+    daemon_name: str = "the daemon",
+) -> DaemonResponse | NoResponse:
     """Send one request to the daemon at `endpoint` over a new connection, and return its response.
 
     `daemon_name` is used in error messages.
     """
     request = encode(1, "req", op, payload)
     if len(request) - 1 > FRAME_LIMIT:
-        return NoAnswer(f"frame envelope is {len(request) - 1} bytes; cap is {FRAME_LIMIT}", unsent=True)
-    no_response = f"{who} did not answer at {endpoint}"
-    deadline = clock.monotonic() + seconds
-    transport = _open(clock, endpoint, deadline)
+        return NoResponse(f"frame envelope is {len(request) - 1} bytes; cap is {FRAME_LIMIT}", unsent=True)
+    no_response = f"{daemon_name} did not answer at {endpoint}"
+    deadline = clock.monotonic() + timeout
+    transport = _open_transport(clock, endpoint, deadline)
     if isinstance(transport, str):
-        return NoAnswer(f"{no_response}: {transport}" if transport else no_response, unsent=True)
+        return NoResponse(f"{no_response}: {transport}" if transport else no_response, unsent=True)
     reason, response = "", None
     try:
-        transport.send(_hello(identity, endpoint) + request, max(0.0, deadline - clock.monotonic()))
+        transport.send(_encode_hello_for_endpoint(identity, endpoint) + request, max(0.0, deadline - clock.monotonic()))
     except OSError as error:
-        reason = _said(error)  # a daemon may refuse and close early, so still try to read
+        reason = _describe_os_error(error)  # a daemon may refuse and close early, so still try to read
     try:
-        response = _answer_in(_frames(clock, transport, deadline), op)
+        response = _find_response(_read_frames(clock, transport, deadline), op)
     except OSError as error:  # timeout or broken connection
-        reason = reason or _said(error)
+        reason = reason or _describe_os_error(error)
     finally:
         reason = transport.close() or reason
     if response is None:
-        return NoAnswer(f"{no_response}: {reason}" if reason else no_response)
+        return NoResponse(f"{no_response}: {reason}" if reason else no_response)
     return response
 
 
-def _hello(identity: Caller, endpoint: str) -> bytes:
+def _encode_hello_for_endpoint(identity: ClientIdentity, endpoint: str) -> bytes:
     # Comm home paths cannot be compared across machines, so the path is sent only to a local daemon.
     comm_home = identity.comm_home if endpoint.startswith("unix:") else ""
-    return hello(identity._replace(comm_home=comm_home))
+    return encode_hello(identity._replace(comm_home=comm_home))
 
 
-def hello(identity: Caller, client_id: str = "sot-comm") -> bytes:
+def encode_hello(identity: ClientIdentity, client_id: str = "sot-comm") -> bytes:
     """Return the first frame of a connection; `client_id` names the client in logs."""
     payload = {
         "client_id": client_id,
@@ -215,21 +215,21 @@ def hello(identity: Caller, client_id: str = "sot-comm") -> bytes:
     return encode(1, "req", "hello", payload)
 
 
-def _answer_in(frames: Iterator[Frame], op: str) -> Answer | NoAnswer | None:
+def _find_response(frames: Iterator[DaemonFrame], op: str) -> DaemonResponse | NoResponse | None:
     """Return the response to `op`, a refusal of the hello, or None if the stream ends without either.
 
     An older daemon refuses the hello with a protocol mismatch but still answers, so reading continues in that case.
     """
-    refused: NoAnswer | None = None
+    refused: NoResponse | None = None
     try:
         for frame in frames:
             if frame.kind != "res" or not isinstance(frame.payload, dict):
                 continue
-            answer = Answer(frame.payload)
+            answer = DaemonResponse(frame.payload)
             if frame.op == op:
                 return answer
             if frame.op == "hello" and answer.error:
-                refused = NoAnswer(f"hello refused: {answer.error}")
+                refused = NoResponse(f"hello refused: {answer.error}")
                 if answer.code != "protocol_mismatch":
                     break
     except OSError:
@@ -238,7 +238,7 @@ def _answer_in(frames: Iterator[Frame], op: str) -> Answer | NoAnswer | None:
     return refused
 
 
-def _frames(clock: Clock, transport: _Transport, deadline: float) -> Iterator[Frame]:
+def _read_frames(clock: Clock, transport: _Transport, deadline: float) -> Iterator[DaemonFrame]:
     """Yield incoming frames. Raises TimeoutError at the deadline, or another OSError.
 
     Lines that are not frames, such as a login banner, are skipped. A line over the size limit ends the stream.
@@ -267,59 +267,59 @@ def _frames(clock: Clock, transport: _Transport, deadline: float) -> Iterator[Fr
                 yield frame
 
 
-def why_not_ok(answer: Answer | NoAnswer) -> str:
+def response_error(answer: DaemonResponse | NoResponse) -> str:
     """Return an error message for a response, or "" if the daemon explicitly confirmed success."""
-    if isinstance(answer, NoAnswer):
-        return answer.why
-    return answer.error or ("" if answer.payload.get("ok") is True else neither(answer.payload))
+    if isinstance(answer, NoResponse):
+        return answer.reason
+    return answer.error or ("" if answer.payload.get("ok") is True else unexpected_response_message(answer.payload))
 
 
-def neither(payload: object) -> str:
+def unexpected_response_message(payload: object) -> str:
     """Return the error message for a response that is neither a success nor a refusal."""
-    return f"the daemon answered neither ok nor a refusal: {shown(payload)}"
+    return f"the daemon answered neither ok nor a refusal: {format_payload(payload)}"
 
 
-def shown(payload: object) -> str:
+def format_payload(payload: object) -> str:
     """Format a payload as one truncated line of JSON, for use in an error message."""
-    text = jsonline.compact(payload)
-    return text if len(text) <= _QUOTED_LIMIT else text[:_QUOTED_LIMIT] + "…"
+    text = jsonline.encode_compact(payload)
+    return text if len(text) <= _MAX_QUOTED_CHARS else text[:_MAX_QUOTED_CHARS] + "…"
 
 
-def _said(error: OSError) -> str:
+def _describe_os_error(error: OSError) -> str:
     return "" if isinstance(error, TimeoutError) else error.strerror or str(error)
 
 
 # Transports
 
 
-def _open(clock: Clock, endpoint: str, deadline: float) -> _Transport | str:
+def _open_transport(clock: Clock, endpoint: str, deadline: float) -> _Transport | str:
     """Connect to an endpoint. Return an error message on failure."""
-    address = endpoints.parsed(endpoint)
+    address = endpoints.parse_endpoint(endpoint)
     if address is None:
         return "this version cannot dial it"
-    if isinstance(address, Remote):
-        if os.environ.get(NO_PROGRAMS):
+    if isinstance(address, SshEndpoint):
+        if os.environ.get(NO_PROGRAMS_VARIABLE):
             return "a command that was let out of Codex' sandbox starts no ssh; use sot-tui relay, with approval"
         try:
-            return _Bridge(clock, address)
+            return _SshTransport(clock, address)
         except OSError as error:
-            return f"ssh could not be started: {_said(error)}"
-    connection = connected(clock, address.path, deadline)
+            return f"ssh could not be started: {_describe_os_error(error)}"
+    connection = connect_unix_socket(clock, address.path, deadline)
     if isinstance(connection, str):
         return connection
     with suppress(OSError):
-        if stopped := stopped_engine(peers.process_of(connection)):
+        if stopped := stopped_engine_message(peers.get_peer_pid(connection)):
             connection.close()
             return stopped
-    return _Socket(connection)
+    return _SocketTransport(connection)
 
 
-def stopped_engine(pid: int) -> str | None:
+def stopped_engine_message(pid: int) -> str | None:
     """Return advice for the user if the engine's process is suspended and cannot respond, otherwise None."""
     return f"its process {pid} is stopped; resume it with: kill -CONT {pid}" if processes.is_stopped(pid) else None
 
 
-class _Socket:
+class _SocketTransport:
     """A connection to a local daemon's Unix socket."""
 
     def __init__(self, connection: socket) -> None:
@@ -338,7 +338,7 @@ class _Socket:
         return ""
 
 
-def connected(clock: Clock, path: str, deadline: float) -> socket | str:
+def connect_unix_socket(clock: Clock, path: str, deadline: float) -> socket | str:
     """Connect to a Unix socket and check that the listener runs as the same user.
 
     Return an error message on failure, in which case nothing was sent.
@@ -358,28 +358,28 @@ def connected(clock: Clock, path: str, deadline: float) -> socket | str:
                 if remaining <= 0:
                     raise
                 clock.sleep(_BUSY_PAUSE_S)
-        peers.require_own(connection)
+        peers.require_same_user(connection)
     except (OSError, ValueError) as error:
         connection.close()
         if isinstance(error, FileNotFoundError | ConnectionRefusedError):  # stopped or killed
             return f"{path}: {NOT_LISTENING}"
-        reason = _said(error) if isinstance(error, OSError) else str(error)
+        reason = _describe_os_error(error) if isinstance(error, OSError) else str(error)
         return f"{path}: {reason}" if reason else ""
     return connection
 
 
-class _Bridge:
+class _SshTransport:
     """A connection to `sotd stdio-bridge` on another machine over ssh. Its stdin stays open until the response."""
 
-    def __init__(self, clock: Clock, address: Remote) -> None:
+    def __init__(self, clock: Clock, address: SshEndpoint) -> None:
         import subprocess  # noqa: PLC0415  (only needed for ssh)
         import tempfile  # noqa: PLC0415  (as above)
 
         # Use a file, because a persistent ssh master connection would keep a pipe open.
         self._stderr = tempfile.TemporaryFile()  # noqa: SIM115  (closed with the bridge)
         try:
-            self._bridge: Popen[bytes] = subprocess.Popen(
-                bridge_command(address, shared=_shared_connection()),
+            self._process: Popen[bytes] = subprocess.Popen(
+                bridge_command(address, shared=_connection_sharing_options()),
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=self._stderr,
@@ -392,35 +392,35 @@ class _Bridge:
 
     def send(self, data: bytes, seconds: float) -> None:
         deadline = self._clock.monotonic() + seconds
-        unsent, target = memoryview(data), self._pipe(0)
+        unsent, target = memoryview(data), self._pipe_descriptor(0)
         os.set_blocking(target, False)
         while unsent:
-            self._wait(target, deadline - self._clock.monotonic(), writing=True)
+            self._wait_until_ready(target, deadline - self._clock.monotonic(), writing=True)
             with suppress(BlockingIOError):
                 unsent = unsent[os.write(target, unsent) :]
 
     def receive(self, seconds: float) -> bytes:
-        self._wait(self._pipe(1), seconds, writing=False)
-        return os.read(self._pipe(1), _CHUNK)
+        self._wait_until_ready(self._pipe_descriptor(1), seconds, writing=False)
+        return os.read(self._pipe_descriptor(1), _CHUNK)
 
     def close(self) -> str:
-        self._bridge.kill()
-        for pipe in (self._bridge.stdin, self._bridge.stdout):
+        self._process.kill()
+        for pipe in (self._process.stdin, self._process.stdout):
             if pipe is not None:
                 with suppress(OSError):
                     pipe.close()
-        self._bridge.wait()
+        self._process.wait()
         with self._stderr as file:
             file.seek(0)
             stderr = file.read(_STDERR_LIMIT).decode("utf-8", "replace")
         return " ".join(stderr.split())
 
-    def _pipe(self, which: int) -> int:
-        pipe = self._bridge.stdin if which == 0 else self._bridge.stdout
+    def _pipe_descriptor(self, which: int) -> int:
+        pipe = self._process.stdin if which == 0 else self._process.stdout
         return -1 if pipe is None else pipe.fileno()
 
     @staticmethod
-    def _wait(descriptor: int, seconds: float, *, writing: bool) -> None:
+    def _wait_until_ready(descriptor: int, seconds: float, *, writing: bool) -> None:
         import select  # noqa: PLC0415  (only needed for ssh)
 
         watched = ([], [descriptor]) if writing else ([descriptor], [])
@@ -429,17 +429,17 @@ class _Bridge:
             raise TimeoutError
 
 
-def bridge_command(address: Remote, *, shared: tuple[str, ...]) -> list[str]:
+def bridge_command(address: SshEndpoint, *, shared: tuple[str, ...]) -> list[str]:
     """Return the ssh command that runs the bridge on another machine.
 
     `shared` holds ssh's connection sharing options. The target follows `--` so that a host name is never parsed as an
     option. The remote login shell may be fish or tcsh, so it is only used to start `sh`.
     """
     bridge = "sotd stdio-bridge" + (f" --host {address.host}" if address.host else "")
-    return [*_SSH, *shared, "--", address.target, f"sh -c '{_PRELUDE}; exec \"$@\"' sh {bridge}"]
+    return [*_SSH, *shared, "--", address.target, f"sh -c '{_REMOTE_PATH_SETUP}; exec \"$@\"' sh {bridge}"]
 
 
-def _shared_connection() -> tuple[str, ...]:
+def _connection_sharing_options() -> tuple[str, ...]:
     """Return the ssh options that reuse one connection for later requests, or none if that is unavailable."""
     import subprocess  # noqa: PLC0415  (only needed for ssh)
 

@@ -13,32 +13,32 @@ from contextlib import suppress
 
 from sot_tui.base import about, lock_table, paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.comm.mounts import NETWORK_KINDS, mount_under
+from sot_tui.comm.mounts import NETWORK_TYPES, mount_for_path
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
-_EXCLUSIVE_AT_ONCE, _SHARED_AT_ONCE = 2 | 4, 1 | 4
+_LOCK_EXCLUSIVE_NONBLOCKING, _LOCK_SHARED_NONBLOCKING = 2 | 4, 1 | 4
 """flock(2) operations, identical on Linux and macOS. Defined here so that only `Disk` imports fcntl."""
-_SAID_BYTES = 4096
+_MAX_RECORD_BYTES = 4096
 
 
-class Held(NamedTuple):
+class HeldDaemonLock(NamedTuple):
     """The daemon lock, held by this process until `release` or exit."""
 
     descriptor: int
 
 
-class HeldBy(NamedTuple):
+class DaemonLockHolder(NamedTuple):
     """The process that holds the daemon lock, as recorded in the lock file."""
 
     pid: str
     """Empty if unknown."""
     home: str = ""
     """The holder's comm home, or empty if unknown. Untrusted text."""
-    what: str = ""
+    process_kind: str = ""
     """`dashboard` or `daemon`, or empty if unknown. Untrusted text."""
     version: str = ""
     """Empty for the releases up to 6117d3b6."""
@@ -46,19 +46,21 @@ class HeldBy(NamedTuple):
     """Its `about.build_time`."""
 
 
-class NotHere(NamedTuple):
+class DaemonLockUnavailable(NamedTuple):
     """The lock cannot be used in this state directory, so no engine can run."""
 
-    why: str
+    reason: str
     """The cause, and how the user can fix it."""
 
 
-def take(home: Home, environ: Mapping[str, str], process_kind: str = "dashboard") -> Held | HeldBy | NotHere:
+def try_acquire(
+    home: CommHome, environ: Mapping[str, str], process_kind: str = "dashboard"
+) -> HeldDaemonLock | DaemonLockHolder | DaemonLockUnavailable:
     """Try once to acquire the daemon lock, without blocking. `process_kind` is recorded in the lock file."""
     path = paths.daemon_lock(environ)
-    kind = _network_kind(home, paths.state_root(environ))
+    kind = _network_mount_type(home, paths.state_root(environ))
     if kind:
-        return NotHere(
+        return DaemonLockUnavailable(
             f"{paths.state_root(environ)} is on {kind}, where no lock shows whether another dashboard runs; "
             "set XDG_STATE_HOME to a folder on this machine's own disk"
         )
@@ -67,30 +69,30 @@ def take(home: Home, environ: Mapping[str, str], process_kind: str = "dashboard"
         paths.make_state_root(home.disk, environ)
         descriptor = home.disk.open(path, os.O_RDWR | os.O_CREAT)
     except OSError as error:
-        return NotHere(f"{path} could not be opened: {error.strerror}")
+        return DaemonLockUnavailable(f"{path} could not be opened: {error.strerror}")
     try:
-        home.disk.lock(descriptor, _EXCLUSIVE_AT_ONCE)
+        home.disk.lock(descriptor, _LOCK_EXCLUSIVE_NONBLOCKING)
     except BlockingIOError:
-        other_holder = _said(home, descriptor)
-        _close(home, descriptor)
+        other_holder = _read_holder_record(home, descriptor)
+        _close_quietly(home, descriptor)
         return other_holder
     except OSError as error:
-        _close(home, descriptor)
-        return NotHere(f"{path} could not be locked: {error.strerror}")
+        _close_quietly(home, descriptor)
+        return DaemonLockUnavailable(f"{path} could not be locked: {error.strerror}")
     with suppress(OSError):  # the lock is valid even if the record cannot be written
         home.disk.truncate(descriptor, 0)
         home.disk.write(descriptor, os.fsencode(record))
-    return Held(descriptor)
+    return HeldDaemonLock(descriptor)
 
 
-def release(home: Home, held: Held) -> None:
-    _close(home, held.descriptor)
+def release(home: CommHome, held: HeldDaemonLock) -> None:
+    _close_quietly(home, held.descriptor)
 
 
-def still_counts(home: Home, environ: Mapping[str, str], held: Held) -> bool:
+def is_still_valid(home: CommHome, environ: Mapping[str, str], held: HeldDaemonLock) -> bool:
     """Return whether the lock still excludes others, which it does not once its file is deleted or replaced."""
     try:
-        ours, on_disk = home.disk.open_stat(held.descriptor), home.disk.stat(paths.daemon_lock(environ))
+        ours, on_disk = home.disk.fstat(held.descriptor), home.disk.stat(paths.daemon_lock(environ))
     except FileNotFoundError:
         return False
     except OSError:
@@ -98,45 +100,45 @@ def still_counts(home: Home, environ: Mapping[str, str], held: Held) -> bool:
     return (ours.st_dev, ours.st_ino) == (on_disk.st_dev, on_disk.st_ino)
 
 
-def is_held(home: Home, environ: Mapping[str, str]) -> bool:
+def is_held(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether any process holds the lock. Raises OSError if that cannot be checked."""
     try:
         descriptor = home.disk.open(paths.daemon_lock(environ), os.O_RDONLY)
     except FileNotFoundError:
         return False
     try:
-        home.disk.lock(descriptor, _SHARED_AT_ONCE)
+        home.disk.lock(descriptor, _LOCK_SHARED_NONBLOCKING)
     except BlockingIOError:
         return True
     finally:
-        _close(home, descriptor)
+        _close_quietly(home, descriptor)
     return False
 
 
-def last_holder(home: Home, environ: Mapping[str, str]) -> HeldBy:
+def read_last_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonLockHolder:
     """Return the holder recorded in the lock file, without checking that it still holds the lock."""
     try:
         descriptor = home.disk.open(paths.daemon_lock(environ), os.O_RDONLY)
     except OSError:
-        return HeldBy("", "")
+        return DaemonLockHolder("", "")
     try:
-        return _said(home, descriptor)
+        return _read_holder_record(home, descriptor)
     finally:
-        _close(home, descriptor)
+        _close_quietly(home, descriptor)
 
 
-def holder(home: Home, environ: Mapping[str, str]) -> HeldBy:
+def find_current_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonLockHolder:
     """Return the verified current holder of the lock. The recorded pid alone may have been reused."""
-    recorded = last_holder(home, environ)
+    recorded = read_last_holder(home, environ)
     with suppress(OSError):
         if sys.platform == "darwin":  # macOS does not report which process owns a lock
-            return recorded if is_held(home, environ) else HeldBy("")
-        if recorded.pid and holds(home, int(recorded.pid), paths.daemon_lock(environ)):
+            return recorded if is_held(home, environ) else DaemonLockHolder("")
+        if recorded.pid and process_holds_lock(home, int(recorded.pid), paths.daemon_lock(environ)):
             return recorded
-    return HeldBy("")
+    return DaemonLockHolder("")
 
 
-def holds(home: Home, pid: int, path: str) -> bool:
+def process_holds_lock(home: CommHome, pid: int, path: str) -> bool:
     """Return whether process `pid` holds an exclusive lock on the file at `path`. Raises OSError."""
     lock = home.disk.stat(path)
     for number in home.disk.listdir(f"/proc/{pid}/fd"):
@@ -145,38 +147,41 @@ def holds(home: Home, pid: int, path: str) -> bool:
             fdinfo = home.disk.read(f"/proc/{pid}/fdinfo/{number}") if is_lock_file else b""
         except OSError:
             continue
-        if any(entry.kind == "FLOCK" and entry.writes for entry in lock_table.parse(fdinfo.replace(b"lock:", b""))):
+        if any(
+            entry.kind == "FLOCK" and entry.exclusive
+            for entry in lock_table.parse_proc_locks(fdinfo.replace(b"lock:", b""))
+        ):
             return True
     return False
 
 
-def _said(home: Home, descriptor: int) -> HeldBy:
+def _read_holder_record(home: CommHome, descriptor: int) -> DaemonLockHolder:
     try:
-        lines = os.fsdecode(home.disk.read_at(descriptor, _SAID_BYTES, 0)).split("\n")
+        lines = os.fsdecode(home.disk.read_at(descriptor, _MAX_RECORD_BYTES, 0)).split("\n")
     except OSError:
-        return HeldBy("", "")
+        return DaemonLockHolder("", "")
     pid = lines[0] if lines[0].isdecimal() else ""
     details = lines[1:5] if pid else []
-    return HeldBy(pid, *details)  # another daemon implementation may write anything here
+    return DaemonLockHolder(pid, *details)  # another daemon implementation may write anything here
 
 
-def _close(home: Home, descriptor: int) -> None:
+def _close_quietly(home: CommHome, descriptor: int) -> None:
     with suppress(OSError):  # close() releases the descriptor even if it fails
         home.disk.close(descriptor)
 
 
-def _network_kind(home: Home, root: str) -> str:
+def _network_mount_type(home: CommHome, root: str) -> str:
     """Return the file system type if `root` is on a network mount, otherwise ""."""
     if sys.platform == "darwin":
         try:
-            return "" if home.disk.is_on_local_mount(_existing(home, root)) else "a network mount"
+            return "" if home.disk.is_on_local_mount(_nearest_existing_path(home, root)) else "a network mount"
         except OSError:
             return ""  # opening the lock file will report the error
-    mount = mount_under(home, root)
-    return mount.kind if mount is not None and mount.kind in NETWORK_KINDS else ""
+    mount = mount_for_path(home, root)
+    return mount.fs_type if mount is not None and mount.fs_type in NETWORK_TYPES else ""
 
 
-def _existing(home: Home, path: str) -> str:
+def _nearest_existing_path(home: CommHome, path: str) -> str:
     """Return `path` or its nearest ancestor that exists."""
     while path != "/":
         try:

@@ -16,12 +16,12 @@ import sys
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names
 from sot_tui.wire import topology
-from sot_tui.wire.topology import PLAIN_NAME, Unlisted
+from sot_tui.wire.topology import PLAIN_NAME, NoRoute
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 DEFAULT_LABEL = "sot"
 """The label of a daemon that was started without one (docs/reference/socket.md)."""
@@ -29,13 +29,13 @@ PATH_LIMIT = 103 if sys.platform == "darwin" else 107
 """The maximum length of a socket path in bytes, without the trailing NUL (sockaddr_un)."""
 
 
-class Local(NamedTuple):
+class UnixEndpoint(NamedTuple):
     """The address of a Unix socket on this machine."""
 
     path: str
 
 
-class Remote(NamedTuple):
+class SshEndpoint(NamedTuple):
     """The address of a daemon that is reached over ssh."""
 
     target: str
@@ -43,89 +43,95 @@ class Remote(NamedTuple):
     """The machine to reach through its link to `target`. Empty for the target's own daemon."""
 
 
-class Found(NamedTuple):
+class EndpointLookup(NamedTuple):
     """The result of looking up a daemon's endpoint."""
 
     endpoint: str
     """Empty if none was found."""
-    notes: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
     """Warnings to print to stderr."""
 
 
-def parsed(endpoint: str) -> Local | Remote | None:
+def parse_endpoint(endpoint: str) -> UnixEndpoint | SshEndpoint | None:
     """Parse a `unix:` or `ssh:` endpoint. Return None if it is invalid or unsupported."""
     scheme, _, rest = endpoint.partition(":")
     if scheme == "unix" and rest.startswith("/") and "\0" not in rest:
-        return Local(rest)
+        return UnixEndpoint(rest)
     if scheme != "ssh":
         return None
     target, slash, host = rest.partition("/")
     if not PLAIN_NAME.fullmatch(target) or (slash and not PLAIN_NAME.fullmatch(host)):
         return None
-    return Remote(target, host)
+    return SshEndpoint(target, host)
 
 
-def of_this_box(home: Home, environ: Mapping[str, str], explicit: str = "") -> Found:
+def find_local_daemon(home: CommHome, environ: Mapping[str, str], explicit: str = "") -> EndpointLookup:
     """Find the local daemon's endpoint. There is no fallback if an explicit endpoint is unsupported."""
     configured = explicit or environ.get("SOT_SPAWN_ENDPOINT", "")
     if configured:
-        return Found(configured) if parsed(configured) else Found("", (_discarding(configured),))
-    path = own_socket(home, environ)
+        return (
+            EndpointLookup(configured)
+            if parse_endpoint(configured)
+            else EndpointLookup("", (_unsupported_endpoint_warning(configured),))
+        )
+    path = local_socket_path(home, environ)
     # A row's $SOT_SOCKET is trusted as is. A path derived from the label counts only if a daemon listens there.
-    return Found(f"unix:{path}" if path and environ.get("SOT_SOCKET") else of_running_engine(home, environ))
+    return EndpointLookup(f"unix:{path}" if path and environ.get("SOT_SOCKET") else find_running_engine(home, environ))
 
 
-def of_running_engine(home: Home, environ: Mapping[str, str]) -> str:
+def find_running_engine(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return the local engine's endpoint, or "" if none is running. A stale socket file does not count."""
-    path = own_socket(home, environ)
-    return f"unix:{path}" if _is_socket(home, path) and not _is_stale(path) else ""
+    path = local_socket_path(home, environ)
+    return f"unix:{path}" if _is_socket(home, path) and not _is_stale_socket(path) else ""
 
 
-def of_the_hub(home: Home, environ: Mapping[str, str], host: str) -> Found:
+def find_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointLookup:
     """Find the endpoint through which the machine `host` reaches its hub."""
     notes: list[str] = []
     for name in ("SOT_RELAY_ENDPOINT", "SOT_SPAWN_ENDPOINT"):
         configured = environ.get(name, "")
-        if configured and parsed(configured):
-            return Found(configured, tuple(notes))
+        if configured and parse_endpoint(configured):
+            return EndpointLookup(configured, tuple(notes))
         if configured:
-            notes.append(_discarding(configured))
-    route = way_to_hub(home, environ, host)
-    if isinstance(route, Unlisted):
-        return Found("", (*notes, f"comm-lib: the topology gives no way to the hub: {route.why}"))
+            notes.append(_unsupported_endpoint_warning(configured))
+    route = read_route_to_hub(home, environ, host)
+    if isinstance(route, NoRoute):
+        return EndpointLookup("", (*notes, f"comm-lib: the topology gives no way to the hub: {route.reason}"))
     # The hub, and a machine without a topology file, use their own daemon.
-    return Found(route or of_this_box(home, {**environ, "SOT_SPAWN_ENDPOINT": ""}).endpoint, tuple(notes))
+    return EndpointLookup(
+        route or find_local_daemon(home, {**environ, "SOT_SPAWN_ENDPOINT": ""}).endpoint, tuple(notes)
+    )
 
 
-def way_to_hub(home: Home, environ: Mapping[str, str], host: str) -> str | Unlisted:
+def read_route_to_hub(home: CommHome, environ: Mapping[str, str], host: str) -> str | NoRoute:
     """Return the hub endpoint that the topology file gives for `host`, or "" if `host` is its own hub."""
     hosts = topology.read(environ, home.disk)
     if isinstance(hosts, topology.Topology):
-        return topology.way_to_hub(hosts, host, topology.runtime_base())
+        return topology.route_to_hub(hosts, host, topology.default_runtime_dir())
     return hosts if hosts is not None else ""
 
 
-def way_to_box(home: Home, environ: Mapping[str, str], host: str, name: str) -> str | Unlisted:
+def read_route_to_machine(home: CommHome, environ: Mapping[str, str], host: str, name: str) -> str | NoRoute:
     """Return the endpoint through which `host` reaches the daemon on machine `name`, from the topology file."""
     hosts = topology.read(environ, home.disk)
     if isinstance(hosts, topology.Topology):
-        return topology.way_to(hosts, host, name.lower(), topology.runtime_base())
-    return hosts or Unlisted("there is no list of boxes that says how to reach it")
+        return topology.route_to_machine(hosts, host, name.lower(), topology.default_runtime_dir())
+    return hosts or NoRoute("there is no list of boxes that says how to reach it")
 
 
-def of_this_box_else_the_hub(home: Home, environ: Mapping[str, str], host: str) -> Found:
+def find_local_daemon_or_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointLookup:
     """Find the daemon that owns the comm folder: the local one if there is one, otherwise the hub."""
-    own = of_this_box(home, environ)
-    return own if own.endpoint or own.notes else of_the_hub(home, environ, host)
+    own = find_local_daemon(home, environ)
+    return own if own.endpoint or own.warnings else find_hub(home, environ, host)
 
 
-def session_socket(home: Home, environ: Mapping[str, str], label: str) -> str:
+def socket_path_for_label(home: CommHome, environ: Mapping[str, str], label: str) -> str:
     """Return the socket path for a daemon label. A path that is too long is replaced by a hashed one."""
-    name = names.slug(label)
+    name = names.slugify(label)
     short = f"/tmp/sot-{os.geteuid()}/sessions"  # noqa: S108  (other daemons use this path too)
     path = f"{short}/{name}.sock"
-    for base in _bases(environ):
-        if is_private(home, base):
+    for base in _runtime_dirs(environ):
+        if is_private_dir(home, base):
             path = f"{base}/sot/sessions/{name}.sock"
             break
     if len(os.fsencode(path)) <= PATH_LIMIT:
@@ -135,20 +141,20 @@ def session_socket(home: Home, environ: Mapping[str, str], label: str) -> str:
     return f"{short}/{hashlib.sha256(os.fsencode(path)).hexdigest()[:16]}.sock"
 
 
-def own_socket(home: Home, environ: Mapping[str, str]) -> str:
+def local_socket_path(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return the local daemon's socket path, from `$SOT_SOCKET` or the label. Return "" if it is invalid."""
     configured = environ.get("SOT_SOCKET", "")
     if configured:
-        return configured if parsed(f"unix:{configured}") else ""
-    return session_socket(home, environ, environ.get("SOT_BACKEND_LABEL") or DEFAULT_LABEL)
+        return configured if parse_endpoint(f"unix:{configured}") else ""
+    return socket_path_for_label(home, environ, environ.get("SOT_BACKEND_LABEL") or DEFAULT_LABEL)
 
 
-def _bases(environ: Mapping[str, str]) -> tuple[str, ...]:
+def _runtime_dirs(environ: Mapping[str, str]) -> tuple[str, ...]:
     configured = environ.get("XDG_RUNTIME_DIR", "")
-    return (*([configured.rstrip("/")] if configured.startswith("/") else []), topology.runtime_base())
+    return (*([configured.rstrip("/")] if configured.startswith("/") else []), topology.default_runtime_dir())
 
 
-def is_private(home: Home, folder: str) -> bool:
+def is_private_dir(home: CommHome, folder: str) -> bool:
     """Return whether `folder` is a directory, not a symlink, that only the current user can access."""
     try:
         status = home.disk.stat(folder)
@@ -157,14 +163,14 @@ def is_private(home: Home, folder: str) -> bool:
     return stat.S_ISDIR(status.st_mode) and status.st_uid == os.geteuid() and not stat.S_IMODE(status.st_mode) & 0o077
 
 
-def _is_socket(home: Home, path: str) -> bool:
+def _is_socket(home: CommHome, path: str) -> bool:
     try:
         return stat.S_ISSOCK(home.disk.stat(path).st_mode)
     except (OSError, ValueError):
         return False
 
 
-def _is_stale(path: str) -> bool:
+def _is_stale_socket(path: str) -> bool:
     """Return whether no process has the socket open. A datagram probe checks this without connecting."""
     import _socket  # noqa: PLC0415  (only needed where a socket exists)
 
@@ -175,5 +181,5 @@ def _is_stale(path: str) -> bool:
         probe.close()
 
 
-def _discarding(value: str) -> str:
+def _unsupported_endpoint_warning(value: str) -> str:
     return f"comm-lib: discarding an endpoint this version cannot dial: {value}"

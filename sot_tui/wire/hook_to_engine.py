@@ -16,40 +16,40 @@ if TYPE_CHECKING:
     from _socket import socket
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 LINE_BYTES = 1 << 21
 """The size limit for the single line that each side sends: the request, and the hook's output."""
-TAKEN = b"taken\n"
+ANSWER_CONFIRMED = b"taken\n"
 """The hook's confirmation that its dialog was still open and that it printed the answer."""
 PROMPT_CHANNEL = b'{"channel":"prompts"}\n'
 """The first line sent by a connection that waits for the user's prompts instead of making a request."""
 CONNECT_SECS = 2.0
 
 
-def state_of(pid: int, environ: Mapping[str, str]) -> Mapping[str, str]:
+def engine_environ_for_process(pid: int, environ: Mapping[str, str]) -> Mapping[str, str]:
     """Return an environment that points to the state directory of a process's engine.
 
     That is the directory of the capsule in which the process runs, if any. Otherwise `environ` is returned.
     """
-    for ancestor in processes.above(pid):
-        argv = processes.words_of(ancestor)
+    for ancestor in processes.iter_ancestors(pid):
+        argv = processes.read_cmdline(ancestor)
         if argv and os.path.basename(argv[0]) == "sot-capsule":
             row = next((argument for argument in argv[1:] if "/sot/workspaces/" in argument), "")
             return {"XDG_STATE_HOME": row.rpartition("/sot/workspaces/")[0] + "/"}
     return environ
 
 
-def connect(home: Home, environ: Mapping[str, str]) -> socket | None:
+def connect(home: CommHome, environ: Mapping[str, str]) -> socket | None:
     """Connect to the engine's hook socket. Return None unless the listener is verified to be the engine."""
     from sot_tui.wire import client, daemon_lock  # noqa: PLC0415  (most hooks only need the state directory)
 
-    path = paths.door_socket(paths.own_state(environ))
-    connection = client.connected(home.clock, path, home.clock.monotonic() + CONNECT_SECS)
+    path = paths.answer_socket_path(paths.tui_state_folder(environ))
+    connection = client.connect_unix_socket(home.clock, path, home.clock.monotonic() + CONNECT_SECS)
     if isinstance(connection, str):
         return None
     try:
-        if daemon_lock.holds(home, peers.process_of(connection), paths.daemon_lock(environ)):
+        if daemon_lock.process_holds_lock(home, peers.get_peer_pid(connection), paths.daemon_lock(environ)):
             return connection
     except OSError:
         pass

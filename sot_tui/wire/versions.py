@@ -12,49 +12,54 @@ from sot_tui.wire import client, daemon_lock
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 RESTART = "sotd restart"
 REOPEN = "close this dashboard (q) and open it again"
-NOT_UNDERSTOOD = frozenset({"unknown_command", "bad_command"})
+UNKNOWN_COMMAND_CODES = frozenset({"unknown_command", "bad_command"})
 """The codes with which an engine refuses a command of a newer version."""
 
 
-def is_older(engine: daemon_lock.HeldBy) -> bool:
+def is_older(engine: daemon_lock.DaemonLockHolder) -> bool:
     """Return whether the engine is known to be older than this program. Early releases recorded no version."""
-    if engine.what not in {"daemon", "dashboard"} or engine.version == about.version():
+    if engine.process_kind not in {"daemon", "dashboard"} or engine.version == about.version():
         return False
     if not engine.version:
         return True
-    theirs, ours = _rank(engine.version, engine.built), _rank(about.version(), about.build_time())
+    theirs, ours = (
+        _version_sort_key(engine.version, engine.built),
+        _version_sort_key(about.version(), about.build_time()),
+    )
     return bool(theirs and ours) and theirs < ours
 
 
-def is_upgrade_due(home: Home, environ: Mapping[str, str]) -> bool:
+def is_upgrade_due(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether an older engine is running, or another command is in the middle of replacing one."""
-    return is_older(daemon_lock.holder(home, environ)) or os.path.exists(paths.upgrade_marker(environ))
+    return is_older(daemon_lock.find_current_holder(home, environ)) or os.path.exists(paths.upgrade_marker(environ))
 
 
-def _rank(version: str, built: str) -> tuple[int, ...]:
+def _version_sort_key(version: str, built: str) -> tuple[int, ...]:
     """Return the release number and the build time in sortable form; empty if either is unknown."""
     match = re.fullmatch(r"(\d+)\.(\d+)\.(\d+)(?:\+\S+)? (\d+)", f"{version} {built}")
     return tuple(map(int, match.groups())) if match else ()
 
 
-def advice(home: Home, environ: Mapping[str, str]) -> str:
+def upgrade_advice(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return instructions for restarting whichever is out of date: the engine or this process."""
-    engine = daemon_lock.last_holder(home, environ)
-    if _rank(engine.version, engine.built) > _rank(about.version(), about.build_time()):
+    engine = daemon_lock.read_last_holder(home, environ)
+    if _version_sort_key(engine.version, engine.built) > _version_sort_key(about.version(), about.build_time()):
         return REOPEN
-    if engine.what == "dashboard":
+    if engine.process_kind == "dashboard":
         return f"close the dashboard with pid {engine.pid} (q) and open it again"
     return f"run `{RESTART}` (agents keep running)"
 
 
-def running(home: Home, environ: Mapping[str, str], host: str, endpoint: str) -> str:
+def query_engine_version(home: CommHome, environ: Mapping[str, str], host: str, endpoint: str) -> str:
     """Ask the daemon at a local endpoint for its version. Return "" unless a sot-tui engine responds."""
     if not endpoint.startswith("unix:"):
         return ""
-    answer = client.ask(home.clock, endpoint, client.caller(environ, host, "", home.path), "version.query", {}, 5.0)
-    about = answer.payload.get("daemon") if isinstance(answer, client.Answer) else None
+    answer = client.send_request(
+        home.clock, endpoint, client.client_identity(environ, host, "", home.path), "version.query", {}, 5.0
+    )
+    about = answer.payload.get("daemon") if isinstance(answer, client.DaemonResponse) else None
     return str(about.get("app_version")) if isinstance(about, dict) and about.get("program") == "sot-tui" else ""

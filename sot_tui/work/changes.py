@@ -11,26 +11,26 @@ import os
 import stat
 import time
 
-from sot_tui.base.errors import Refused, Unreadable, told_by
+from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import checkout, git, tree_edits
 from sot_tui.work.merge import dry_run
-from sot_tui.work.timed_process import Look
+from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-BOUND_S = 20.0
+TIMEOUT_S = 20.0
 """The time limit for one `read_changes` call."""
-FILE_BYTES, ALL_BYTES, MOST_FILES = 10 << 20, 100 << 20, 3000
+MAX_FILE_BYTES, MAX_TOTAL_BYTES, MAX_FILES = 10 << 20, 100 << 20, 3000
 """Limits on how much uncommitted work is read. Files beyond them are listed without their lines."""
-NOWHERE = checkout.Checkout("", "", "", "", "", "", ())
+NO_CHECKOUT = checkout.Checkout("", "", "", "", "", "", ())
 _STATUS = {"A": "added", "D": "deleted", "R": "renamed", "?": "added"}
-_KINDS = {"160000": "submodule", "120000": "link"}
-_WATCHED = ("HEAD", "index", "logs/HEAD", "rebase-merge", "rebase-apply", "MERGE_HEAD", "reftable")
+_MODE_NOTES = {"160000": "submodule", "120000": "link"}
+_WATCHED_GIT_FILES = ("HEAD", "index", "logs/HEAD", "rebase-merge", "rebase-apply", "MERGE_HEAD", "reftable")
 
 
-class File(NamedTuple):
+class ChangedFile(NamedTuple):
     """One changed file in a checkout."""
 
     path: str
@@ -44,41 +44,43 @@ class File(NamedTuple):
     """Git's ids of the content before and after. All zeros if the file does not exist on that side."""
 
 
-class Facts(NamedTuple):
+class GitSnapshot(NamedTuple):
     """A snapshot of a folder's git state: its branch, its base and its changed files. None means unknown."""
 
     at: float
     notes: tuple[str, ...] = ()
-    where: checkout.Checkout = NOWHERE
+    work_tree: checkout.Checkout = NO_CHECKOUT
     base: str = ""
     """The checkout's base branch, or else the branch's upstream."""
     ahead: int | None = None
     behind: int | None = None
     clean: bool | None = None
-    files: tuple[File, ...] | None = None
+    files: tuple[ChangedFile, ...] | None = None
     """The files that differ between `fork` and `tree`, plus `omitted`."""
     fork: str = ""
     """The merge base with `base`, or the head if there is no base."""
     tree: str = ""
-    unread: tuple[File, ...] = ()
+    omitted: tuple[ChangedFile, ...] = ()
     """Uncommitted changes that are not in `tree`."""
-    stamps: tuple[tuple[str, object], ...] = ()
+    fingerprints: tuple[tuple[str, object], ...] = ()
     """The paths and fingerprints of files in `.git`, taken before the snapshot."""
     status: bytes = b""
-    took: float = 0.0
+    status_secs: float = 0.0
     """The output of `git status`, and how many seconds it took."""
 
     def is_outdated(self) -> bool:
         """Return whether `.git` has changed since this snapshot, without running git."""
-        return any(_stamp(path) != previous for path, previous in self.stamps)
+        return any(_file_fingerprint(path) != previous for path, previous in self.fingerprints)
 
 
-def totals(files: tuple[File, ...]) -> tuple[int, int]:
+def line_totals(files: tuple[ChangedFile, ...]) -> tuple[int, int]:
     """Return the total numbers of lines added and removed."""
     return sum(file.added or 0 for file in files), sum(file.removed or 0 for file in files)
 
 
-def read(folder: str, timeout: float = BOUND_S, store: str = "", last: Facts | None = None) -> Facts:
+def read_changes(
+    folder: str, timeout: float = TIMEOUT_S, store: str = "", last: GitSnapshot | None = None
+) -> GitSnapshot:
     """Take a snapshot of a folder's git state and changed files.
 
     The new tree's objects are kept in the folder `store`, if given. With a `last` snapshot that is not outdated, only
@@ -86,40 +88,47 @@ def read(folder: str, timeout: float = BOUND_S, store: str = "", last: Facts | N
     """
     import tempfile  # noqa: PLC0415  (slow to import)
 
-    reader, snapshot = Look(folder, timeout), Facts(time.time())
+    reader, snapshot = GitReader(folder, timeout), GitSnapshot(time.time())
     try:
         if last and last.tree and not last.is_outdated():
             snapshot = last._replace(files=None, tree="")
-            reader.folder = snapshot.where.top
+            reader.folder = snapshot.work_tree.top
         else:
-            work_tree = checkout.of(folder, reader)
+            work_tree = checkout.find_checkout(folder, reader)
             reader.folder = work_tree.top
             snapshot = snapshot._replace(
-                where=work_tree, notes=work_tree.notes, base=work_tree.base, stamps=_stamps(work_tree)
+                work_tree=work_tree,
+                notes=work_tree.notes,
+                base=work_tree.base,
+                fingerprints=_git_fingerprints(work_tree),
             )
-            snapshot = _with_base(reader, snapshot)
+            snapshot = _compare_with_base(reader, snapshot)
             started = time.monotonic()
-            status = reader.ask("status", "--porcelain=2", "-z", "-uall", "--no-renames", "--ignore-submodules=none")
-            snapshot = snapshot._replace(clean=not status, status=status, took=time.monotonic() - started)
+            status = reader.output_bytes(
+                "status", "--porcelain=2", "-z", "-uall", "--no-renames", "--ignore-submodules=none"
+            )
+            snapshot = snapshot._replace(clean=not status, status=status, status_secs=time.monotonic() - started)
         with tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True) as scratch:
-            use_store(reader, snapshot.where, store or scratch)
-            tree, omitted = _snapshot(reader, snapshot, f"{scratch}/index")
-            return snapshot._replace(files=between(reader, snapshot.fork, tree, omitted), tree=tree, unread=omitted)
-    except Refused as refused:
-        watched = [f"{folder}/.git"] * (refused.sentence == checkout.NO_REPOSITORY)
-        return Facts(snapshot.at, (refused.sentence,), stamps=tuple((path, _stamp(path)) for path in watched))
-    except (Unreadable, OSError) as error:
-        return snapshot._replace(notes=(*snapshot.notes, f"changes not known: {told_by(error)}"))
+            use_object_store(reader, snapshot.work_tree, store or scratch)
+            tree, omitted = _write_working_tree(reader, snapshot, f"{scratch}/index")
+            return snapshot._replace(files=diff_trees(reader, snapshot.fork, tree, omitted), tree=tree, omitted=omitted)
+    except RefusedError as refused:
+        watched = [f"{folder}/.git"] * (refused.message == checkout.NO_REPOSITORY)
+        return GitSnapshot(
+            snapshot.at, (refused.message,), fingerprints=tuple((path, _file_fingerprint(path)) for path in watched)
+        )
+    except (UnreadableError, OSError) as error:
+        return snapshot._replace(notes=(*snapshot.notes, f"changes not known: {describe_error(error)}"))
 
 
-def use_store(reader: Look, work_tree: checkout.Checkout, store: str, *others: str) -> None:
+def use_object_store(reader: GitReader, work_tree: checkout.Checkout, store: str, *others: str) -> None:
     """Make git write objects to `store`, and look for them there, in the repository and in `others`."""
     escaped = (path.replace("\\", "\\\\").replace('"', '\\"') for path in (f"{work_tree.common}/objects", *others))
     reader.environ["GIT_ALTERNATE_OBJECT_DIRECTORIES"] = ":".join(f'"{path}"' for path in escaped)
     reader.environ["GIT_OBJECT_DIRECTORY"] = store
 
 
-def _stamp(path: str) -> object:
+def _file_fingerprint(path: str) -> object:
     try:
         status = os.stat(path)
     except OSError:
@@ -127,64 +136,66 @@ def _stamp(path: str) -> object:
     return status.st_ino, status.st_mtime_ns, status.st_size
 
 
-def _stamps(work_tree: checkout.Checkout) -> tuple[tuple[str, object], ...]:
+def _git_fingerprints(work_tree: checkout.Checkout) -> tuple[tuple[str, object], ...]:
     refs = (
         f"heads/{work_tree.branch}",
         f"heads/{work_tree.base}" if work_tree.base else f"remotes/origin/{work_tree.branch}",
     )
-    paths = [f"{work_tree.git_folder}/{name}" for name in _WATCHED]
+    paths = [f"{work_tree.git_folder}/{name}" for name in _WATCHED_GIT_FILES]
     paths += [f"{work_tree.common}/{name}" for name in ("packed-refs", "reftable", *(f"refs/{ref}" for ref in refs))]
-    return tuple((path, _stamp(path)) for path in paths)
+    return tuple((path, _file_fingerprint(path)) for path in paths)
 
 
-def _with_base(reader: Look, snapshot: Facts) -> Facts:
-    work_tree = snapshot.where
-    if reader.line("rev-parse", "-q", "--verify", "HEAD") != work_tree.head:
+def _compare_with_base(reader: GitReader, snapshot: GitSnapshot) -> GitSnapshot:
+    work_tree = snapshot.work_tree
+    if reader.output_text("rev-parse", "-q", "--verify", "HEAD") != work_tree.head:
         # HEAD moved before the fingerprints were taken.
-        snapshot = snapshot._replace(stamps=((work_tree.git_folder, "moved"),))
+        snapshot = snapshot._replace(fingerprints=((work_tree.git_folder, "moved"),))
     if not work_tree.head:
-        return snapshot._replace(fork=reader.line("hash-object", "-t", "tree", "--stdin"))
+        return snapshot._replace(fork=reader.output_text("hash-object", "-t", "tree", "--stdin"))
     ref = work_tree.base and f"refs/heads/{work_tree.base}"
     if not ref and work_tree.branch:
-        ref = reader.line("for-each-ref", "--format=%(upstream)", f"refs/heads/{work_tree.branch}")
-        ref = ref if ref.startswith("refs/") and reader.line("rev-parse", "-q", "--verify", ref) else ""
+        ref = reader.output_text("for-each-ref", "--format=%(upstream)", f"refs/heads/{work_tree.branch}")
+        ref = ref if ref.startswith("refs/") and reader.output_text("rev-parse", "-q", "--verify", ref) else ""
     if not ref:
         return snapshot._replace(fork=work_tree.head)
     notes = tuple(note for note in snapshot.notes if note != checkout.NO_BASE)
     snapshot = snapshot._replace(
-        base=ref.split("/", 2)[-1], notes=notes, fork=reader.line("merge-base", ref, work_tree.head)
+        base=ref.split("/", 2)[-1], notes=notes, fork=reader.output_text("merge-base", ref, work_tree.head)
     )
     if not snapshot.fork:
         return snapshot._replace(fork=work_tree.head, notes=(*notes, "no common history"))
-    behind, ahead = reader.line("rev-list", "--left-right", "--count", f"{ref}...{work_tree.head}", "--").split()
-    if int(ahead) and int(behind) and (earlier := dry_run.squashed(reader.line, ref, work_tree.head)):
-        ahead = reader.line("rev-list", "--count", work_tree.head, "--not", ref, *earlier, "--")
+    behind, ahead = reader.output_text("rev-list", "--left-right", "--count", f"{ref}...{work_tree.head}", "--").split()
+    if int(ahead) and int(behind) and (earlier := dry_run.find_squashed_tips(reader.output_text, ref, work_tree.head)):
+        ahead = reader.output_text("rev-list", "--count", work_tree.head, "--not", ref, *earlier, "--")
         snapshot = snapshot._replace(
-            fork=reader.line("merge-base", work_tree.head, ref, *earlier), notes=(*notes, "squashed")
+            fork=reader.output_text("merge-base", work_tree.head, ref, *earlier), notes=(*notes, "squashed")
         )
     return snapshot._replace(ahead=int(ahead), behind=int(behind))
 
 
-def _snapshot(reader: Look, snapshot: Facts, index: str) -> tuple[str, tuple[File, ...]]:
+def _write_working_tree(reader: GitReader, snapshot: GitSnapshot, index: str) -> tuple[str, tuple[ChangedFile, ...]]:
     """Write the working files as a git tree. Return its id and the changes that it omits."""
-    head = snapshot.where.head or snapshot.fork
+    head = snapshot.work_tree.head or snapshot.fork
     if snapshot.clean:
         return head, ()
     reader.environ["GIT_INDEX_FILE"] = index
-    entries = list(_entries(snapshot.status))
-    removed, to_add, omitted = _sorted_out(snapshot.where.top, entries)
+    entries = list(_parse_status(snapshot.status))
+    removed, to_add, omitted = _classify_entries(snapshot.work_tree.top, entries)
     # The staged entries also tell git how to treat each file's mode and line endings.
     if staged_entries := [f"{staged}\t{path}" for _, staged, path in entries if staged and path not in removed]:
-        reader.ask("update-index", "-z", "--index-info", feed=git.joined(staged_entries))
-    reader.ask("update-index", "--add", "--remove", "--replace", "-z", "--stdin", feed=git.joined(to_add))
+        reader.output_bytes("update-index", "-z", "--index-info", stdin=git.join_with_nul(staged_entries))
+    reader.output_bytes(
+        "update-index", "--add", "--remove", "--replace", "-z", "--stdin", stdin=git.join_with_nul(to_add)
+    )
     files = {path: "" for code, _, path in entries if code != "?"}
-    for line in reader.line("ls-files", "--stage", "-z").split("\0")[:-1]:
+    for line in reader.output_text("ls-files", "--stage", "-z").split("\0")[:-1]:
         mode, blob, _ = line.split(" ", 2)
         files[line.partition("\t")[2]] = f"{mode} {'commit' if mode == '160000' else 'blob'} {blob}"
-    return tree_edits.graft(reader, head, files), tuple(omitted)
+    return tree_edits.replace_files(reader, head, files), tuple(omitted)
 
 
-def _entries(status: bytes) -> Iterator[tuple[str, str, str]]:
+def _parse_status(status: bytes) -> Iterator[tuple[str, str, str]]:
     """Parse `git status --porcelain=2 -z`.
 
     Yields each file's status against the index (`U` for a conflict), its staged `MODE ID` if any, and its path.
@@ -198,11 +209,11 @@ def _entries(status: bytes) -> Iterator[tuple[str, str, str]]:
             yield code, f"{fields[4]} {blob}" if int(fields[4]) else "", fields[-1]
 
 
-def _sorted_out(top: str, entries: list[tuple[str, str, str]]) -> tuple[set[str], list[str], list[File]]:
+def _classify_entries(top: str, entries: list[tuple[str, str, str]]) -> tuple[set[str], list[str], list[ChangedFile]]:
     """Split status entries into paths to remove from the index, paths to add, and files that are only listed."""
     removed: set[str] = set()
     to_add: list[str] = []
-    omitted, bytes_left = [], ALL_BYTES
+    omitted, bytes_left = [], MAX_TOTAL_BYTES
     for code, _, path in entries:
         full_path, note = f"{top}/{path}", ""
         if code == ".":
@@ -216,30 +227,34 @@ def _sorted_out(top: str, entries: list[tuple[str, str, str]]) -> tuple[set[str]
             continue
         if stat.S_ISDIR(status.st_mode):
             note = "repository" if code == "?" else "submodule"
-        elif status.st_size > min(FILE_BYTES, bytes_left) or len(to_add) >= MOST_FILES:
-            note = "too large" if status.st_size > FILE_BYTES else "not read"
+        elif status.st_size > min(MAX_FILE_BYTES, bytes_left) or len(to_add) >= MAX_FILES:
+            note = "too large" if status.st_size > MAX_FILE_BYTES else "not read"
         elif not stat.S_ISLNK(status.st_mode) and not (stat.S_ISREG(status.st_mode) and os.access(full_path, os.R_OK)):
             note = "unreadable"
         if note:
-            omitted.append(File(path, _STATUS.get(code, "modified"), note))
+            omitted.append(ChangedFile(path, _STATUS.get(code, "modified"), note))
         if code == "U" or note in {"", "submodule"}:
             to_add.append(path)
             bytes_left -= status.st_size
     return removed, to_add, omitted
 
 
-def between(reader: Look, old: str, new: str, omitted: tuple[File, ...] = ()) -> tuple[File, ...]:
+def diff_trees(reader: GitReader, old: str, new: str, omitted: tuple[ChangedFile, ...] = ()) -> tuple[ChangedFile, ...]:
     """Return the files that differ between two git trees, sorted by folder."""
-    output = reader.ask("diff-tree", "-r", "-M", "-z", "--raw", "--numstat", "--ignore-submodules=none", old, new, "--")
+    output = reader.output_bytes(
+        "diff-tree", "-r", "-M", "-z", "--raw", "--numstat", "--ignore-submodules=none", old, new, "--"
+    )
     fields, files = iter(os.fsdecode(output).split("\0")[:-1]), {}
     for field in fields:
         if field.startswith(":"):
             old_mode, mode, before, after, code = field[1:].split()
             old_path, path = next(fields) if code[0] == "R" else "", next(fields)
-            note = _KINDS.get(old_mode if code == "D" else mode, "")
+            note = _MODE_NOTES.get(old_mode if code == "D" else mode, "")
             if {old_mode, mode} == {"100644", "100755"}:
                 note = "mode +x" if mode == "100755" else "mode -x"
-            files[path] = File(path, _STATUS.get(code[0], "modified"), note, None, None, old_path, (before, after))
+            files[path] = ChangedFile(
+                path, _STATUS.get(code[0], "modified"), note, None, None, old_path, (before, after)
+            )
             continue
         added, removed, path = field.split("\t", 2)
         file = files[path or (next(fields), next(fields))[1]]

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base.errors import Refused, Unreadable
+from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import worktrees
-from sot_tui.work.timed_process import Look
+from sot_tui.work.timed_process import GitReader
 
 NO_REPOSITORY, NO_FOLDER, NO_BASE = "no repository", "folder is gone", "no base"
 _HEADS, _ORIGIN = "refs/heads/", "refs/remotes/origin/"
@@ -35,34 +35,36 @@ class Checkout(NamedTuple):
     """Short labels for anything unusual, such as `detached` or `shallow`."""
 
 
-def of(folder: str, reader: Look | None = None) -> Checkout:
+def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
     """Return the git checkout that contains `folder`. Raises Refused if there is none, and Unreadable if git fails."""
     if not os.path.isabs(folder) or not os.path.isdir(folder):
-        raise Refused(NO_FOLDER)
+        raise RefusedError(NO_FOLDER)
     options = ("--show-toplevel", "--absolute-git-dir", "--git-common-dir")
-    reader = reader or Look(folder)
+    reader = reader or GitReader(folder)
     try:
-        paths = reader.line("rev-parse", *options).split("\n")
-    except Unreadable as failure:
-        if "not a git repository" in failure.sentence or "in a work tree" in failure.sentence:
-            raise Refused(NO_REPOSITORY) from None
+        paths = reader.output_text("rev-parse", *options).split("\n")
+    except UnreadableError as failure:
+        if "not a git repository" in failure.message or "in a work tree" in failure.message:
+            raise RefusedError(NO_REPOSITORY) from None
         raise
     top, git_folder, common = (
-        paths if len(paths) == len(options) else (reader.line("rev-parse", option) for option in options)
+        paths if len(paths) == len(options) else (reader.output_text("rev-parse", option) for option in options)
     )
     common = os.path.realpath(os.path.join(folder, common))
     try:
         names = os.listdir(git_folder)
         origin = None
-        if worktrees.MARK in names:
-            with open(f"{git_folder}/{worktrees.MARK}", encoding="utf-8", errors="replace") as file:
-                origin = worktrees.mark_in(file.read())
+        if worktrees.ORIGIN_FILE in names:
+            with open(f"{git_folder}/{worktrees.ORIGIN_FILE}", encoding="utf-8", errors="replace") as file:
+                origin = worktrees.parse_origin(file.read())
     except OSError as error:
-        raise Unreadable(f"{git_folder}: {error.strerror}") from error
-    branch, head = _branch(reader, git_folder), reader.line("rev-parse", "-q", "--verify", "HEAD")
-    base = _base(reader, (origin.base if origin else "") or (_branch(reader, common) if git_folder != common else ""))
-    base, operation = "" if base == branch else base, worktrees.busy_with(names)
-    superproject = git_folder == common and reader.line("rev-parse", "--show-superproject-working-tree")
+        raise UnreadableError(f"{git_folder}: {error.strerror}") from error
+    branch, head = _current_branch(reader, git_folder), reader.output_text("rev-parse", "-q", "--verify", "HEAD")
+    base = _find_base_branch(
+        reader, (origin.base if origin else "") or (_current_branch(reader, common) if git_folder != common else "")
+    )
+    base, operation = "" if base == branch else base, worktrees.operation_in_progress(names)
+    superproject = git_folder == common and reader.output_text("rev-parse", "--show-superproject-working-tree")
     notes = {
         f"{operation.removeprefix('a ')} under way": operation,
         "detached": not branch and not operation,
@@ -76,15 +78,17 @@ def of(folder: str, reader: Look | None = None) -> Checkout:
     )
 
 
-def _branch(reader: Look, git_folder: str) -> str:
-    return reader.line(f"--git-dir={git_folder}", "symbolic-ref", "-q", "HEAD").removeprefix(_HEADS)
+def _current_branch(reader: GitReader, git_folder: str) -> str:
+    return reader.output_text(f"--git-dir={git_folder}", "symbolic-ref", "-q", "HEAD").removeprefix(_HEADS)
 
 
-def _base(reader: Look, recorded: str) -> str:
+def _find_base_branch(reader: GitReader, recorded: str) -> str:
     """Return the recorded base branch, else origin's default, else `main` or `master` if exactly one of them exists."""
-    recorded = recorded or reader.line("symbolic-ref", "-q", f"{_ORIGIN}HEAD").removeprefix(_ORIGIN)
+    recorded = recorded or reader.output_text("symbolic-ref", "-q", f"{_ORIGIN}HEAD").removeprefix(_ORIGIN)
     candidates = [_HEADS + name for name in ((recorded,) if recorded else ("main", "master"))]
     existing = [
-        ref for ref in reader.line("for-each-ref", "--format=%(refname)", *candidates).split("\n") if ref in candidates
+        ref
+        for ref in reader.output_text("for-each-ref", "--format=%(refname)", *candidates).split("\n")
+        if ref in candidates
     ]
     return existing[0].removeprefix(_HEADS) if len(existing) == 1 else ""

@@ -8,39 +8,46 @@ from __future__ import annotations
 import os
 
 from sot_tui.work import timed_process
-from sot_tui.work.git import Ran
+from sot_tui.work.git import GitResult
 
-ASK_S = 20
+TIMEOUT_S = 20
 MISSING = "gh is not installed"
 SIGNED_OUT = "gh is not signed in (run: gh auth login)"
 OFFLINE = "GitHub cannot be reached"
-LIMITED = "GitHub's rate limit is used up"
+RATE_LIMITED = "GitHub's rate limit is used up"
 
 _NEEDS_LOGIN = 4
 """The exit code of gh when it is not signed in."""
-_SIGNS = {
-    LIMITED: ("rate limit", "http 429"),
+_ERROR_PHRASES = {
+    RATE_LIMITED: ("rate limit", "http 429"),
     OFFLINE: ("error connecting to", "dial tcp", "no such host", "network is unreachable", "handshake timeout"),
     SIGNED_OUT: ("gh auth login", "http 401", "not logged in"),
 }
-_QUIET = {"GH_PROMPT_DISABLED": "1", "GH_NO_UPDATE_NOTIFIER": "1", "GIT_TERMINAL_PROMPT": "0", "NO_COLOR": "1"}
+_NON_INTERACTIVE_ENV = {
+    "GH_PROMPT_DISABLED": "1",
+    "GH_NO_UPDATE_NOTIFIER": "1",
+    "GIT_TERMINAL_PROMPT": "0",
+    "NO_COLOR": "1",
+}
 
 
-def installed() -> bool:
+def is_installed() -> bool:
     """Return whether `gh` is on the PATH."""
     return any(os.access(os.path.join(folder, "gh"), os.X_OK) for folder in os.get_exec_path())
 
 
-def run(folder: str, *args: str, bound: float = ASK_S) -> Ran:
+def run(folder: str, *args: str, timeout: float = TIMEOUT_S) -> GitResult:
     """Run gh in `folder`. The result's `error` is one of the messages above, or else the first line of gh's stderr."""
-    if not installed():
-        return Ran(ok=False, out=b"", why=MISSING)
+    if not is_installed():
+        return GitResult(ok=False, out=b"", error=MISSING)
     try:
-        code, out, stderr = timed_process.run(["gh", *args], folder, _QUIET, bound, b"")
+        code, out, stderr = timed_process.run(["gh", *args], folder, _NON_INTERACTIVE_ENV, timeout, b"")
     except TimeoutError:
-        return Ran(ok=False, out=b"", why=f"GitHub gave no answer within {bound:g} s")
+        return GitResult(ok=False, out=b"", error=f"GitHub gave no answer within {timeout:g} s")
     except OSError as error:
-        return Ran(ok=False, out=b"", why=f"gh could not be run: {error.strerror}")
-    known = (reason for reason, phrases in _SIGNS.items() if any(phrase in stderr.lower() for phrase in phrases))
+        return GitResult(ok=False, out=b"", error=f"gh could not be run: {error.strerror}")
+    known = (
+        reason for reason, phrases in _ERROR_PHRASES.items() if any(phrase in stderr.lower() for phrase in phrases)
+    )
     reason = SIGNED_OUT if code == _NEEDS_LOGIN else next(known, stderr.partition("\n")[0])
-    return Ran(ok=code == 0, out=out, why=reason or f"gh ended with {code}")
+    return GitResult(ok=code == 0, out=out, error=reason or f"gh ended with {code}")

@@ -11,33 +11,35 @@ from contextlib import suppress
 from fnmatch import fnmatchcase
 from itertools import islice
 
-from sot_tui.base.errors import SotError, told_by
+from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, project
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-INCLUDE = ".worktreeinclude"
-BROUGHT = "sot-tui-brought"
+INCLUDE_FILE = ".worktreeinclude"
+COPIED_LIST_FILE = "sot-tui-brought"
 """The file in a worktree's git folder that lists each copied file as `SHA256 PATH` and a NUL."""
-_NAMED = 3
+_MAX_LISTED_FILES = 3
 """A folder with more blocking files than this is reported by its own name instead."""
 
 
-def bring(source: str, top: str) -> tuple[str, ...]:
+def copy_included_files(source: str, top: str) -> tuple[str, ...]:
     """Copy the files that `.worktreeinclude` lists, and that the new worktree ignores, into it. Return any errors."""
     import shutil  # noqa: PLC0415  (slow to import)
 
-    if not os.path.isfile(f"{source}/{INCLUDE}"):
+    if not os.path.isfile(f"{source}/{INCLUDE_FILE}"):
         return ()
     top, errors = os.path.realpath(top), []
     try:
-        included = git.names(source, "ls-files", "-z", "--others", "--ignored", f"--exclude-from={INCLUDE}")
+        included = git.output_entries(
+            source, "ls-files", "-z", "--others", "--ignored", f"--exclude-from={INCLUDE_FILE}"
+        )
         # Skip paths that pass through a symlink in the branch, and nested repositories, whose names end in a slash.
         safe_paths = [f"./{name}" for name in included if os.path.realpath(f"{top}/{name}") == f"{top}/{name}"]
-        ignored = git.run(top, "check-ignore", "-z", "--stdin", given=git.joined(safe_paths)).out
-        with open(f"{git.text(top, 'rev-parse', '--absolute-git-dir')}/{BROUGHT}", "ab") as record:
+        ignored = git.run(top, "check-ignore", "-z", "--stdin", stdin_data=git.join_with_nul(safe_paths)).out
+        with open(f"{git.output(top, 'rev-parse', '--absolute-git-dir')}/{COPIED_LIST_FILE}", "ab") as record:
             for name in (entry.removeprefix("./") for entry in os.fsdecode(ignored).split("\0")):
                 if os.path.lexists(copy := f"{top}/{name}"):
                     continue
@@ -46,40 +48,42 @@ def bring(source: str, top: str) -> tuple[str, ...]:
                     if not os.path.islink(f"{source}/{name}"):  # create it private, as it may hold secrets
                         os.close(os.open(copy, os.O_CREAT | os.O_EXCL, 0o600))
                     shutil.copy2(f"{source}/{name}", copy, follow_symlinks=False)
-                    record.write(git.joined([f"{_digest(copy)} {name}"]))
+                    record.write(git.join_with_nul([f"{_hash_file(copy)} {name}"]))
                 except OSError as error:
                     errors.append(f"{name} was not copied: {error.strerror or error}")
                     with suppress(OSError):
                         os.unlink(copy)
     except (OSError, SotError) as error:
-        errors.append(f"the files in {INCLUDE} were not copied: {told_by(error)}")
+        errors.append(f"the files in {INCLUDE_FILE} were not copied: {describe_error(error)}")
     return tuple(errors)
 
 
-def holding(top: str, ignored: Sequence[str]) -> tuple[str, ...]:
+def find_blocking_files(top: str, ignored: Sequence[str]) -> tuple[str, ...]:
     """Return a description of each `ignored` path that would be lost with the worktree. Raises Refused if git fails."""
-    generated, copied = project.settings(top).made, {}
-    with suppress(OSError), open(f"{git.git_folder(top)}/{BROUGHT}", "rb") as record:
+    generated, copied = project.read_settings(top).generated, {}
+    with suppress(OSError), open(f"{git.git_folder(top)}/{COPIED_LIST_FILE}", "rb") as record:
         copied = dict(entry.partition(" ")[::-2] for entry in os.fsdecode(record.read()).split("\0"))
 
     def blocking_files_in(name: str) -> Iterator[str]:
         path = f"{top}/{name}"
         try:
-            if _is_made(name if os.path.isdir(path) else os.path.dirname(name), generated):
+            if _is_generated_folder(name if os.path.isdir(path) else os.path.dirname(name), generated):
                 return
             if os.path.isdir(path) and not os.path.islink(path):
                 for inner in sorted(os.listdir(path)):
                     yield from blocking_files_in(f"{name}/{inner}")
-            elif name not in copied or copied[name] != _digest(path):
+            elif name not in copied or copied[name] != _hash_file(path):
                 yield name
         except OSError:
             yield name
 
-    blocking = {entry: list(islice(blocking_files_in(entry.rstrip("/")), _NAMED + 1)) for entry in ignored}
-    return tuple(entry if len(files) > _NAMED else ", ".join(files) for entry, files in blocking.items() if files)
+    blocking = {entry: list(islice(blocking_files_in(entry.rstrip("/")), _MAX_LISTED_FILES + 1)) for entry in ignored}
+    return tuple(
+        entry if len(files) > _MAX_LISTED_FILES else ", ".join(files) for entry, files in blocking.items() if files
+    )
 
 
-def _is_made(folder: str, patterns: Sequence[str]) -> bool:
+def _is_generated_folder(folder: str, patterns: Sequence[str]) -> bool:
     """Return whether `folder` is, or is inside, a folder that matches one of `patterns`.
 
     As in .gitignore, a pattern without a slash matches at any depth.
@@ -94,7 +98,7 @@ def _is_made(folder: str, patterns: Sequence[str]) -> bool:
     return False
 
 
-def _digest(path: str) -> str:
+def _hash_file(path: str) -> str:
     import hashlib  # noqa: PLC0415  (slow to import)
 
     if os.path.islink(path):

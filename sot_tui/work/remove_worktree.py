@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, ignored_files
 
@@ -16,67 +16,75 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.registry import Registry
     from sot_tui.work.git import Repository
-    from sot_tui.work.worktrees import State, Tree
+    from sot_tui.work.worktrees import Worktree, WorktreeState
 
-MERGED = "refs/sot-tui/merged"
+SQUASHED_REFS = "refs/sot-tui/merged"
 """The ref prefix under which the tips of squashed branches are saved."""
-REFLOG = "refs/sot-tui/reflog"
+REFLOG_REFS = "refs/sot-tui/reflog"
 """The ref prefix for saved commits that were amended, rebased away or made on a detached head."""
 
 
-def state_of(repo: Repository, tree: Tree, sessions: Registry | None, now: float, base: str = "") -> State:
+def read_removal_state(
+    repo: Repository, tree: Worktree, sessions: Registry | None, now: float, base: str = ""
+) -> WorktreeState:
     """Read a worktree's state, including the commits and ignored files that removing it would lose."""
-    state = git.state_of(repo, tree, sessions, now, base)
+    state = git.read_worktree_state(repo, tree, sessions, now, base)
     try:
         if state.ahead:
-            saved = (git.as_ref(state.base), f"--glob={MERGED}/*")
-            unsaved = git.text(tree.path, "rev-list", "--count", tree.head, "--not", *saved, "--")
+            saved = (git.as_ref(state.base), f"--glob={SQUASHED_REFS}/*")
+            unsaved = git.output(tree.path, "rev-list", "--count", tree.head, "--not", *saved, "--")
             state = state._replace(unsaved=int(unsaved))
-        return state._replace(holding=ignored_files.holding(tree.path, state.holding)) if state.holding else state
-    except Refused as error:
-        return state._replace(fault=error.sentence)
+        return (
+            state._replace(blocking_ignored=ignored_files.find_blocking_files(tree.path, state.blocking_ignored))
+            if state.blocking_ignored
+            else state
+        )
+    except RefusedError as error:
+        return state._replace(error=error.message)
 
 
-def unseen(path: str, ending: Collection[str] = ()) -> str:
+def find_hidden_blocker(path: str, ending: Collection[str] = ()) -> str:
     """Return a reason to keep a worktree that neither `git status` nor the registry shows, or "".
 
     Processes of the `ending` rows are ignored.
     """
-    hidden = git.hidden_changes(path)
+    hidden = git.count_hidden_files(path)
     if hidden is None:
         return "git did not say which files it was told not to look at"
     if hidden:
         return f"git was told not to look at {hidden} of its files, which may be changed"
     if os.path.isdir(f"{git.git_folder(path)}/modules"):
         return "it has submodules, which may have commits of their own"
-    pid = git.process_in(path, ending)
+    pid = git.find_process_in(path, ending)
     return f"process {pid} works in it" if pid else ""
 
 
-def keep(folder: str, prefix: str, branch: str, commit: str) -> None:
+def save_commit_ref(folder: str, prefix: str, branch: str, commit: str) -> None:
     """Save a commit as the ref `<prefix>/<branch>/<commit>`, never overwriting one. Raises Refused on failure."""
     ref = f"{prefix}/{branch}/{commit}"
-    result = git.run(folder, "update-ref", ref, commit, "", apart=True)
+    result = git.run(folder, "update-ref", ref, commit, "", detached=True)
     if not result.ok and git.run(folder, "rev-parse", "-q", "--verify", ref).out.strip() != commit.encode():
-        raise Refused(f"{ref} could not be written: {result.why}")
+        raise RefusedError(f"{ref} could not be written: {result.error}")
 
 
-def remove(repo: Repository, tree: Tree) -> str:
+def remove_with_branch(repo: Repository, tree: Worktree) -> str:
     """Remove a worktree that was found safe to remove, and then its branch.
 
     Returns the reason if only the branch could not be deleted, otherwise "". Raises Refused if nothing was removed.
     """
     ref = git.as_ref(tree.branch)
-    candidates = git.text(tree.path, "rev-list", "--walk-reflogs", "HEAD", ref, "--").split()
-    candidates += git.text(tree.path, "for-each-ref", "--format=%(objectname)", "refs/worktree").split()
+    candidates = git.output(tree.path, "rev-list", "--walk-reflogs", "HEAD", ref, "--").split()
+    candidates += git.output(tree.path, "for-each-ref", "--format=%(objectname)", "refs/worktree").split()
     others = ("--not", tree.head, "--branches", "--glob=refs/sot-tui/*")
-    unreachable = git.text(tree.path, "rev-list", "--parents", "--stdin", *others, given="\n".join(candidates).encode())
+    unreachable = git.output(
+        tree.path, "rev-list", "--parents", "--stdin", *others, stdin_data="\n".join(candidates).encode()
+    )
     commits = [line.split() for line in unreachable.splitlines()]
     for tip in sorted({ids[0] for ids in commits} - {parent for ids in commits for parent in ids[1:]}):
-        keep(repo.main.path, REFLOG, tree.branch, tip)
-    removal = git.run(repo.main.path, "worktree", "remove", tree.path, bound=git.WRITE_S, apart=True)
+        save_commit_ref(repo.main.path, REFLOG_REFS, tree.branch, tip)
+    removal = git.run(repo.main.path, "worktree", "remove", tree.path, timeout=git.WRITE_TIMEOUT_S, detached=True)
     if not removal.ok:
-        raise Refused(removal.why)
+        raise RefusedError(removal.error)
     # Delete the branch only if it is still at the commit that was checked, so that newer commits are kept.
-    deletion = git.run(repo.main.path, "update-ref", "-d", ref, tree.head, bound=git.WRITE_S, apart=True)
-    return "" if deletion.ok else deletion.why
+    deletion = git.run(repo.main.path, "update-ref", "-d", ref, tree.head, timeout=git.WRITE_TIMEOUT_S, detached=True)
+    return "" if deletion.ok else deletion.error

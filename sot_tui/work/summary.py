@@ -2,33 +2,33 @@
 
 from __future__ import annotations
 
-from sot_tui.base.clock import age_text, stamp
+from sot_tui.base.clock import format_age as format_duration, format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import changes
 
 if TYPE_CHECKING:
-    from sot_tui.work.changes import Facts, File
-    from sot_tui.work.pull_requests import Answer
+    from sot_tui.work.changes import ChangedFile, GitSnapshot
+    from sot_tui.work.pull_requests import RepoPullRequests
 
 
-def size(added: int | None, removed: int | None) -> tuple[str, str]:
+def format_line_counts(added: int | None, removed: int | None) -> tuple[str, str]:
     """Format the numbers of lines added and removed, such as `+3` and `−2`. Zero gives an empty string."""
     return f"+{added}" if added else "", f"−{removed}" if removed else ""
 
 
-def changed(files: tuple[File, ...]) -> str:
+def format_change_totals(files: tuple[ChangedFile, ...]) -> str:
     """Summarize changed files, such as `2 files changed +3 −2`."""
     count = f"{len(files):,} file{'s' * (len(files) > 1)} changed" if files else "no changes"
-    return " ".join(filter(None, (count, *size(*changes.totals(files)))))
+    return " ".join(filter(None, (count, *format_line_counts(*changes.line_totals(files)))))
 
 
-def about(file: File) -> str:
+def describe_file_change(file: ChangedFile) -> str:
     """Describe a file's change, such as `new` or `renamed from x`. Empty if only its lines changed."""
     status = {"added": "new", "modified": "", "renamed": f"renamed from {file.old_path}"}.get(file.status, file.status)
     return ", ".join(filter(None, (status, file.note)))
 
 
-def standing(snapshot: Facts) -> list[str]:
+def describe_branch_status(snapshot: GitSnapshot) -> list[str]:
     """Return phrases for how far a checkout is ahead of and behind its base, and whether everything is committed."""
     distance = [f"{snapshot.ahead} ahead"] * bool(snapshot.ahead) + [f"{snapshot.behind} behind"] * bool(
         snapshot.behind
@@ -37,59 +37,70 @@ def standing(snapshot: Facts) -> list[str]:
     return phrases if snapshot.clean is None else [*phrases, "clean" if snapshot.clean else "not committed"]
 
 
-def pull(snapshot: Facts, pulls: Answer | None, now: float, *, whole: bool = False) -> str:
+def describe_pull_request(
+    snapshot: GitSnapshot, pulls: RepoPullRequests | None, now: float, *, detailed: bool = False
+) -> str:
     """Describe a checkout's pull request and its checks.
 
     `detailed` adds the names of failed checks, the link, and any error from GitHub.
     """
-    request = pulls and pulls.of(snapshot.where)
-    error = pulls.fault if pulls and whole else ""
+    request = pulls and pulls.find_for_checkout(snapshot.work_tree)
+    error = pulls.error if pulls and detailed else ""
     if pulls is None or not request:
         return error and f"Pull request not known: {error}"
     checks = "failed" if request.failed else "running" if request.running else "passed" if request.passed else ""
     text = f"PR #{request.number} {request.state}"
     if checks:
-        text += f", checks {checks}" + " on another commit" * (request.head not in {"", snapshot.where.head})
-    text += f": {', '.join(request.failed)}" * bool(whole and request.failed)
-    text += f" ({ago(pulls.at, now)})" * (whole or now - pulls.at >= 60)
-    return " · ".join(filter(None, (text, request.url * whole, error)))
+        text += f", checks {checks}" + " on another commit" * (request.head not in {"", snapshot.work_tree.head})
+    text += f": {', '.join(request.failed)}" * bool(detailed and request.failed)
+    text += f" ({format_age(pulls.fetched_at, now)})" * (detailed or now - pulls.fetched_at >= 60)
+    return " · ".join(filter(None, (text, request.url * detailed, error)))
 
 
-def ago(at: float, now: float) -> str:
+def format_age(at: float, now: float) -> str:
     """Format the age of a timestamp in whole minutes at best, so that an idle screen does not keep changing."""
-    return f"{age_text(now - at)} ago" if now - at >= 60 else "just now"
+    return f"{format_duration(now - at)} ago" if now - at >= 60 else "just now"
 
 
-def words(snapshot: Facts, pulls: Answer | None, now: float) -> list[str]:
+def summary_parts(snapshot: GitSnapshot, pulls: RepoPullRequests | None, now: float) -> list[str]:
     """Return the parts of a checkout's one-line git summary, most important first."""
-    amount = "" if snapshot.files is None else changed(snapshot.files)
-    amount += f" ({ago(snapshot.at, now)})" if amount and now - snapshot.at >= 60 else ""
+    amount = "" if snapshot.files is None else format_change_totals(snapshot.files)
+    amount += f" ({format_age(snapshot.at, now)})" if amount and now - snapshot.at >= 60 else ""
     return list(
-        filter(None, (snapshot.where.branch, amount, *snapshot.notes, pull(snapshot, pulls, now), *standing(snapshot)))
+        filter(
+            None,
+            (
+                snapshot.work_tree.branch,
+                amount,
+                *snapshot.notes,
+                describe_pull_request(snapshot, pulls, now),
+                *describe_branch_status(snapshot),
+            ),
+        )
     )
 
 
-def as_json(snapshot: Facts, pulls: Answer | None) -> dict[str, object]:
+def as_json(snapshot: GitSnapshot, pulls: RepoPullRequests | None) -> dict[str, object]:
     """Return a checkout's git state in the documented JSON format."""
-    added, removed = (None, None) if snapshot.files is None else changes.totals(snapshot.files)
+    added, removed = (None, None) if snapshot.files is None else changes.line_totals(snapshot.files)
     request = None
-    if pulls and (match := pulls.of(snapshot.where)):
-        request = match._asdict() | {"failed": list(match.failed), "at": stamp(pulls.at)}
+    if pulls and (match := pulls.find_for_checkout(snapshot.work_tree)):
+        request = match._asdict() | {"failed": list(match.failed), "at": format_timestamp(pulls.fetched_at)}
     return {
-        "branch": snapshot.where.branch or None,
+        "branch": snapshot.work_tree.branch or None,
         "base": snapshot.base or None,
         "ahead": snapshot.ahead,
         "behind": snapshot.behind,
         "clean": snapshot.clean,
         "added": added,
         "removed": removed,
-        "files": None if snapshot.files is None else list(map(_file, snapshot.files)),
+        "files": None if snapshot.files is None else list(map(_file_as_json, snapshot.files)),
         "notes": list(snapshot.notes),
-        "at": stamp(snapshot.at),
+        "at": format_timestamp(snapshot.at),
         "pull_request": request,
     }
 
 
-def _file(file: File) -> dict[str, object]:
+def _file_as_json(file: ChangedFile) -> dict[str, object]:
     fields: dict[str, object] = {"path": file.path, "added": file.added, "removed": file.removed, "status": file.status}
     return fields | {"old_path": file.old_path or None, "note": file.note or None}

@@ -6,45 +6,47 @@ import os
 import time
 
 from sot_tui.base import runner
-from sot_tui.base.errors import Unreadable
-from sot_tui.work.git import READ_S, REPOSITORY_VARIABLES
+from sot_tui.base.errors import UnreadableError
+from sot_tui.work.git import READ_TIMEOUT_S, REPOSITORY_VARIABLES
 
-_UNSET = (*REPOSITORY_VARIABLES, "GIT_DIFF_OPTS", "GH_REPO", "GH_FORCE_TTY", "GH_DEBUG", "CLICOLOR_FORCE")
-_LOOKING = {"LC_ALL": "C", "GIT_OPTIONAL_LOCKS": "0", "GIT_ALLOW_PROTOCOL": ""}
+_REMOVED_VARIABLES = (*REPOSITORY_VARIABLES, "GIT_DIFF_OPTS", "GH_REPO", "GH_FORCE_TTY", "GH_DEBUG", "CLICOLOR_FORCE")
+_READ_ONLY_ENV = {"LC_ALL": "C", "GIT_OPTIONAL_LOCKS": "0", "GIT_ALLOW_PROTOCOL": ""}
 """With no protocol allowed, a partial clone cannot fetch anything."""
-_SETTINGS = (
+_GIT_CONFIG = (
     "core.fsmonitor=", "core.hooksPath=/dev/null", "core.splitIndex=false", "core.safecrlf=false",
     "core.bigFileThreshold=10m", "core.ignoreStat=false", "status.showStash=false", "diff.suppressBlankEmpty=false",
 )  # fmt: skip
 
 
-def run(command: list[str], folder: str, more: dict[str, str], bound: float, stdin: bytes) -> tuple[int, bytes, str]:
+def run(
+    command: list[str], folder: str, extra_env: dict[str, str], timeout: float, stdin: bytes
+) -> tuple[int, bytes, str]:
     """Run a program and return its exit code, stdout and stderr. Raises TimeoutError or another OSError."""
-    environ = {name: value for name, value in os.environ.items() if name not in _UNSET} | more
-    code, out, err = runner.run(command, bound, env=environ, cwd=folder, stdin=stdin)
+    environ = {name: value for name, value in os.environ.items() if name not in _REMOVED_VARIABLES} | extra_env
+    code, out, err = runner.run(command, timeout, env=environ, cwd=folder, stdin=stdin)
     return code, out, err.decode("utf-8", "replace").strip()
 
 
-class Look:
+class GitReader:
     """Runs git commands that leave the repository unchanged, in one folder and under one shared deadline."""
 
-    def __init__(self, folder: str, timeout: float = READ_S) -> None:
-        self.folder, self.environ, self._until = folder, dict(_LOOKING), time.monotonic() + timeout
+    def __init__(self, folder: str, timeout: float = READ_TIMEOUT_S) -> None:
+        self.folder, self.environ, self._deadline = folder, dict(_READ_ONLY_ENV), time.monotonic() + timeout
 
-    def ask(self, *args: str, feed: bytes = b"") -> bytes:
+    def output_bytes(self, *args: str, stdin: bytes = b"") -> bytes:
         """Run git and return its output. Raises Unreadable on failure, but not for exit code 1 without an error."""
-        command = ["git", *(arg for setting in _SETTINGS for arg in ("-c", setting)), *args]
+        command = ["git", *(arg for setting in _GIT_CONFIG for arg in ("-c", setting)), *args]
         try:
-            code, out, stderr = run(command, self.folder, self.environ, self._until - time.monotonic(), feed)
+            code, out, stderr = run(command, self.folder, self.environ, self._deadline - time.monotonic(), stdin)
         except TimeoutError:
-            raise Unreadable("git took too long") from None
+            raise UnreadableError("git took too long") from None
         except OSError as error:
-            raise Unreadable(f"git could not be run: {error.strerror}") from error
+            raise UnreadableError(f"git could not be run: {error.strerror}") from error
         errors = [line.partition(" ")[2] for line in stderr.split("\n") if line.startswith(("fatal:", "error:"))]
         if code not in {0, 1} or (code and errors):
-            raise Unreadable(errors[0] if errors else f"git {args[0]} ended with {code}")
+            raise UnreadableError(errors[0] if errors else f"git {args[0]} ended with {code}")
         return out
 
-    def line(self, *args: str) -> str:
+    def output_text(self, *args: str) -> str:
         """Run git and return its output as a string, without the final newline."""
-        return os.fsdecode(self.ask(*args).removesuffix(b"\n"))
+        return os.fsdecode(self.output_bytes(*args).removesuffix(b"\n"))

@@ -17,13 +17,13 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.registry import Registry
 
-MARK = "sot-tui-worktree"
+ORIGIN_FILE = "sot-tui-worktree"
 """The file in a worktree's git folder that records that `worktree-new` created it, and from which base and commit."""
-BRANCHES = "wt/"
+BRANCH_PREFIX = "wt/"
 """The prefix of a worktree's branch name (NAM-08)."""
 
 _SHORTNAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,39}")
-_BETWEEN = "-wt-"
+_NAME_INFIX = "-wt-"
 _OPERATIONS = {
     "MERGE_HEAD": "a merge",
     "rebase-merge": "a rebase",
@@ -35,7 +35,7 @@ _OPERATIONS = {
 """Files in a worktree's git folder that indicate an operation in progress (gitrepository-layout(5))."""
 
 
-class Tree(NamedTuple):
+class Worktree(NamedTuple):
     """One entry of `git worktree list`."""
 
     path: str
@@ -48,7 +48,7 @@ class Tree(NamedTuple):
     """Whether git reports that its folder is gone."""
 
 
-class Mark(NamedTuple):
+class WorktreeOrigin(NamedTuple):
     """The branch and commit from which `worktree-new` created a worktree."""
 
     base: str
@@ -57,7 +57,7 @@ class Mark(NamedTuple):
     """The starting commit."""
 
 
-class Changes(NamedTuple):
+class UncommittedCounts(NamedTuple):
     """The numbers of changed, untracked and ignored paths in a worktree."""
 
     changed: int = 0
@@ -65,32 +65,32 @@ class Changes(NamedTuple):
     ignored: int = 0
 
 
-class State(NamedTuple):
+class WorktreeState(NamedTuple):
     """The state of one worktree, as needed to decide whether it may be removed. None means unknown."""
 
-    tree: Tree
+    tree: Worktree
     shortname: str
     """Empty if its path or branch does not follow NAM-08."""
-    mark: Mark | None
+    origin: WorktreeOrigin | None
     """None if sot-tui did not create it."""
     base: str
     """The branch or commit that it is compared with."""
-    changes: Changes | None
+    changes: UncommittedCounts | None
     ahead: int | None
     """Number of its commits that are not in the base."""
     behind: int | None
     """Number of the base's commits that it lacks."""
-    busy: str
+    operation: str
     """The git operation in progress, such as "a merge" or "a rebase", or ""."""
     handles: tuple[str, ...]
     """The sessions that joined from this worktree, according to the registry."""
     live: tuple[str, ...]
     """The subset of `handles` that is live."""
-    fault: str = ""
+    error: str = ""
     """Why part of the state could not be read."""
     unsaved: int | None = None
     """How many of the commits ahead are not saved under a squash ref. None means all of them."""
-    holding: tuple[str, ...] | None = None
+    blocking_ignored: tuple[str, ...] | None = None
     """The ignored paths that block removal. None means all of them."""
 
     @property
@@ -104,23 +104,27 @@ def is_shortname(text: str) -> bool:
     return bool(_SHORTNAME.fullmatch(text)) and ".." not in text and not text.endswith((".", ".lock"))
 
 
-def place(main: str, shortname: str) -> str:
+def worktree_path(main: str, shortname: str) -> str:
     """Return the path of the worktree `shortname`, given the path of the repository's main worktree."""
     parent, repo = os.path.split(main)
-    return os.path.join(parent, "worktrees", f"{repo}{_BETWEEN}{shortname}")
+    return os.path.join(parent, "worktrees", f"{repo}{_NAME_INFIX}{shortname}")
 
 
-def branch(shortname: str) -> str:
-    return f"{BRANCHES}{shortname}"
+def branch_name(shortname: str) -> str:
+    return f"{BRANCH_PREFIX}{shortname}"
 
 
-def shortname_of(main: str, tree: Tree) -> str:
+def worktree_shortname(main: str, tree: Worktree) -> str:
     """Return a worktree's short name if its path and branch follow NAM-08, otherwise ""."""
-    name = tree.branch.removeprefix(BRANCHES) if tree.branch.startswith(BRANCHES) else ""
-    return name if is_shortname(name) and os.path.realpath(place(main, name)) == os.path.realpath(tree.path) else ""
+    name = tree.branch.removeprefix(BRANCH_PREFIX) if tree.branch.startswith(BRANCH_PREFIX) else ""
+    return (
+        name
+        if is_shortname(name) and os.path.realpath(worktree_path(main, name)) == os.path.realpath(tree.path)
+        else ""
+    )
 
 
-def parsed(listing: bytes) -> list[Tree]:
+def parse_worktree_list(listing: bytes) -> list[Worktree]:
     """Parse the output of `git worktree list --porcelain -z`. The main worktree comes first."""
     trees = []
     for record in listing.split(b"\0\0"):
@@ -130,7 +134,7 @@ def parsed(listing: bytes) -> list[Tree]:
             fields[key] = value
         if fields.get("worktree"):
             trees.append(
-                Tree(
+                Worktree(
                     fields["worktree"],
                     fields.get("branch", "").removeprefix("refs/heads/"),
                     fields.get("HEAD", ""),
@@ -142,13 +146,13 @@ def parsed(listing: bytes) -> list[Tree]:
     return trees
 
 
-def nul_separated(listing: bytes) -> bytes:
+def to_nul_separated(listing: bytes) -> bytes:
     """Convert the output of `git worktree list --porcelain` to the `-z` format, allowing for newlines in paths."""
     records = re.findall(rb"(?ms)^(worktree .*?)\n((?:HEAD [0-9a-f]{40,}|bare)$.*?)\n\n", listing)
     return b"".join(path + b"\0" + fields.replace(b"\n", b"\0") + b"\0\0" for path, fields in records)
 
 
-def counted(status: bytes) -> Changes:
+def count_uncommitted(status: bytes) -> UncommittedCounts:
     """Count the changed, untracked and ignored paths in `git status --porcelain=v1 -z --ignored` output."""
     counts = {b"??": 0, b"!!": 0, b"": 0}
     entries = iter(status.split(b"\0"))
@@ -158,38 +162,38 @@ def counted(status: bytes) -> Changes:
         counts[entry[:2] if entry[:2] in counts else b""] += 1
         if b"R" in entry[:2] or b"C" in entry[:2]:
             next(entries, b"")  # skip the old name
-    return Changes(counts[b""], counts[b"??"], counts[b"!!"])
+    return UncommittedCounts(counts[b""], counts[b"??"], counts[b"!!"])
 
 
-def busy_with(names: list[str]) -> str:
+def operation_in_progress(names: list[str]) -> str:
     """Return the git operation in progress, such as "a rebase", given the file names in a worktree's git folder."""
     return next((operation for name, operation in _OPERATIONS.items() if name in names), "")
 
 
-def mark_text(origin: Mark) -> str:
+def format_origin(origin: WorktreeOrigin) -> str:
     return f"base={origin.base}\nstart={origin.start}\n"
 
 
-def mark_in(text: str) -> Mark | None:
+def parse_origin(text: str) -> WorktreeOrigin | None:
     """Parse a worktree's origin file. Return None if it is incomplete."""
     fields = dict(line.partition("=")[::2] for line in text.splitlines())
     start = fields.get("start", "")
-    return Mark(fields["base"], start) if "base" in fields and start and text.endswith("\n") else None
+    return WorktreeOrigin(fields["base"], start) if "base" in fields and start and text.endswith("\n") else None
 
 
-def joined_from(sessions: Registry, path: str) -> tuple[str, ...]:
+def handles_joined_from(sessions: Registry, path: str) -> tuple[str, ...]:
     """Return the handles of the sessions that joined from the folder `path`."""
     root = os.fsencode(os.path.realpath(path)).decode("utf-8", "replace")
     return tuple(handle for handle in sessions.agents if (sessions.entry(handle) or {}).get("root") == root)
 
 
-def why_kept(state: State, cwd: str, *, named: bool, ignored: bool) -> str:
+def find_removal_blocker(state: WorktreeState, cwd: str, *, named: bool, ignored: bool) -> str:
     """Return why a worktree must not be removed, or "" if removing it would lose nothing.
 
     `named` means that the user asked for this worktree by name. `ignored` allows git-ignored files to be deleted too.
     """
     tree = state.tree
-    if state.mark is None:
+    if state.origin is None:
         return "it was not made by worktree-new"
     if not state.shortname:
         return f"it is not on the branch it was made with ({tree.branch or 'no branch'})"
@@ -197,24 +201,24 @@ def why_kept(state: State, cwd: str, *, named: bool, ignored: bool) -> str:
         return "git has it locked"
     if tree.missing:
         return "its folder is gone; `git worktree prune` tidies that up"
-    if state.fault or state.changes is None or state.ahead is None:
-        return f"its status could not be read: {state.fault or 'git did not say'}"
+    if state.error or state.changes is None or state.ahead is None:
+        return f"its status could not be read: {state.error or 'git did not say'}"
     if state.live:
         return f"@{state.live[0]} is running there"
-    if _lies_in(cwd, tree.path):
+    if _is_inside(cwd, tree.path):
         return "this command is running in it"
-    if state.busy:
-        return f"{state.busy} is in progress there"
-    return _unsaved(state, state.changes, ignored=ignored) or (
-        "it has no work yet; name it to remove it" if tree.head == state.mark.start and not named else ""
+    if state.operation:
+        return f"{state.operation} is in progress there"
+    return _describe_unsaved_work(state, state.changes, ignored=ignored) or (
+        "it has no work yet; name it to remove it" if tree.head == state.origin.start and not named else ""
     )
 
 
-def bases_last(states: Iterable[State]) -> list[State]:
+def sort_for_removal(states: Iterable[WorktreeState]) -> list[WorktreeState]:
     """Sort worktrees for removal, so that each one comes before the worktree that it is based on."""
     by_branch = {state.tree.branch: state for state in states}
 
-    def base_chain_length(state: State) -> int:
+    def base_chain_length(state: WorktreeState) -> int:
         seen: list[str] = []
         while state.base in by_branch and state.base not in seen:
             seen.append(state.base)
@@ -224,7 +228,7 @@ def bases_last(states: Iterable[State]) -> list[State]:
     return sorted(states, key=base_chain_length, reverse=True)
 
 
-def based_on(state: State, others: Iterable[State]) -> str:
+def find_dependent_blocker(state: WorktreeState, others: Iterable[WorktreeState]) -> str:
     """Return a reason to keep a worktree whose branch is another worktree's base, or "".
 
     Two worktrees that were merged into each other are each other's base, and removing both would lose their commits.
@@ -234,14 +238,14 @@ def based_on(state: State, others: Iterable[State]) -> str:
     return "" if dependent is None else f"{dependent.tree.path} is based on it"
 
 
-def some(names: Sequence[str], limit: int = 8, separator: str = ", ") -> str:
+def join_truncated(names: Sequence[str], limit: int = 8, separator: str = ", ") -> str:
     """Join the first `limit` names, followed by "and N more" if there are others."""
     return separator.join([*names[:limit], *[f"and {len(names) - limit:,} more"] * (len(names) > limit)])
 
 
-def _unsaved(state: State, changes: Changes, *, ignored: bool) -> str:
+def _describe_unsaved_work(state: WorktreeState, changes: UncommittedCounts, *, ignored: bool) -> str:
     ahead = state.ahead if state.unsaved is None else state.unsaved
-    blocking = changes.ignored if state.holding is None else len(state.holding)
+    blocking = changes.ignored if state.blocking_ignored is None else len(state.blocking_ignored)
     if count := changes.changed + changes.untracked:
         return f"{count} file{'s are' if count > 1 else ' is'} not committed"
     if ahead:
@@ -251,6 +255,6 @@ def _unsaved(state: State, changes: Changes, *, ignored: bool) -> str:
     return ""
 
 
-def _lies_in(path: str, folder: str) -> bool:
+def _is_inside(path: str, folder: str) -> bool:
     path, folder = os.path.realpath(path), os.path.realpath(folder)
     return path == folder or path.startswith(folder.rstrip("/") + "/")

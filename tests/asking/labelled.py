@@ -2,9 +2,9 @@
 
 from pathlib import Path
 
-from sot_tui.agents.doors.request_form import spelled
+from sot_tui.agents.doors.request_form import format_fields
 from sot_tui.fleet.values import Request
-from sot_tui.notify.phone.project_paths import Project
+from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
 
 def entries(label):
@@ -20,7 +20,7 @@ def make_project(folder):
         (root / name).touch()
     for name, target in {"outside": home, "notes.md": ".claude/settings.json", "hooks-link": ".git/hooks"}.items():
         (root / name).symlink_to(target)
-    return Project(str(root), {"HOME": str(home)})
+    return ProjectPathChecker(str(root), {"HOME": str(home)})
 
 
 def request(entry, project, **fields):
@@ -28,7 +28,7 @@ def request(entry, project, **fields):
     entry = entry.replace("{P}", project.root).replace("{H}", str(Path(project.root).parents[1])).replace("⏎", "\n")
     verb, _, text = entry.partition(" ")
     if verb == "run":
-        action = {"action": "command", "command": text, "lines": tuple(spelled({"command": text}))}
+        action = {"action": "command", "command": text, "lines": tuple(format_fields({"command": text}))}
     else:
         lines = (text, "-half = total / 2", "+delete(token, force=True)")
         action = {"action": verb, "paths": tuple(text.split(" | ")), "lines": lines}

@@ -7,9 +7,9 @@ import sys
 
 import pytest
 
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.notify import client, hook, settings
-from sot_tui.notify.socket_lines import Frame
+from sot_tui.notify.socket_lines import NotifyFrame
 from tests.asking.conftest import events, start
 from tests.asking.crew import COMMAND, Member
 from tests.machine import until
@@ -18,9 +18,9 @@ pytestmark = [pytest.mark.e2e, pytest.mark.daemon, pytest.mark.skipif(sys.platfo
 
 SEND = """
 import os, sys
-from sot_tui.comm.home import home_here
-from sot_tui.wire.own_engine import OwnEngine
-OwnEngine(home_here(), os.environ).do("send", to="asker", text=sys.argv[1])
+from sot_tui.comm.home import current_home
+from sot_tui.wire.local_engine import LocalEngineClient
+LocalEngineClient(current_home(), os.environ).do("send", to="asker", text=sys.argv[1])
 """
 
 
@@ -47,9 +47,13 @@ def test_snooze_when_the_asker_asks_something_new_then_it_ends(machine, phone):
 def test_dialog_when_a_notifyd_serves_the_hooks_then_it_is_pushed_once(machine, phone, claude):
     def notifies(session):
         said = {"hook_event_name": "Notification", "notification_type": "permission_prompt", "message": "plain"}
-        event = hook.prepare(home_here(), hook.parse(json.dumps({**said, "session_id": session}).encode()))
+        event = hook.build_event(
+            current_home(), hook.parse_payload(json.dumps({**said, "session_id": session}).encode())
+        )
         until(
-            lambda: client.hand_over(Frame(event, "", False), settings.socket_path(os.environ), home_here().clock, 60)
+            lambda: client.submit_event(
+                NotifyFrame(event, "", False), settings.socket_path(os.environ), current_home().clock, 60
+            )
         )
 
     with subprocess.Popen([COMMAND, "notifyd"]) as notifyd:

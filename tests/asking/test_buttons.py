@@ -4,38 +4,38 @@ import json
 
 import pytest
 
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.fleet.values import Request
-from sot_tui.notify.decide import BLOCKED, DONE, Notice
+from sot_tui.notify.decide import BLOCKED, DONE, PushNotification
 from sot_tui.notify.phone import buttons
-from sot_tui.notify.phone.budget import Budget
-from sot_tui.notify.phone.envelope import Envelope
-from sot_tui.notify.phone.risk import Approval, Assessment
-from sot_tui.notify.sender import Sender
-from sot_tui.notify.settings import Target
-from tests.sessions import NOW, Still
+from sot_tui.notify.phone.budget import PushRateLimiter
+from sot_tui.notify.phone.envelope import PushEnvelope
+from sot_tui.notify.phone.risk import PhoneApproval, RiskAssessment
+from sot_tui.notify.sender import PushSender
+from sot_tui.notify.settings import PushTarget
+from tests.sessions import NOW, FrozenClock
 
-ENVELOPE = Envelope("shop · box", Target(f"https://push.invalid/sot-answers-{'0' * 32}", ""))
+ENVELOPE = PushEnvelope("shop · box", PushTarget(f"https://push.invalid/sot-answers-{'0' * 32}", ""))
 OPTIONS = ("Yes", "Yes, and don't ask again", "Always allow", "Yes, for this session", "No", "No, and stop the turn")
 REFUSALS = {5: "No", 6: "No, and stop the turn"}
 
 
-def compose(text="ls", approval=Approval.ONE_TAP, confirming=False, envelope=ENVELOPE, **fields):
+def compose(text="ls", approval=PhoneApproval.ONE_TAP, confirming=False, envelope=ENVELOPE, **fields):
     request = Request("id", "s", "hook", 0, "permission", "", tuple(text.split("\n")), OPTIONS)._replace(**fields)
-    return buttons.compose(request, Assessment(approval, "why"), envelope, confirming=confirming)
+    return buttons.build_push_content(request, RiskAssessment(approval, "why"), envelope, confirming=confirming)
 
 
 def test_permission_when_assessed_then_it_has_one_tap_two_taps_or_no_yes():
     assert compose() == ("ls", {1: "Yes", **REFUSALS})
-    assert compose(approval=Approval.CONFIRM) == ("Takes two taps: why.\nls", {-1: "Allow…", **REFUSALS})
-    body, labels = compose(approval=Approval.CONFIRM, confirming=True)
+    assert compose(approval=PhoneApproval.CONFIRM) == ("Takes two taps: why.\nls", {-1: "Allow…", **REFUSALS})
+    body, labels = compose(approval=PhoneApproval.CONFIRM, confirming=True)
     assert (body, list(labels.items())) == ("Really allow this?\nls", [(5, "No"), (1, "Confirm")])
     for confirming in (False, True):
-        body, labels = compose(approval=Approval.DESK_ONLY, confirming=confirming)
+        body, labels = compose(approval=PhoneApproval.DESK_ONLY, confirming=confirming)
         assert ("risky (why)" in body, labels) == (True, REFUSALS)
 
 
-@pytest.mark.parametrize("approval", [Approval.ONE_TAP, Approval.CONFIRM])
+@pytest.mark.parametrize("approval", [PhoneApproval.ONE_TAP, PhoneApproval.CONFIRM])
 @pytest.mark.parametrize("text", ["a" * 951, "ä" * 476, "a\n" * 2000, "<&>" * 100, '"' * 800])
 def test_permission_when_firebase_would_cut_it_then_it_has_no_yes_and_the_push_fits(text, approval):
     body, labels = compose(text, approval)
@@ -44,7 +44,7 @@ def test_permission_when_firebase_would_cut_it_then_it_has_no_yes_and_the_push_f
 
 
 def test_permission_when_it_nearly_fills_the_push_then_the_third_button_gives_way_and_a_login_counts():
-    with_login = ENVELOPE._replace(answers=ENVELOPE.answers._replace(token="t" * 32))
+    with_login = ENVELOPE._replace(answer_topic=ENVELOPE.answer_topic._replace(token="t" * 32))
     assert compose("a" * 900).labels == {1: "Yes", 5: "No"}
     assert 1 not in compose("a" * 900, envelope=with_login).labels
 
@@ -64,25 +64,27 @@ def test_permission_when_about_trust_or_without_a_plain_no_then_only_safe_button
 
 def test_screen_when_a_permission_was_taken_for_a_question_then_its_yes_still_takes_two_taps():
     fields = {"door": "keys", "kind": "question", "options": ("Yes", "No"), "effects": ("choice", "choice")}
-    assert compose(approval=Approval.CONFIRM, **fields).labels == {-1: "Allow…", 2: "No"}
+    assert compose(approval=PhoneApproval.CONFIRM, **fields).labels == {-1: "Allow…", 2: "No"}
 
 
 def test_header_when_a_label_is_hostile_then_it_stays_a_label():
     label = '=?UTF-8?B?Ig==?="}\r\nX: ü'
-    header = ENVELOPE.header([(label, "code")])
+    header = ENVELOPE.actions_header([(label, "code")])
     assert (header.isascii(), header.isprintable(), "=?" in header) == (True, True, False)
     assert json.loads(header)[0]["label"] == label
 
 
 def test_budget_when_flooded_then_needs_go_first_the_rest_is_one_digest_and_none_is_refused(server, tmp_path):
-    clock = Still()
+    clock = FrozenClock()
     server.now = clock.now
-    budget = Budget(Home(str(tmp_path), clock=clock), str(tmp_path), Sender(Target(server.url, ""), "box", clock))
+    budget = PushRateLimiter(
+        CommHome(str(tmp_path), clock=clock), str(tmp_path), PushSender(PushTarget(server.url, ""), "box", clock)
+    )
     for urgency in [DONE] * 70 + [BLOCKED] * 20:
-        budget.post(Notice("t", "b", urgency))
-        budget.release("box")
+        budget.send_or_queue(PushNotification("t", "b", urgency))
+        budget.send_digest("box")
     server.now = clock.now = lambda: NOW + 300
-    budget.release("box")
+    budget.send_digest("box")
     assert [one["priority"] for one in server.cache] == [4] * 25 + [5] * 20 + [4]
     assert server.cache[-1]["title"].startswith("45 pushes held back")
     assert not server.refused

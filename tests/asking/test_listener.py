@@ -12,8 +12,8 @@ from threading import Thread
 
 import pytest
 
-from sot_tui.notify.phone.listener import Listener, probe
-from sot_tui.notify.settings import Target
+from sot_tui.notify.phone.listener import TapListener, probe_topic
+from sot_tui.notify.settings import PushTarget
 from tests.asking.ntfy_server import TOPIC, request
 from tests.machine import until
 
@@ -49,10 +49,10 @@ def test_listener_when_over_https_then_it_checks_hears_resumes_and_stops(server,
         Thread(target=front.serve_forever, args=(0.05,), daemon=True).start()
         address = f"{HOST}:{front.server_address[1]}"
         monkeypatch.setenv("https_proxy", address * by_proxy)
-        topic = Target(f"https://{address}/{TOPIC}", "")
-        listener = Listener(topic, lambda _, code: heard.append(code), str)
+        topic = PushTarget(f"https://{address}/{TOPIC}", "")
+        listener = TapListener(topic, lambda _, code: heard.append(code), str)
         try:
-            assert probe(topic).failure == "the server's certificate is not trusted"
+            assert probe_topic(topic).failure == "the server's certificate is not trusted"
             monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "cert"))
             listener.start()
             for code in "ab":

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.notify import client, hook, settings
 from sot_tui.notify.phone import switch
-from sot_tui.notify.socket_lines import Frame
+from sot_tui.notify.socket_lines import NotifyFrame
 from sot_tui.wire import daemon_lock
 from tests.asking.conftest import events, start
 from tests.asking.crew import COMMAND, Member
@@ -58,9 +58,11 @@ def test_question_when_tapped_across_hang_up_and_restart_then_one_answer_and_no_
 def test_permission_when_its_hook_notifies_then_one_push_whose_button_fits_no_other(machine, phone, claude):
     def notifies(session):
         said = {"hook_event_name": "Notification", "notification_type": "permission_prompt", "message": "plain"}
-        event = hook.prepare(home_here(), hook.parse(json.dumps({**said, "session_id": session}).encode()))
+        event = hook.build_event(
+            current_home(), hook.parse_payload(json.dumps({**said, "session_id": session}).encode())
+        )
         path = settings.socket_path(os.environ)
-        until(lambda: client.hand_over(Frame(event, "", False), path, home_here().clock, 60))
+        until(lambda: client.submit_event(NotifyFrame(event, "", False), path, current_home().clock, 60))
 
     start(machine)
     machine.do("set_away", away=True)
@@ -144,9 +146,9 @@ def test_dashboard_when_hung_up_while_away_then_a_daemon_keeps_pushing(machine, 
     until(lambda: "are on" in machine.run("notify", "answers") and door_of(machine).exists())
     machine.run("away")
     terminal.shows("away")
-    window = int(daemon_lock.last_holder(home_here(), os.environ).pid)
+    window = int(daemon_lock.read_last_holder(current_home(), os.environ).pid)
     os.kill(window, signal.SIGHUP)
-    until(lambda: daemon_lock.last_holder(home_here(), os.environ).what == "daemon")
+    until(lambda: daemon_lock.read_last_holder(current_home(), os.environ).process_kind == "daemon")
     try:
         until(lambda: "nothing listens" not in subprocess.getoutput(f"{COMMAND} notify answers"))
         until(lambda: machine.ask("tui.person")["live"])
@@ -233,9 +235,9 @@ def test_switch_when_an_agent_asks_or_the_server_is_closed_then_it_stays_off(mac
     assert "are off" in machine.run("notify", "answers")
     assert "your ntfy login" in machine.run("notify", "answers", "on", "--share-login")
     Phone(server.url).tap(server.cache[-1], "Try it")
-    target = settings.Target(server.url, "")
-    assert switch.read(home_here(), os.environ, target)
-    assert not switch.read(home_here(), os.environ, target._replace(url=f"{server.url}2"))
+    target = settings.PushTarget(server.url, "")
+    assert switch.read(current_home(), os.environ, target)
+    assert not switch.read(current_home(), os.environ, target._replace(url=f"{server.url}2"))
 
 
 @pytest.mark.torture

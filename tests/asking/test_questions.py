@@ -8,9 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.comm import mounts, questions
-from sot_tui.comm.home import ensure_home, home_here
+from sot_tui.comm.home import current_home, ensure_home
 from sot_tui.fleet import needs, open_questions
 from sot_tui.fleet.values import Agent, Fleet, Mail
 from sot_tui.session import replying
@@ -23,8 +23,8 @@ pytestmark = pytest.mark.e2e
 
 @pytest.fixture
 def pair(machine):
-    ensure_home(home_here())
-    mounts.record_lock_manager(home_here(), named_hub=True)
+    ensure_home(current_home())
+    mounts.record_lock_manager(current_home(), named_hub=True)
     return Member(machine.folder, "a"), Member(machine.folder, "b")
 
 
@@ -42,24 +42,24 @@ def test_answer_when_a_number_words_or_text_then_the_asker_gets_what_was_meant(m
 def test_answer_when_many_race_or_the_mark_is_lost_then_one_is_filed(pair):
     def tries(words):
         try:
-            return bool(replying.send(home, os.environ, "b", asked, asked.meaning(words)))
-        except Refused:
+            return bool(replying.send_reply(home, os.environ, "b", asked, asked.parse_answer(words)))
+        except RefusedError:
             return False
 
     class ChecksLock(Disk):
         def open(self, path, flags):
             if path.endswith("a.lock"):  # about to file
-                with open(questions.marks_file(home, "b")) as marks, pytest.raises(BlockingIOError):
+                with open(questions.reply_log_path(home, "b")) as marks, pytest.raises(BlockingIOError):
                     fcntl.flock(marks, fcntl.LOCK_SH | fcntl.LOCK_NB)
             return super().open(path, flags)
 
-    home, name = home_here()._replace(disk=ChecksLock()), pair[0].ask("@b")
-    asked = questions.put_to(home, "b")[name]
+    home, name = current_home()._replace(disk=ChecksLock()), pair[0].ask("@b")
+    asked = questions.read_questions(home, "b")[name]
     with ThreadPoolExecutor(8) as pool:
         assert sum(pool.map(tries, "12345678")) == 1
-    os.unlink(questions.marks_file(home, "b"))
+    os.unlink(questions.reply_log_path(home, "b"))
     assert not tries("9")
-    assert questions.marked(home, "b") == {name}
+    assert questions.read_replied_ids(home, "b") == {name}
 
 
 def test_turn_when_it_ends_without_an_answer_then_one_reminder_and_the_asker_is_told_once(pair):
@@ -122,7 +122,7 @@ def test_question_when_an_agent_is_named_like_the_person_then_it_is_not_asked_in
 
 
 def test_needs_when_an_asker_has_no_line_then_its_question_is_listed_though_read():
-    asked = open_questions.as_request(questions.Question("0" * 8, "far", "me", "which?", (), since=1.0))
+    asked = open_questions.question_to_request(questions.MailQuestion("0" * 8, "far", "me", "which?", (), since=1.0))
     for unread, now, count in ((1, 2, 1), (0, 2, 1), (0, 100_000, 0)):
         fleet = Fleet(operator="me", agents={"me": Agent("me")}, mail={"me": Mail(unread=unread, questions=(asked,))})
-        assert [one["id"] for one in needs.listed(fleet, {}, now)].count(asked.id) == count
+        assert [one["id"] for one in needs.list_needs(fleet, {}, now)].count(asked.id) == count

@@ -7,23 +7,23 @@ from collections import Counter
 import pytest
 
 from sot_tui.notify.phone import offers
-from sot_tui.notify.phone.switch import digest
+from sot_tui.notify.phone.switch import hash_secret
 
 pytestmark = pytest.mark.daemon
 
 
 class World:
     def __init__(self, seed):
-        self.random, self.now, self.book = random.Random(seed), 0, offers.Offers({})
+        self.random, self.now, self.book = random.Random(seed), 0, offers.ButtonOfferLedger({})
         self.waiting, self.pushes, self.topic = set(), [], []
         self.given, self.expected, self.judged, self.spent = [], [], 0, set()
         self.save()
 
     def save(self):
-        self.disk = json.dumps(self.book.saved())
+        self.disk = json.dumps(self.book.to_json())
 
     def restart(self):
-        self.book = offers.Offers(json.loads(self.disk))
+        self.book = offers.ButtonOfferLedger(json.loads(self.disk))
 
     def ask(self):
         self.waiting.add(self.random.choice("abc"))  # the same need may come back, as after a refusal
@@ -35,7 +35,7 @@ class World:
         self.now += self.random.choice((1, 450, 901))
 
     def push(self, fates=("sent", "sent", "refused", "crashed")):
-        for need in sorted(self.waiting - self.book.pushed()):
+        for need in sorted(self.waiting - self.book.pushed_needs()):
             (offer, codes), fate = self.book.add(need, need, (1, 2), self.now), self.random.choice(fates)
             self.save()
             if fate != "refused":
@@ -48,7 +48,7 @@ class World:
             self.topic.append(self.random.choice(self.random.choice(self.pushes[-4:])[2:]))
 
     def forge(self):
-        self.topic.append(self.random.choice([offers.new_code(), "1", *map(digest, self.topic)]))
+        self.topic.append(self.random.choice([offers.new_button_code(), "1", *map(hash_secret, self.topic)]))
 
     def judge(self, code):
         for push in [one for one in self.pushes if code in one[2:] and one not in self.spent]:
@@ -63,14 +63,14 @@ class World:
             if is_new:
                 self.judge(code)
                 self.judged += 1
-            if offer := self.book.tapped(str(at), code):
+            if offer := self.book.find_tapped_offer(str(at), code):
                 assert is_new
-                late, crashes = self.book.take(offer, str(at), self.waiting, self.now), self.random.random() < 0.2
+                late, crashes = self.book.accept_tap(offer, str(at), self.waiting, self.now), self.random.random() < 0.2
                 self.save()
                 if not late:
-                    self.given.append((offer.need, offer.answers[digest(code)]))
+                    self.given.append((offer.need, offer.answers[hash_secret(code)]))
                     self.waiting -= set() if crashes else {offer.need}
-                    self.restart() if crashes else self.book.settle(offer, "")
+                    self.restart() if crashes else self.book.finish_tap(offer, "")
                     self.save()
                 assert len(self.book.notes) == notes + bool(late or crashes)
 
@@ -86,4 +86,4 @@ def test_buttons_when_anything_happens_in_any_order_then_each_answer_is_the_mode
         assert world.given == world.expected, seed
         assert world.waiting <= {one[0] for one in world.pushes if one not in world.spent}, seed
         seen.update(words for _, words in world.book.notes)
-    assert seen.keys() == {offers.USED, offers.GONE, offers.EXPIRED, offers.CUT_SHORT}
+    assert seen.keys() == {offers.USED, offers.GONE, offers.EXPIRED, offers.INTERRUPTED}

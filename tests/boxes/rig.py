@@ -21,7 +21,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from tests.caller import hello, request
 
 if TYPE_CHECKING:
@@ -311,7 +311,7 @@ class Box:
         """Write an entry of another host into the registry, as a join over there has done it."""
         agents = self.book()["agents"]
         like = next(iter(agents.values()))
-        entry = {**like, "host": host, "root": "/elsewhere", "last_seen": stamp(time.time())}
+        entry = {**like, "host": host, "root": "/elsewhere", "last_seen": format_timestamp(time.time())}
         self.write_agents({**agents, handle: entry})
 
     def write_agents(self, agents: dict[str, Any]) -> None:

@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import mounts
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from tests.boxes.rig import until, until_filed
 
 if TYPE_CHECKING:
@@ -61,7 +61,7 @@ class Three(NamedTuple):
 def three(rig: Rig) -> Three:
     """Return the three boxes, all daemons up and both links."""
     hub, lab, desk = rig.make("hub", "lab", "desk")
-    if not mounts.lock_identity(Home(str(lab.comm))).startswith("local "):
+    if not mounts.identify_lock_manager(CommHome(str(lab.comm))).startswith("local "):
         pytest.skip(f"a box files what it is offered on a disk of its own alone, and {lab.own} lies on none")
     daemons = {}
     for box in (hub, lab, desk):
@@ -120,7 +120,7 @@ def test_send_when_a_box_that_should_be_linked_is_not_then_it_is_named(three: Th
 
 def check_a_session_that_is_not_live(three: Three) -> None:
     agents = three.lab.book()["agents"]
-    agents["api-lab"]["last_seen"] = stamp(time.time() - 700)
+    agents["api-lab"]["last_seen"] = format_timestamp(time.time() - 700)
     three.lab.write_agents(agents)
     assert three.hub.send("api-lab", "hi") == "FAILED -> @api-lab: no live session holds @api-lab"
     assert not three.lab.inbox("api-lab")

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from tests.boxes.rig import until, until_filed
 
 if TYPE_CHECKING:
@@ -151,7 +151,7 @@ def test_send_when_the_hub_is_frozen_then_the_guest_says_that_it_did_not_answer(
 
 def check_a_stale_session(sharing: Sharing) -> None:
     agents = sharing.hub.book()["agents"]
-    agents["api-hub"]["last_seen"] = stamp(time.time() - 700)
+    agents["api-hub"]["last_seen"] = format_timestamp(time.time() - 700)
     sharing.hub.write_agents(agents)
     assert sharing.wing.send("api-hub", "hi") == "FAILED -> @api-hub: no live session holds @api-hub"
 

@@ -50,35 +50,35 @@ shortest."""
 _APPENDING = """
 import sys
 from sot_tui.comm import frames, inbox, mounts
-from sot_tui.comm.home import Home
-home, name, count, wait = Home(sys.argv[1]), sys.argv[2], int(sys.argv[3]), float(sys.argv[4])
+from sot_tui.comm.home import CommHome
+home, name, count, wait = CommHome(sys.argv[1]), sys.argv[2], int(sys.argv[3]), float(sys.argv[4])
 print("ready", flush=True)
 sys.stdin.readline()
 for number in range(count):
-    manager = mounts.appends_here(home)
+    manager = mounts.lock_manager_for_append(home)
     assert manager and manager.startswith("nfs4 "), manager
-    line = frames.frame(name, "reader", "r", f"{name} {number}", "2026-05-29T18:04:00Z")
-    filed = inbox.file_lines(home, "reader", line, manager, wait)
+    line = frames.encode_frame(name, "reader", "r", f"{name} {number}", "2026-05-29T18:04:00Z")
+    filed = inbox.append_lines(home, "reader", line, manager, wait)
     assert filed == inbox.Filed(0), filed
 """
 
 _READING = """
 import sys, time
 from sot_tui.comm import inbox, mounts
-from sot_tui.comm.home import Home
-home, shown, count, wait = Home(sys.argv[1]), sys.argv[2], int(sys.argv[3]), float(sys.argv[4])
+from sot_tui.comm.home import CommHome
+home, shown, count, wait = CommHome(sys.argv[1]), sys.argv[2], int(sys.argv[3]), float(sys.argv[4])
 print("ready", flush=True)
 sys.stdin.readline()
 seen = 0
 with open(shown, "wb") as out:
     while seen < count:
-        assert mounts.appends_here(home)
+        assert mounts.lock_manager_for_append(home)
         batch = inbox.read_batch(home, "reader", None, wait)
-        assert isinstance(batch, inbox.Batch), batch
+        assert isinstance(batch, inbox.UnreadBatch), batch
         assert not batch.note and not batch.warning, batch
         assert batch.start == seen, (batch.start, seen)
         moved = inbox.write_cursor(home, "reader", batch)
-        assert moved == inbox.CursorMoved(), moved
+        assert moved == inbox.CursorSaved(), moved
         out.writelines(line + b"\\n" for line in batch.lines)
         seen += len(batch.lines)
         time.sleep(0.1)
@@ -87,8 +87,8 @@ with open(shown, "wb") as out:
 _CHANGING = """
 import sys
 from sot_tui.comm import registry
-from sot_tui.comm.home import Home
-home, name, count = Home(sys.argv[1]), sys.argv[2], int(sys.argv[3])
+from sot_tui.comm.home import CommHome
+home, name, count = CommHome(sys.argv[1]), sys.argv[2], int(sys.argv[3])
 def change(found):
     entry = found.entry("api-server")
     for key in ("together", name):
@@ -97,8 +97,8 @@ def change(found):
 print("ready", flush=True)
 sys.stdin.readline()
 for _ in range(count):
-    written = registry.replace(home, change, registry.Wait.RULED)
-    assert isinstance(written, registry.Written), written
+    written = registry.update(home, change, registry.RegistryTimeout.RULED)
+    assert isinstance(written, registry.RegistryWritten), written
 """
 
 
@@ -138,7 +138,7 @@ def source(rig: Rig) -> str:
 
 def options(box: Box) -> frozenset[str]:
     """Return the options of the comm home's mount, as the kernel has them."""
-    mount = mounts.mount_of(str(box.comm), mounts.parse_mountinfo(box.run("cat", "/proc/self/mountinfo")[1].encode()))
+    mount = mounts.find_mount(str(box.comm), mounts.parse_mountinfo(box.run("cat", "/proc/self/mountinfo")[1].encode()))
     assert mount is not None
     return mount.options
 

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows import lane_wire, run_folder
+from sot_tui.engine.rows import capsule_protocol, run_folder
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -74,7 +74,7 @@ class CapsuleRow:
 
     @property
     def lane(self) -> str:
-        return paths.lane_socket(str(self.folder))
+        return paths.capsule_socket_path(str(self.folder))
 
     def start(
         self,
@@ -118,12 +118,12 @@ class CapsuleRow:
             assert wire.ask("hello", lane=1)["ok"] is True
         return wire
 
-    def record(self, run: str = "") -> run_folder.Record | None:
+    def record(self, run: str = "") -> run_folder.RunRecord | None:
         """Return what is on disk of a run, the current one."""
-        run = run or run_folder.pointer(Disk(), str(self.folder))
-        return run_folder.record(Disk(), str(self.folder), run)
+        run = run or run_folder.read_current_run_id(Disk(), str(self.folder))
+        return run_folder.read_record(Disk(), str(self.folder), run)
 
-    def ended(self) -> run_folder.Record:
+    def ended(self) -> run_folder.RunRecord:
         """Wait until the run's end is on disk and its capsule is gone; return its record."""
         until(lambda: not any(map(alive, self.pids)), "the capsule has ended")
         found = self.record()
@@ -189,7 +189,7 @@ class Wire:
     def post(self, op: str, **more: Any) -> int:
         """Ask without waiting."""
         self._number += 1
-        self.socket.sendall(lane_wire.line({"id": self._number, "op": op, **more}))
+        self.socket.sendall(capsule_protocol.encode_line({"id": self._number, "op": op, **more}))
         return self._number
 
     def next(self) -> dict[str, Any] | None:
@@ -220,7 +220,7 @@ class Wire:
     def rows(self) -> list[str]:
         """Return the screen's rows as text, blanks at their ends cut."""
         said = self.ask("snapshot", since=-1)
-        rows = lane_wire.rows_of(said, said["cols"])
+        rows = capsule_protocol.decode_rows(said, said["cols"])
         return ["".join(cell.data for cell in rows[place]).rstrip() for place in range(said["lines"])]
 
     def text(self) -> str:

@@ -21,7 +21,7 @@ import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.engine.rows import capsule_start, run_folder
-from sot_tui.engine.rows.capsule import HELD
+from sot_tui.engine.rows.capsule import EXIT_ROW_LOCKED
 from tests.capsule.process import Wire, alive, new_run, until
 
 if TYPE_CHECKING:
@@ -33,13 +33,13 @@ BROKEN_MODEL = """\
 import os, signal, sys, time
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows.agent_process import Child
-from sot_tui.engine.rows.emulation import Emulation
-from sot_tui.engine.rows.capsule_loop import Run
-from sot_tui.engine.rows.run_folder import Record, Voyage
-from sot_tui.wake.terminal import Terminal
+from sot_tui.engine.rows.agent_process import AgentProcess
+from sot_tui.engine.rows.emulation import QueuedEmulator
+from sot_tui.engine.rows.capsule_loop import AgentRun
+from sot_tui.engine.rows.run_folder import RunRecord, RunWriter
+from sot_tui.wake.terminal import TerminalEmulator
 
-class Broken(Terminal):
+class Broken(TerminalEmulator):
     def feed(self, data, now):
         if b"BOOM" in data:
             raise ZeroDivisionError("a hole")
@@ -48,12 +48,12 @@ class Broken(Terminal):
 row, run_id = sys.argv[1:]
 os.mkdir(row, 0o700)
 agent = "trap 'echo drawn anew' WINCH; echo BOOM; while :; do sleep 0.02; done"
-child = Child(["/bin/sh", "-c", agent], dict(os.environ), 80, 24)
-kept = Voyage(Disk(), row, run_id)
+child = AgentProcess(["/bin/sh", "-c", agent], dict(os.environ), 80, 24)
+kept = RunWriter(Disk(), row, run_id)
 kept.open()
-record = Record(run_id, ("sh",), "/", time.time())
-emulation = Emulation(80, 24, Broken)
-run = Run(SystemClock(), child, emulation, kept.recording(SystemClock(), 80, 24), kept, record, (80, 24))
+record = RunRecord(run_id, ("sh",), "/", time.time())
+emulation = QueuedEmulator(80, 24, Broken)
+run = AgentRun(SystemClock(), child, emulation, kept.recording(SystemClock(), 80, 24), kept, record, (80, 24))
 deadline = time.monotonic() + 60
 while time.monotonic() < deadline:
     run.pump()
@@ -98,14 +98,14 @@ LOOP = """\
 import os, sys, time
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows import lane_server
-from sot_tui.engine.rows.lane_answers import Place
-from sot_tui.engine.rows.agent_process import Child
-from sot_tui.engine.rows.emulation import Emulation
-from sot_tui.engine.rows.capsule_loop import Loop, Run
-from sot_tui.engine.rows.run_folder import Record, Voyage
+from sot_tui.engine.rows import capsule_server
+from sot_tui.engine.rows.capsule_requests import CapsuleIdentity
+from sot_tui.engine.rows.agent_process import AgentProcess
+from sot_tui.engine.rows.emulation import QueuedEmulator
+from sot_tui.engine.rows.capsule_loop import CapsuleLoop, AgentRun
+from sot_tui.engine.rows.run_folder import RunRecord, RunWriter
 
-class Faulty(Run):
+class Faulty(AgentRun):
     def pump(self, **how):
         if not self.fault:
             raise KeyError("not foreseen")
@@ -113,14 +113,14 @@ class Faulty(Run):
 
 row, run_id = sys.argv[1:]
 os.mkdir(row, 0o700)
-kept = Voyage(Disk(), row, run_id)
+kept = RunWriter(Disk(), row, run_id)
 kept.open()
-listener, path = lane_server.listen(Disk(), row)
-child = Child(["/bin/sh", "-c", "echo up; sleep 0.3; echo more; exit 9"], dict(os.environ), 80, 24)
-record = Record(run_id, ("sh",), "/", time.time())
+listener, path = capsule_server.listen(Disk(), row)
+child = AgentProcess(["/bin/sh", "-c", "echo up; sleep 0.3; echo more; exit 9"], dict(os.environ), 80, 24)
+record = RunRecord(run_id, ("sh",), "/", time.time())
 recording = kept.recording(SystemClock(), 80, 24)
-run = Faulty(SystemClock(), child, Emulation(80, 24), recording, kept, record, (80, 24))
-Loop(run, listener, Place(row, os.getpid(), "0")).go()
+run = Faulty(SystemClock(), child, QueuedEmulator(80, 24), recording, kept, record, (80, 24))
+CapsuleLoop(run, listener, CapsuleIdentity(row, os.getpid(), "0")).go()
 print(run.fault, run.record.exit, "more" in open(f"{row}/voyages/{run_id}/run.cast").read())
 """
 
@@ -211,7 +211,7 @@ def orphaned(row: CapsuleRow) -> int:
     os.kill(row.pids[0], signal.SIGKILL)
     until(lambda: not alive(row.pids[0]), "the capsule is gone")
     assert alive(agent)
-    assert not capsule_start.is_held(Disk(), str(row.folder)), "the agent holds nothing of the row's"
+    assert not capsule_start.is_row_locked(Disk(), str(row.folder)), "the agent holds nothing of the row's"
     return agent
 
 
@@ -234,7 +234,7 @@ def test_process_when_it_is_not_known_for_the_agent_then_it_is_left_alone(
     try:
         record = row.record()
         assert record is not None
-        path = Path(run_folder.folder(str(row.folder), record.run), "run.json")
+        path = Path(run_folder.run_path(str(row.folder), record.run), "run.json")
         path.write_text(json.dumps({**record._asdict(), **change}))
         assert row.up("sh", "-c", "echo up; exec cat").shows("up")
         assert alive(agent)
@@ -277,20 +277,20 @@ def test_capsule_when_it_is_killed_at_any_moment_then_nothing_is_left_and_the_ro
         started.wait()
         until(lambda: not row.processes(), f"round {number}: nothing of it is left")
         until(lambda: not agents_of(row), f"round {number}: no agent is left")
-        until(lambda: not capsule_start.is_held(Disk(), str(row.folder)), f"round {number}: nobody holds the row")
-        pointer = run_folder.pointer(Disk(), str(row.folder))
-        record = run_folder.record(Disk(), str(row.folder), run)
+        until(lambda: not capsule_start.is_row_locked(Disk(), str(row.folder)), f"round {number}: nobody holds the row")
+        pointer = run_folder.read_current_run_id(Disk(), str(row.folder))
+        record = run_folder.read_record(Disk(), str(row.folder), run)
         assert pointer != run or record is not None, "a pointer names no run that is not there"
         phases.add((pointer == run, record is not None, record is not None and record.ended is not None))
     assert {(False, False, False), (True, True, False), (True, True, True)} <= phases, "no moment was missed"
     up = row.start("sh", "-c", "echo up; exec cat")
-    assert up.code != HELD
+    assert up.code != EXIT_ROW_LOCKED
     assert row.wire().shows("up")
     assert len(list((row.folder / "voyages").iterdir())) <= run_folder.RUNS_KEPT
 
 
 def has_come_to(row: CapsuleRow, run: str, moment: str) -> bool:
-    record = row.record(run) if run_folder.pointer(Disk(), str(row.folder)) == run else None
+    record = row.record(run) if run_folder.read_current_run_id(Disk(), str(row.folder)) == run else None
     return record is not None and (moment == "running" or record.ended is not None)
 
 

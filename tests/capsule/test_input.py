@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.engine.rows import lane_wire, run_folder
+from sot_tui.engine.rows import capsule_protocol, run_folder
 from tests.capsule.process import until
 
 if TYPE_CHECKING:
@@ -97,7 +97,7 @@ def test_size_when_it_is_none_then_it_is_refused_and_nothing_changes(row: Capsul
     assert (wire.status()["cols"], wire.status()["lines"]) == (80, 24)
 
 
-@pytest.mark.parametrize("size", [(1, 1), (lane_wire.COLUMNS[1], lane_wire.LINES[1])])
+@pytest.mark.parametrize("size", [(1, 1), (capsule_protocol.COLUMNS[1], capsule_protocol.LINES[1])])
 def test_size_when_it_is_the_smallest_or_the_largest_then_the_screen_is_shown(
     row: CapsuleRow, size: tuple[int, int]
 ) -> None:
@@ -123,7 +123,7 @@ def test_input_when_the_agent_does_not_read_then_it_waits_up_to_a_bound_and_is_r
         assert taken < 200
     assert answer["code"] == "input_refused"
     assert answer["accepted"] is False
-    assert lane_wire.QUEUE_LIMIT - 1000 < answer["queued"] <= lane_wire.QUEUE_LIMIT
+    assert capsule_protocol.QUEUE_LIMIT - 1000 < answer["queued"] <= capsule_protocol.QUEUE_LIMIT
     assert wire.status()["queued"] == answer["queued"]
     assert wire.ask("keys", keys=[["a", ""]] * 2000)["code"] == "input_refused"
     assert wire.status()["queued"] == answer["queued"], "what is refused is refused whole"
@@ -147,7 +147,7 @@ def test_input_when_the_agent_reads_again_then_everything_that_was_taken_comes_i
 
 def test_input_when_it_is_more_than_the_bound_at_once_then_it_is_refused_whole(row: CapsuleRow) -> None:
     reader = Reader(row)
-    answer = reader.wire.ask("paste", text="x" * (lane_wire.QUEUE_LIMIT + 1))
+    answer = reader.wire.ask("paste", text="x" * (capsule_protocol.QUEUE_LIMIT + 1))
     assert answer["code"] == "input_refused"
     reader.wire.type(b"after")
     reader.got(b"after")
@@ -160,7 +160,7 @@ def test_answers_of_the_terminal_when_the_agent_never_reads_then_they_leave_room
     wire.shows("up")
     record = row.record()
     assert record is not None
-    cast = Path(run_folder.folder(str(row.folder), record.run), "run.cast")
+    cast = Path(run_folder.run_path(str(row.folder), record.run), "run.cast")
     until(lambda: cast.stat().st_size > 500_000, "it has asked tens of thousands of times")
     assert wire.status()["queued"] > 1000
     assert wire.type(b"x" * 32_000)["accepted"] is True

@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.engine.rows import lane_server, lane_wire
-from sot_tui.engine.rows.lane_client import Lane, LaneForeign, LaneGone
-from sot_tui.engine.rows.terminal_values import Key, Mouse
+from sot_tui.engine.rows import capsule_protocol, capsule_server
+from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
+from sot_tui.engine.rows.terminal_values import KeyPress, MouseInput
 from tests.capsule.process import Wire, alive, until
 
 if TYPE_CHECKING:
@@ -66,7 +66,7 @@ def test_request_when_it_is_unknown_then_it_is_refused_and_the_lane_goes_on(row:
         b"\n", b"{}\n", b"null\n", b'{"id":1}\n', b'{"id":"1","op":"status"}\n', b'{"id":-1,"op":"status"}\n',
         b'{"id":true,"op":"status"}\n', b'{"id":1,"op":["status"]}\n', b'{"id":1,"id":2,"op":"status"}\n',
         b"\xff\xfe\n", b"\xef\xbb\xbf{}\n", b"[" * 5000 + b"\n", b'{"id":1e999,"op":"status"}\n', b"\0\n",
-        b"x" * (lane_wire.LINE_LIMIT + 2), b"x" * (lane_wire.LINE_LIMIT + 2) + b"\n",
+        b"x" * (capsule_protocol.LINE_LIMIT + 2), b"x" * (capsule_protocol.LINE_LIMIT + 2) + b"\n",
     ],
     ids=lambda line: repr(line[:24]),
 )  # fmt: skip
@@ -84,10 +84,10 @@ def test_viewers_when_they_send_anything_at_all_then_the_agent_never_notices(row
     """Hostile bytes: cut, mixed, huge, binary, half requests, a connection that is gone before it is answered."""
     wire = shell(row)
     mixer = random.Random(20)
-    whole = lane_wire.line({"id": 1, "op": "hello", "lane": 1})
+    whole = capsule_protocol.encode_line({"id": 1, "op": "hello", "lane": 1})
     pieces = [
-        whole, whole[:-3], b"\n", b"{", b'"', b"\0\xff", lane_wire.line({"id": 2, "op": "snapshot"}),
-        lane_wire.line({"id": 3, "op": "resize", "cols": 10**9}), lane_wire.line({"id": 4, "op": "history"}),
+        whole, whole[:-3], b"\n", b"{", b'"', b"\0\xff", capsule_protocol.encode_line({"id": 2, "op": "snapshot"}),
+        capsule_protocol.encode_line({"id": 3, "op": "resize", "cols": 10**9}), capsule_protocol.encode_line({"id": 4, "op": "history"}),
         b'{"id":5,"op":"keys","keys":[["a",""]' + b',["a",""]' * 3 + b"]}\n", b"x" * 70_000,
     ]  # fmt: skip
     for _ in range(300):
@@ -137,7 +137,7 @@ def spoken(path: str) -> bytes:
         connection.settimeout(60)
         connection.connect(path)
         with contextlib.suppress(BrokenPipeError):
-            connection.sendall(lane_wire.line({"id": 1, "op": "status"}))
+            connection.sendall(capsule_protocol.encode_line({"id": 1, "op": "status"}))
         with contextlib.suppress(ConnectionResetError):
             return b"said: " + connection.recv(4096)
         return b"said: "
@@ -204,7 +204,7 @@ def test_viewer_when_it_does_not_ask_again_then_it_is_told_no_more(row: CapsuleR
 
 def test_viewers_when_there_are_too_many_then_the_next_is_dropped_and_the_others_go_on(row: CapsuleRow) -> None:
     wire = shell(row)
-    for _ in range(lane_server.VIEWERS_LIMIT - 1):
+    for _ in range(capsule_server.VIEWERS_LIMIT - 1):
         row.wire()
     extra = Wire(row.lane)
     row.wires.append(extra)
@@ -228,7 +228,9 @@ def test_viewer_when_it_does_not_read_then_it_is_dropped_and_never_makes_anyone_
     until(lambda: wire.status()["lag"] == 0 and wire.status()["revision"] > 1, "it has drawn")
     bad = row.wire()
     bad.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
-    requests = b"".join(lane_wire.line({"id": n, "op": "snapshot", "since": -1}) for n in range(100, 2000))
+    requests = b"".join(
+        capsule_protocol.encode_line({"id": n, "op": "snapshot", "since": -1}) for n in range(100, 2000)
+    )
     bad.socket.settimeout(0.5)
     with contextlib.suppress(TimeoutError):
         bad.socket.sendall(requests)
@@ -237,10 +239,10 @@ def test_viewer_when_it_does_not_read_then_it_is_dropped_and_never_makes_anyone_
         wire.type(f"{number} is typed\n")
         wire.shows(f"{number} is typed")
     assert resident(row.pids[0]) - before < 4096
-    bad.socket.settimeout(lane_server.STALL_SECS + 60)
+    bad.socket.settimeout(capsule_server.STALL_SECS + 60)
     read = 0
     with contextlib.suppress(ConnectionError):
-        until(lambda: descriptors(row.pids[0]) < 13, "it was dropped", lane_server.STALL_SECS + 60)
+        until(lambda: descriptors(row.pids[0]) < 13, "it was dropped", capsule_server.STALL_SECS + 60)
         while data := bad.socket.recv(65536):
             read += len(data)
     assert read < 2_000_000
@@ -273,8 +275,8 @@ def test_viewer_when_it_vanishes_amid_everything_then_nothing_is_left_of_it(row:
 
 
 @contextlib.asynccontextmanager
-async def lane_to(row: CapsuleRow) -> AsyncIterator[Lane]:
-    lane = await Lane.open(row.lane)
+async def lane_to(row: CapsuleRow) -> AsyncIterator[CapsuleClient]:
+    lane = await CapsuleClient.open(row.lane)
     try:
         yield lane
     finally:
@@ -285,7 +287,7 @@ def shown(snapshot: Any) -> str:
     return "\n".join("".join(cell.data for cell in line).rstrip() for line in snapshot.screen.rows).rstrip("\n")
 
 
-async def see(lane: Lane, words: str) -> Any:
+async def see(lane: CapsuleClient, words: str) -> Any:
     """Wait until a row shows some words, by its notices of changes alone."""
     changed = asyncio.Event()
     lane.on_changed(changed.set)
@@ -302,11 +304,11 @@ async def test_client_when_the_agent_draws_then_its_screen_is_the_capsules_whole
     async with lane_to(row) as lane:
         snapshot = await lane.snapshot()
         for number in range(40):
-            await lane.keys([Key("enter")])
+            await lane.keys([KeyPress("enter")])
             snapshot = await see(lane, f"step {number + 1}.")
             whole = wire.ask("snapshot", since=-1)
             if whole["revision"] == snapshot.screen.revision:
-                rows = lane_wire.rows_of(whole, whole["cols"])
+                rows = capsule_protocol.decode_rows(whole, whole["cols"])
                 assert snapshot.screen.rows == tuple(rows[place] for place in range(whole["lines"]))
             if number % 10 == 5:
                 assert await lane.resize(50 + number, 10 + number % 7, "the test") == ""
@@ -333,8 +335,8 @@ async def test_client_when_it_types_then_it_is_told_what_was_taken(row: CapsuleR
         await see(lane, "typed")
         assert await lane.paste("pasted\n") == ""
         await see(lane, "pasted")
-        assert await lane.mouse(Mouse("press", 0, 0)) == ""
-        assert (await lane.keys([Key("\x1b")])) == "there is no such key"
+        assert await lane.mouse(MouseInput("press", 0, 0)) == ""
+        assert (await lane.keys([KeyPress("\x1b")])) == "there is no such key"
         assert "more than 65536 bytes" in await lane.type(b"x" * 65537)
         status = await lane.status()
         assert (status.pid, status.phase, status.row) == (row.pids[0], "ready", str(row.folder))
@@ -347,7 +349,7 @@ async def test_client_when_rows_have_gone_up_then_history_brings_them(row: Capsu
     async with lane_to(row) as lane:
         await see(lane, "1200")
         history = await lane.history(100, 9999)
-        assert (history.first, history.start, len(history.rows)) == (0, 100, lane_wire.HISTORY_ROWS)
+        assert (history.first, history.start, len(history.rows)) == (0, 100, capsule_protocol.HISTORY_ROWS)
         assert "".join(cell.data for cell in history.rows[0]).rstrip() == "101"
 
 
@@ -380,7 +382,7 @@ async def test_client_when_the_run_ends_then_it_is_told(row: CapsuleRow) -> None
             await lane.closed.wait()
         assert lane.has_ended
         assert poked.is_set()
-        with pytest.raises(LaneGone):
+        with pytest.raises(CapsuleUnreachable):
             await lane.status()
 
 
@@ -391,11 +393,11 @@ async def test_client_when_the_capsule_is_killed_then_it_is_gone_and_has_not_end
         async with asyncio.timeout(60):
             await lane.closed.wait()
         assert not lane.has_ended
-        with pytest.raises(LaneGone):
+        with pytest.raises(CapsuleUnreachable):
             await lane.snapshot()
     until(lambda: not alive(row.pids[0]), "it is gone")
-    with pytest.raises(LaneGone):
-        await Lane.open(row.lane)
+    with pytest.raises(CapsuleUnreachable):
+        await CapsuleClient.open(row.lane)
 
 
 @contextlib.asynccontextmanager
@@ -421,10 +423,10 @@ async def impostor(path: str, *answers: bytes) -> AsyncIterator[None]:
 
 async def test_client_when_the_version_is_another_then_it_is_foreign(comm_home: Path) -> None:
     path = str(comm_home.parent / "lane.sock")
-    answer = lane_wire.line({"id": 1, "error": "another", "code": "lane_version", "lane": 7})
+    answer = capsule_protocol.encode_line({"id": 1, "error": "another", "code": "lane_version", "lane": 7})
     async with impostor(path, answer):
-        with pytest.raises(LaneForeign) as caught:
-            await Lane.open(path)
+        with pytest.raises(CapsuleVersionMismatch) as caught:
+            await CapsuleClient.open(path)
         assert caught.value.version == 7
 
 
@@ -435,20 +437,20 @@ async def test_client_when_the_version_is_another_then_it_is_foreign(comm_home: 
         b"no lane\n",
         b"\xff\n",
         b'{"id":1}\n{"id":1}\n[]\n',
-        b"x" * (lane_wire.LINE_LIMIT + 10),
+        b"x" * (capsule_protocol.LINE_LIMIT + 10),
     ],
     ids=lambda answer: repr(answer[:20]),
 )
 async def test_client_when_no_capsule_answers_then_it_is_gone_within_its_time(comm_home: Path, answer: bytes) -> None:
     path = str(comm_home.parent / "lane.sock")
     async with impostor(path, answer):
-        with pytest.raises(LaneGone):
+        with pytest.raises(CapsuleUnreachable):
             await opened_and_asked(path)
 
 
 async def opened_and_asked(path: str) -> None:
     """Open a lane with little patience, and ask how it stands."""
-    lane = await Lane.open(path, 0.3)
+    lane = await CapsuleClient.open(path, 0.3)
     try:
         await lane.status()
     finally:
@@ -468,9 +470,13 @@ async def test_client_when_a_screen_cannot_be_read_then_the_lane_is_gone(
     comm_home: Path, said: dict[str, object]
 ) -> None:
     path = str(comm_home.parent / "lane.sock")
-    async with impostor(path, lane_wire.line({"id": 1, "ok": True}), lane_wire.line({"id": 2, "ok": True, **said})):
-        lane = await Lane.open(path, 2)
-        with pytest.raises(LaneGone):
+    async with impostor(
+        path,
+        capsule_protocol.encode_line({"id": 1, "ok": True}),
+        capsule_protocol.encode_line({"id": 2, "ok": True, **said}),
+    ):
+        lane = await CapsuleClient.open(path, 2)
+        with pytest.raises(CapsuleUnreachable):
             await lane.snapshot()
         assert lane.closed.is_set()
         await lane.close()

@@ -16,10 +16,10 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.process_proof import SystemProcs
-from sot_tui.comm.home import Home
+from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows import last_screen, run_folder
-from sot_tui.engine.rows.capsule import HELD, REFUSED
+from sot_tui.engine.rows.capsule import EXIT_REFUSED, EXIT_ROW_LOCKED
 from sot_tui.session import ancestry
 from tests.capsule.process import CapsuleRow, alive, new_run, until
 
@@ -36,13 +36,13 @@ def test_start_when_all_is_well_then_one_process_is_left_that_says_who_it_is(row
     up = row.start("sh", "-c", "echo up; exec cat")
     assert up.code == 0, up
     said = json.loads(up.line)
-    assert said == {"pid": up.pid, "start": SystemProcs().start_of(up.pid), "run": up.run}
+    assert said == {"pid": up.pid, "start": SystemProcessInfo().start_time(up.pid), "run": up.run}
     assert row.processes() == [up.pid]
     status = row.wire().status()
     assert {name: status[name] for name in ("lane", "pid", "start", "run", "row")} == {
         "lane": 1, **said, "row": str(row.folder),
     }  # fmt: skip
-    assert run_folder.pointer(Home("/").disk, str(row.folder)) == up.run
+    assert run_folder.read_current_run_id(CommHome("/").disk, str(row.folder)) == up.run
     record = row.record()
     assert record is not None
     assert (record.argv, record.root, record.ended) == (("sh", "-c", "echo up; exec cat"), str(row.root), None)
@@ -54,10 +54,10 @@ def test_process_when_looked_at_then_it_shows_its_row_as_every_session_inside_lo
     words = Path(f"/proc/{row.pids[0]}/cmdline").read_bytes().split(b"\0")
     assert os.path.basename(words[0]) == b"sot-capsule"
     assert any(word.endswith(b"/workspaces/ws-1") for word in words[: words.index(b"--")])
-    home = Home("/")
-    walk = ancestry.walk_from(home, wire.agent())
-    assert ancestry.judge(walk, "ws-1").verdict is ancestry.Verdict.OK
-    assert ancestry.judge(walk, "ws-2").verdict is ancestry.Verdict.OTHER_CAPSULE
+    home = CommHome("/")
+    walk = ancestry.read_ancestors(home, wire.agent())
+    assert ancestry.analyze_ancestry(walk, "ws-1").verdict is ancestry.CapsuleCheckResult.OK
+    assert ancestry.analyze_ancestry(walk, "ws-2").verdict is ancestry.CapsuleCheckResult.OTHER_CAPSULE
 
 
 def test_process_when_up_then_it_holds_nothing_of_whoever_started_it(row: CapsuleRow) -> None:
@@ -138,7 +138,7 @@ def nothing_left(row: CapsuleRow) -> Iterator[CapsuleRow]:
     """Check after the test that no process of the row runs, and that no run is on disk."""
     yield row
     assert until(lambda: not row.processes(), "no process is left")
-    assert run_folder.pointer(Home("/").disk, str(row.folder)) == ""
+    assert run_folder.read_current_run_id(CommHome("/").disk, str(row.folder)) == ""
     assert not list((row.folder / "voyages").glob("*"))
     assert not os.path.exists(row.lane)
 
@@ -158,7 +158,7 @@ def test_start_when_the_program_is_missing_then_it_is_refused_and_nothing_runs(
 ) -> None:
     (nothing_left.root / "notes.txt").write_text("no program")
     up = nothing_left.start(program)
-    assert (up.code, up.line, up.wrong) == (REFUSED, why, "")
+    assert (up.code, up.line, up.wrong) == (EXIT_REFUSED, why, "")
 
 
 def test_start_when_the_program_cannot_be_executed_then_it_is_refused_and_nothing_runs(
@@ -169,7 +169,7 @@ def test_start_when_the_program_cannot_be_executed_then_it_is_refused_and_nothin
     program.write_bytes(b"\x7fELF and nothing else")
     program.chmod(0o755)
     up = nothing_left.start(str(program))
-    assert up.code == REFUSED
+    assert up.code == EXIT_REFUSED
     assert up.line == f"refused: {program} cannot be run: Exec format error"
 
 
@@ -177,7 +177,7 @@ def test_start_when_the_interpreter_of_a_script_is_missing_then_it_is_refused(no
     program = nothing_left.root / "script"
     program.write_text("#!/no/such/interpreter\n")
     program.chmod(0o755)
-    assert nothing_left.start("./script").code == REFUSED
+    assert nothing_left.start("./script").code == EXIT_REFUSED
 
 
 def test_start_when_the_project_folder_is_gone_then_it_is_refused_and_nothing_runs(nothing_left: CapsuleRow) -> None:
@@ -192,7 +192,7 @@ def test_start_when_the_project_folder_is_gone_then_it_is_refused_and_nothing_ru
         ],
         cwd=gone, capture_output=True, check=False,
     )  # fmt: skip
-    assert done.returncode == REFUSED
+    assert done.returncode == EXIT_REFUSED
     assert done.stdout.startswith(b"refused: the project folder is gone")
 
 
@@ -221,7 +221,7 @@ def test_start_when_the_words_make_no_sense_then_it_is_refused_in_one_line(
         capture_output=True,
         check=False,
     )
-    assert done.returncode == REFUSED
+    assert done.returncode == EXIT_REFUSED
     assert done.stdout.startswith(b"refused: ")
     assert done.stdout.count(b"\n") == 1
     assert not row.folder.exists()
@@ -232,7 +232,7 @@ def test_start_when_another_capsule_holds_the_row_then_it_says_so_and_the_first_
     wire = row.up("sh", "-c", "echo first; exec cat")
     before = row.record()
     second = row.start("sh", "-c", "echo second")
-    assert (second.code, second.line) == (HELD, "refused: another capsule holds this row")
+    assert (second.code, second.line) == (EXIT_ROW_LOCKED, "refused: another capsule holds this row")
     assert row.record() == before
     assert wire.shows("first")
     assert row.processes() == row.pids
@@ -242,7 +242,7 @@ def test_start_when_the_rows_folder_is_a_file_then_it_is_refused(row: CapsuleRow
     row.folder.parent.mkdir(parents=True)
     row.folder.write_text("")
     up = row.start("cat")
-    assert up.code == REFUSED
+    assert up.code == EXIT_REFUSED
     assert "cannot be used" in up.line
 
 
@@ -250,7 +250,7 @@ def test_start_when_something_else_lies_where_the_socket_belongs_then_it_is_refu
     row.folder.mkdir(parents=True)
     Path(row.lane).write_text("a person's")
     up = row.start("cat")
-    assert (up.code, up.line) == (REFUSED, f"refused: {row.lane} is there, and is no socket")
+    assert (up.code, up.line) == (EXIT_REFUSED, f"refused: {row.lane} is there, and is no socket")
     assert Path(row.lane).read_text() == "a person's"
     assert not row.processes()
 
@@ -265,10 +265,10 @@ def test_lane_when_the_rows_path_is_too_long_then_it_lies_in_a_private_short_fol
     deep = CapsuleRow(base)
     try:
         assert deep.up("sh", "-c", "echo up; exec cat").shows("up")
-        assert deep.lane.startswith(paths.short_lanes() + "/")
-        assert len(deep.lane) < paths.SOCKET_PATH_BYTES
+        assert deep.lane.startswith(paths.short_socket_folder() + "/")
+        assert len(deep.lane) < paths.MAX_SOCKET_PATH_BYTES
         assert os.stat(deep.lane).st_mode & 0o777 == 0o600
-        assert os.stat(paths.short_lanes()).st_mode & 0o777 == 0o700
+        assert os.stat(paths.short_socket_folder()).st_mode & 0o777 == 0o700
         deep.wire().ask("end", reason="")
         deep.ended()
         assert not os.path.exists(deep.lane)
@@ -287,7 +287,7 @@ def test_agent_when_it_exits_then_its_status_is_on_disk_and_the_capsule_is_gone(
     record = row.ended()
     assert (record.exit, record.signal, record.reason) == (status, None, "")
     assert not os.path.exists(row.lane)
-    cast = Path(run_folder.folder(str(row.folder), record.run), "run.cast").read_text()
+    cast = Path(run_folder.run_path(str(row.folder), record.run), "run.cast").read_text()
     assert "the last words" in cast
 
 
@@ -392,7 +392,7 @@ def test_end_when_it_cannot_be_written_then_the_capsule_goes_on_answering_and_tr
     wire = row.up("sh", "-c", "read line; exit 6")
     record = row.record()
     assert record is not None
-    blocker = Path(run_folder.folder(str(row.folder), record.run), "run.json.draft")
+    blocker = Path(run_folder.run_path(str(row.folder), record.run), "run.json.draft")
     blocker.mkdir()
     wire.type("\n")
     status = until(lambda: (said := wire.status())["phase"] == "ended" and said, "the agent has ended")
@@ -457,7 +457,7 @@ def test_start_when_the_disk_is_full_then_it_is_refused_and_nothing_runs(small_d
         except OSError:
             pass
     up = row.start("cat")
-    assert up.code == REFUSED, up
+    assert up.code == EXIT_REFUSED, up
     assert "No space left" in up.line
     assert not row.processes()
 
@@ -476,7 +476,7 @@ def test_screen_when_the_agent_has_ended_then_its_last_one_lies_in_the_runs_fold
     wire.shows("the last words")
     wire.type("\n")
     record = row.ended()
-    screen = last_screen.read(Disk(), run_folder.folder(str(row.folder), record.run))
+    screen = last_screen.read(Disk(), run_folder.run_path(str(row.folder), record.run))
     assert screen is not None
     assert (screen.columns, screen.lines) == (40, 5)
     text = "\n".join("".join(cell.data for cell in line).rstrip() for line in screen.rows)
@@ -488,13 +488,13 @@ def test_screen_when_the_agent_has_ended_then_its_last_one_lies_in_the_runs_fold
 SLOW_STARTER = """\
 import os, select
 from ptyprocess import PtyProcess
-from sot_tui.engine.rows.agent_process import Child
+from sot_tui.engine.rows.agent_process import AgentProcess
 def late(*given, spawn=PtyProcess.spawn, **named):
     process = spawn(*given, **named)
     select.select([process.fd], [], [])
     return process
 PtyProcess.spawn = late
-child = Child(["sh", "-c", 'stty -a | grep -o "[-]*iutf8"; exec cat'], os.environ, 80, 24)
+child = AgentProcess(["sh", "-c", 'stty -a | grep -o "[-]*iutf8"; exec cat'], os.environ, 80, 24)
 print(child.read().decode())
 """
 

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, NamedTuple
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows import lane_wire, run_folder
+from sot_tui.engine.rows import capsule_protocol, run_folder
 from tests.capsule.process import until
-from tests.oracles import AFRESH, Tmux, seen
+from tests.oracles import AFRESH, Tmux, capture_screen
 
 if TYPE_CHECKING:
     from tests.capsule.process import CapsuleRow, Wire
@@ -107,7 +107,7 @@ PROGRAMS = {
 
 def output(row: CapsuleRow) -> bytes:
     """Return every byte that the agent wrote, by its recording."""
-    folder = Path(run_folder.folder(str(row.folder), run_folder.pointer(Disk(), str(row.folder))))
+    folder = Path(run_folder.run_path(str(row.folder), run_folder.read_current_run_id(Disk(), str(row.folder))))
     events = [json.loads(line) for line in (folder / "run.cast").read_text().splitlines()[1:]]
     return "".join(event[2] for event in events if event[1] == "o").encode()
 
@@ -150,8 +150,8 @@ def test_program_when_it_runs_in_a_row_then_its_screen_is_the_one_tmux_shows(
                 said = wire.ask("snapshot", since=-1)
                 if output(row) != written:  # it draws by itself, as htop does: what was compared must be one moment
                     continue
-                rows = lane_wire.rows_of(said, said["cols"])
-                ours = seen(tuple(rows[place] for place in range(said["lines"])), *said["cursor"])
+                rows = capsule_protocol.decode_rows(said, said["cols"])
+                ours = capture_screen(tuple(rows[place] for place in range(said["lines"])), *said["cursor"])
                 tmux.write(0, AFRESH + written)
                 theirs = tmux.look(0)
                 assert ours == theirs, f"after {typed!r}"

@@ -48,4 +48,4 @@ def test_changes_when_read_only_then_they_are_shown_and_nothing_is_written(comm_
         terminal.press("c", "q")
         terminal.shows("ended with 0")
     assert (files_below(repo), gh.calls) == (before, [])
-    assert not os.path.exists(paths.own_state(os.environ))
+    assert not os.path.exists(paths.tui_state_folder(os.environ))

@@ -20,10 +20,10 @@ def sizes(found):
 
 
 def look(folder, view=review.SINCE_SEEN, *, writes=True):
-    kept = review.Review(os.environ, str(folder), writes=writes)
+    kept = review.CodeReview(os.environ, str(folder), writes=writes)
     kept.open()
-    found = kept.compare(kept.read(), view)
-    kept.saw(found.facts)
+    found = kept.build_diff(kept.take_snapshot(), view)
+    kept.mark_seen(found.snapshot)
     kept.close()
     return found
 
@@ -42,7 +42,7 @@ def test_changes_when_of_every_kind_then_each_is_listed_and_the_repository_is_un
     (repo / "run.py").chmod(0o755)
     (repo / "logo").write_bytes(b"\0\1")
     (repo / "dump").touch()
-    os.truncate(repo / "dump", changes.FILE_BYTES + 1)
+    os.truncate(repo / "dump", changes.MAX_FILE_BYTES + 1)
     (repo / ":(top)*\t\n\x1b").write_bytes(b"diff --git a b\n@@ -1 +1 @@\n\xff\x0c\rx\n")
     git(repo, "init", "inner")
     os.utime(repo / "done.py", (1, 1))  # git would like to refresh its index
@@ -64,7 +64,12 @@ def test_changes_when_of_every_kind_then_each_is_listed_and_the_repository_is_un
     for one in found.files:
         signs = [row.sign for row in found.rows[one.path]]
         assert (signs.count("+"), signs.count("-")) == (one.added or 0, one.removed or 0)
-    assert (found.facts.base, found.facts.ahead, found.facts.behind, found.facts.clean) == ("main", 1, 0, False)
+    assert (found.snapshot.base, found.snapshot.ahead, found.snapshot.behind, found.snapshot.clean) == (
+        "main",
+        1,
+        0,
+        False,
+    )
     assert "done.py" not in sizes(look(repo, review.UNCOMMITTED))
     assert files_below(repo / ".git") == before
 
@@ -88,7 +93,7 @@ def test_checkout_when_unusual_then_a_word_says_so(repo, steps, folder, notes, a
     commit(repo, more="x\n")
     for step in steps:
         git(repo, *step.split(), check=False)
-    facts = changes.read(str(repo / folder))
+    facts = changes.read_changes(str(repo / folder))
     assert (facts.notes, facts.ahead) == (notes, ahead)
 
 
@@ -101,14 +106,14 @@ def test_conflict_and_submodule_when_there_then_both_are_shown(repo):
     git(repo, "merge", "main", check=False)
     (repo / "sub/cart.py").write_text("dirty")
     found = look(repo, review.UNCOMMITTED)
-    assert found.facts.notes == ("merge under way",)
+    assert found.snapshot.notes == ("merge under way",)
     assert sizes(found) == {"cart.py": ("modified", "", 4, 0), "sub": ("modified", "submodule", None, None)}
 
 
 def test_git_when_it_hangs_then_nothing_is_guessed(repo, gh):
     shutil.copy(gh.folder / "gh", gh.folder / "git")
     gh.does("sleep 1000")
-    facts = changes.read(str(repo), 0.1)
+    facts = changes.read_changes(str(repo), 0.1)
     assert (facts.notes, facts.files, facts.clean) == (("changes not known: git took too long",), None, None)
 
 
@@ -134,7 +139,7 @@ def test_review_when_closed_while_git_still_writes_then_it_ends_well_and_nothing
     """A read-only dashboard that was left just then ended with "Directory not empty"."""
     (scratch := tmp_path / "scratch").mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(scratch))
-    kept, rmdir = review.Review(os.environ, str(repo), writes=False), os.rmdir
+    kept, rmdir = review.CodeReview(os.environ, str(repo), writes=False), os.rmdir
     kept.open()
 
     def too_late(folder, **how):
@@ -144,7 +149,7 @@ def test_review_when_closed_while_git_still_writes_then_it_ends_well_and_nothing
     with monkeypatch.context() as patch:
         patch.setattr(os, "rmdir", too_late)
         kept.close()
-    kept.read()
+    kept.take_snapshot()
     assert not list(scratch.iterdir())
 
 
@@ -152,24 +157,26 @@ def test_folds_when_all_are_opened_then_both_versions_are_whole(repo):
     new = CODE.replace("= 10\n", "= 10\nmore\n").replace("value_30 = 30\n", "")
     commit(repo, cart=new)
     rows = look(repo).rows["cart.py"]
-    rows = [one for row in rows for one in (diff.unfolded(row, new.splitlines()) if row.sign == diff.FOLD else [row])]
+    rows = [
+        one for row in rows for one in (diff.expand_fold(row, new.splitlines()) if row.sign == diff.FOLD else [row])
+    ]
     assert [(row.old, row.text) for row in rows if row.old] == list(enumerate(CODE.splitlines(), 1))
     assert [(row.new, row.text) for row in rows if row.new] == list(enumerate(new.splitlines(), 1))
 
 
 def test_diff_when_too_long_then_the_small_files_are_still_shown(repo):
-    commit(repo, huge="x\n" * (diff.MOST_LINES + 1), small="y\r\n")
+    commit(repo, huge="x\n" * (diff.MAX_LINES + 1), small="y\r\n")
     rows = look(repo).rows
     assert [row.text for row in rows["huge.py"] + rows["small.py"]] == ["Too many lines to show here", "y"]
 
 
 def test_words_when_lines_are_alike_then_only_the_new_ones_are_marked():
-    assert diff.changed_words("f(a, new)", "f(a, old)") == [sign == "^" for sign in "     ^^^ "]
-    assert not diff.changed_words("return total", "import os")
+    assert diff.mark_changed_words("f(a, new)", "f(a, old)") == [sign == "^" for sign in "     ^^^ "]
+    assert not diff.mark_changed_words("return total", "import os")
 
 
 def test_command_when_the_agent_runs_nowhere_then_it_and_the_list_tell_its_changes(repo, tmp_path, comm_home):
-    tree = tmp_path / new_worktree.add(str(repo), "fix").path
+    tree = tmp_path / new_worktree.create_worktree(str(repo), "fix").path
     commit(tree, fix="a\n")
     commit(repo, other="b\n")
     box = Box(tmp_path)
@@ -211,4 +218,4 @@ def test_tree_when_only_changed_folders_are_written_then_it_is_the_one_that_git_
     subprocess.run(["sh", "-ec", work], cwd=repo, check=True)
     found = look(repo, review.UNCOMMITTED)
     git(repo, "add", "-A")
-    assert found.facts.tree == git(repo, "write-tree")
+    assert found.snapshot.tree == git(repo, "write-tree")

@@ -22,9 +22,11 @@ def ask(tmp_path):
 
     def asked(after=0, branch="work", common="shop", bound=100):
         home = SimpleNamespace(disk=Disk(), clock=SimpleNamespace(now=lambda: began + after))
-        where = changes.NOWHERE._replace(top=str(tmp_path), common=common, branch=branch, head="abc")
-        answer = pull_requests.Pulls(home, os.environ).ask(where, bound).get(common)
-        return summary.pull(changes.Facts(0, where=where), answer, began + after, whole=True)
+        where = changes.NO_CHECKOUT._replace(top=str(tmp_path), common=common, branch=branch, head="abc")
+        answer = pull_requests.PullRequestCache(home, os.environ).refresh(where, bound).get(common)
+        return summary.describe_pull_request(
+            changes.GitSnapshot(0, work_tree=where), answer, began + after, detailed=True
+        )
 
     return asked
 
@@ -82,7 +84,7 @@ def test_gh_when_it_fails_then_the_last_answer_stays_with_its_age(gh, ask, scrip
 def test_gh_when_it_is_missing_then_nothing_is_said_or_written(ask, monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", str(tmp_path))
     assert not ask()
-    assert not os.path.exists(paths.own_state(os.environ))
+    assert not os.path.exists(paths.tui_state_folder(os.environ))
 
 
 def test_pull_request_when_another_account_opened_it_then_it_is_found_unless_from_a_strangers_fork(gh, ask, tmp_path):
@@ -93,7 +95,7 @@ def test_pull_request_when_another_account_opened_it_then_it_is_found_unless_fro
     git(tmp_path, "remote", "add", "fork", "git@example.com:me/shop.git")
     gh.lists([pull(7, "bot", "abc"), fork("Me"), fork("stranger")])
     assert [bool(ask(0, branch)) for branch in ("bot", "Me", "stranger")] == [True, True, False]
-    gh.lists([fork("stranger")] * pull_requests.MOST)
-    for after in (60, 120, 60 + pull_requests.CROWDED_S):
+    gh.lists([fork("stranger")] * pull_requests.MAX_PULL_REQUESTS)
+    for after in (60, 120, 60 + pull_requests.OWN_ONLY_S):
         ask(after)
     assert ["@me" in call for call in gh.calls] == [False, False, True, False]

@@ -42,7 +42,7 @@ async def test_comments_when_sent_then_one_message_quotes_the_code_and_its_readi
             "cart.py:20 (in the old file)\n> -value_20 = 20\nq",
             "cart.py:20-21\n> +value_20 = twenty()\n> +extra = '[b]␛[2J'\na\nb",
         ]
-        Path(opened.home.cursor("shop")).write_text(cursor.text(1, line))
+        Path(opened.home.cursor("shop")).write_text(cursor.format_cursor(1, line))
         await sees(opened, "lines 20-21 · Delivered, read")
 
 
@@ -50,16 +50,16 @@ async def test_comment_when_the_window_closes_or_the_send_fails_then_it_is_kept(
     commit(repo, cart=CHANGED)
     async with reviewing(comm_home, repo, (50, 20)) as opened:
         await opened.pilot.press("j", "c", *"Why")
-    (kept,) = Path(paths.own_state(os.environ)).glob("reviews/*/[0-9]*.json")
+    (kept,) = Path(paths.tui_state_folder(os.environ)).glob("reviews/*/[0-9]*.json")
     kept.with_name("1.json").write_text("{")
     async with reviewing(comm_home, repo) as opened:
         await sees(opened, "Nothing has changed since you last looked", "Why")
-        assert "1.json" in opened.app.desk.said.sentence
+        assert "1.json" in opened.app.window_state.said.sentence
         put(comm_home, shop={"root": str(repo), "last_seen": "2020-01-01T00:00:00Z"})
         await opened.pilot.press("tab")
         await sees(opened, "line 20 · Draft")
         await opened.pilot.press("j", "c", "ctrl+s")
-        await opened.until(lambda: "Your comments are kept" in opened.app.desk.said.sentence)
+        await opened.until(lambda: "Your comments are kept" in opened.app.window_state.said.sentence)
         await sees(opened, "line 20 · Not sent yet")
         await opened.app.screen.comments.settle()
         await opened.pilot.press("M")
@@ -80,7 +80,7 @@ async def test_mouse_when_it_clicks_then_folds_open_and_a_long_file_is_there_to_
         await opened.pilot.click("#changes-views", offset=(opened.says("#changes-views").index("Not") + 2, 0))
         await sees(opened, "Everything is committed")
         await opened.pilot.press("c", "o", "enter", "V", "D", "]")
-        assert opened.app.desk.said.sentence == "There are no changes here"
+        assert opened.app.window_state.said.sentence == "There are no changes here"
 
 
 async def test_facts_when_a_turn_ends_or_git_changes_or_it_is_selected_then_they_are_read(comm_home, repo, gh):
@@ -88,7 +88,7 @@ async def test_facts_when_a_turn_ends_or_git_changes_or_it_is_selected_then_they
     put(comm_home, shop={"root": str(repo), "state": "working"})
     async with joined(comm_home, (200, 50)) as opened:
         opened.nav.select("shop")
-        opened.app.follow_git(opened.home)
+        opened.app.start_git_watch(opened.home)
         await sees(opened, "work · no changes", "PR #7 open")
         (repo / "one.py").write_text("1\n")
         put(comm_home, shop={"root": str(repo), "state": "idle"})
@@ -114,5 +114,5 @@ async def test_facts_when_a_turn_ends_or_git_changes_or_it_is_selected_then_they
 )
 def test_file_when_opened_outside_then_its_name_stays_one_word(tmp_path, editor, viewer, words):
     (file := tmp_path / "$(x) {line}'").touch()
-    found = editor_command.command(editor, viewer, file=str(file), line="7", base="abc", folder="/")
+    found = editor_command.build_open_command(editor, viewer, file=str(file), line="7", base="abc", folder="/")
     assert found == [word.replace("FILE", str(file)) for word in words]

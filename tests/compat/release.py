@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base.clock import stamp
-from sot_tui.base.process_proof import SystemProcs
-from sot_tui.comm.home import Home
-from sot_tui.comm.mounts import lock_identity
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.mounts import identify_lock_manager
 from tests.e2e import forks
 from tests.e2e.box import COMMAND
 
@@ -33,12 +33,12 @@ def unpack(home):
                 path.mkdir(exist_ok=True)
             else:
                 data = archive.extractfile(member).read().replace(OLD_HOME.encode(), bytes(home))
-                data = data.replace(OLD_MACHINE.encode(), SystemProcs().machine_id().encode())
-                path.write_bytes(re.sub(rb'(?<="last_seen": ")[^"]+', stamp(time.time()).encode(), data))
+                data = data.replace(OLD_MACHINE.encode(), SystemProcessInfo().machine_id().encode())
+                path.write_bytes(re.sub(rb'(?<="last_seen": ")[^"]+', format_timestamp(time.time()).encode(), data))
             path.chmod(member.mode)
     # The record names the kind of disk, too.
-    comm = Home(f"{home}/.sot-comm")
-    Path(comm.lock_manager).write_text(f"{lock_identity(comm)}\n{comm.procs.machine_id()}\n")
+    comm = CommHome(f"{home}/.sot-comm")
+    Path(comm.lock_manager).write_text(f"{identify_lock_manager(comm)}\n{comm.procs.machine_id()}\n")
 
 
 @pytest.fixture

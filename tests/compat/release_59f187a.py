@@ -11,7 +11,7 @@ from contextlib import closing
 
 import pytest
 
-from sot_tui.base.process_proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcessInfo
 from tests.asking import ntfy_server
 from tests.compat.release import DATA
 from tests.e2e.box import COMMAND
@@ -50,7 +50,7 @@ def unpack(root):
         OLD_ROOT.replace("/", "-"): re.sub("[^A-Za-z0-9]", "-", str(root)),
         "/mnt/venv/bin/sot-tui": os.path.realpath(COMMAND),
         "/mnt/bin": f"{home}/.local/bin",
-        "0123456789abcdef" * 2: SystemProcs().machine_id(),
+        "0123456789abcdef" * 2: SystemProcessInfo().machine_id(),
     }
 
     def adapt(text):

@@ -13,9 +13,9 @@ import pytest
 
 import sot_tui
 from sot_tui.base import about, paths, processes
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.wire import daemon_lock, versions
-from sot_tui.wire.daemon_lock import HeldBy
+from sot_tui.wire.daemon_lock import DaemonLockHolder
 from tests.asking import ntfy_server
 from tests.asking.crew import Member
 from tests.compat.release import archive
@@ -45,14 +45,14 @@ def install(tmp_path_factory):
 
 
 def engine():
-    return daemon_lock.holder(home_here(), os.environ)
+    return daemon_lock.find_current_holder(current_home(), os.environ)
 
 
 def start(machine, folder, command=f"exec {SOTD} run", **variables):
     """Run a daemon from a folder, through a link that `machine.site.unlink()` takes away like an upgrade."""
-    machine.site = machine.folder / "site"
-    machine.site.symlink_to(folder)
-    environ = os.environ | {"PYTHONPATH": str(machine.site), **variables}
+    machine.config = machine.folder / "site"
+    machine.config.symlink_to(folder)
+    environ = os.environ | {"PYTHONPATH": str(machine.config), **variables}
     machine.daemon = subprocess.Popen(["sh", "-c", command], env=environ, cwd=machine.project)
     until(lambda: machine.ask("ping"))
 
@@ -68,7 +68,7 @@ def test_command_when_a_released_daemon_has_lost_its_files_then_it_is_replaced(m
     agent = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
     hook = claude.ask()
     until(machine.asked)
-    machine.site.unlink()
+    machine.config.unlink()
 
     assert claude.start(COMMAND, "list").result()[0] == 0
     run("hook", "stop")
@@ -82,9 +82,9 @@ def test_command_when_a_released_daemon_has_lost_its_files_then_it_is_replaced(m
     assert hook.decision()["behavior"] == "allow"
     assert agent in row.text()
     new = int(engine().pid)
-    assert processes.environment_of(new)["ONLY_THE_DAEMON_HAS"] == "\udcff"
-    assert "--while-rows" in processes.words_of(new)
-    assert processes.folder_of(new) == str(machine.project)
+    assert processes.read_environment(new)["ONLY_THE_DAEMON_HAS"] == "\udcff"
+    assert "--while-rows" in processes.read_cmdline(new)
+    assert processes.read_cwd(new) == str(machine.project)
     assert subprocess.check_output([SOTD, "stop"], text=True) == "Daemon stopped. 1 agent is still running\n"
 
 
@@ -176,7 +176,7 @@ def test_dashboard_when_the_daemon_is_older_then_it_replaces_it_unless_read_only
     machine.plain(f"{COMMAND} --readonly").shows("read-only")
     assert engine().pid == str(machine.daemon.pid)
     machine.plain(COMMAND).shows(UPGRADED)
-    assert (engine().what, engine().version) == ("daemon", about.version())
+    assert (engine().process_kind, engine().version) == ("daemon", about.version())
 
 
 @pytest.fixture
@@ -230,4 +230,4 @@ def test_command_when_a_killed_upgrade_left_its_marker_then_it_goes_on(machine):
 def test_order_when_versions_differ_then_only_a_known_older_one_is_older(monkeypatch, what, version, built, is_older):
     monkeypatch.setattr(about, "version", lambda: "0.2.0+ga")
     monkeypatch.setattr(about, "build_time", lambda: "100")
-    assert versions.is_older(HeldBy("1", "/", what, version, built)) is is_older
+    assert versions.is_older(DaemonLockHolder("1", "/", what, version, built)) is is_older

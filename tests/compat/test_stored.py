@@ -6,8 +6,8 @@ import tomllib
 
 import pytest
 
-from sot_tui.comm.home import home_here
-from sot_tui.engine.client import ListFolders, LoadDrafts, OpenMail
+from sot_tui.comm.home import current_home
+from sot_tui.engine.client import ListFolders, LoadDrafts, ReadInbox
 from sot_tui.engine.service import Engine
 from tests.compat.release import OLD_MACHINE, document, run, unpack
 from tests.unit.engine.test_clients import until
@@ -59,16 +59,16 @@ async def test_engine_when_it_opens_released_data_then_all_is_there(released, mo
         assert run(f"sotd moved '{old}'")[0] == 0
     assert steps("left behind") == []
     assert document("context", "Plain")["name"] == "Plain-vm"
-    async with Engine(home_here(), os.environ) as engine:
+    async with Engine(current_home(), os.environ) as engine:
         phases = ["ended_no_respawn", "ready", "ready"]
         await until(lambda: sorted(row.phase for row in engine.fleet.rows.values()) == phases, "the rows")
         await until(lambda: engine.fleet.operator == "anna-fixbox", "the join")
         assert list(engine.fleet.aside) == ["Aside-fixbox"]
-        drafts = {one.text for one in (await engine.do(LoadDrafts())).drafts}
+        drafts = {one.text for one in (await engine.run_command(LoadDrafts())).drafts}
         assert drafts == {"this one was refused", "a draft that is kept"}
-        assert [one.opened for one in (await engine.do(OpenMail("anna-fixbox"))).letters] == [True, False]
-        assert any(one.endswith("/src/Docs") for one in (await engine.do(ListFolders(""))).recent)
-        screen = (await engine.viewer("ws-over-6b2dc551")).screen
+        assert [one.opened for one in (await engine.run_command(ReadInbox("anna-fixbox"))).letters] == [True, False]
+        assert any(one.endswith("/src/Docs") for one in (await engine.run_command(ListFolders(""))).recent)
+        screen = (await engine.open_viewer("ws-over-6b2dc551")).screen
         assert "second-run" in "".join(cell[0] for row in screen.rows for cell in row)
     state = released.home / ".local/state/sot"
     assert "Gone-fixbox" in (state / "tui/events.log").read_text()

@@ -6,9 +6,9 @@ import tomllib
 
 import pytest
 
-from sot_tui.comm.home import home_here
-from sot_tui.fleet.own_marks import MarksFile
-from sot_tui.work.review import Review
+from sot_tui.comm.home import current_home
+from sot_tui.fleet.user_marks import MarksFile
+from sot_tui.work.review import CodeReview
 from tests.compat.release import document, run
 from tests.compat.release_59f187a import COUPONS, WORKTREE, start_of
 from tests.doors.scripted import door_of
@@ -47,12 +47,12 @@ def test_commands_when_they_read_the_stored_data_then_all_is_there(stored):
 
 
 def test_marks_and_comments_when_they_are_opened_then_each_keeps_its_state(stored):
-    marks = MarksFile(home_here(), os.environ).read()
+    marks = MarksFile(current_home(), os.environ).read()
     (row,) = stored.home.glob(f".local/state/sot/workspaces/ws-{WORKTREE}-*")
-    mark = marks.of(f"row:{row.name}")
+    mark = marks.for_agent(f"row:{row.name}")
     assert (mark.name, mark.note, mark.pinned) == ("Spring sale", "ask Ben about VAT", True)
-    assert "light" in marks.text("theme")
-    review = Review(os.environ, f"{stored.home}/src/worktrees/{WORKTREE}", writes=False)
+    assert "light" in marks.get_string("theme")
+    review = CodeReview(os.environ, f"{stored.home}/src/worktrees/{WORKTREE}", writes=False)
     comments, faults = review.open()
     review.close()
     states = [(comment.text[:14], bool(comment.sent), comment.draft) for comment in comments]

@@ -9,7 +9,7 @@ from collections import defaultdict
 import pytest
 
 from sot_tui.screens import actions
-from sot_tui.screens.actions import Where
+from sot_tui.screens.actions import KeyContext
 from tests.compat.release import DATA, document, key_paths, run
 
 THEN = json.loads((DATA / "surface.json").read_text())
@@ -94,6 +94,8 @@ def test_variables_when_set_as_then_then_they_are_used(released):
 def test_keys_when_a_screen_had_them_then_it_still_has():
     for line in (DATA / "keys.txt").read_text().splitlines():
         screen, keys = line.split(": ")
-        places = (Where[screen.upper().replace("WRITING", "COMPOSE")], Where.EVERYWHERE, Where.LINES)
-        bound = {key for place in places for one in actions.of(place) for key in actions.spoken_keys(one).split()}
+        places = (KeyContext[screen.upper().replace("WRITING", "COMPOSE")], KeyContext.EVERYWHERE, KeyContext.LINES)
+        bound = {
+            key for place in places for one in actions.actions_in(place) for key in actions.format_keys(one).split()
+        }
         assert set(keys.split()) <= bound, line

@@ -8,11 +8,11 @@ import time
 
 import pytest
 
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.screens import actions
-from sot_tui.screens.actions import Where
+from sot_tui.screens.actions import KeyContext
 from sot_tui.work import checkout
-from sot_tui.work.pull_requests import Pulls
+from sot_tui.work.pull_requests import PullRequestCache
 from tests.compat.release import document, key_paths, run
 from tests.compat.release_59f187a import COUPONS, SURFACE, WORKTREE, start_of
 from tests.machine import until
@@ -64,7 +64,9 @@ def test_commands_when_a_daemon_runs_then_exit_codes_and_json_keys_hold(stored, 
     }
     status_line = json.loads((stored.home / ".claude/settings.json").read_text())["statusLine"]["command"]
     assert claude.start("sh", "-c", status_line, given=json.dumps(usage)).result()[:2] == (0, "own line: has input\n")
-    Pulls(home_here(), os.environ).ask(checkout.of(f"{stored.home}/src/worktrees/{WORKTREE}"))  # as a dashboard does
+    PullRequestCache(current_home(), os.environ).refresh(
+        checkout.find_checkout(f"{stored.home}/src/worktrees/{WORKTREE}")
+    )  # as a dashboard does
     stored.start()
     run("sot-tui status blocked why", "Docs")
     for op in ("tui.fleet", "tui.needs", "tui.person"):
@@ -135,7 +137,9 @@ def test_command_on_a_change_when_it_runs_then_it_has_its_variables(stored):
     ],
 )
 def test_keys_when_a_screen_had_them_then_it_still_has(screen, place):
-    places = (Where[place], Where.EVERYWHERE, Where.LINES)
-    bound = {key for where in places for action in actions.of(where) for key in actions.spoken_keys(action).split()}
+    places = (KeyContext[place], KeyContext.EVERYWHERE, KeyContext.LINES)
+    bound = {
+        key for where in places for action in actions.actions_in(where) for key in actions.format_keys(action).split()
+    }
     settable = {"F8", "F12", "^g", "^]"}  # they come from the settings
     assert set(NAMES[f"keys in the help: {screen}"]) - bound - settable == set()

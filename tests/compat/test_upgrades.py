@@ -11,22 +11,22 @@ from hypothesis import given, settings, strategies as st
 
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths
-from sot_tui.base.errors import Unreadable
-from sot_tui.base.process_proof import SystemProcs
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import names
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.engine import socket_client
-from sot_tui.engine.client import COMMANDS, CreateRow, KeptDraft, Outcome, SetAside
-from sot_tui.engine.desk_store import DeskStore
-from sot_tui.engine.executors import Pool
-from sot_tui.engine.hosting import Hosting
+from sot_tui.engine.client import COMMANDS, CommandOutcome, CreateRow, SavedDraft, SnoozeNeed
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.hosting import HostLock
 from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.engine.rows import run_folder
 from sot_tui.engine.rows.row import Row
-from sot_tui.engine.rows.store import Store
+from sot_tui.engine.rows.store import RowStore
 from sot_tui.engine.service import Engine
-from sot_tui.fleet import set_aside, unopened_mail
-from sot_tui.fleet.values import Aside, Fault, Fleet, Stance
+from sot_tui.engine.window_state_store import WindowStateStore
+from sot_tui.fleet import snoozes, unopened_mail
+from sot_tui.fleet.values import EngineRole, Fleet, ServiceFailure, Snooze
 from tests.compat.release import run
 from tests.compat.test_old_client import HELLO, connection
 from tests.daemons import daemon
@@ -38,36 +38,42 @@ from tests.unit.engine.test_clients import environ, until
 
 def kinds(home):
     """Return a writer and a reader for each kind of file."""
-    env, state = os.environ, paths.own_state(os.environ)
-    desk, rows = DeskStore(home, state), Store(home, env, "box")
-    paths.make_folder(home.disk, run_folder.folder(state, "r"))
+    env, state = os.environ, paths.tui_state_folder(os.environ)
+    desk, rows = WindowStateStore(home, state), RowStore(home, env, "box")
+    paths.make_folder(home.disk, run_folder.run_path(state, "r"))
 
     def hosts():
-        hosting = Hosting(home, env, "")
-        stance = hosting.settle().stance
+        hosting = HostLock(home, env, "")
+        stance = hosting.try_to_host().role
         hosting.release()
-        return stance is Stance.HOST
+        return stance is EngineRole.HOST
 
     return {
-        "aside": (lambda: set_aside.write(home, env, {"a": Aside()}), lambda: set_aside.read(home, env).by_handle),
+        "aside": (lambda: snoozes.write(home, env, {"a": Snooze()}), lambda: snoozes.read(home, env).by_handle),
         "waiting": (
             lambda: unopened_mail.write(home, state, {"a": [(1, "m", "")]}),
             lambda: unopened_mail.read(home, state),
         ),
-        "draft": (lambda: (desk.drop("a"), desk.keep(KeptDraft("a", "a", "x"))), lambda: desk.drafts().drafts),
+        "draft": (
+            lambda: (desk.delete_draft("a"), desk.save_draft(SavedDraft("a", "a", "x"))),
+            lambda: desk.load_drafts().drafts,
+        ),
         "row": (lambda: rows.has_file("a") or rows.save(Row("ws-a", "a", "a", "/", 1)), lambda: rows.load()[0]),
         "run": (
-            lambda: run_folder.Voyage(home.disk, state, "r").write(run_folder.Record("r", (), "/", 1)),
-            lambda: run_folder.record(home.disk, state, "r"),
+            lambda: run_folder.RunWriter(home.disk, state, "r").write_record(run_folder.RunRecord("r", (), "/", 1)),
+            lambda: run_folder.read_record(home.disk, state, "r"),
         ),
-        "session": (lambda: handle_links.note(home, env, "a", "s"), lambda: handle_links.read(home, env, {"a": 1})),
+        "session": (
+            lambda: handle_links.record_link(home, env, "a", "s"),
+            lambda: handle_links.read_links(home, env, {"a": 1}),
+        ),
         "machine": (hosts, hosts),
     }
 
 
 @pytest.mark.parametrize("kind", ["aside", "waiting", "draft", "row", "run", "session", "machine"])
 def test_file_when_its_format_is_newer_then_it_is_neither_read_nor_replaced(comm_home, kind):
-    write, read = kinds(home_here())[kind]
+    write, read = kinds(current_home())[kind]
     write()
     assert read()
     (path,) = (one for one in comm_home.parent.rglob("*") if one.suffix in {".json", ".toml"})
@@ -76,9 +82,9 @@ def test_file_when_its_format_is_newer_then_it_is_neither_read_nor_replaced(comm
         changed, count = re.subn(number, rf"\g<1>{newer}", text)
         assert count == 1
         path.write_text(changed)
-        with suppress(Unreadable):
+        with suppress(UnreadableError):
             assert not read()
-        with suppress(OSError, Unreadable):
+        with suppress(OSError, UnreadableError):
             write()
         assert path.read_text() == changed
     path.write_text(re.sub(number, "", text))
@@ -88,31 +94,31 @@ def test_file_when_its_format_is_newer_then_it_is_neither_read_nor_replaced(comm
 @settings(max_examples=20)
 @given(st.dictionaries(st.sampled_from(["later", "pins"]), st.none() | st.lists(st.integers()), min_size=1))
 def test_fleet_when_it_has_unknown_fields_at_any_depth_then_the_rest_is_read(more):
-    fleet = Fleet(faults=(Fault("a", "b", 1),), aside={"a": Aside("done")})
-    said = fleet_deltas.changes(Fleet(), fleet)
+    fleet = Fleet(faults=(ServiceFailure("a", "b", 1),), aside={"a": Snooze("done")})
+    said = fleet_deltas.compute_delta(Fleet(), fleet)
     del said["aside"]["put"]["a"]["oldest"]
     for record in (said, said["faults"][0], said["aside"]["put"]["a"]):
         record.update(more)
-    assert fleet_deltas.applied(Fleet(), said) == fleet
+    assert fleet_deltas.apply_delta(Fleet(), said) == fleet
 
 
 async def test_window_when_the_daemon_is_of_another_version_then_it_works_and_names_the_restart(comm_home, monkeypatch):
-    monkeypatch.setattr(socket_client, "GREET_SECS", 60)
+    monkeypatch.setattr(socket_client, "HANDSHAKE_SECS", 60)
     home = put(comm_home)
-    with closing(Pool("test", 2)) as pool:
+    with closing(GrowingThreadPool("test", 2)) as pool:
         async with daemon(home, no_person=lambda *_: "") as other:
             other.desk.outcome = {"good": True, "later": 1}
             window = await socket_client.connect(home, environ(), other.path, pool.run)
             try:
                 assert "sotd restart" in window.fleet.faults[-1].sentence
-                assert await window.do(SetAside("a")) == Outcome(good=True)
-                monkeypatch.delitem(COMMANDS, SetAside.spec.name)  # as in a daemon from before that command
-                assert "sotd restart" in (await window.do(SetAside("a"))).sentence
+                assert await window.run_command(SnoozeNeed("a")) == CommandOutcome(good=True)
+                monkeypatch.delitem(COMMANDS, SnoozeNeed.spec.name)  # as in a daemon from before that command
+                assert "sotd restart" in (await window.run_command(SnoozeNeed("a"))).sentence
             finally:
                 await window.close()
             _, out, _ = await asyncio.to_thread(forks.run, ["sot-tui", "doctor"], None, "/", environ())
             assert b"sotd restart" in out
-    assert json_values.given(SetAside("a")) == {"handle": "a"}
+    assert json_values.encode_command(SnoozeNeed("a")) == {"handle": "a"}
 
 
 def test_restart_when_a_row_runs_then_the_new_daemon_adopts_it(machine):
@@ -130,7 +136,7 @@ def test_restart_when_a_row_runs_then_the_new_daemon_adopts_it(machine):
         )
 
 
-class Laptop(SystemProcs):
+class Laptop(SystemProcessInfo):
     name, id = "Home.local", "a" * 32
 
     def host_name(self):
@@ -144,12 +150,15 @@ async def test_rows_when_the_machine_is_renamed_under_them_then_nothing_changes(
     monkeypatch.delenv("SOT_SELF_HOST")
     monkeypatch.delenv("SOT_COMM_TEST_HOST")
     laptop = Laptop()
-    home = home_here()._replace(procs=laptop)
+    home = current_home()._replace(procs=laptop)
     async with Engine(home, os.environ) as engine:
-        await until(lambda: engine.rows and engine.rows.began, "the rows")
-        assert (await engine.do(CreateRow("", str(machine.project), "none"))).good
+        await until(lambda: engine.rows and engine.rows.has_started, "the rows")
+        assert (await engine.run_command(CreateRow("", str(machine.project), "none"))).good
         for laptop.name in ("", "HOME", "dhcp-7.example"):
-            assert (names.declared_host(os.environ, laptop), names.raw_host(os.environ, laptop)) == ("home", "Home")
+            assert (names.declared_host(os.environ, laptop), names.raw_host_name(os.environ, laptop)) == (
+                "home",
+                "Home",
+            )
     async with Engine(home, os.environ) as engine:
         await until(lambda: [row.phase for row in engine.fleet.rows.values()] == ["ready"], "the row")
         await until(lambda: engine.fleet.operator == "operator-home", "the person's handle")

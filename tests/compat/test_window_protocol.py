@@ -45,15 +45,18 @@ def describe(path, kind, default=MISSING):
         for index, part in enumerate(get_args(kind)):
             parts |= describe(f"{path}[{index}]", part)
     elif issubclass(kind, Enum):
-        entry["type"], parts = "enum", {f"{path}={json_values.encoded(member)}": {"type": "value"} for member in kind}
+        entry["type"], parts = (
+            "enum",
+            {f"{path}={json_values.encode_value(member)}": {"type": "value"} for member in kind},
+        )
     elif is_dataclass(kind) or hasattr(kind, "_fields"):
         entry["type"] = "record"
         for name, value in defaults_of(kind).items():
-            parts |= describe(f"{path}.{name}", json_values.hints(kind)[name], value)
+            parts |= describe(f"{path}.{name}", json_values.get_field_types(kind)[name], value)
     else:
         entry["type"] = kind.__name__
     if default is not MISSING:
-        entry["default"] = json_values.encoded(default)
+        entry["default"] = json_values.encode_value(default)
     return {path: entry, **parts}
 
 

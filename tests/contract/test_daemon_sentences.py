@@ -14,26 +14,26 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import pytest
 
-from sot_tui.base.clock import SystemClock, stamp
+from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.comm import inbox_lock, mounts
-from sot_tui.comm.inbox_lock import Grip, Held
+from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
 from sot_tui.engine.control import admission
-from sot_tui.engine.mail.filer import Filed, Filer, NotFiled, Request
-from sot_tui.engine.rows.row import Phase, Refused
+from sot_tui.engine.mail.filer import FilingFailure, FilingRequest, FilingSuccess, MessageFiler
+from sot_tui.engine.rows.row import RowPhase, RowRefusal
 from sot_tui.wire import client as wire
 from sot_tui.wire.client import NOT_LISTENING
 from tests.caller import Caller, burst, hello, request
 from tests.daemons import Daemon, daemon
 from tests.mailbox import NAMELESS, Machine, mail_home
-from tests.peer import Peer
+from tests.peer import ScriptedDaemon
 from tests.seams import STALE_MOUNT, JumpingClock, MountedDisk
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
     from sot_tui.base.disk import Disk
-    from sot_tui.base.process_proof import SystemProcs
-    from sot_tui.comm.home import Home
+    from sot_tui.base.process_proof import SystemProcessInfo
+    from sot_tui.comm.home import CommHome
 
 T = TypeVar("T")
 
@@ -47,14 +47,16 @@ daemon = true
 """
 
 
-def home_at(path: Path, *, disk: Disk | None = None, procs: SystemProcs | None = None, **agents: object) -> Home:
+def home_at(
+    path: Path, *, disk: Disk | None = None, procs: SystemProcessInfo | None = None, **agents: object
+) -> CommHome:
     home = mail_home(path, disk=disk, procs=procs)
     (path / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": agents}))
     return home
 
 
 def live(**more: object) -> dict[str, object]:
-    return {"host": "atlas", "last_seen": stamp(SystemClock().now() - 60), **more}
+    return {"host": "atlas", "last_seen": format_timestamp(SystemClock().now() - 60), **more}
 
 
 def boxes(text: str) -> None:
@@ -161,8 +163,10 @@ async def test_first_frame_when_it_is_no_hello_then_unauthenticated(one: Daemon,
 
 def test_hello_when_the_comm_home_has_bytes_that_are_no_text_then_it_is_the_same_one() -> None:
     frame = wire.decode(hello(host="atlas", comm_home="/home/latin\ufffd"))
-    assert isinstance(frame, wire.Frame)
-    assert isinstance(admission.Admission("9.9", "atlas", "/home/latin\udcfc").judge(frame), admission.Hello)
+    assert isinstance(frame, wire.DaemonFrame)
+    assert isinstance(
+        admission.HandshakeValidator("9.9", "atlas", "/home/latin\udcfc").validate(frame), admission.ClientHello
+    )
 
 
 async def test_hello_when_on_another_comm_home_then_told_which_one_is_served_and_how_to_part_them(one: Daemon) -> None:
@@ -184,13 +188,13 @@ async def test_hello_when_on_another_comm_home_then_told_which_one_is_served_and
 
 async def test_file_when_a_session_holds_the_handle_then_ok_once_the_line_is_in_the_inbox(one: Daemon) -> None:
     """RT2-02: for a registered, live handle the daemon takes the inbox lock, appends, and replies `ok`."""
-    before = stamp(SystemClock().now())
+    before = format_timestamp(SystemClock().now())
     assert await file(one, text="grün\n\t😀 \x00") == {"ok": True}
     line = Path(one.home.inbox("h")).read_bytes()
     found = json.loads(line)
     assert list(found) == ["from", "to", "repo", "msg", "ts"]
     assert (found["from"], found["to"], found["repo"], found["msg"]) == ("web-desk", "h", "daemon", "grün\n\t😀 \x00")
-    assert before <= found["ts"] <= stamp(SystemClock().now())
+    assert before <= found["ts"] <= format_timestamp(SystemClock().now())
     assert b'"msg":"gr\xc3\xbcn' in line
     assert line.endswith(b"\n")
     assert os.stat(one.home.inbox("h")).st_mode & 0o777 == 0o600
@@ -219,11 +223,11 @@ async def test_file_when_the_links_are_asked_then_their_verdict_is_passed_on_and
     comm_home: Path,
 ) -> None:
     """RT2-08: the hub does not pass a forwarded request on to its links."""
-    asked: list[Request] = []
+    asked: list[FilingRequest] = []
 
-    async def offers(request: Request) -> Filed | NotFiled:
+    async def offers(request: FilingRequest) -> FilingSuccess | FilingFailure:
         asked.append(request)
-        return NotFiled("no_live_session", "no live session holds @far") if len(asked) > 1 else Filed()
+        return FilingFailure("no_live_session", "no live session holds @far") if len(asked) > 1 else FilingSuccess()
 
     async with daemon(home_at(comm_home), offers=offers) as one:
         assert await file(one, to="far") == {"ok": True}
@@ -232,12 +236,12 @@ async def test_file_when_the_links_are_asked_then_their_verdict_is_passed_on_and
             "error": "no box knows that handle: far",
             "code": "not_here",
         }
-    assert asked == [Request("web-desk", "far", "build is green")] * 2
+    assert asked == [FilingRequest("web-desk", "far", "build is green")] * 2
 
 
 @pytest.mark.parametrize(
     "seen",
-    [stamp(SystemClock().now() - 601), "2026-01-01", None, "9999-01-01T00:00:00+00:00", 12],
+    [format_timestamp(SystemClock().now() - 601), "2026-01-01", None, "9999-01-01T00:00:00+00:00", 12],
     ids=["old", "a day", "none", "of another shape", "a number"],
 )
 async def test_file_when_no_live_session_holds_the_handle_then_refused_and_nothing_added(
@@ -264,8 +268,8 @@ async def test_file_when_the_inbox_is_held_then_refused_in_two_seconds_words_and
     """WAI-05, RT2-07: a filing gives up on a locked inbox, and other requests are served meanwhile."""
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "0.2")
     home = home_at(comm_home, h=live(), other=live())
-    held = inbox_lock.take(home, "h", Grip.WRITER, "none@m1", 0)
-    assert isinstance(held, Held)
+    held = inbox_lock.acquire(home, "h", LockMode.WRITER, "none@m1", 0)
+    assert isinstance(held, HeldInboxLock)
     async with daemon(home) as one, Caller(one.path) as caller:
         await caller.greet()
         for number in range(20):
@@ -288,13 +292,13 @@ async def test_file_when_its_turn_comes_too_late_for_its_sender_then_nothing_is_
         home.clock.sleep(waits.pop())
         return function()
 
-    filer = Filer(home, os.environ, "atlas", busy, lambda _words, _good: None)
+    filer = MessageFiler(home, os.environ, "atlas", busy, lambda _words, _good: None)
     waits.append(2.6)
-    late = NotFiled("file_failed", "this daemon was busy for 2.5s — nothing was appended")
-    assert await filer.file(Request("a", "h", "x")) == late
+    late = FilingFailure("file_failed", "this daemon was busy for 2.5s — nothing was appended")
+    assert await filer.file(FilingRequest("a", "h", "x")) == late
     assert not Path(home.inbox("h")).exists()
     waits.append(2.4)
-    assert await filer.file(Request("a", "h", "x")) == Filed()
+    assert await filer.file(FilingRequest("a", "h", "x")) == FilingSuccess()
 
 
 @pytest.mark.parametrize("offered", [False, True])
@@ -309,13 +313,15 @@ async def test_file_when_what_another_daemon_passed_on_comes_to_its_turn_after_a
         home.clock.sleep(waits.pop())
         return function()
 
-    filer = Filer(home, os.environ, "atlas", busy, lambda _words, _good: None)
-    passed_on = Request("a", "h", "x", forwarded=True, offered=offered)
+    filer = MessageFiler(home, os.environ, "atlas", busy, lambda _words, _good: None)
+    passed_on = FilingRequest("a", "h", "x", forwarded=True, offered=offered)
     waits.append(1.1)
-    assert await filer.file(passed_on) == NotFiled("file_failed", "this daemon was busy for 1s — nothing was appended")
+    assert await filer.file(passed_on) == FilingFailure(
+        "file_failed", "this daemon was busy for 1s — nothing was appended"
+    )
     assert not Path(home.inbox("h")).exists()
     waits.append(0.9)
-    assert await filer.file(passed_on) == Filed()
+    assert await filer.file(passed_on) == FilingSuccess()
 
 
 @pytest.mark.parametrize("guest", [False, True])
@@ -323,27 +329,27 @@ async def test_file_when_it_is_too_late_to_pass_a_message_on_then_no_other_daemo
     comm_home: Path, monkeypatch: pytest.MonkeyPatch, *, guest: bool
 ) -> None:
     """What is offered or forwarded now would be filed behind its sender's five seconds."""
-    monkeypatch.setattr("sot_tui.wire.topology.runtime_base", lambda: str(comm_home.parent))
+    monkeypatch.setattr("sot_tui.wire.topology.default_runtime_dir", lambda: str(comm_home.parent))
     home = home_at(comm_home)
     if guest:
         boxes(TWO_BOXES)
         home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=Machine("m9"), h=live())
         (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm2\n")
     home = home._replace(clock=JumpingClock(SystemClock().now()))
-    asked: list[Request] = []
+    asked: list[FilingRequest] = []
 
-    async def offers(request: Request) -> Filed:
+    async def offers(request: FilingRequest) -> FilingSuccess:
         asked.append(request)
-        return Filed()
+        return FilingSuccess()
 
     async def busy(function: Callable[[], T]) -> T:
         home.clock.sleep(1.1)
         return function()
 
-    filer = Filer(home, os.environ, "atlas", busy, lambda _words, _good: None, offers)
-    with Peer(comm_home.parent / "sot-relay.sock", {"comm.file": {"ok": True}}) as hub:
-        said = await filer.file(Request("a", "h" if guest else "far", "x"))
-    assert said == NotFiled("file_failed", "this daemon was busy for 1s — nothing was appended")
+    filer = MessageFiler(home, os.environ, "atlas", busy, lambda _words, _good: None, offers)
+    with ScriptedDaemon(comm_home.parent / "sot-relay.sock", {"comm.file": {"ok": True}}) as hub:
+        said = await filer.file(FilingRequest("a", "h" if guest else "far", "x"))
+    assert said == FilingFailure("file_failed", "this daemon was busy for 1s — nothing was appended")
     assert not asked
     assert not hub.asked
 
@@ -409,7 +415,7 @@ async def test_file_when_a_guest_may_not_append_then_it_forwards_once_and_passes
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """RT1-23: a guest that may not append asks the hub once, with `forwarded` set, and relays the reply."""
-    monkeypatch.setattr("sot_tui.wire.topology.runtime_base", lambda: str(comm_home.parent))
+    monkeypatch.setattr("sot_tui.wire.topology.default_runtime_dir", lambda: str(comm_home.parent))
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "0")
     boxes(TWO_BOXES)
     home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=Machine("m9"), h=live())
@@ -419,7 +425,7 @@ async def test_file_when_a_guest_may_not_append_then_it_forwards_once_and_passes
         unheard = await file(one)
         assert unheard["code"] == "file_failed"
         assert unheard["error"] == f"the hub did not answer at unix:{path}: {path}: {NOT_LISTENING}"
-        with Peer(path, {"comm.file": {"ok": True}}) as hub:
+        with ScriptedDaemon(path, {"comm.file": {"ok": True}}) as hub:
             assert await file(one) == {"ok": True}
             assert hub.asked == [("comm.file", {**MAIL, "forwarded": True})]
             for said in (
@@ -462,7 +468,7 @@ async def test_file_when_an_nfs_3_hub_recorded_itself_then_it_serves_other_boxes
     home = home_at(comm_home, disk=MountedDisk(nfs3), h=live(host="hub"))
     record = comm_home / "inbox-lock-manager"
     record.unlink()
-    assert mounts.record_lock_manager(home, named_hub=True).fault == ""
+    assert mounts.record_lock_manager(home, named_hub=True).error == ""
     assert record.read_text() == "none@m1\nm1\n"
     async with daemon(home) as one:
         assert await burst(one.path, "comm.file", {**MAIL, "forwarded": True}, host="hub") == {"ok": True}
@@ -474,13 +480,13 @@ async def test_file_when_the_hub_takes_its_time_then_a_guest_waits_for_the_lock_
     comm_home: Path, monkeypatch: pytest.MonkeyPatch, at: float, *, heard: bool
 ) -> None:
     """RES-08: a guest waits for the hub one second longer than the lock wait."""
-    monkeypatch.setattr("sot_tui.wire.topology.runtime_base", lambda: str(comm_home.parent))
+    monkeypatch.setattr("sot_tui.wire.topology.default_runtime_dir", lambda: str(comm_home.parent))
     boxes(TWO_BOXES)
     home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=Machine("m9"), h=live())
     (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm2\n")
     path = comm_home.parent / "sot-relay.sock"
     async with daemon(home._replace(clock=Late(at))) as one:
-        with Peer(path, {"comm.file": {"ok": True}}):
+        with ScriptedDaemon(path, {"comm.file": {"ok": True}}):
             said = await file(one)
     assert said == (
         {"ok": True} if heard else {"error": f"the hub did not answer at unix:{path}", "code": "file_failed"}
@@ -543,20 +549,20 @@ async def test_join_when_a_row_declares_then_it_alone_has_the_handle_and_all_are
     assert said == {"error": 'unknown workspace: "ws-x"', "code": "unknown_workspace"}
     said = await burst(one.path, "agent.join", {"workspace_id": new.id, "handle": "a b"})
     assert said == {"error": 'invalid handle: "a b"', "code": "bad_handle"}
-    one.rows.refuses = Refused("persist_failed", "No space left on device")
+    one.rows.refuses = RowRefusal("persist_failed", "No space left on device")
     said = await burst(one.path, "agent.join", {"workspace_id": new.id, "handle": "web"})
     assert said == {"error": "No space left on device", "code": "persist_failed"}
 
 
-@pytest.mark.parametrize("phase", list(Phase))
+@pytest.mark.parametrize("phase", list(RowPhase))
 async def test_clearance_when_a_row_has_the_handle_then_held_unless_it_was_seen_to_end(
-    one: Daemon, phase: Phase
+    one: Daemon, phase: RowPhase
 ) -> None:
     """HLD-09: a row keeps its handle in every phase until the daemon has seen it end. Asking changes nothing."""
     row = one.rows.add("web", agent_handle="web-atlas", phase=phase)
     said = await burst(one.path, "agent.join", {"workspace_id": "", "handle": "web-atlas"})
     held = {"error": "@web-atlas is held by a row", "code": "held_by_row", "held_by_row": row.id, "row": row.id}
-    assert said == ({"ok": True} if phase in {Phase.TERMINAL, Phase.ENDED} else held)
+    assert said == ({"ok": True} if phase in {RowPhase.TERMINAL, RowPhase.ENDED} else held)
     assert await burst(one.path, "agent.join", {"workspace_id": "", "handle": "free"}) == {"ok": True}
     said = await burst(one.path, "agent.join", {"workspace_id": "", "handle": "../x"})
     assert said == {"error": 'invalid handle: "../x"', "code": "bad_handle"}
@@ -569,7 +575,7 @@ async def test_list_when_asked_then_each_row_with_what_the_registry_says_of_its_
     agents = {"web": live(**said, host="ATLAS"), "far": live(**said, host="desk")}
     Path(one.home.registry).write_text(json.dumps({"agents": agents}))
     row = one.rows.add("web", agent_name="stored", agent_handle="web", agent="claude", task="build")
-    one.rows.add("b", agent_name="far", phase=Phase.TERMINAL, activation_error="claude not found")
+    one.rows.add("b", agent_name="far", phase=RowPhase.TERMINAL, activation_error="claude not found")
     answer = await burst(one.path, "workspace.list", {})
     first, second = answer["workspaces"]
     assert first["slug"] == "b"
@@ -623,7 +629,7 @@ async def test_create_when_made_then_its_id_and_slug_at_the_top_and_all_are_told
             "session_name": "sot-be-my_repo",
         }
         assert b'"action":"created"' in caller.lines[1]
-    assert one.rows.listed()[0].agent == "claude"
+    assert one.rows.list_rows()[0].agent == "claude"
 
 
 async def test_create_when_refused_then_no_id_at_the_top(one: Daemon) -> None:
@@ -632,7 +638,7 @@ async def test_create_when_refused_then_no_id_at_the_top(one: Daemon) -> None:
     said = await burst(one.path, "workspace.create", wanted)
     assert said == {"error": "project_root does not exist: /nowhere", "code": "no_such_path"}
     existing = {"workspace_id": "ws-a-1", "slug": "a", "label": "a"}
-    one.rows.refuses = Refused("duplicate_root", "project_root is already registered", (("existing", existing),))
+    one.rows.refuses = RowRefusal("duplicate_root", "project_root is already registered", (("existing", existing),))
     said = await burst(one.path, "workspace.create", wanted)
     assert said == {"error": "project_root is already registered", "code": "duplicate_root", "existing": existing}
 
@@ -655,7 +661,7 @@ async def test_destroy_when_done_then_its_id_and_what_was_removed(one: Daemon, k
 async def test_destroy_when_the_run_is_not_proved_ended_then_the_row_stays(one: Daemon) -> None:
     words = "capsule workspace could not be safely deleted: its capsule is there, and does not end"
     one.rows.add("web")
-    one.rows.refuses = Refused("capsule_end_not_reached", words)
+    one.rows.refuses = RowRefusal("capsule_end_not_reached", words)
     said = await burst(one.path, "workspace.destroy", {"workspace_id": "web"})
     assert said == {"error": words, "code": "capsule_end_not_reached"}
     assert one.rows.find("web")
@@ -708,7 +714,7 @@ async def test_input_when_two_texts_are_for_one_row_then_never_into_each_other(o
 
 async def test_input_when_refused_then_each_reason_has_its_code(one: Daemon) -> None:
     """`pty.input` tells apart an unknown row, bad base64, a bad origin and a row that is not ready."""
-    row = one.rows.add("web", phase=Phase.ENDING)
+    row = one.rows.add("web", phase=RowPhase.ENDING)
     said = await burst(one.path, "pty.input", typing("other", b"x"))
     assert said == {"error": "unknown workspace: other", "code": "unknown_workspace"}
     for bad in ("a", "a b=", "é", "YQ==\n"):
@@ -725,27 +731,27 @@ async def test_input_when_refused_then_each_reason_has_its_code(one: Daemon) -> 
     assert said == {"ok": True, "runtime": "capsule", "bytes": 0, "enter": "not_sent"}
 
 
-@pytest.mark.parametrize("phase", [Phase.STOPPED, Phase.ENDED, Phase.TERMINAL])
+@pytest.mark.parametrize("phase", [RowPhase.STOPPED, RowPhase.ENDED, RowPhase.TERMINAL])
 async def test_input_when_the_row_does_not_run_then_a_stopped_one_is_started_and_an_ended_one_is_not(
-    one: Daemon, phase: Phase
+    one: Daemon, phase: RowPhase
 ) -> None:
     """Input resumes a row that has lost its capsule, but does not revive one that has ended."""
     one.rows.add("web", phase=phase)
     said = await burst(one.path, "pty.input", typing("web", b"x"))
-    assert said.get("ok", False) is (phase is Phase.STOPPED)
+    assert said.get("ok", False) is (phase is RowPhase.STOPPED)
     assert said.get("code", "capsule_not_ready") == "capsule_not_ready"
 
 
 async def test_input_when_the_row_was_not_looked_at_yet_then_waited_for_and_nothing_is_started(one: Daemon) -> None:
     """A daemon that has just started reports `stopped` even for a row whose capsule is alive."""
-    row = one.rows.add("web", phase=Phase.STOPPED)
-    one.rows.began, one.rows.refuses = False, Refused("capsule_not_ready", "its capsule lives")
+    row = one.rows.add("web", phase=RowPhase.STOPPED)
+    one.rows.has_started, one.rows.refuses = False, RowRefusal("capsule_not_ready", "its capsule lives")
     async with Caller(one.path) as caller:
         await caller.greet()
         caller.say(request("pty.input", typing("web", b"x"), 2))
         assert await caller.ask("ping", {}, 3) == {"ok": True}
-        one.rows.rows[row.id] = replace(row, phase=Phase.READY)
-        one.rows.began = True
+        one.rows.rows[row.id] = replace(row, phase=RowPhase.READY)
+        one.rows.has_started = True
         assert (await caller.frame("pty.input"))["payload"]["ok"] is True
 
 

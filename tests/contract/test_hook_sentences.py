@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.hooks import hook_events
-from sot_tui.session import stamping, start as session_start
+from sot_tui.session import entry_updates, start as session_start
 from tests.joined import KEY, MAIL, JoinedSession
 from tests.sessions import Session
 
 if TYPE_CHECKING:
-    from sot_tui.session.start import Started
+    from sot_tui.session.start import SessionStartResult
 
 
 @pytest.fixture
@@ -86,7 +86,7 @@ def test_turn_when_another_row_holds_the_handle_then_there_is_no_identity_to_hol
     session.book({"h": session.entry(workspace_id="ws-9")})
     session.mail("peer")
     here = session.who_am_i()
-    assert stamping.entry_of(here) is None
+    assert entry_updates.get_own_entry(here) is None
     assert here.name == ""
 
 
@@ -106,15 +106,15 @@ def test_wake_line_when_it_comes_in_then_a_machine_started_the_turn(session: Joi
 def test_question_when_asked_by_the_agents_own_tool_then_it_is_blocked_with_its_text(session: JoinedSession) -> None:
     """WRK-14: a call to AskUserQuestion marks the session as blocked."""
     asked = session.event(tool_input={"questions": [{"question": "Which branch?"}]})
-    hook_events.ask(session.home, session.who_am_i(), asked)
+    hook_events.record_question(session.home, session.who_am_i(), asked)
     assert (session.h["state"], session.h["question"]) == ("blocked", "Which branch?")
 
 
 # -- the start of a session -------------------------------------------------------------------------------------------
 
 
-def start(session: Session) -> Started:
-    return session_start.start(session.home, session.environ, str(session.cwd))
+def start(session: Session) -> SessionStartResult:
+    return session_start.start_session(session.home, session.environ, str(session.cwd))
 
 
 def test_start_when_it_joins_then_its_last_line_says_as_whom(session: JoinedSession) -> None:

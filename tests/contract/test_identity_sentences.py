@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base.errors import Exit
+from sot_tui.base.errors import ExitCode
 from sot_tui.comm import names
 from sot_tui.session import identity, joining
 from tests.sessions import Session
@@ -17,7 +17,7 @@ def session(comm_home: Path) -> Session:
     return Session(comm_home.parent)
 
 
-def only(outcome: joining.Joined | joining.NotJoined) -> str:
+def only(outcome: joining.JoinSuccess | joining.JoinFailure) -> str:
     """Return the one line that a join said on stderr."""
     (note,) = outcome.notes
     return note
@@ -63,7 +63,7 @@ def test_handle_of_a_row_when_read_from_outside_then_it_is_discarded(session: Se
     """HLD-01, HLD-05: outside the owning row the handle is dropped, with a note that names the owner."""
     session.claims("h\nrepo=alpha\nroot={root}\n").book({"h": held(session)})
     here = session.who_am_i()
-    assert (here.name, here.held_by) == ("", "ws-9")
+    assert (here.name, here.held_by_row) == ("", "ws-9")
     assert here.notes == (
         "comm-context: @h belongs to row ws-9; this process carries no row id, so it is not this row's inbox",
     )
@@ -73,7 +73,7 @@ def test_handle_of_a_row_when_read_from_another_row_then_it_is_discarded(session
     """HLD-05: the handle is also dropped inside a different row."""
     session.in_row("ws-1").claims("h\nrepo=alpha\nroot={root}\n").book({"h": held(session)})
     here = session.who_am_i()
-    assert (here.name, here.held_by) == ("", "ws-9")
+    assert (here.name, here.held_by_row) == ("", "ws-9")
     assert here.notes == (
         "comm-context: @h belongs to row ws-9; this process carries ws-1, so it is not this row's inbox",
     )
@@ -86,7 +86,7 @@ def test_handle_of_a_row_when_asked_for_by_name_from_outside_then_the_join_is_re
     assert only(outcome) == (
         "comm-join.sh: REFUSING to join: @h is held by a row (row ws-h-1); a session outside any row cannot join as it"
     )
-    assert outcome.code is Exit.FAILED
+    assert outcome.code is ExitCode.FAILED
     assert not session.slot.exists()
 
 
@@ -120,7 +120,7 @@ def test_derived_handle_when_a_row_holds_it_then_the_join_steps_past_it_with_one
 
 def test_derived_handles_when_rows_hold_them_all_then_the_join_is_refused(session: Session) -> None:
     """HLD-08: a row's handle is never taken from outside, even when no other name is left."""
-    tiers = [names.derived(str(session.cwd), "Box-A", tier) for tier in (1, 2, 3)]
+    tiers = [names.derive_handle(str(session.cwd), "Box-A", tier) for tier in (1, 2, 3)]
     session.book({tier: held(session) for tier in tiers})
     assert only(session.refused()) == (
         f"comm-join.sh: REFUSING to join: @{tiers[2]} is held by a row (row ws-9); "
@@ -141,7 +141,7 @@ def test_slot_when_claimed_for_a_different_project_then_the_join_is_refused_with
     """VRB-04, VRB-05: joining over another project's self file exits 3 unless `--repin` is given."""
     session.in_row("ws-1").claims("o\nrepo=other\nroot=/elsewhere/other\n").book({})
     outcome = session.refused()
-    assert outcome.code is Exit.REFUSED
+    assert outcome.code is ExitCode.REFUSED
     assert outcome.notes[-2:] == (
         f"the identity slot '{session.slot}' already names @o, claimed for root='/elsewhere/other'",
         (
@@ -152,7 +152,7 @@ def test_slot_when_claimed_for_a_different_project_then_the_join_is_refused_with
         ),
     )
     assert session.slot.read_text().startswith("o\n")
-    assert session.refused("named").code is Exit.REFUSED
+    assert session.refused("named").code is ExitCode.REFUSED
     assert session.joined(repin=True).handle == "alpha-Box-A"
 
 
@@ -164,7 +164,7 @@ def test_private_self_file_when_claimed_for_a_different_project_then_the_refusal
     session.environ["SOT_COMM_SELF_FILE"] = str(mine)
     session.claims("o\nrepo=other\n", mine).book({})
     outcome = session.refused()
-    assert outcome.code is Exit.REFUSED
+    assert outcome.code is ExitCode.REFUSED
     assert outcome.notes[-2] == (
         f"the identity slot '{mine}' already names @o, claimed for repo='other' (legacy slot, no root=)"
     )
@@ -200,7 +200,7 @@ def test_row_when_joined_with_no_daemon_then_a_warning_says_what_it_does_not_lea
 def test_sender_when_its_entry_is_gone_then_it_is_told_how_to_reclaim_it(session: Session) -> None:
     """WRI-22: a sender whose entry has vanished is pointed to `comm-join.sh --name <handle>`."""
     session.claims("h\nrepo=alpha\nroot={root}\n").book({})
-    fault = identity.sender_fault(session.who_am_i())
+    fault = identity.send_refusal_reason(session.who_am_i())
     assert fault is not None
     assert fault.endswith("reclaim it with comm-join.sh --name h")
 
@@ -208,7 +208,7 @@ def test_sender_when_its_entry_is_gone_then_it_is_told_how_to_reclaim_it(session
 def test_sender_when_its_handle_has_come_to_another_project_then_it_may_not_send(session: Session) -> None:
     """A reply would go to another session's inbox."""
     session.claims("h\nrepo=alpha\nroot={root}\n").book({"h": session.entry(root="/elsewhere")})
-    fault = identity.sender_fault(session.who_am_i())
+    fault = identity.send_refusal_reason(session.who_am_i())
     assert fault is not None
     assert fault.startswith("@h is held by /elsewhere, not by this project")
 
@@ -217,25 +217,25 @@ def test_join_when_nobody_is_there_then_its_inbox_is_made_and_nobody_else_is_nam
     """A join prints `Joined sot-comm as @H`, the inbox, and who else is registered."""
     joined = session.joined()
     assert Path(joined.inbox).read_bytes() == b""
-    assert joined.lines() == (
+    assert joined.output_lines() == (
         "Joined sot-comm as @alpha-Box-A  (alpha on box-a).",
         f"  inbox: {session.home.inbox('alpha-Box-A')}",
         "Others registered: none",
     )
     session.book({"x": None, "alpha-Box-A": None, "b": None})
-    assert session.joined().lines()[-1] == "Others registered: x,b"
+    assert session.joined().output_lines()[-1] == "Others registered: x,b"
 
 
 def test_join_and_leave_when_an_older_version_named_the_self_file_then_none_of_the_two_stays(session: Session) -> None:
     """A second file would name this session once more, under the handle it had then."""
-    raw = Path(session.home.selves, "Box-A__nopane.txt")
+    raw = Path(session.home.self_folder, "Box-A__nopane.txt")
     session.claims("h\nrepo=alpha\nroot={root}\n", raw).book({"h": None})
     assert session.joined().handle == "h"
     assert session.slot.read_text().startswith("h\n")
     assert not raw.exists()
     session.slot.unlink()
     session.claims("h\nrepo=alpha\nroot={root}\n", raw)
-    assert isinstance(joining.leave(session.home, session.who_am_i()), joining.Left)
+    assert isinstance(joining.leave(session.home, session.who_am_i()), joining.LeaveSuccess)
     assert not raw.exists()
 
 
@@ -246,10 +246,10 @@ def test_leave_when_joined_then_the_entry_and_the_self_file_go(session: Session)
     """VRB-12: leaving deletes the session's own entry."""
     session.joined()
     outcome = joining.leave(session.home, session.who_am_i())
-    assert outcome == joining.Left("Left sot-comm (@alpha-Box-A removed).")
+    assert outcome == joining.LeaveSuccess("Left sot-comm (@alpha-Box-A removed).")
     assert session.agents() == {}
     assert not session.slot.exists()
-    assert joining.leave(session.home, session.who_am_i()) == joining.Left("Not joined — nothing to do.")
+    assert joining.leave(session.home, session.who_am_i()) == joining.LeaveSuccess("Not joined — nothing to do.")
 
 
 @pytest.mark.parametrize("holder", [{"root": "/elsewhere"}, {"workspace_id": "ws-9"}], ids=["project", "row"])
@@ -267,10 +267,10 @@ def test_leave_when_the_entry_has_come_to_another_meanwhile_then_it_stays(
 
 def test_leave_when_the_registry_is_unreadable_then_nothing_is_removed(session: Session) -> None:
     """WRI-17: with an unreadable registry, leave fails and changes nothing."""
-    failed = joining.NotLeft("FAILED: the registry could not be read; nothing was removed")
+    failed = joining.LeaveFailure("FAILED: the registry could not be read; nothing was removed")
     session.claims("h\nrepo=alpha\nroot={root}\n").registry("broken")
     assert joining.leave(session.home, session.who_am_i()) == failed
-    assert joining.remove(session.home, session.who_am_i(), "x") == failed
+    assert joining.remove_entry(session.home, session.who_am_i(), "x") == failed
     assert session.slot.exists()
     assert Path(session.home.registry).read_text() == "broken"
 
@@ -279,8 +279,8 @@ def test_leave_by_name_when_a_row_holds_it_then_it_is_refused(session: Session) 
     """HLD-16: unless a daemon clears it, removing a row's entry gets `REFUSING to remove @H`."""
     session.book({"h": held(session)})
     for here in (session.who_am_i(), session.in_row("ws-1").who_am_i()):
-        outcome = joining.remove(session.home, here, "h")
-        assert outcome == joining.NotLeft("comm-leave.sh: REFUSING to remove @h: it is held by a row (row ws-9)")
+        outcome = joining.remove_entry(session.home, here, "h")
+        assert outcome == joining.LeaveFailure("comm-leave.sh: REFUSING to remove @h: it is held by a row (row ws-9)")
     assert "h" in session.agents()
 
 
@@ -289,7 +289,9 @@ def test_leave_by_name_when_unbound_or_the_own_rows_then_only_the_entry_goes(ses
     session.in_row("ws-1").book({"h": None, "mine": held(session, "ws-1")})
     done = "Removed @{} from the registry (row only; comm-despawn.sh does full teardown)."
     for handle in ("h", "mine"):
-        assert joining.remove(session.home, session.who_am_i(), handle) == joining.Left(done.format(handle))
+        assert joining.remove_entry(session.home, session.who_am_i(), handle) == joining.LeaveSuccess(
+            done.format(handle)
+        )
     assert session.agents() == {}
-    nothing = joining.Left("@h not in registry — nothing to do.")
-    assert joining.remove(session.home, session.who_am_i(), "h") == nothing
+    nothing = joining.LeaveSuccess("@h not in registry — nothing to do.")
+    assert joining.remove_entry(session.home, session.who_am_i(), "h") == nothing

@@ -296,7 +296,7 @@ async def test_link_when_it_goes_away_before_any_of_an_offer_was_sent_then_it_wa
         lab.reader._transport.pause_reading()  # type: ignore[attr-defined]  # a box whose daemon stands still
         sent = [sending(one, text="x" * 900_000) for _ in range(3)]
         hub = one.server._hub
-        await until(lambda: len(hub._waited) == 3)
+        await until(lambda: len(hub._pending_offers) == 3)
         lab.writer.transport.abort()
         said = sorted([(await one_said)["error"] for one_said in sent])
         assert said == [
@@ -360,5 +360,5 @@ async def test_link_when_it_pings_and_then_is_silent_then_it_is_linked_no_more(
     async with linked(one, "quiet", "lab") as (quiet, lab):
         assert await lab.ask("ping", {}) == OK
         assert await lab.ends() == b""
-        await until(lambda: one.server._hub.linked() == ("quiet",))
+        await until(lambda: one.server._hub.linked_hosts() == ("quiet",))
         assert await quiet.ask("accounts.list", {})

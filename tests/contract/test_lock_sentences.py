@@ -12,51 +12,61 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base.process_proof import Record
+from sot_tui.base.process_proof import ProcessRecord
 from sot_tui.comm import registry_lock
-from sot_tui.comm.home import Home, ensure_home
-from sot_tui.comm.registry import NotWritten, Written, replace
-from sot_tui.comm.registry_lock import Cleared, Free, Held, NotCleared, NotTaken, Wait, clear, release, take
+from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.registry import RegistryWriteFailed, RegistryWritten, update
+from sot_tui.comm.registry_lock import (
+    HeldRegistryLock,
+    LockAlreadyFree,
+    LockNotAcquired,
+    LockNotCleared,
+    RegistryTimeout,
+    StaleLockCleared,
+    acquire,
+    clear_stale_lock,
+    release,
+)
 from tests.seams import STALE_MOUNT, JumpingClock, Machine, MountedDisk, Process
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
-HOLDER = Record("box", "m1", "b1", "4026531836", "500", "77")
-NO_FIELDS = Record("otherbox", "-", "-", "-", "4242", "-")
-BEYOND = Record("otherbox", "m2", "b2", "1", "4242", "77")
+HOLDER = ProcessRecord("box", "m1", "b1", "4026531836", "500", "77")
+NO_FIELDS = ProcessRecord("otherbox", "-", "-", "-", "4242", "-")
+BEYOND = ProcessRecord("otherbox", "m2", "b2", "1", "4242", "77")
 
 
-class Here(Home):
+class Here(CommHome):
     """A process of the machine `box`, with a lock that was taken 3 seconds ago."""
 
     @property
-    def me(self) -> Record:
+    def me(self) -> ProcessRecord:
         assert isinstance(self.procs, Process)
         return self.procs.record()
 
-    def held_by(self, content: Record | bytes | None, path: str = "") -> None:
+    def held_by(self, content: ProcessRecord | bytes | None, path: str = "") -> None:
         at = path or self.lock
         if content is None:
             os.mkdir(at)
         else:
             with open(at, "wb") as file:
-                file.write(content.line.encode() if isinstance(content, Record) else content)
+                file.write(content.line.encode() if isinstance(content, ProcessRecord) else content)
         os.utime(at, (self.clock.now() - 3, self.clock.now() - 3))
 
-    def marker(self, record: Record) -> str:
+    def marker(self, record: ProcessRecord) -> str:
         return f"{self.lock}.reclaim.{record.id}"
 
-    def said(self, wait: Wait = Wait.HEARTBEAT) -> str:
-        outcome = take(self, wait)
-        assert isinstance(outcome, NotTaken), outcome
-        return outcome.sentence
+    def said(self, wait: RegistryTimeout = RegistryTimeout.HEARTBEAT) -> str:
+        outcome = acquire(self, wait)
+        assert isinstance(outcome, LockNotAcquired), outcome
+        return outcome.message
 
     def refused(self) -> str:
-        outcome = clear(self)
-        assert isinstance(outcome, NotCleared), outcome
-        return outcome.sentence
+        outcome = clear_stale_lock(self)
+        assert isinstance(outcome, LockNotCleared), outcome
+        return outcome.message
 
 
 @pytest.fixture
@@ -65,7 +75,7 @@ def here(tmp_path: Path) -> Iterator[Here]:
     ensure_home(home)
     home.procs.machine.running[500] = "77"  # type: ignore[attr-defined]  # the holder runs
     yield home
-    registry_lock._new_turn()
+    registry_lock._reset_mutex_after_fork()
 
 
 def end_holder(here: Here) -> None:
@@ -92,7 +102,7 @@ def test_held_when_the_holder_runs_then_says_the_first_sentence(here: Here) -> N
 
 def test_held_when_a_ruled_wait_is_over_then_a_command_prints_it_with_its_age(here: Here) -> None:
     here.held_by(HOLDER)
-    assert replace(here, lambda _: True, Wait.RULED) == NotWritten(
+    assert update(here, lambda _: True, RegistryTimeout.RULED) == RegistryWriteFailed(
         f"ERROR: registry lock {here.lock} is held by box pid 500 start 77 (13s old): it is running. "
         "If it is dead, run any comm command on box."
     )
@@ -203,7 +213,7 @@ def test_released_when_the_lock_is_gone_since_then_says_that_it_may_be_free(here
             os.unlink(here.lock)
 
     on_sleep(here, gone)
-    assert here.said(Wait.TOUCH) == (
+    assert here.said(RegistryTimeout.TOUCH) == (
         f"registry lock {here.lock} was held by box pid 500 start 77 when last read (it is running); it may have been "
         "released since. Retry."
     )
@@ -211,9 +221,9 @@ def test_released_when_the_lock_is_gone_since_then_says_that_it_may_be_free(here
 
 def test_turn_when_it_never_comes_then_says_that_nothing_was_tried(here: Here) -> None:
     """FLD-09: a thread that timed out behind another thread reports that the lock `was not tried`."""
-    held = take(here, Wait.RULED)
-    assert isinstance(held, Held)
-    assert here.said(Wait.TOUCH) == (
+    held = acquire(here, RegistryTimeout.RULED)
+    assert isinstance(held, HeldRegistryLock)
+    assert here.said(RegistryTimeout.TOUCH) == (
         f"registry lock {here.lock} was not tried: another thread of this daemon held its turn past the bound"
     )
     release(here, held)
@@ -295,7 +305,7 @@ def test_links_when_the_home_has_none_then_names_the_folder_and_the_error(here: 
             raise PermissionError(errno.EPERM, "no", source, None, target)
 
     there = Here(here.path, Fat(), here.clock, here.procs)
-    assert replace(there, lambda _: True, Wait.RULED) == NotWritten(
+    assert update(there, lambda _: True, RegistryTimeout.RULED) == RegistryWriteFailed(
         f"ERROR: registry lock {here.lock} was not taken: cannot hard-link in {here.path}: EPERM (Operation not "
         "permitted)"
     )
@@ -306,18 +316,18 @@ def test_links_when_the_home_has_none_then_names_the_folder_and_the_error(here: 
 
 def test_clear_when_there_is_no_lock_then_says_that_it_is_free(here: Here) -> None:
     """FLD-15: clearing a lock that does not exist succeeds and reports it as free."""
-    assert clear(here) == Free(f"registry lock {here.lock} is free")
+    assert clear_stale_lock(here) == LockAlreadyFree(f"registry lock {here.lock} is free")
 
 
 def test_clear_when_the_holder_is_dead_then_says_whom_it_cleared(here: Here) -> None:
     end_holder(here)
     here.held_by(HOLDER)
-    assert clear(here) == Cleared(f"cleared registry lock {here.lock}, held by box pid 500")
+    assert clear_stale_lock(here) == StaleLockCleared(f"cleared registry lock {here.lock}, held by box pid 500")
 
 
 @pytest.mark.parametrize("holder", [HOLDER, BEYOND, HOLDER._replace(namespace="4026532999"), NO_FIELDS])
 def test_clear_when_the_holder_is_not_proved_dead_then_its_refusal_names_the_failed_lines_recovery(
-    here: Here, holder: Record
+    here: Here, holder: ProcessRecord
 ) -> None:
     """FLD-13: a refused clear gives the same advice as a failed write."""
     here.held_by(holder)
@@ -394,7 +404,9 @@ def test_replace_when_a_step_fails_then_says_which_and_nothing_was_written(
 ) -> None:
     """WRI-04, WRI-05: a failed write names the step that failed and leaves the registry as it was."""
     before = here.disk.read(here.registry)
-    assert replace(here._replace(disk=Failing(step)), lambda _: True, Wait.RULED) == NotWritten(sentence)
+    assert update(here._replace(disk=Failing(step)), lambda _: True, RegistryTimeout.RULED) == RegistryWriteFailed(
+        sentence
+    )
     assert here.disk.read(here.registry) == before
     assert sorted(os.listdir(here.path)) == ["inbox", "read", "registry.json", "self"]
-    assert isinstance(replace(here, lambda _: True, Wait.RULED), Written)
+    assert isinstance(update(here, lambda _: True, RegistryTimeout.RULED), RegistryWritten)

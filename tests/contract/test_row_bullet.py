@@ -14,7 +14,7 @@ import pytest
 from sot_tui.comm import names
 from sot_tui.session import identity, joining, start as session_start
 from tests.contract.test_row_sentences import FREE, HELD, NO_RULING
-from tests.peer import TWO_ACCOUNTS, Peer
+from tests.peer import TWO_ACCOUNTS, ScriptedDaemon
 from tests.sessions import Session
 
 if TYPE_CHECKING:
@@ -33,9 +33,9 @@ def session(_away_from_home: Path) -> Session:
 
 
 @pytest.fixture
-def daemon(session: Session) -> Iterator[Peer]:
+def daemon(session: Session) -> Iterator[ScriptedDaemon]:
     """Let a daemon of this box answer, and rule that every handle is free."""
-    with Peer(session.folder / "d.sock", {"agent.join": FREE}) as found:
+    with ScriptedDaemon(session.folder / "d.sock", {"agent.join": FREE}) as found:
         session.environ.update(SOT_SOCKET=str(found.path), SOT_SEND_TIMEOUT="10")
         yield found
 
@@ -45,14 +45,14 @@ def join(session: Session) -> list[str]:
 
 
 def leave(session: Session) -> list[str]:
-    outcome = joining.remove(session.home, session.who_am_i(), "h", session.environ)
-    return [outcome.sentence] if isinstance(outcome, joining.NotLeft) else []
+    outcome = joining.remove_entry(session.home, session.who_am_i(), "h", session.environ)
+    return [outcome.message] if isinstance(outcome, joining.LeaveFailure) else []
 
 
 def start(session: Session) -> list[str]:
     """Start with a handle that is asked for, and return what it was told; its last line says whether it joined."""
     session.environ["SOT_COMM_NAME"] = "h"
-    started = session_start.start(session.home, session.environ, str(session.cwd))
+    started = session_start.start_session(session.home, session.environ, str(session.cwd))
     joined = started.lines[-1] == "BOOTSTRAP-ARM handle=h identity=ok WAKE: daemon"
     assert joined or started.lines[-1] == "BOOTSTRAP-ARM handle=none identity=FAIL WAKE: n/a"
     return [] if joined else [*started.lines[:-1], *started.notes]
@@ -93,7 +93,9 @@ def done(session: Session, act: Act) -> None:
 
 
 @each_verb
-def test_verb_when_the_daemon_s_row_holds_a_bound_handle_then_refused(session: Session, daemon: Peer, act: Act) -> None:
+def test_verb_when_the_daemon_s_row_holds_a_bound_handle_then_refused(
+    session: Session, daemon: ScriptedDaemon, act: Act
+) -> None:
     """HLD-09: `held_by_row` from the daemon stops a join and a leave alike."""
     daemon.answers["agent.join"] = HELD
     session.book({"h": bound(session)})
@@ -104,7 +106,7 @@ def test_verb_when_the_daemon_s_row_holds_a_bound_handle_then_refused(session: S
 @taking_verb
 @pytest.mark.parametrize("known", ["absent", "unbound"])
 def test_verb_when_only_the_daemon_knows_that_a_row_holds_it_then_refused(
-    session: Session, daemon: Peer, act: Act, known: str
+    session: Session, daemon: ScriptedDaemon, act: Act, known: str
 ) -> None:
     """HLD-09: a reachable daemon is always consulted, regardless of the registry."""
     daemon.answers["agent.join"] = HELD
@@ -114,7 +116,7 @@ def test_verb_when_only_the_daemon_knows_that_a_row_holds_it_then_refused(
 
 @each_verb
 def test_verb_when_the_daemon_has_seen_the_row_end_then_its_handle_is_free(
-    session: Session, daemon: Peer, act: Act
+    session: Session, daemon: ScriptedDaemon, act: Act
 ) -> None:
     """HLD-09: once its row has ended or been destroyed, a handle can be taken or removed."""
     session.book({"h": bound(session)})
@@ -124,7 +126,7 @@ def test_verb_when_the_daemon_has_seen_the_row_end_then_its_handle_is_free(
 
 @each_verb
 def test_verb_when_a_row_binds_it_between_the_answer_and_the_write_then_refused_and_never_overwritten(
-    session: Session, daemon: Peer, act: Act
+    session: Session, daemon: ScriptedDaemon, act: Act
 ) -> None:
     """HLD-13: if a row claims the handle just after the daemon cleared it, the row keeps it."""
     later = bound(session, "ws-2")
@@ -142,7 +144,7 @@ def test_verb_when_a_row_binds_it_between_the_answer_and_the_write_then_refused_
 
 @each_verb
 def test_verb_when_the_entry_is_bound_on_another_computer_then_no_daemon_here_frees_it(
-    session: Session, daemon: Peer, act: Act
+    session: Session, daemon: ScriptedDaemon, act: Act
 ) -> None:
     """HLD-14: this box's daemon cannot clear a binding made on a different host."""
     session.book({"h": bound(session, host="far")})
@@ -156,7 +158,7 @@ def test_verb_when_the_entry_is_bound_on_another_computer_then_no_daemon_here_fr
 @each_verb
 @pytest.mark.parametrize("answer", NO_RULING.values(), ids=NO_RULING)
 def test_verb_when_the_daemon_gives_no_ruling_then_a_bound_entry_is_held(
-    session: Session, daemon: Peer, act: Act, answer: object
+    session: Session, daemon: ScriptedDaemon, act: Act, answer: object
 ) -> None:
     """HLD-15: if the daemon is absent, too old or failing, a binding in the registry is enough to refuse."""
     session.environ["SOT_SEND_TIMEOUT"] = "0.2"
@@ -167,7 +169,7 @@ def test_verb_when_the_daemon_gives_no_ruling_then_a_bound_entry_is_held(
 
 @each_verb
 def test_verb_when_the_daemon_refuses_the_hello_or_is_gone_then_a_bound_entry_is_held(
-    session: Session, daemon: Peer, act: Act
+    session: Session, daemon: ScriptedDaemon, act: Act
 ) -> None:
     daemon.hello = TWO_ACCOUNTS
     session.book({"h": bound(session)})
@@ -192,7 +194,7 @@ def test_verb_when_no_daemon_answers_and_no_row_is_named_then_it_is_free(
 @pytest.mark.parametrize("ruled", [True, False], ids=["the daemon says ok", "no daemon"])
 @pytest.mark.parametrize("text", ["", "broken", '{"agents":[]}'])
 def test_verb_when_the_registry_is_unreadable_then_refused_whatever_the_daemon_says(
-    session: Session, daemon: Peer, act: Act, ruled: bool, text: str
+    session: Session, daemon: ScriptedDaemon, act: Act, ruled: bool, text: str
 ) -> None:
     """HLD-15: with no ruling and no readable registry, every verb fails."""
     if not ruled:
@@ -211,11 +213,11 @@ def test_verb_when_the_registry_is_unreadable_then_refused_whatever_the_daemon_s
 
 def derived_join(session: Session) -> tuple[str, list[str]]:
     outcome = session.join()
-    return (outcome.handle if isinstance(outcome, joining.Joined) else ""), list(outcome.notes)
+    return (outcome.handle if isinstance(outcome, joining.JoinSuccess) else ""), list(outcome.notes)
 
 
 def derived_start(session: Session) -> tuple[str, list[str]]:
-    started = session_start.start(session.home, session.environ, str(session.cwd))
+    started = session_start.start_session(session.home, session.environ, str(session.cwd))
     assert "MISMATCH" not in started.lines[-1]
     assert "WARNING" not in "".join(started.lines)
     assert "moved to row" not in "".join(started.lines)
@@ -226,17 +228,17 @@ derived_verb = pytest.mark.parametrize("act", [derived_join, derived_start], ids
 
 
 def tiers(session: Session) -> list[str]:
-    return [names.derived(str(session.cwd), "Box-A", tier) for tier in names.TIERS]
+    return [names.derive_handle(str(session.cwd), "Box-A", tier) for tier in names.TIERS]
 
 
-def ruled(daemon: Peer, held: set[str]) -> None:
+def ruled(daemon: ScriptedDaemon, held: set[str]) -> None:
     daemon.answers["agent.join"] = lambda said: HELD if said["handle"] in held else FREE
 
 
 @derived_verb
 @pytest.mark.parametrize("count", [1, 2, 3])
 def test_derived_when_the_daemon_s_rows_hold_tiers_then_stepped_past_with_one_line(
-    session: Session, daemon: Peer, act: Any, count: int
+    session: Session, daemon: ScriptedDaemon, act: Any, count: int
 ) -> None:
     """HLD-12: all three derived names are checked before locking, and held ones are skipped with a single note."""
     mine = tiers(session)
@@ -255,7 +257,7 @@ def test_derived_when_the_daemon_s_rows_hold_tiers_then_stepped_past_with_one_li
 @derived_verb
 @pytest.mark.parametrize("how", ["another computer", "no ruling", "no daemon"])
 def test_derived_when_only_the_registry_s_binding_speaks_then_stepped_past(
-    session: Session, daemon: Peer, act: Any, how: str
+    session: Session, daemon: ScriptedDaemon, act: Any, how: str
 ) -> None:
     mine = tiers(session)
     daemon.answers["agent.join"] = FREE if how == "another computer" else {"error": "unknown op: agent.join"}
@@ -271,7 +273,7 @@ def test_derived_when_only_the_registry_s_binding_speaks_then_stepped_past(
 
 @derived_verb
 def test_derived_when_a_row_binds_the_tier_after_the_answer_then_stepped_past_and_never_overwritten(
-    session: Session, daemon: Peer, act: Any
+    session: Session, daemon: ScriptedDaemon, act: Any
 ) -> None:
     mine = tiers(session)
     later = bound(session, "ws-2")
@@ -290,7 +292,7 @@ def test_derived_when_a_row_binds_the_tier_after_the_answer_then_stepped_past_an
 @derived_verb
 @pytest.mark.parametrize("known", ["the daemon", "the registry"])
 def test_derived_when_the_self_file_names_a_held_handle_then_stepped_past_and_the_self_file_names_the_new_one(
-    session: Session, daemon: Peer, act: Any, known: str
+    session: Session, daemon: ScriptedDaemon, act: Any, known: str
 ) -> None:
     """HLD-11: the self file switches to the newly derived name, so the session stops reading the row's inbox."""
     if known == "the daemon":
@@ -313,12 +315,12 @@ def test_derived_when_the_self_file_names_a_held_handle_then_stepped_past_and_th
 
 @pytest.mark.parametrize("act", [join, start, derived_start], ids=["join --name", "session-start", "its self file"])
 def test_row_when_another_row_took_its_handle_then_it_takes_it_back_and_asks_nobody(
-    session: Session, daemon: Peer, act: Any
+    session: Session, daemon: ScriptedDaemon, act: Any
 ) -> None:
     """HLD-18: a respawned or displaced row gets its handle back, and session start says where it had gone."""
     session.in_row("ws-1").claims(SELF_FILE).book({"h": bound(session, "ws-2", host="far")})
     if act is derived_start:
-        started = session_start.start(session.home, session.environ, str(session.cwd))
+        started = session_start.start_session(session.home, session.environ, str(session.cwd))
         assert started.lines[0] == "@h moved to row ws-2; joining again"
         assert started.lines[-1] == "BOOTSTRAP-ARM handle=h identity=ok WAKE: daemon"
     else:
@@ -334,12 +336,12 @@ def test_context_when_asked_to_rebind_then_honoured_only_with_a_row_id(session: 
         session.in_row("ws-1")
     session.claims(SELF_FILE).book({"h": bound(session, "ws-2")})
     assert session.who_am_i().name == ""
-    here = identity.who_am_i(session.home, session.environ, str(session.cwd), rebind=True)
-    assert (here.name, here.held_by, len(here.notes)) == (("h", "", 0) if inside else ("", "ws-2", 1))
+    here = identity.resolve_identity(session.home, session.environ, str(session.cwd), rebind=True)
+    assert (here.name, here.held_by_row, len(here.notes)) == (("h", "", 0) if inside else ("", "ws-2", 1))
 
 
 def test_row_when_it_removes_another_rows_handle_then_it_is_asked_and_held_to_the_same_clearance(
-    session: Session, daemon: Peer
+    session: Session, daemon: ScriptedDaemon
 ) -> None:
     """HLD-16: even a row needs the daemon's clearance to remove another row's entry."""
     session.in_row("ws-1").book({"h": bound(session, "ws-2")})
@@ -352,7 +354,7 @@ def test_row_when_it_removes_another_rows_handle_then_it_is_asked_and_held_to_th
 
 @pytest.mark.parametrize("act", [join, start], ids=["join --name", "session-start"])
 def test_verb_when_its_row_is_forged_then_refused_before_anybody_is_asked(
-    session: Session, daemon: Peer, act: Act
+    session: Session, daemon: ScriptedDaemon, act: Act
 ) -> None:
     """HLD-21: exporting a row's id gains nothing. It is refused, or ignored if a private self file is pinned."""
     session.book({"h": bound(session, "ws-1")})

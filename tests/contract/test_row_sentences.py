@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.comm import names
 from sot_tui.session import joining, start as session_start
-from tests.peer import MISMATCH, TWO_ACCOUNTS, Peer
+from tests.peer import MISMATCH, TWO_ACCOUNTS, ScriptedDaemon
 from tests.sessions import Session
 
 if TYPE_CHECKING:
@@ -34,15 +34,15 @@ def session(_away_from_home: Path) -> Session:
 
 
 @pytest.fixture
-def daemon(session: Session) -> Iterator[Peer]:
+def daemon(session: Session) -> Iterator[ScriptedDaemon]:
     """Let a daemon of this box answer, and rule that every handle is free."""
-    with Peer(session.folder / "d.sock", {"agent.join": FREE}) as found:
+    with ScriptedDaemon(session.folder / "d.sock", {"agent.join": FREE}) as found:
         session.environ["SOT_SOCKET"] = str(found.path)
         session.environ["SOT_SEND_TIMEOUT"] = "10"
         yield found
 
 
-def rules(daemon: Peer, answers: dict[str, object], otherwise: object = FREE) -> None:
+def rules(daemon: ScriptedDaemon, answers: dict[str, object], otherwise: object = FREE) -> None:
     """Let the daemon rule so on each handle."""
     daemon.answers["agent.join"] = lambda said: answers.get(said["handle"], otherwise)
 
@@ -51,7 +51,7 @@ def bound(session: Session, row: str = ROW, **more: object) -> dict[str, Any]:
     return session.entry(workspace_id=row, **more)
 
 
-def asked(daemon: Peer) -> list[str]:
+def asked(daemon: ScriptedDaemon) -> list[str]:
     """Return the handles that were asked about; each question bears an empty row id."""
     assert all(op == "agent.join" and said["workspace_id"] == "" for op, said in daemon.asked)
     return [said["handle"] for _, said in daemon.asked]
@@ -64,8 +64,8 @@ def refusal(handle: str, row: str) -> str:
     )
 
 
-def leave(session: Session, handle: str) -> joining.Left | joining.NotLeft:
-    return joining.remove(session.home, session.who_am_i(), handle, session.environ)
+def leave(session: Session, handle: str) -> joining.LeaveSuccess | joining.LeaveFailure:
+    return joining.remove_entry(session.home, session.who_am_i(), handle, session.environ)
 
 
 # -- taking -----------------------------------------------------------------------------------------------------------
@@ -73,7 +73,7 @@ def leave(session: Session, handle: str) -> joining.Left | joining.NotLeft:
 
 @pytest.mark.parametrize("known", ["absent", "unbound", "bound"])
 def test_join_by_name_when_the_daemon_s_row_holds_it_then_refused_whatever_the_registry_says(
-    session: Session, daemon: Peer, known: str
+    session: Session, daemon: ScriptedDaemon, known: str
 ) -> None:
     """HLD-01, HLD-09: the join asks the daemon first, and `held_by_row` overrides the registry."""
     session.book({} if known == "absent" else {"h": bound(session, ROW if known == "bound" else "")})
@@ -93,14 +93,16 @@ def test_join_by_name_when_the_daemon_s_row_holds_it_then_refused_whatever_the_r
     ],
 )
 def test_join_by_name_when_the_refusal_names_its_row_otherwise_then_still_refused(
-    session: Session, daemon: Peer, answer: object, row: str
+    session: Session, daemon: ScriptedDaemon, answer: object, row: str
 ) -> None:
     session.book({})
     daemon.answers["agent.join"] = answer
     assert session.refused("h").notes == (refusal("h", row),)
 
 
-def test_join_by_name_when_the_daemon_clears_a_bound_entry_then_it_is_taken(session: Session, daemon: Peer) -> None:
+def test_join_by_name_when_the_daemon_clears_a_bound_entry_then_it_is_taken(
+    session: Session, daemon: ScriptedDaemon
+) -> None:
     """HLD-09: a handle is free once its row has ended or no longer exists."""
     session.book({"h": bound(session, host="BOX-A")})
     assert session.joined("h").handle == "h"
@@ -109,7 +111,7 @@ def test_join_by_name_when_the_daemon_clears_a_bound_entry_then_it_is_taken(sess
 
 
 def test_join_by_name_when_the_entry_is_bound_on_another_computer_then_no_daemon_here_frees_it(
-    session: Session, daemon: Peer
+    session: Session, daemon: ScriptedDaemon
 ) -> None:
     """HLD-14: this box's daemon cannot clear a binding made on a different host."""
     session.book({"h": bound(session, host="far")})
@@ -119,7 +121,7 @@ def test_join_by_name_when_the_entry_is_bound_on_another_computer_then_no_daemon
 
 @pytest.mark.parametrize("answer", NO_RULING.values(), ids=NO_RULING)
 def test_join_by_name_when_the_daemon_gives_no_ruling_then_the_registry_s_binding_decides(
-    session: Session, daemon: Peer, answer: object
+    session: Session, daemon: ScriptedDaemon, answer: object
 ) -> None:
     """HLD-15, HLD-17: without a ruling, the join is refused if the entry is bound and succeeds otherwise."""
     session.environ["SOT_SEND_TIMEOUT"] = "0.2"
@@ -130,13 +132,17 @@ def test_join_by_name_when_the_daemon_gives_no_ruling_then_the_registry_s_bindin
     assert session.joined("absent").handle == "absent"
 
 
-def test_join_by_name_when_the_daemon_refuses_the_hello_then_that_is_no_ruling(session: Session, daemon: Peer) -> None:
+def test_join_by_name_when_the_daemon_refuses_the_hello_then_that_is_no_ruling(
+    session: Session, daemon: ScriptedDaemon
+) -> None:
     daemon.hello = TWO_ACCOUNTS
     session.book({"h": bound(session)})
     assert session.refused("h").notes == (refusal("h", ROW),)
 
 
-def test_join_by_name_when_an_older_daemon_rules_all_the_same_then_it_decides(session: Session, daemon: Peer) -> None:
+def test_join_by_name_when_an_older_daemon_rules_all_the_same_then_it_decides(
+    session: Session, daemon: ScriptedDaemon
+) -> None:
     daemon.hello = MISMATCH
     daemon.answers["agent.join"] = HELD
     session.book({})
@@ -156,7 +162,7 @@ def binds(session: Session, entry: dict[str, Any], handle: str = "h") -> Callabl
 
 @pytest.mark.parametrize("before", ["absent", "unbound", "another row", "the same row"])
 def test_join_by_name_when_a_row_binds_it_after_the_answer_then_refused_and_never_overwritten(
-    session: Session, daemon: Peer, before: str
+    session: Session, daemon: ScriptedDaemon, before: str
 ) -> None:
     """HLD-13: if a row claims the handle just after the daemon cleared it, the row keeps it."""
     first = {"absent": None, "unbound": "", "another row": "ws-8", "the same row": ROW}[before]
@@ -164,33 +170,35 @@ def test_join_by_name_when_a_row_binds_it_after_the_answer_then_refused_and_neve
     session.book({} if first is None else {"h": bound(session, first)})
     daemon.answers["agent.join"] = binds(session, later)
     outcome = session.join("h")
-    assert isinstance(outcome, joining.NotJoined)
+    assert isinstance(outcome, joining.JoinFailure)
     assert outcome.notes == (refusal("h", ROW),)
     assert session.agents() == {"h": later}
 
 
 def test_derived_join_when_the_daemon_s_row_holds_the_first_tier_then_it_steps_past_it_with_one_line(
-    session: Session, daemon: Peer
+    session: Session, daemon: ScriptedDaemon
 ) -> None:
     """HLD-12: all three derived names are checked before locking, and a held one is skipped with a single note."""
-    tiers = [names.derived(str(session.cwd), "Box-A", tier) for tier in names.TIERS]
+    tiers = [names.derive_handle(str(session.cwd), "Box-A", tier) for tier in names.TIERS]
     rules(daemon, {tiers[0]: HELD})
     session.book({tiers[0]: None})
-    started = session_start.start(session.home, session.environ, str(session.cwd))
+    started = session_start.start_session(session.home, session.environ, str(session.cwd))
     assert started.lines[0] == f"comm: @{tiers[0]} is held by a row; a session outside any row joins as @{tiers[1]}"
     assert started.lines[-1] == f"BOOTSTRAP-ARM handle={tiers[1]} identity=ok WAKE: daemon"
     assert not any("WARNING" in said for said in (*started.lines, *started.notes))
     assert asked(daemon) == tiers
 
 
-def test_derived_join_when_the_daemon_s_rows_hold_all_tiers_then_refused(session: Session, daemon: Peer) -> None:
+def test_derived_join_when_the_daemon_s_rows_hold_all_tiers_then_refused(
+    session: Session, daemon: ScriptedDaemon
+) -> None:
     daemon.answers["agent.join"] = HELD
     session.book({})
-    assert session.refused().notes == (refusal(names.derived(str(session.cwd), "Box-A", 3), "ws-5"),)
+    assert session.refused().notes == (refusal(names.derive_handle(str(session.cwd), "Box-A", 3), "ws-5"),)
 
 
 def test_join_when_only_the_self_file_gave_the_name_then_it_steps_past_a_held_one(
-    session: Session, daemon: Peer
+    session: Session, daemon: ScriptedDaemon
 ) -> None:
     """HLD-11: if a row holds the self file's name, the join derives a new one and saves it there."""
     rules(daemon, {"mine": HELD})
@@ -206,25 +214,25 @@ def test_join_when_only_the_self_file_gave_the_name_then_it_steps_past_a_held_on
 
 
 def test_join_when_a_row_s_name_is_the_self_file_s_and_the_daemon_frees_it_then_it_is_taken_without_a_word(
-    session: Session, daemon: Peer
+    session: Session, daemon: ScriptedDaemon
 ) -> None:
     """The daemon is asked about it before the derived ones; what was said of the row no longer holds."""
     session.claims("mine\nrepo=alpha\nroot={root}\n").book({"mine": bound(session)})
-    assert session.who_am_i().held_by == ROW
+    assert session.who_am_i().held_by_row == ROW
     outcome = session.joined()
     assert (outcome.handle, outcome.notes) == ("mine", ())
-    assert asked(daemon) == ["mine", *(names.derived(str(session.cwd), "Box-A", tier) for tier in names.TIERS)]
+    assert asked(daemon) == ["mine", *(names.derive_handle(str(session.cwd), "Box-A", tier) for tier in names.TIERS)]
 
 
 def test_join_when_the_self_file_s_name_and_the_first_tier_are_held_then_it_steps_past_both(
-    session: Session, daemon: Peer
+    session: Session, daemon: ScriptedDaemon
 ) -> None:
     rules(daemon, {"mine": HELD, "alpha-Box-A": HELD})
     session.claims("mine\nrepo=alpha\nroot={root}\n").book({"mine": None})
     assert session.joined().handle == "alpha-work-Box-A"
 
 
-def test_join_when_one_question_has_no_answer_then_no_other_is_asked(session: Session, daemon: Peer) -> None:
+def test_join_when_one_question_has_no_answer_then_no_other_is_asked(session: Session, daemon: ScriptedDaemon) -> None:
     session.environ["SOT_SEND_TIMEOUT"] = "0.2"
     daemon.answers["agent.join"] = None
     session.book({})
@@ -233,7 +241,7 @@ def test_join_when_one_question_has_no_answer_then_no_other_is_asked(session: Se
 
 
 def test_join_when_the_given_endpoint_cannot_be_dialled_then_it_is_said_and_nobody_asked(
-    session: Session, daemon: Peer
+    session: Session, daemon: ScriptedDaemon
 ) -> None:
     session.environ["SOT_SPAWN_ENDPOINT"] = "tcp:x"
     session.book({})
@@ -246,7 +254,7 @@ def test_join_when_the_given_endpoint_cannot_be_dialled_then_it_is_said_and_nobo
 
 
 def test_row_when_it_joins_then_it_declares_its_handle_and_asks_for_no_clearance(
-    session: Session, daemon: Peer
+    session: Session, daemon: ScriptedDaemon
 ) -> None:
     """DEL-06, HLD-18: a join inside a row tells the daemon its handle and needs no permission."""
     outcome = session.in_row("ws-1").book({"alpha-Box-A": bound(session)}).joined()
@@ -267,7 +275,7 @@ def test_row_when_it_joins_then_it_declares_its_handle_and_asks_for_no_clearance
     ],
 )
 def test_row_when_its_daemon_does_not_take_the_handle_then_the_join_stands_and_says_so(
-    session: Session, daemon: Peer, answer: object, why: str
+    session: Session, daemon: ScriptedDaemon, answer: object, why: str
 ) -> None:
     session.environ["SOT_SEND_TIMEOUT"] = "0.2"
     daemon.answers["agent.join"] = answer
@@ -281,24 +289,26 @@ def test_row_when_its_daemon_does_not_take_the_handle_then_the_join_stands_and_s
 # -- leave --name -----------------------------------------------------------------------------------------------------
 
 
-def test_leave_by_name_when_the_daemon_does_not_hold_it_then_the_orphan_goes(session: Session, daemon: Peer) -> None:
+def test_leave_by_name_when_the_daemon_does_not_hold_it_then_the_orphan_goes(
+    session: Session, daemon: ScriptedDaemon
+) -> None:
     """HLD-16: the entry that a destroyed row left behind can be removed once the daemon clears it."""
     session.book({"h": bound(session)})
-    assert isinstance(leave(session, "h"), joining.Left)
+    assert isinstance(leave(session, "h"), joining.LeaveSuccess)
     assert session.agents() == {}
     assert asked(daemon) == ["h"]
 
 
 @pytest.mark.parametrize("inside", [False, True])
 def test_leave_by_name_when_the_daemon_s_row_holds_it_then_refused(
-    session: Session, daemon: Peer, inside: bool
+    session: Session, daemon: ScriptedDaemon, inside: bool
 ) -> None:
     """HLD-01, HLD-16, VRB-13: removing a handle that a row still holds gets `REFUSING to remove @H`."""
     if inside:
         session.in_row("ws-1")
     daemon.answers["agent.join"] = HELD
     session.book({"h": bound(session)})
-    assert leave(session, "h") == joining.NotLeft(
+    assert leave(session, "h") == joining.LeaveFailure(
         "comm-leave.sh: REFUSING to remove @h: it is held by a row (row ws-5)"
     )
     assert "h" in session.agents()
@@ -306,32 +316,34 @@ def test_leave_by_name_when_the_daemon_s_row_holds_it_then_refused(
 
 @pytest.mark.parametrize("answer", NO_RULING.values(), ids=NO_RULING)
 def test_leave_by_name_when_the_daemon_gives_no_ruling_then_a_bound_entry_stays(
-    session: Session, daemon: Peer, answer: object
+    session: Session, daemon: ScriptedDaemon, answer: object
 ) -> None:
     """HLD-16: a row's entry cannot be removed while the daemon is unreachable."""
     session.environ["SOT_SEND_TIMEOUT"] = "0.2"
     daemon.answers["agent.join"] = answer
     session.book({"h": bound(session)})
-    assert leave(session, "h") == joining.NotLeft(
+    assert leave(session, "h") == joining.LeaveFailure(
         f"comm-leave.sh: REFUSING to remove @h: it is held by a row (row {ROW})"
     )
 
 
 def test_leave_by_name_when_bound_on_another_computer_or_bound_anew_then_it_stays(
-    session: Session, daemon: Peer
+    session: Session, daemon: ScriptedDaemon
 ) -> None:
     session.book({"h": bound(session, host="far")})
-    assert isinstance(leave(session, "h"), joining.NotLeft)
+    assert isinstance(leave(session, "h"), joining.LeaveFailure)
     session.book({"h": bound(session)})
     daemon.answers["agent.join"] = binds(session, bound(session, "ws-2"))
-    assert isinstance(leave(session, "h"), joining.NotLeft)
+    assert isinstance(leave(session, "h"), joining.LeaveFailure)
     assert session.agents()["h"]["workspace_id"] == "ws-2"
 
 
-def test_leave_by_name_when_unbound_or_the_own_row_s_then_no_daemon_is_asked(session: Session, daemon: Peer) -> None:
+def test_leave_by_name_when_unbound_or_the_own_row_s_then_no_daemon_is_asked(
+    session: Session, daemon: ScriptedDaemon
+) -> None:
     session.in_row("ws-1").book({"h": bound(session, ""), "mine": bound(session, "ws-1")})
-    assert isinstance(leave(session, "h"), joining.Left)
-    assert isinstance(leave(session, "mine"), joining.Left)
+    assert isinstance(leave(session, "h"), joining.LeaveSuccess)
+    assert isinstance(leave(session, "mine"), joining.LeaveSuccess)
     assert not daemon.asked
 
 
@@ -339,5 +351,5 @@ def test_leave_by_name_when_the_given_endpoint_cannot_be_dialled_then_it_is_said
     session.environ["SOT_SPAWN_ENDPOINT"] = "tcp:x"
     session.book({"h": bound(session)})
     outcome = leave(session, "h")
-    assert isinstance(outcome, joining.NotLeft)
+    assert isinstance(outcome, joining.LeaveFailure)
     assert outcome.notes == ("comm-lib: discarding an endpoint this version cannot dial: tcp:x",)

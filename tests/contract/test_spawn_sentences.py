@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui import cli
-from sot_tui.base.errors import Misuse
+from sot_tui.base.errors import UsageError
 from sot_tui.session import probing, spawning
-from sot_tui.session.spawning import Done, Failed, Wish
-from tests.peer import Peer
+from sot_tui.session.spawning import RowCommandFailure, RowCommandSuccess, SpawnRequest
+from tests.peer import ScriptedDaemon
 from tests.seams import JumpingClock
 from tests.sessions import NOW, Session
 
@@ -27,7 +27,7 @@ VERSION = {"daemon": {"app_version": "0.6.6", "protocol": 3, "host": "box-a"}, "
 GONE = "FAILED: the registry could not be read; nothing was "
 
 
-class Daemon(Peer):
+class Daemon(ScriptedDaemon):
     """A daemon that keeps rows: one that is made is starting at the next look, then ready."""
 
     def __init__(self, path: Path) -> None:
@@ -89,16 +89,16 @@ def docs(session: Session) -> Path:
     return folder
 
 
-def spawn(session: Session, folder: Path, **wish: Any) -> Done | Failed:
-    return spawning.spawn(session.home, session.environ, session.who_am_i(), Wish(str(folder), **wish))
+def spawn(session: Session, folder: Path, **wish: Any) -> RowCommandSuccess | RowCommandFailure:
+    return spawning.spawn(session.home, session.environ, session.who_am_i(), SpawnRequest(str(folder), **wish))
 
 
-def despawn(session: Session, target: str) -> Done | Failed:
+def despawn(session: Session, target: str) -> RowCommandSuccess | RowCommandFailure:
     return spawning.despawn(session.home, session.environ, session.who_am_i(), target)
 
 
-def probe(session: Session, name: str, line: str = "") -> Done | Failed:
-    return probing.probe(session.home, session.environ, session.who_am_i(), name, line)
+def probe(session: Session, name: str, line: str = "") -> RowCommandSuccess | RowCommandFailure:
+    return probing.run_probe(session.home, session.environ, session.who_am_i(), name, line)
 
 
 # -- spawn ------------------------------------------------------------------------------------------------------------
@@ -108,7 +108,7 @@ def test_spawn_when_the_daemon_would_ignore_the_arguments_then_nothing_is_starte
     session: Session, daemon: Daemon, docs: Path
 ) -> None:
     outcome = spawn(session, docs, arguments=("--permission-mode", "plan"))
-    assert "too old to pass arguments" in outcome.sentence
+    assert "too old to pass arguments" in outcome.message
     assert "workspace.create" not in daemon.ops()
 
 
@@ -117,7 +117,7 @@ def test_spawn_when_all_is_well_then_the_row_is_made_waited_for_and_written_down
 ) -> None:
     """REG-08, SUB-13, NAM-13: a new row is labelled after its repository; `status` is `spawning` or `idle`."""
     outcome = spawn(session, docs, account="work")
-    assert outcome == Done(f"Spawned @Docs-Box-A (row ws-a-1, 'Docs') at {docs}.")
+    assert outcome == RowCommandSuccess(f"Spawned @Docs-Box-A (row ws-a-1, 'Docs') at {docs}.")
     assert list(daemon.asks("workspace.create")[-1].items()) == [
         ("label", "Docs"),
         ("project_root", str(docs)),
@@ -157,7 +157,7 @@ def test_spawn_when_it_is_done_then_the_spawner_is_seen(session: Session, daemon
     """The best-effort last_seen touch of a spawn."""
     session.book({"me": session.entry(last_seen="2020-01-01T00:00:00Z")})
     daemon.phases = ["ready"]
-    assert isinstance(spawn(session, docs), Done)
+    assert isinstance(spawn(session, docs), RowCommandSuccess)
     assert session.agents()["me"]["last_seen"] == "2026-01-02T03:04:05Z"
 
 
@@ -168,13 +168,13 @@ def test_rows_when_the_registry_lock_is_held_then_ten_seconds_and_one_for_the_to
     daemon.phases = ["ready"]
     held_by_another_box(session)
     spawned = spawn(session, docs)
-    assert isinstance(spawned, Done)
+    assert isinstance(spawned, RowCommandSuccess)
     assert len(spawned.notes) == 1
     assert spawned.notes[0].startswith("ERROR: registry lock ")
     assert waited(session) == pytest.approx(11.0, abs=0.2)
     ended = despawn(session, "@Docs-Box-A")
-    assert isinstance(ended, Failed)
-    assert ended.sentence.startswith("@Docs-Box-A (row ws-a-1) has ended, but its entry stays. ERROR: registry lock ")
+    assert isinstance(ended, RowCommandFailure)
+    assert ended.message.startswith("@Docs-Box-A (row ws-a-1) has ended, but its entry stays. ERROR: registry lock ")
     assert waited(session) == pytest.approx(21.0, abs=0.3)
 
 
@@ -182,7 +182,7 @@ def test_spawn_when_in_a_folder_below_then_the_row_is_the_project_s(
     session: Session, daemon: Daemon, docs: Path
 ) -> None:
     (docs / "deep").mkdir()
-    assert isinstance(spawn(session, docs / "deep", agent="codex", label="docs"), Done)
+    assert isinstance(spawn(session, docs / "deep", agent="codex", label="docs"), RowCommandSuccess)
     said = daemon.asks("workspace.create")[0]
     assert (said["project_root"], said["label"], said["agent"], said["autostart_claude"]) == (
         str(docs), "docs", "codex", False,
@@ -194,7 +194,7 @@ def test_spawn_when_the_label_is_a_task_s_then_refused(
     session: Session, daemon: Daemon, docs: Path, label: str
 ) -> None:
     """NAM-02: a row cannot be labelled after its task."""
-    assert spawn(session, docs, label=label) == Failed(
+    assert spawn(session, docs, label=label) == RowCommandFailure(
         f"comm-spawn.sh: REFUSING the label '{label}': a row is named after its repository ('Docs'), never after its "
         "task; say the task with --task"
     )
@@ -209,7 +209,7 @@ def test_spawn_when_the_root_has_a_workspace_then_refused(
     other = session.folder / "link"
     other.symlink_to(docs)
     daemon.has(other if link else docs, label="Docs", agent_handle="Docs-Box-A")
-    assert spawn(session, docs) == Failed(
+    assert spawn(session, docs) == RowCommandFailure(
         f"comm-spawn.sh: REFUSING: {docs} already has the workspace 'Docs' (row ws-a-1, @Docs-Box-A); a second session "
         "on one repository works in a worktree: comm-worktree-new.sh"
     )
@@ -222,7 +222,7 @@ def test_spawn_when_the_handle_has_a_registry_row_then_it_is_never_reused(
     """NAM-17: a registered handle stays taken, however old its entry is."""
     session.book({"me": None, "Docs-Box-A": session.entry(root=str(docs), last_seen="")})
     for name, wanted in (("Docs-Box-A", ""), ("me", "me")):
-        assert spawn(session, docs, name=wanted) == Failed(
+        assert spawn(session, docs, name=wanted) == RowCommandFailure(
             f"comm-spawn.sh: REFUSING: @{name} has a registry row, and its owner may be alive; nothing was spawned. "
             f"If it is an orphan: comm-leave.sh --name {name}"
         )
@@ -233,7 +233,7 @@ def test_spawn_when_another_project_has_the_first_tier_then_the_second(
     session: Session, daemon: Daemon, docs: Path
 ) -> None:
     session.book({"me": None, "Docs-Box-A": session.entry(root="/elsewhere/Docs")})
-    assert isinstance(spawn(session, docs), Done)
+    assert isinstance(spawn(session, docs), RowCommandSuccess)
     assert daemon.asks("workspace.create")[0]["agent_name"] == "Docs-src-Box-A"
 
 
@@ -241,12 +241,12 @@ def test_spawn_when_the_daemon_runs_on_another_box_then_the_handle_and_the_entry
     session: Session, daemon: Daemon, docs: Path
 ) -> None:
     daemon.answers["version.query"] = {"daemon": {"host": "atlas"}}
-    assert isinstance(spawn(session, docs), Done)
+    assert isinstance(spawn(session, docs), RowCommandSuccess)
     assert session.agents()["Docs-atlas"]["host"] == "atlas"
 
 
 def test_spawn_when_no_agent_runs_in_it_then_no_entry_is_written(session: Session, daemon: Daemon, docs: Path) -> None:
-    assert isinstance(spawn(session, docs, agent="none"), Done)
+    assert isinstance(spawn(session, docs, agent="none"), RowCommandSuccess)
     assert set(session.agents()) == {"me"}
     assert daemon.asks("workspace.create")[0]["agent"] == "none"
 
@@ -257,7 +257,7 @@ def test_spawn_when_the_row_joined_meanwhile_then_its_entry_stays(session: Sessi
         return daemon._create(said)
 
     daemon.answers["workspace.create"] = create
-    assert isinstance(spawn(session, docs), Done)
+    assert isinstance(spawn(session, docs), RowCommandSuccess)
     assert session.agents()["Docs-Box-A"]["status"] == "idle"
 
 
@@ -273,13 +273,13 @@ def test_rows_when_the_process_has_no_identity_then_none_is_touched(
     }
     before = session.agents()
     session.in_row("ws-2")
-    assert acts[verb]().sentence == (
+    assert acts[verb]().message == (
         f"comm-{verb}.sh: your sot-comm identity did not resolve, so no row is touched. Join first: sot-tui join"
     )
     session.environ["SOT_WORKSPACE_ID"] = "ws-1"
     refused = session.who_am_i().refusal
     assert refused
-    assert acts[verb]() == Failed(f"comm-{verb}.sh: {refused}")
+    assert acts[verb]() == RowCommandFailure(f"comm-{verb}.sh: {refused}")
     assert not daemon.asked
     assert session.agents() == before
 
@@ -291,17 +291,17 @@ def test_rows_when_the_registry_is_unreadable_then_nothing_is_asked(
     """WRI-19: with an unreadable registry, spawn and despawn fail and say that they did nothing."""
     session.registry("{}")
     outcome = spawn(session, docs) if verb == "spawn" else despawn(session, "@x")
-    assert outcome == Failed(f"{GONE}{verb}ed")
+    assert outcome == RowCommandFailure(f"{GONE}{verb}ed")
     assert not daemon.asked
 
 
 def test_rows_when_there_is_no_daemon_then_nothing_is_done(session: Session, docs: Path) -> None:
     none = "FAILED: no sotd daemon found (`sotd run` is one, and so is an open dashboard)"
-    assert spawn(session, docs) == Failed(f"{none}; nothing was spawned")
-    assert despawn(session, "@x") == Failed(f"{none}; nothing was despawned")
-    assert probe(session, "net") == Failed(f"{none}; nothing was typed")
+    assert spawn(session, docs) == RowCommandFailure(f"{none}; nothing was spawned")
+    assert despawn(session, "@x") == RowCommandFailure(f"{none}; nothing was despawned")
+    assert probe(session, "net") == RowCommandFailure(f"{none}; nothing was typed")
     session.environ["SOT_SPAWN_ENDPOINT"] = "tcp:x"
-    assert spawn(session, docs).sentence.startswith("FAILED: comm-lib: discarding an endpoint this version cannot dial")
+    assert spawn(session, docs).message.startswith("FAILED: comm-lib: discarding an endpoint this version cannot dial")
 
 
 @pytest.mark.parametrize("op", ["version.query", "workspace.list", "workspace.create"])
@@ -309,15 +309,17 @@ def test_spawn_when_the_daemon_refuses_or_is_silent_then_it_says_what_is_known(
     session: Session, daemon: Daemon, docs: Path, op: str
 ) -> None:
     daemon.answers[op] = {"error": "workspace 'Docs' (slug 'docs') is in use", "code": "label_in_use"}
-    assert spawn(session, docs) == Failed("FAILED: workspace 'Docs' (slug 'docs') is in use; nothing was spawned")
+    assert spawn(session, docs) == RowCommandFailure(
+        "FAILED: workspace 'Docs' (slug 'docs') is in use; nothing was spawned"
+    )
     session.environ["SOT_SEND_TIMEOUT"] = "0.2"
     daemon.answers[op] = None
     known = "whether a row was spawned is not known" if op == "workspace.create" else "nothing was spawned"
-    assert spawn(session, docs) == Failed(f"FAILED: the daemon did not answer at {daemon.endpoint}; {known}")
+    assert spawn(session, docs) == RowCommandFailure(f"FAILED: the daemon did not answer at {daemon.endpoint}; {known}")
     session.environ["SOT_SEND_TIMEOUT"] = "10"
     daemon.answers[op] = {}
     outcome = spawn(session, docs)
-    assert isinstance(outcome, Failed)
+    assert isinstance(outcome, RowCommandFailure)
     assert set(session.agents()) == {"me"}
 
 
@@ -336,7 +338,7 @@ def test_spawn_when_the_row_does_not_become_ready_then_it_says_so_and_keeps_it(
 ) -> None:
     session.environ["SOT_COMM_SPAWN_CAPSULE_WAIT"] = "5"
     daemon.phases = phases
-    assert spawn(session, docs) == Failed(
+    assert spawn(session, docs) == RowCommandFailure(
         f"FAILED: row ws-a-1 of @Docs-Box-A was made, but {why}; it is not removed: comm-despawn.sh @Docs-Box-A does "
         "that"
     )
@@ -345,13 +347,13 @@ def test_spawn_when_the_row_does_not_become_ready_then_it_says_so_and_keeps_it(
 
 def test_spawn_when_the_wait_makes_no_sense_then_nothing_is_asked(session: Session, daemon: Daemon, docs: Path) -> None:
     session.environ["SOT_COMM_SPAWN_CAPSULE_WAIT"] = "long"
-    with pytest.raises(Misuse):
+    with pytest.raises(UsageError):
         spawn(session, docs)
     assert not daemon.asked
 
 
 def test_spawn_when_the_folder_is_none_then_nothing_is_asked(session: Session, daemon: Daemon, docs: Path) -> None:
-    assert spawn(session, docs / "no").sentence.endswith("is not a folder; nothing was spawned")
+    assert spawn(session, docs / "no").message.endswith("is not a folder; nothing was spawned")
     assert not daemon.asked
 
 
@@ -366,7 +368,7 @@ def test_despawn_when_a_row_is_named_then_it_ends_and_its_entries_go(
     daemon.has("/y", workspace_id="ws-b-2", slug="b", label="B", agent_name="other")
     kept = {"me": None, "other": session.entry(workspace_id="ws-b-2")}
     session.book({**kept, "h": session.entry(), "old": session.entry(workspace_id="ws-a-1")})
-    assert despawn(session, target) == Done("Despawned @h (row ws-a-1).")
+    assert despawn(session, target) == RowCommandSuccess("Despawned @h (row ws-a-1).")
     assert daemon.asks("workspace.destroy") == [{"workspace_id": "ws-a-1"}]
     assert set(session.agents()) == set(kept)
 
@@ -374,19 +376,19 @@ def test_despawn_when_a_row_is_named_then_it_ends_and_its_entries_go(
 def test_despawn_when_the_handle_came_to_another_row_then_that_entry_stays(session: Session, daemon: Daemon) -> None:
     daemon.has("/x", agent_handle="h")
     session.book({"me": None, "h": session.entry(workspace_id="ws-9")})
-    assert isinstance(despawn(session, "@h"), Done)
+    assert isinstance(despawn(session, "@h"), RowCommandSuccess)
     assert "h" in session.agents()
 
 
 def test_despawn_when_no_row_or_more_than_one_is_meant_then_nothing_ends(session: Session, daemon: Daemon) -> None:
     daemon.has("/x", slug="x", label="same")
     daemon.has("/y", slug="y", label="same", workspace_id="ws-b-2")
-    assert despawn(session, "@same") == Failed(
+    assert despawn(session, "@same") == RowCommandFailure(
         "FAILED: no row of this daemon is @same (comm-leave.sh --name same removes an orphan's entry); "
         "nothing was despawned"
     )
-    assert despawn(session, "z") == Failed("FAILED: no row of this daemon is z; nothing was despawned")
-    assert despawn(session, "same") == Failed(
+    assert despawn(session, "z") == RowCommandFailure("FAILED: no row of this daemon is z; nothing was despawned")
+    assert despawn(session, "same") == RowCommandFailure(
         "FAILED: more than one row is meant by 'same': ws-a-1 (/x), ws-b-2 (/y); nothing was despawned"
     )
     assert not daemon.asks("workspace.destroy")
@@ -404,7 +406,7 @@ def test_despawn_when_the_agent_takes_its_time_to_end_then_its_end_is_waited_for
 
     daemon.has("/x", agent_handle="h")
     daemon.answers["workspace.destroy"] = late
-    assert despawn(session, "@h") == Done("Despawned @h (row ws-a-1).")
+    assert despawn(session, "@h") == RowCommandSuccess("Despawned @h (row ws-a-1).")
 
 
 def test_despawn_when_the_daemon_refuses_or_is_silent_then_the_entry_stays(session: Session, daemon: Daemon) -> None:
@@ -412,7 +414,7 @@ def test_despawn_when_the_daemon_refuses_or_is_silent_then_the_entry_stays(sessi
     daemon.has("/x", agent_handle="h")
     sentence = "capsule workspace could not be safely deleted: busy"
     daemon.answers["workspace.destroy"] = {"error": sentence, "code": "capsule_end_not_reached"}
-    assert despawn(session, "@h") == Failed(f"FAILED: {sentence}; nothing was despawned")
+    assert despawn(session, "@h") == RowCommandFailure(f"FAILED: {sentence}; nothing was despawned")
 
     def gone(_: Any) -> object:
         daemon.keeps = 0
@@ -420,7 +422,7 @@ def test_despawn_when_the_daemon_refuses_or_is_silent_then_the_entry_stays(sessi
 
     daemon.answers["workspace.destroy"] = gone
     why = f"FAILED: the daemon did not answer at {daemon.endpoint}; whether the row has ended is not known"
-    assert despawn(session, "@h") == Failed(why)
+    assert despawn(session, "@h") == RowCommandFailure(why)
     assert "h" in session.agents()
 
 
@@ -432,7 +434,7 @@ def test_probe_when_it_is_new_then_its_root_is_a_closed_folder_of_its_own_in_the
 ) -> None:
     """LAY-17: a probe row runs in `probe/<handle>/` under the comm home."""
     folder = Path(session.home.path, "probe", "probe-net-Box-A")
-    assert probe(session, "net", "echo é") == Done(
+    assert probe(session, "net", "echo é") == RowCommandSuccess(
         f"Probe row ws-a-1 (@probe-net-Box-A) at {folder}. Typed; Enter: sent."
     )
     assert [path.stat().st_mode & 0o777 for path in (folder, folder.parent)] == [0o700, 0o700]
@@ -449,18 +451,20 @@ def test_probe_when_it_is_new_then_its_root_is_a_closed_folder_of_its_own_in_the
 
 
 def test_probe_when_it_is_there_then_it_is_used_again(session: Session, daemon: Daemon) -> None:
-    assert isinstance(probe(session, "net"), Done)
+    assert isinstance(probe(session, "net"), RowCommandSuccess)
     daemon.answers["pty.input"] = {"ok": True, "enter": "not_sent"}
     again = probe(session, "net", "x")
-    assert again.sentence.endswith("Typed; Enter: not_sent.")
+    assert again.message.endswith("Typed; Enter: not_sent.")
     assert len(daemon.asks("workspace.create")) == 1
     daemon.answers["pty.input"] = {"error": "capsule row not ready (phase: ending)", "code": "capsule_not_ready"}
-    assert probe(session, "net", "x") == Failed("FAILED: capsule row not ready (phase: ending); nothing was typed")
+    assert probe(session, "net", "x") == RowCommandFailure(
+        "FAILED: capsule row not ready (phase: ending); nothing was typed"
+    )
 
 
 @pytest.mark.parametrize("name", ["a/b", "x" * 64, "é"])
 def test_probe_when_its_name_makes_no_handle_then_refused(session: Session, daemon: Daemon, name: str) -> None:
-    assert probe(session, name).sentence.startswith("comm-probe.sh: not a handle: ")
+    assert probe(session, name).message.startswith("comm-probe.sh: not a handle: ")
     assert not daemon.asked
 
 
@@ -530,15 +534,15 @@ def test_commands_when_the_words_are_odd_then_one_sentence_and_its_code(
 
 
 @pytest.fixture
-def hub(here: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Peer]:
+def hub(here: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[ScriptedDaemon]:
     answer = {"ok": True, "receivers": ["fe@desk", "sotd-lab"]}
-    with Peer(here.parent / "hub.sock", {"agent.send": answer}) as found:
+    with ScriptedDaemon(here.parent / "hub.sock", {"agent.send": answer}) as found:
         monkeypatch.setenv("SOT_RELAY_ENDPOINT", found.endpoint)
         yield found
 
 
 def test_notice_when_sent_to_all_then_it_is_published_with_an_empty_to(
-    hub: Peer, capfd: pytest.CaptureFixture[str]
+    hub: ScriptedDaemon, capfd: pytest.CaptureFixture[str]
 ) -> None:
     """RES-10: a notice goes to all clients as an `agent.send` addressed to nobody; it is not mail."""
     capfd.readouterr()
@@ -555,7 +559,7 @@ def test_notice_when_sent_to_all_then_it_is_published_with_an_empty_to(
     ],
 )
 def test_notice_when_it_is_refused_then_the_daemon_s_words(
-    hub: Peer, capfd: pytest.CaptureFixture[str], answer: object, why: str
+    hub: ScriptedDaemon, capfd: pytest.CaptureFixture[str], answer: object, why: str
 ) -> None:
     capfd.readouterr()
     hub.answers["agent.send"] = answer
@@ -567,7 +571,7 @@ def test_notice_when_it_is_refused_then_the_daemon_s_words(
     ("words", "why"), [(["send", "--all"], "  (empty message)"), (["what", "@x", "y"], ""), ([], "")]
 )
 def test_relay_when_a_daemon_is_there_and_the_words_are_odd_then_the_usage(
-    hub: Peer, capfd: pytest.CaptureFixture[str], words: list[str], why: str
+    hub: ScriptedDaemon, capfd: pytest.CaptureFixture[str], words: list[str], why: str
 ) -> None:
     capfd.readouterr()
     assert cli.main(["relay", *words]) == 1

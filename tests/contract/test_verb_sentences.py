@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui import cli
-from sot_tui.base.clock import SystemClock, stamp
+from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.comm import facts, mounts
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.hooks import hook_events
-from sot_tui.hooks.hook_input import Input
+from sot_tui.hooks.hook_input import HookInput
 from sot_tui.session import identity
 
 if TYPE_CHECKING:
@@ -35,13 +35,13 @@ class Verbs:
             (self.comm / name).mkdir(mode=0o700, parents=True)
         self.comm.chmod(0o700)
         (self.comm / "self" / "box__nopane.txt").write_text(f"h\nrepo=alpha\nroot={self.project}\n")
-        home = Home(str(self.comm))
-        manager, machine = mounts.lock_identity(home), home.procs.machine_id()
+        home = CommHome(str(self.comm))
+        manager, machine = mounts.identify_lock_manager(home), home.procs.machine_id()
         (self.comm / "inbox-lock-manager").write_text(f"{manager}\n{machine}\n")
         self.book({"h": self.entry(), "peer": self.entry()})
 
     def entry(self, *, age: float = 0, **more: object) -> dict[str, Any]:
-        seen = stamp(SystemClock().now() - age)
+        seen = format_timestamp(SystemClock().now() - age)
         root = str(self.project)
         return {"host": "box", "workspace_id": "", "repo": "alpha", "root": root, "last_seen": seen, **more}
 
@@ -342,10 +342,10 @@ def test_session_when_ten_minutes_idle_then_sends_to_it_fail_until_it_acts(run: 
 # -- status -----------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("verb", [verb.value for verb in facts.Verb])
+@pytest.mark.parametrize("verb", [verb.value for verb in facts.StatusVerb])
 def test_status_when_not_joined_then_an_event_is_silent_and_a_declaration_fails(run: Verbs, verb: str) -> None:
     """WRK-13, WRK-16, WRK-17: before a join, events are ignored, while declarations exit 1 with `stamp discarded`."""
-    event = facts.Verb(verb) in facts.EVENTS
+    event = facts.StatusVerb(verb) in facts.EVENTS
 
     def check(who: str) -> None:
         expected = (0, "", "") if event else (1, "", f"comm-status.sh: no registry row for {who}; stamp discarded\n")
@@ -359,7 +359,7 @@ def test_status_when_not_joined_then_an_event_is_silent_and_a_declaration_fails(
     check("this session")
 
 
-@pytest.mark.parametrize("verb", [verb.value for verb in facts.Verb])
+@pytest.mark.parametrize("verb", [verb.value for verb in facts.StatusVerb])
 def test_status_when_joined_then_facts_and_both_stamps_are_written_silently(run: Verbs, verb: str) -> None:
     """WRK-03, WRK-05, WRK-15: a status merges its facts into the entry and refreshes `status_at` and `last_seen`."""
     run.book({"h": run.entry(age=500, extra=[1]), "peer": run.entry(age=500)})
@@ -367,7 +367,7 @@ def test_status_when_joined_then_facts_and_both_stamps_are_written_silently(run:
     assert run("status", verb, "x") == (0, "", "")
     entry = run.agents()["h"]
     assert entry["status_at"] == entry["last_seen"] > run.entry(age=50)["last_seen"]
-    assert (entry["state"], entry["summary"]) == facts.derive(entry)
+    assert (entry["state"], entry["summary"]) == facts.derive_state(entry)
     assert entry["extra"] == [1]
     assert run.agents()["peer"] == others
 
@@ -379,10 +379,10 @@ def test_status_when_a_row_binds_the_handle_meanwhile_then_the_look_under_the_lo
     run.book({"h": run.entry(workspace_id="ws-1")})
     before = run.agents()
     run.captured.readouterr()
-    assert status._write(Home(str(run.comm)), "h", "", facts.Verb.WORKING, "x") == 1
+    assert status._write_status(CommHome(str(run.comm)), "h", "", facts.StatusVerb.WORKING, "x") == 1
     assert run.captured.readouterr().err == "comm-status.sh: @h belongs to row ws-1; stamp discarded\n"
     assert run.agents() == before
-    assert status._write(Home(str(run.comm)), "h", "ws-1", facts.Verb.WORKING, "x") == 0
+    assert status._write_status(CommHome(str(run.comm)), "h", "ws-1", facts.StatusVerb.WORKING, "x") == 0
 
 
 def test_status_when_a_question_bears_its_calls_id_then_the_heartbeat_after_the_answer_finds_it(
@@ -395,9 +395,14 @@ def test_status_when_a_question_bears_its_calls_id_then_the_heartbeat_after_the_
     assert run("status", "blocked", "which?") == (0, "", "")
     mark = run.comm / "state" / "askq-toolu_01_x_y.marker"
     assert (mark.read_bytes(), mark.stat().st_mode & 0o777) == (b"", 0o600)
-    home = Home(str(run.comm))
-    here = identity.who_am_i(home, {"SOT_COMM_TEST_HOST": "box", "SOT_SELF_HOST": "box"}, str(run.project))
-    assert hook_events.answer(home, here, Input({"tool_name": "AskUserQuestion", "tool_use_id": "toolu_01/x y"})) == ""
+    home = CommHome(str(run.comm))
+    here = identity.resolve_identity(home, {"SOT_COMM_TEST_HOST": "box", "SOT_SELF_HOST": "box"}, str(run.project))
+    assert (
+        hook_events.record_answer(
+            home, here, HookInput({"tool_name": "AskUserQuestion", "tool_use_id": "toolu_01/x y"})
+        )
+        == ""
+    )
     assert run.agents()["h"]["floor"] == "user"
     assert not mark.exists()
 
@@ -412,7 +417,7 @@ def test_status_when_a_dialog_shows_then_the_row_is_blocked_until_it_is_gone(run
     assert run.agents()["h"]["state"] == "working"
 
 
-@pytest.mark.parametrize("verb", [verb.value for verb in facts.Verb])
+@pytest.mark.parametrize("verb", [verb.value for verb in facts.StatusVerb])
 def test_status_when_a_row_is_named_from_elsewhere_then_nothing_is_stamped(
     run: Verbs, monkeypatch: pytest.MonkeyPatch, verb: str
 ) -> None:
@@ -420,7 +425,7 @@ def test_status_when_a_row_is_named_from_elsewhere_then_nothing_is_stamped(
     monkeypatch.setenv("SOT_COMM_ROW_HANDLE", "peer")
     before = run.agents()
     code, out, err = run("status", verb, "x")
-    assert (code, out) == (1 if facts.Verb(verb) in facts.ROW_EVENTS else 2, "")
+    assert (code, out) == (1 if facts.StatusVerb(verb) in facts.ROW_EVENTS else 2, "")
     assert err.startswith("comm-status.sh: SOT_COMM_ROW_HANDLE ")
     assert run.agents() == before
 
@@ -430,7 +435,7 @@ def test_status_when_a_row_is_named_from_elsewhere_then_nothing_is_stamped(
 
 def test_list_when_read_then_all_agents_live_or_stale_and_the_own_mark(run: Verbs) -> None:
     """VRB-11: the list shows every handle as live or stale and marks the caller with `(me)`."""
-    gone = run.entry(age=7300, status_at=stamp(SystemClock().now() - 7300), done=True)
+    gone = run.entry(age=7300, status_at=format_timestamp(SystemClock().now() - 7300), done=True)
     run.book({"h": run.entry(expertise=["a", "b"]), "gone": gone, "odd": {"last_seen": "never"}, "none": 3})
     code, out, err = run("list")
     lines = [" ".join(line.split()) for line in out.splitlines()]
@@ -451,7 +456,7 @@ def test_verbs_when_asked_for_then_every_one_is_listed_and_light_words_only(run:
     folder = Path(cli.__file__).with_name("verbs")
     files = (path.relative_to(folder).with_suffix("").parts for path in folder.rglob("[a-z]*.py"))
     modules = {".".join(("sot_tui.verbs", *parts)) for parts in files if parts[0] != "shared"}
-    assert modules == set(map(cli.module_of, set(cli.VERBS) - set(cli.ELSEWHERE)))
+    assert modules == set(map(cli.verb_module_name, set(cli.VERBS) - set(cli.EXTERNAL_MODULES)))
     for verb in cli.VERBS:
         assert f"\n  {verb}" in out
 

@@ -31,9 +31,9 @@ input()
 """
 TYPE_ONE = """
 import os, sys
-from sot_tui.comm.home import home_here
-from sot_tui.wire.own_engine import OwnEngine
-OwnEngine(home_here(), os.environ).ask("pty.input", workspace_id=sys.argv[1], data_b64="MQ==")
+from sot_tui.comm.home import current_home
+from sot_tui.wire.local_engine import LocalEngineClient
+LocalEngineClient(current_home(), os.environ).ask("pty.input", workspace_id=sys.argv[1], data_b64="MQ==")
 """
 AS_NOBODY = """
 import os, socket, sys

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.engine.client import Known, OpenMail
+from sot_tui.engine.client import ReadInbox, YesNoUnknown
 from sot_tui.session.announced_mail import NOTICE
 from tests.doors.scripted import SILENT
 from tests.e2e.box import COMMAND
@@ -39,7 +39,9 @@ async def test_message_when_a_bell_has_told_of_it_then_the_dashboard_knows(claud
     assert claude.hook("bell", file_path=bell).result() == WOKEN
     async with joined(comm_home) as opened:
         await opened.until(lambda: "Api-box" in opened.fleet.sessions)
-        assert [one.rung for one in (await opened.engine.do(OpenMail("Api-box"))).letters] == [Known.YES]
+        assert [one.rung for one in (await opened.engine.run_command(ReadInbox("Api-box"))).letters] == [
+            YesNoUnknown.YES
+        ]
 
 
 def test_mail_when_it_comes_in_a_turn_then_the_next_tool_tells_and_no_bell_or_subagent(claude, bell, comm_home):

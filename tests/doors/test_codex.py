@@ -9,8 +9,8 @@ import pytest
 
 from sot_tui.agents.doors import own_server
 from sot_tui.base import processes
-from sot_tui.base.program import NO_PROGRAMS
-from sot_tui.comm.home import home_here
+from sot_tui.base.program import NO_PROGRAMS_VARIABLE
+from sot_tui.comm.home import current_home
 from sot_tui.session import codex_thread
 from sot_tui.wire import client
 from tests.doors.scripted import written
@@ -39,13 +39,13 @@ def test_own_server_when_it_comes_up_then_it_ends_with_its_terminal_else_none_is
     monkeypatch.setenv("SERVES", serves)
     program, path = machine.write("codex", f"#!{sys.executable}{CODEX}"), f"{machine.folder}/door.sock"
     program.chmod(0o700)
-    command = [*own_server.launcher("codex", path), program, "resume"]
+    command = [*own_server.launcher_prefix("codex", path), program, "resume"]
     with subprocess.Popen(command, cwd=machine.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as one:
         said = one.stdout.readline()
         one.kill()
     assert said == (f"--remote unix://{path} -C {machine.home} resume\n" if serves else "--no-daemon resume\n")
     if serves:
-        until(lambda: not processes.words_of(int(written(machine.home / "pid"))))
+        until(lambda: not processes.read_cmdline(int(written(machine.home / "pid"))))
 
 
 def test_threads_when_on_the_shared_server_then_each_is_itself_and_none_its_starter(machine):
@@ -78,8 +78,8 @@ def test_verb_when_the_rules_let_it_out_of_the_sandbox_then_it_starts_no_ssh(mac
         machine.write(".codex/rules/sot-tui.rules", "")
     monkeypatch.setenv("PATH", f"{machine.home}/.local/bin")
     monkeypatch.setenv("CODEX_THREAD_ID", str(uuid4()))
-    monkeypatch.setenv(NO_PROGRAMS, "")
-    home = home_here()
-    codex_thread.before_verb(home, os.environ, verb)
-    client.ask(home.clock, "ssh:hub.invalid", client.caller({}, "box", "", home.path), "ping", {}, 60)
+    monkeypatch.setenv(NO_PROGRAMS_VARIABLE, "")
+    home = current_home()
+    codex_thread.prepare_verb_environment(home, os.environ, verb)
+    client.send_request(home.clock, "ssh:hub.invalid", client.client_identity({}, "box", "", home.path), "ping", {}, 60)
     assert (machine.home / "started").exists() is starts

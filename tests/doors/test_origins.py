@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from sot_tui.engine.client import Origin, Via
+from sot_tui.engine.client import CommandChannel, CommandOrigin
 from sot_tui.engine.refusal_log import BURST, REFILL_SECS, RefusalLog
 from tests.asking.conftest import events
 from tests.doors.test_answers import DIALOG, TYPE_ONE
@@ -51,8 +51,10 @@ def test_agent_is_refused_and_logged_but_gets_through_with_tmux(machine, claude)
 
 
 def test_flood_of_refusals_is_counted_instead_of_logged():
-    log, origin = RefusalLog(), Origin(Via.SOCKET, 7)
-    lines = [line for _ in range(5000) if (line := log.line("answer_need", origin, "an agent", 1.0))]
+    log, origin = RefusalLog(), CommandOrigin(CommandChannel.SOCKET, 7)
+    lines = [line for _ in range(5000) if (line := log.build_line("answer_need", origin, "an agent", 1.0))]
     assert len(lines) == BURST
     assert "only counted" in lines[-1].text
-    assert f"{5000 - BURST:,} earlier refusals" in log.line("answer_need", origin, "an agent", 2 + REFILL_SECS).text
+    assert (
+        f"{5000 - BURST:,} earlier refusals" in log.build_line("answer_need", origin, "an agent", 2 + REFILL_SECS).text
+    )

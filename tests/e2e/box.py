@@ -12,9 +12,9 @@ import time
 from pathlib import Path
 from typing import Any
 
-from sot_tui.base.clock import stamp
-from sot_tui.comm.home import Home
-from sot_tui.comm.mounts import lock_identity
+from sot_tui.base.clock import format_timestamp
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.mounts import identify_lock_manager
 from tests.e2e import forks
 
 COMMAND = str(Path(sys.executable).with_name("sot-tui"))
@@ -67,11 +67,11 @@ class Box:
     def join(self) -> None:
         assert self.run("join")[0] == 0
         book = self.book()
-        now = stamp(time.time())
+        now = format_timestamp(time.time())
         book["agents"]["beta-box"] = {**book["agents"]["alpha-box"], "root": "/elsewhere", "last_seen": now}
         self.comm.joinpath("registry.json").write_text(json.dumps(book), encoding="utf-8")
-        home = Home(str(self.comm))
-        record = f"{lock_identity(home)}\n{home.procs.machine_id()}\n"
+        home = CommHome(str(self.comm))
+        record = f"{identify_lock_manager(home)}\n{home.procs.machine_id()}\n"
         self.comm.joinpath("inbox-lock-manager").write_text(record, encoding="ascii")
         self.comm.joinpath("inbox-lock-manager").chmod(0o600)
 

@@ -15,10 +15,10 @@ from typing import TYPE_CHECKING
 import pytest
 from rich.cells import cell_len
 
-from sot_tui.base.process_proof import SystemProcs
-from sot_tui.comm.home import Home
+from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.comm.home import CommHome
 from sot_tui.screens.terminal.question import READ_SECS
-from sot_tui.screens.widgets.lines import MOVED_SECS
+from sot_tui.screens.widgets.lines import CLICK_GRACE_SECS
 from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:
@@ -112,7 +112,7 @@ class Terminal:
             return self.says(then)
 
         self.shows(words)
-        time.sleep(MOVED_SECS)
+        time.sleep(CLICK_GRACE_SECS)
         self.until(is_taken, then)
 
     def answer(self, words: str, key: str, *, mouse: bool = False, confirm: bool = False) -> None:
@@ -171,7 +171,7 @@ class Terminal:
     def until_gone(self, pid: int, secs: float = DEADLINE_SECS) -> None:
         """Wait until a process has ended."""
         deadline = time.monotonic() + secs
-        while SystemProcs().start_of(pid) is not None:
+        while SystemProcessInfo().start_time(pid) is not None:
             assert time.monotonic() < deadline, f"pid {pid} goes on"
             time.sleep(LOOK_SECS)
 
@@ -181,8 +181,8 @@ class Terminal:
         subprocess.run([self._tmux, "-S", self._socket, "kill-server"], capture_output=True, check=False)
         for pid in dashboards:
             self._wait_for(pid)
-        left = daemon_lock.last_holder(Home("/"), os.environ)
-        if left.what == "daemon" and SystemProcs().start_of(int(left.pid)) is not None:
+        left = daemon_lock.read_last_holder(CommHome("/"), os.environ)
+        if left.process_kind == "daemon" and SystemProcessInfo().start_time(int(left.pid)) is not None:
             parent = subprocess.run(["ps", "-o", "ppid=", "-p", left.pid], capture_output=True, text=True, check=False)
             if parent.stdout.strip() != str(os.getpid()):  # one that a test has started is that test's
                 with suppress(ProcessLookupError):
@@ -200,5 +200,5 @@ class Terminal:
     @staticmethod
     def _wait_for(pid: int) -> None:
         deadline = time.monotonic() + DEADLINE_SECS
-        while SystemProcs().start_of(pid) is not None and time.monotonic() < deadline:
+        while SystemProcessInfo().start_time(pid) is not None and time.monotonic() < deadline:
             time.sleep(LOOK_SECS)

@@ -20,7 +20,7 @@ from tests.screens.real import put
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 pytestmark = pytest.mark.e2e
 
@@ -73,7 +73,7 @@ def watched(monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[str], Watched
         one.child.close(force=True)
 
 
-def begun(comm_home: Path) -> Home:
+def begun(comm_home: Path) -> CommHome:
     """Put one session that needs the person already, and one that works."""
     return put(
         comm_home, old={"state": "blocked", "summary": "since before"}, anna={"state": "working", "summary": "n"}

@@ -19,9 +19,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.base.clock import stamp
-from sot_tui.comm.home import Home
-from sot_tui.comm.mounts import lock_identity
+from sot_tui.base.clock import format_timestamp
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.mounts import identify_lock_manager
 from tests.boxes.rig import until_filed
 from tests.caller import hello, request
 from tests.e2e.test_sotd import SOTD, asked, heard, until
@@ -109,8 +109,8 @@ class There:
         code, _, err = self.run("join")
         assert code == 0, err
         # As its hub's daemon would write it, were the folder known to lie on a disk of its own.
-        home = Home(str(self.comm))
-        (self.comm / "inbox-lock-manager").write_text(f"{lock_identity(home)}\n{home.procs.machine_id()}\n")
+        home = CommHome(str(self.comm))
+        (self.comm / "inbox-lock-manager").write_text(f"{identify_lock_manager(home)}\n{home.procs.machine_id()}\n")
 
     def serve(self) -> subprocess.Popen[bytes]:
         one = subprocess.Popen(
@@ -164,7 +164,7 @@ class There:
 
 
 def live(host: str) -> dict[str, object]:
-    return {"host": host, "last_seen": stamp(time.time()), "root": "/elsewhere"}
+    return {"host": host, "last_seen": format_timestamp(time.time()), "root": "/elsewhere"}
 
 
 class Two:

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.e2e.terminal import LONG_FORM
-from tests.machine import InRow, until
+from tests.machine import AgentInRow, until
 from tests.screens.real import put
 
 pytestmark = pytest.mark.e2e
@@ -41,7 +41,7 @@ def window(machine, open_dashboard, monkeypatch):
 def started(machine, *command):
     made = machine.do("create_row", label="", root=str(machine.project), agent="none", command=command)
     assert made["good"], made
-    return InRow(machine, made["row"])
+    return AgentInRow(machine, made["row"])
 
 
 def walks():

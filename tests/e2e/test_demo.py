@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm import frames, inbox, lock_look
-from sot_tui.comm.home import Home
+from sot_tui.comm import frames, inbox, lock_inspection
+from sot_tui.comm.home import CommHome
 from tests.e2e.box import COMMAND
 from tests.e2e.terminal import Terminal
 
@@ -48,7 +48,7 @@ class Run:
         assert line.startswith("comm home: "), (line, self.process.poll())
         self.comm = Path(line.removeprefix("comm home: "))
         self.folder = self.comm.parent
-        self.home = Home(str(self.comm))
+        self.home = CommHome(str(self.comm))
 
     def verb(self, *words: str) -> subprocess.CompletedProcess[str]:
         """Run a verb on the demo's comm home, as the person would from another window."""
@@ -107,16 +107,19 @@ def check_end(run: Run, number: signal.Signals) -> None:
 
 def test_lock_when_its_holder_died_then_the_others_rest_until_it_is_cleared(play: Callable[..., Run]) -> None:
     run = play("--lock-after", "1")
-    until(lambda: (run.folder / "fallen").exists() and lock_look.look(run.home).provable, "one has died with the lock")
-    until(lambda: lock_look.look(run.home).age_s > 5, "it stands")
-    record = lock_look.look(run.home).record
+    until(
+        lambda: (run.folder / "fallen").exists() and lock_inspection.inspect_lock(run.home).provable,
+        "one has died with the lock",
+    )
+    until(lambda: lock_inspection.inspect_lock(run.home).age_s > 5, "it stands")
+    record = lock_inspection.inspect_lock(run.home).record
     assert record is not None
     assert record.name == "box"  # as its handle says, whatever this machine is called
-    line = frames.frame("operator-box", "website-box", "", "hello", "2026-07-01T10:00:09Z")
-    assert isinstance(inbox.file_lines(run.home, "website-box", line), inbox.Filed)
-    age = lock_look.look(run.home).age_s
-    until(lambda: lock_look.look(run.home).age_s > age + 2, "nobody clears it to read that")
-    assert lock_look.look(run.home).record == record
+    line = frames.encode_frame("operator-box", "website-box", "", "hello", "2026-07-01T10:00:09Z")
+    assert isinstance(inbox.append_lines(run.home, "website-box", line), inbox.Filed)
+    age = lock_inspection.inspect_lock(run.home).age_s
+    until(lambda: lock_inspection.inspect_lock(run.home).age_s > age + 2, "nobody clears it to read that")
+    assert lock_inspection.inspect_lock(run.home).record == record
     cleared = run.verb("lock-clear")
     assert (cleared.returncode, cleared.stderr) == (0, "")
     assert cleared.stdout.startswith("cleared registry lock ")

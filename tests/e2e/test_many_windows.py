@@ -23,10 +23,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
 
-from sot_tui.base.clock import stamp
-from sot_tui.base.process_proof import SystemProcs
-from sot_tui.comm.home import Home
-from sot_tui.engine.hand_over import COME_SECS
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.comm.home import CommHome
+from sot_tui.engine.hand_over import DAEMON_START_SECS
 from sot_tui.wake.prompt import WAKE_LINE
 from sot_tui.wire import daemon_lock
 from tests.caller import hello, request
@@ -54,8 +54,8 @@ QUIET_SECS = 4.5
 DONE: dict[str, object] = {"state": "done", "done": True, "summary": "built"}
 
 
-def holder() -> daemon_lock.HeldBy:
-    return daemon_lock.last_holder(Home("/"), os.environ)
+def holder() -> daemon_lock.DaemonLockHolder:
+    return daemon_lock.read_last_holder(CommHome("/"), os.environ)
 
 
 def until(fact: Callable[[], object], what: str, secs: float = DEADLINE_S) -> None:
@@ -124,7 +124,7 @@ class Windows:
             one.communicate()
         # The one that a window left behind is nobody's child by now.
         said = holder()
-        if said.what == "daemon" and SystemProcs().start_of(int(said.pid)) is not None:
+        if said.process_kind == "daemon" and SystemProcessInfo().start_time(int(said.pid)) is not None:
             os.kill(int(said.pid), signal.SIGKILL)
         end_below(f"{self.comm.parent}/state/sot/workspaces/")
 
@@ -188,7 +188,7 @@ class Stamps(threading.Thread):
 
     def __init__(self, comm: Path, handle: str) -> None:
         super().__init__(daemon=True)
-        self.home, self.handle = Home(str(comm)), handle
+        self.home, self.handle = CommHome(str(comm)), handle
         self.seen: list[tuple[float, str]] = []
         """Each value, and when it was seen first; nobody knows how old the first one was by then."""
         self.looked_at = 0.0
@@ -255,18 +255,18 @@ def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_no
     windows.open()  # a host that knows of no other window yet would leave a daemon behind
     windows.window_of(fifth).press("q")
     sixth = windows.served_by(fifth)
-    assert holder().what == "dashboard"
+    assert holder().process_kind == "dashboard"
     last = windows.window_of(sixth)
     check_writes(last, comm_home)
     left_at = time.monotonic()
     last.press("q")
     windows.served_by(sixth)
-    assert holder().what == "daemon"
+    assert holder().process_kind == "daemon"
     last.shows("ended with 0")
     said = "sot-tui: Your agent keeps running."
     if not last.says(f"{said} Run sot-tui to come back"):
         assert last.says(f"{said} The daemon is still starting"), last.text()
-        assert time.monotonic() - left_at >= COME_SECS
+        assert time.monotonic() - left_at >= DAEMON_START_SECS
     back = windows.open()
     back.until(lambda: back.says("web"), "its row is still there")
 
@@ -338,7 +338,7 @@ class Session:
             time.sleep(0.1)
 
     def stamped(self) -> str:
-        return str(entry(Home(str(self.windows.comm)), self.NAME)["last_seen"])
+        return str(entry(CommHome(str(self.windows.comm)), self.NAME)["last_seen"])
 
 
 class Way(NamedTuple):
@@ -389,12 +389,12 @@ def test_wakes_when_each_host_ends_in_its_own_way_then_none_is_missed_and_none_c
     if way.heir == "window":
         windows.open()
     session.order(f"slow {way.slow}")
-    until(lambda: stamp(time.time()) > session.stamped(), "a new stamp would differ")
+    until(lambda: format_timestamp(time.time()) > session.stamped(), "a new stamp would differ")
     session.mail()
     if way.slow:
         until(lambda: session.said("submitted"), "it is woken, and works before it polls")
     time.sleep(way.instant)
-    ended = stamp(time.time())
+    ended = format_timestamp(time.time())
     stamps.start()
     try:
         if way.how == "left":
@@ -405,7 +405,7 @@ def test_wakes_when_each_host_ends_in_its_own_way_then_none_is_missed_and_none_c
             windows.daemons[0].wait(DEADLINE_S)
             windows.daemon()
         windows.served_by(host)
-        assert holder().what == {"window": "dashboard", "daemon": "daemon"}[way.heir]
+        assert holder().process_kind == {"window": "dashboard", "daemon": "daemon"}[way.heir]
         session.is_woken_once(2 * DEADLINE_S)
         # A pass that finds the lock busy for a second is skipped, and the next comes a minute later (LIV-05).
         until(lambda: session.stamped() >= ended, "the next host stamps the row's handle", STAMP_SECS + DEADLINE_S)
@@ -491,12 +491,12 @@ def hand_over(windows: Windows, ways: list[Way], filer: Filer | None = None) -> 
             until(lambda way=way: not STAMP_SECS / 2 < stamps.age() < way.stamp_age, "the row is to be stamped")  # type: ignore[misc]
             before, has_just_come = session.stamped(), stamps.age() < STAMP_SECS / 2
             ended.append(time.monotonic())
-            if way.how == "left" and holder().what == "dashboard":
+            if way.how == "left" and holder().process_kind == "dashboard":
                 windows.window_of(host).press("q")
             else:
                 os.kill(host, signal.SIGKILL if way.how == "killed" else signal.SIGTERM)
             host = windows.served_by(host, TAKEN_OVER_SECS)
-            assert holder().what == {"window": "dashboard", "daemon": "daemon"}[way.heir]
+            assert holder().process_kind == {"window": "dashboard", "daemon": "daemon"}[way.heir]
             session.is_woken_once(ended[-1] - session.filed_at + TAKEN_OVER_SECS + WAKE_SECS + way.slow)
             session.mail()
             session.is_woken_once(WAKE_SECS + way.slow)
@@ -533,7 +533,7 @@ def check_writes(window: Terminal, comm_home: Path) -> None:
     window.press("Enter")
     window.shows("esc shows all")
     window.press("d")
-    until(lambda: "done" not in entry(Home(str(comm_home)), "ready"), "it clears a done")
+    until(lambda: "done" not in entry(CommHome(str(comm_home)), "ready"), "it clears a done")
 
 
 def check_mail(comm_home: Path, filer: Filer) -> None:

@@ -15,13 +15,13 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from tests.e2e.terminal import Terminal
 
 pytestmark = pytest.mark.e2e
 
 
-def killed_holder(home: Home) -> int:
+def killed_holder(home: CommHome) -> int:
     holder = hold_lock(home)
     kill(holder)
     return holder.pid
@@ -60,7 +60,10 @@ def test_dialog_when_a_heartbeat_wins_the_race_then_says_that_another_writer_cle
     terminal.press("C-r")
     terminal.until(lambda: terminal.says("Clear the dead lock on the address book?"), "the dialog")
     terminal.until(
-        lambda: isinstance(registry.touch(home, "anna", registry.Wait.HEARTBEAT), registry.Written), "a heartbeat"
+        lambda: isinstance(
+            registry.update_last_seen(home, "anna", registry.RegistryTimeout.HEARTBEAT), registry.RegistryWritten
+        ),
+        "a heartbeat",
     )
     terminal.until(lambda: terminal.says("another writer cleared it"), "the dialog says who was first")
     terminal.until(lambda: not terminal.says("^r clear lock"), "it is gone")

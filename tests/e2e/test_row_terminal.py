@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.home import Home
-from sot_tui.engine.rows.row import Row, Wanted
+from sot_tui.comm.home import CommHome
+from sot_tui.engine.rows.row import Row, RowSpec
 from sot_tui.engine.service import Engine
 from tests.rows.supervised import capsules_below, until
 
@@ -63,10 +63,10 @@ def with_row(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Calla
     (config / "tui.toml").write_text('on_leave = "never"\n')  # a daemon that is left behind would outlive the test
 
     async def make(command: tuple[str, ...]) -> None:
-        async with Engine(Home(str(comm_home)), {**os.environ, "PS1": "$ "}) as engine:
+        async with Engine(CommHome(str(comm_home)), {**os.environ, "PS1": "$ "}) as engine:
             await until(lambda: engine.rows is not None)
             assert engine.rows is not None
-            row = await engine.rows.create(Wanted("api", str(project), command=command))
+            row = await engine.rows.create(RowSpec("api", str(project), command=command))
             assert isinstance(row, Row), row
             await until(lambda: engine.fleet.rows[row.id].phase == "ready")
 

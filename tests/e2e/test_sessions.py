@@ -12,13 +12,13 @@ import time
 
 import pytest
 
-from sot_tui.base.clock import stamp
-from sot_tui.base.process_proof import SystemProcs
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.process_proof import SystemProcessInfo
 from tests.machine import until
 from tests.notify import ntfy
 
 pytestmark = pytest.mark.e2e
-PROCS = SystemProcs()
+PROCS = SystemProcessInfo()
 
 
 @pytest.fixture
@@ -38,7 +38,12 @@ def process():
 
 def claude(machine, pid, folder=".claude", **more):
     domain = f"linux:{PROCS.machine_id()}:pid:[{PROCS.pid_namespace()}]"
-    said = {"sessionId": f"s{pid}", "cwd": str(machine.project), "procStart": PROCS.start_of(pid), "pidDomain": domain}
+    said = {
+        "sessionId": f"s{pid}",
+        "cwd": str(machine.project),
+        "procStart": PROCS.start_time(pid),
+        "pidDomain": domain,
+    }
     machine.write(
         f"{folder}/sessions/{pid}.json", {**said, "status": "busy", "statusUpdatedAt": time.time() * 1e3, **more}
     )
@@ -97,7 +102,7 @@ def test_files_when_damaged_or_hostile_then_the_others_are_listed_and_nothing_is
 @pytest.mark.parametrize("picture_bytes", [1, 1 << 21])
 def test_codex_when_its_server_hangs_then_its_files_tell_and_only_while_the_lock_is_held(machine, picture_bytes):
     events = [{"cwd": "/src/api"}, {"type": "task_started"}, {"image": "x" * picture_bytes}]
-    log = "".join(json.dumps({"timestamp": stamp(time.time() + 9), "payload": one}) + "\n" for one in events)
+    log = "".join(json.dumps({"timestamp": format_timestamp(time.time() + 9), "payload": one}) + "\n" for one in events)
     machine.write(".codex/sessions/2026/12/24/rollout-x-t1.jsonl", log + '{"half a li')
     (machine.home / ".codex/app-server-control").mkdir()
     with socket.socket(socket.AF_UNIX) as mute, machine.write(".codex/thread-writer-locks/t1.lock", "").open() as lock:

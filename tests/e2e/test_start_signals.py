@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 import pexpect
 import pytest
 
-from sot_tui.base.process_proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import registry
 from sot_tui.wire import daemon_lock
 from tests.screens.real import entry, put
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
     from pathlib import Path
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
 
@@ -85,7 +85,7 @@ class Start:
 
 
 @pytest.fixture
-def home(comm_home: Path) -> Home:
+def home(comm_home: Path) -> CommHome:
     return put(comm_home, anna={"state": "working", "floor": "user", "summary": "n"})
 
 
@@ -103,13 +103,13 @@ def start() -> Iterator[type[Start]]:
         one.child.close(force=True)
 
 
-def is_unharmed(home: Home, before: dict[str, object]) -> None:
+def is_unharmed(home: CommHome, before: dict[str, object]) -> None:
     """See that the others' entries are as they were, and that neither lock is held by anybody."""
     assert entry(home, "anna") == before
-    assert not isinstance(registry.read(home), registry.Unread)
+    assert not isinstance(registry.read(home), registry.RegistryReadFailed)
     assert not os.path.lexists(home.lock)
-    held = daemon_lock.take(home, os.environ)
-    assert isinstance(held, daemon_lock.Held)
+    held = daemon_lock.try_acquire(home, os.environ)
+    assert isinstance(held, daemon_lock.HeldDaemonLock)
     daemon_lock.release(home, held)
 
 
@@ -126,7 +126,7 @@ def is_unharmed(home: Home, before: dict[str, object]) -> None:
     ],
 )
 def test_start_when_told_to_end_at_any_instant_then_the_terminal_is_as_it_was_and_nothing_is_left(
-    home: Home, start: type[Start], number: signal.Signals, early: Sequence[float], late: Sequence[float]
+    home: CommHome, start: type[Start], number: signal.Signals, early: Sequence[float], late: Sequence[float]
 ) -> None:
     before = entry(home, "anna")
     for touched, instants in ((False, early), (True, late)):
@@ -147,7 +147,7 @@ def test_start_when_told_to_end_at_any_instant_then_the_terminal_is_as_it_was_an
 
 @pytest.mark.parametrize("instants", [[0.0], pytest.param(AFTER_SECS, marks=pytest.mark.torture)])
 def test_start_when_told_to_stop_at_any_instant_then_goes_on(
-    home: Home, start: type[Start], instants: Sequence[float]
+    home: CommHome, start: type[Start], instants: Sequence[float]
 ) -> None:
     """A stopped dashboard would be a stopped engine, and a terminal in a state that no shell expects."""
     before = entry(home, "anna")
@@ -166,7 +166,7 @@ def test_start_when_told_to_stop_at_any_instant_then_goes_on(
 
 
 def test_dashboard_when_it_was_stopped_all_the_same_then_goes_on_and_gives_the_terminal_back(
-    home: Home, start: type[Start]
+    home: CommHome, start: type[Start]
 ) -> None:
     """SIGSTOP is heard by nobody; whoever wakes it may have set the terminal to their own liking meanwhile."""
     before = entry(home, "anna")
@@ -195,14 +195,14 @@ def test_dashboard_when_it_was_stopped_all_the_same_then_goes_on_and_gives_the_t
     is_unharmed(home, before)
 
 
-def test_dashboard_when_its_terminal_is_gone_and_nobody_passes_it_on_then_it_ends(home: Home) -> None:
+def test_dashboard_when_its_terminal_is_gone_and_nobody_passes_it_on_then_it_ends(home: CommHome) -> None:
     """The kernel tells the session's first process alone; `make run` in a window of its own tells nobody."""
     command = f"trap : HUP; {sys.executable} -m sot_tui; :"
     leader = pexpect.spawn("sh", ["-c", command], dimensions=(30, 100), timeout=DEADLINE_SECS)
     leader.expect_exact(b"No new messages")
-    dashboard = int(daemon_lock.last_holder(home, os.environ).pid)
+    dashboard = int(daemon_lock.read_last_holder(home, os.environ).pid)
     os.close(leader.child_fd)
-    until(lambda: SystemProcs().start_of(dashboard) is None, "it ends without a terminal")
+    until(lambda: SystemProcessInfo().start_time(dashboard) is None, "it ends without a terminal")
     leader.wait()
 
 

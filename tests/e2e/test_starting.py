@@ -10,7 +10,7 @@ import pytest
 
 from tests.e2e.box import COMMAND
 from tests.e2e.test_states import PUPPET, do, started
-from tests.machine import InRow, until
+from tests.machine import AgentInRow, until
 
 pytestmark = pytest.mark.e2e
 
@@ -23,7 +23,7 @@ def machine(machine):
 
 
 def newest_row(machine):
-    row = InRow(machine, machine.ask("workspace.list")["workspaces"][-1]["workspace_id"])
+    row = AgentInRow(machine, machine.ask("workspace.list")["workspaces"][-1]["workspace_id"])
     row.shows("started with")
     return row
 

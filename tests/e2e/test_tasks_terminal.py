@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from tests.e2e.terminal import Terminal
 
 pytestmark = pytest.mark.e2e
@@ -164,7 +164,7 @@ def test_lock_when_its_holder_died_then_is_recovered_and_the_next_write_goes_thr
     terminal.until(lambda: not terminal.says("Status updates wait for"), "it is gone")
 
 
-def cursor_of(home: Home, handle: str) -> int:
+def cursor_of(home: CommHome, handle: str) -> int:
     """Return how many lines the cursor of a handle has passed."""
     batch = inbox.read_batch(home, handle)
-    return batch.start if isinstance(batch, inbox.Batch) else -1
+    return batch.start if isinstance(batch, inbox.UnreadBatch) else -1

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, NamedTuple, Self
 import pytest
 from ptyprocess import PtyProcess
 
-from sot_tui.wake.terminal import Terminal
-from tests.oracles import AFRESH, Seen, Tmux, seen, text
+from sot_tui.wake.terminal import TerminalEmulator
+from tests.oracles import AFRESH, ScreenCapture, Tmux, capture_screen, text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -136,7 +136,7 @@ class _Program:
         environment = {**os.environ, "TERM": "xterm-256color", "LC_ALL": "C.UTF-8"}
         environment.pop("TMUX", None)
         self._process = PtyProcess.spawn(argv, env=environment, dimensions=(_LINES, _COLUMNS))
-        self._terminal = Terminal(_COLUMNS, _LINES)
+        self._terminal = TerminalEmulator(_COLUMNS, _LINES)
         self.written = b""
 
     def __enter__(self) -> Self:
@@ -171,16 +171,16 @@ class _Program:
             return False
         self.written += data
         self._terminal.feed(data, now=time.monotonic())
-        if replies := self._terminal.replies():
+        if replies := self._terminal.take_replies():
             os.write(self._process.fd, replies)
         return bool(data)
 
 
-def _shown(written: bytes) -> Seen:
-    terminal = Terminal(_COLUMNS, _LINES)
+def _shown(written: bytes) -> ScreenCapture:
+    terminal = TerminalEmulator(_COLUMNS, _LINES)
     terminal.feed(AFRESH + written, now=0.0)
     screen = terminal.snapshot(now=9.0)
-    return seen(screen.rows, screen.cursor_x, screen.cursor_y)
+    return capture_screen(screen.rows, screen.cursor_x, screen.cursor_y)
 
 
 @contextmanager

@@ -30,7 +30,7 @@ def session(tmux):
 
 
 def test_select_when_the_session_is_in_its_pane_then_that_becomes_current(tmux, session):
-    tmux_jump.select(session)
+    tmux_jump.select_pane(session)
     assert tmux("display-message", "-p", "#{pane_id}") == "%1"
     assert tmux_jump.is_same_server(session, {"TMUX": f"{tmux.socket},12,0"})
     assert not tmux_jump.is_same_server(session, {"TMUX": f"{tmux.socket}2,12,0"})
@@ -51,5 +51,5 @@ def test_select_when_the_session_is_in_its_pane_then_that_becomes_current(tmux, 
 )
 def test_select_when_pane_or_socket_is_wrong_then_nothing_moves(tmux, session, change, why):
     with pytest.raises(tmux_jump.TmuxError, match=why):
-        tmux_jump.select(session._replace(**change))
+        tmux_jump.select_pane(session._replace(**change))
     assert tmux("display-message", "-p", "#{pane_id}") == "%0"

@@ -18,9 +18,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 STEPS = (
-    "open", "read_all", "read_at", "size", "stat", "target_stat", "real_path", "is_on_local_mount", "listdir", "space",
+    "open", "read_all", "read_at", "size", "stat", "target_stat", "real_path", "is_on_local_mount", "listdir", "statvfs",
     "revalidate", "close", "write", "flush", "flush_folder", "truncate", "link", "rename", "unlink", "mkdir", "rmdir",
-    "chmod", "open_stat", "lock",
+    "chmod", "fstat", "lock",
 )  # fmt: skip
 """Every method of the seam but the whole reads, which are made of these, save that of the mounts."""
 

@@ -19,9 +19,9 @@ from tests.joined import KEY, MAIL, JoinedSession, NamedMachine
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
-    Act = Callable[[Home], object]
+    Act = Callable[[CommHome], object]
 
 pytestmark = pytest.mark.disk
 
@@ -38,13 +38,13 @@ class _Next(NamedMachine):
 
     PID = 70_001
 
-    def start_of(self, pid: int) -> str | None:
+    def start_time(self, pid: int) -> str | None:
         return "78" if pid == self.PID else None
 
 
 def prepare(session: JoinedSession) -> None:
     """Set the comm home back to a running turn with one line of mail."""
-    for path in Path(session.home.scratch).glob("*"):
+    for path in Path(session.home.state_folder).glob("*"):
         path.unlink()
     for path in Path(session.home.path).glob(".registry.lock*"):
         path.unlink()
@@ -56,22 +56,22 @@ def prepare(session: JoinedSession) -> None:
 
 def acts(session: JoinedSession) -> dict[str, Act]:
     here = session.who_am_i()
-    turn = turn_end.TurnEnd(KEY, held_before=False, transcript=str(session.transcript), last_message="")
+    turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript=str(session.transcript), last_message="")
 
-    def stop(home: Home) -> object:
-        outcome = turn_end.check(home, here, turn)
-        if isinstance(outcome, turn_end.Hold):
-            turn_end.told(home, outcome)
+    def stop(home: CommHome) -> object:
+        outcome = turn_end.check_turn_end(home, here, turn)
+        if isinstance(outcome, turn_end.TurnHeld):
+            turn_end.commit_hold(home, outcome)
         return outcome
 
     asked = session.event(tool_use_id="t", tool_input={"questions": [{"question": "q?"}]})
     return {
         "stop": stop,
         "prompt": lambda home: hook_events.begin_turn(home, here, "go", KEY),
-        "ask": lambda home: hook_events.ask(home, here, asked),
-        "answer": lambda home: hook_events.answer(home, here, asked),
-        "dialog": lambda home: hook_events.show_dialog(home, here, asked, ""),
-        "beat": lambda home: hook_events.beat(home, here, KEY, resumes=True),
+        "ask": lambda home: hook_events.record_question(home, here, asked),
+        "answer": lambda home: hook_events.record_answer(home, here, asked),
+        "dialog": lambda home: hook_events.record_permission_dialog(home, here, asked, ""),
+        "beat": lambda home: hook_events.record_heartbeat(home, here, KEY, resumes=True),
     }
 
 
@@ -98,7 +98,7 @@ def test_hook_when_any_step_on_the_disk_fails_then_the_turn_goes_on(
     session: JoinedSession, name: str, error: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "0")
-    monkeypatch.setattr(registry_lock.Wait.TOUCH, "_value_", 0.0)
+    monkeypatch.setattr(registry_lock.RegistryTimeout.TOUCH, "_value_", 0.0)
     prepare(session)
     act = acts(session)[name]
     for at in range(1, len(steps_of(lambda disk: on(session, disk, act))) + 1):
@@ -107,7 +107,7 @@ def test_hook_when_any_step_on_the_disk_fails_then_the_turn_goes_on(
         outcome = on(session, disk, act)
         disk.bury()
         check_whole(session)
-        if isinstance(outcome, turn_end.Hold):
+        if isinstance(outcome, turn_end.TurnHeld):
             assert "run comm-poll.sh" in outcome.reason  # the mail, or that the count failed
         elif name == "stop":
             pytest.fail(f"the turn ended with unread mail: {disk.steps[at - 1]}: {outcome}")
@@ -133,7 +133,7 @@ def test_hook_when_its_process_dies_at_any_step_then_the_next_one_does_the_work(
         if name == "stop":
             told = (session.scratch(f"mail-{KEY}.tick") or "") == "1"
             assert told
-            assert isinstance(outcome, turn_end.Hold) or "floor" not in entry
+            assert isinstance(outcome, turn_end.TurnHeld) or "floor" not in entry
         elif name == "prompt":
             assert entry["floor"] == "user"
             assert "dialog" not in entry
@@ -165,8 +165,8 @@ def test_stop_when_the_process_dies_between_telling_and_remembering_then_it_is_t
     session: JoinedSession,
 ) -> None:
     prepare(session)
-    turn = turn_end.TurnEnd(KEY, held_before=False, transcript=str(session.transcript), last_message="")
-    assert isinstance(session.check(turn), turn_end.Hold)  # told, and never remembered
+    turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript=str(session.transcript), last_message="")
+    assert isinstance(session.check(turn), turn_end.TurnHeld)  # told, and never remembered
     assert session.held(held_before=True) == MAIL
     feedback = session.scratch(f"stop-feedback-{KEY}.jsonl") or ""
     assert [json.loads(line) for line in feedback.splitlines()] == [MAIL, MAIL]

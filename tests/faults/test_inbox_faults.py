@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.comm import cursor, frames, inbox, inbox_pages, mounts
-from sot_tui.comm.home import Home
-from sot_tui.comm.inbox import Batch, Failed, Filed, NotFiled
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.inbox import Filed, InboxReadFailed, NotFiled, UnreadBatch
 from tests.faults.disks import Dying, Failing, dies, steps_of
 from tests.mailbox import TS, Machine, mail_home
 from tests.seams import MountedDisk
@@ -28,9 +28,9 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.disk
 
-OLD = frames.frame("x", "a", "beta", "old", TS)
-LINE = frames.frame("b", "a", "beta", "hello", TS)
-NEXT = frames.frame("c", "a", "beta", "next", TS)
+OLD = frames.encode_frame("x", "a", "beta", "old", TS)
+LINE = frames.encode_frame("b", "a", "beta", "hello", TS)
+NEXT = frames.encode_frame("c", "a", "beta", "next", TS)
 
 STARTS = {
     "no folder": None,
@@ -60,11 +60,11 @@ def fresh(folder: Path, start: str) -> list[bytes]:
 
 def filing(folder: Path, disk: Disk) -> Filed | NotFiled:
     home = mail_home_here(folder, disk)
-    return inbox.file_lines(home, "a", LINE, wait_s=0)
+    return inbox.append_lines(home, "a", LINE, wait_s=0)
 
 
-def mail_home_here(folder: Path, disk: Disk) -> Home:
-    return Home(str(folder), disk, procs=Machine())
+def mail_home_here(folder: Path, disk: Disk) -> CommHome:
+    return CommHome(str(folder), disk, procs=Machine())
 
 
 def lines_of(folder: Path) -> list[bytes]:
@@ -76,10 +76,10 @@ def lines_of(folder: Path) -> list[bytes]:
 
 def next_is_filed(folder: Path, before: list[bytes]) -> None:
     """The next writer files behind whole lines, and a poll shows them all."""
-    assert isinstance(inbox.file_lines(mail_home_here(folder, MountedDisk()), "a", NEXT, wait_s=0), Filed)
+    assert isinstance(inbox.append_lines(mail_home_here(folder, MountedDisk()), "a", NEXT, wait_s=0), Filed)
     assert (folder / "inbox" / "a.jsonl").read_bytes() == b"".join(before) + NEXT
     batch = inbox.read_batch(mail_home_here(folder, MountedDisk()), "a", wait_s=0)
-    assert isinstance(batch, Batch)
+    assert isinstance(batch, UnreadBatch)
     assert [line + b"\n" for line in batch.lines] == [*before, NEXT]
 
 
@@ -168,8 +168,8 @@ def polled(folder: Path, disk: Disk) -> list[bytes]:
     """Poll as the verb does: show, then move the cursor; return what was shown."""
     home = mail_home_here(folder, disk)
     batch = inbox.read_batch(home, "a", wait_s=0)
-    if not isinstance(batch, Batch):
-        assert isinstance(batch, Failed)
+    if not isinstance(batch, UnreadBatch):
+        assert isinstance(batch, InboxReadFailed)
         return []
     shown = list(batch.lines)
     SHOWN.extend(shown)
@@ -187,13 +187,13 @@ SHOWN: list[bytes] = []
 def test_poll_when_any_step_fails_or_dies_then_no_line_is_skipped_and_none_is_torn(
     tmp_path: Path, read: int, torn: bytes, fault: str
 ) -> None:
-    lines = [frames.frame("b", "a", "r", f"n{number}", TS) for number in range(5)]
+    lines = [frames.encode_frame("b", "a", "r", f"n{number}", TS) for number in range(5)]
 
     def lay(folder: Path) -> None:
         mail_home(folder)
         (folder / "inbox" / "a.jsonl").write_bytes(b"".join(lines) + torn)
         if read:
-            (folder / "read" / "a.cursor").write_text(cursor.text(read, lines[read - 1]))
+            (folder / "read" / "a.cursor").write_text(cursor.format_cursor(read, lines[read - 1]))
 
     def disk_at(number: int) -> Counting:
         if fault == "fails":
@@ -216,7 +216,7 @@ def test_poll_when_any_step_fails_or_dies_then_no_line_is_skipped_and_none_is_to
         again = polled(folder, MountedDisk())
         assert {line[:-1] for line in lines[read:]} <= {*first, *again}, f"{step}: skipped"
         assert polled(folder, MountedDisk()) == [], step
-        assert (folder / "read" / "a.cursor").read_text() == cursor.text(5, lines[-1]), step
+        assert (folder / "read" / "a.cursor").read_text() == cursor.format_cursor(5, lines[-1]), step
         assert (folder / "inbox" / "a.jsonl").read_bytes() == b"".join(lines) + torn, step
 
 
@@ -227,21 +227,21 @@ def test_count_and_peek_when_any_step_fails_then_an_answer_or_failed_and_never_l
     """Unreadable is never empty: a count under a fault is the true one or none at all."""
     home = mail_home(tmp_path)
     (tmp_path / "inbox" / "a.jsonl").write_bytes(OLD * 2 + torn)
-    (tmp_path / "read" / "a.cursor").write_text(cursor.text(1, OLD))
+    (tmp_path / "read" / "a.cursor").write_text(cursor.format_cursor(1, OLD))
     for look in (
-        lambda disk: inbox.unread(home._replace(disk=disk), "a", wait_s=0),
-        lambda disk: inbox_pages.peek(home._replace(disk=disk), "a", 5),
+        lambda disk: inbox.count_unread(home._replace(disk=disk), "a", wait_s=0),
+        lambda disk: inbox_pages.peek_inbox(home._replace(disk=disk), "a", 5),
     ):
         for number in range(1, len(steps_of(look)) + 1):
             disk = Failing(number, errno.EIO)
             found = look(disk)
             disk.bury()
-            if isinstance(found, inbox.Count):
+            if isinstance(found, inbox.UnreadCount):
                 assert found.unread in (1, 2)  # 2: the cursor could not be read
-            elif isinstance(found, inbox_pages.Peek):
+            elif isinstance(found, inbox_pages.InboxPage):
                 assert len(found.lines) == 2
             else:
-                assert isinstance(found, Failed)
+                assert isinstance(found, InboxReadFailed)
 
 
 # -- the lock manager's record
@@ -258,11 +258,11 @@ def test_record_when_any_step_fails_or_dies_then_whole_or_as_before_and_the_next
         if before is not None:
             (folder / "inbox-lock-manager").write_text(before)
 
-    def start(folder: Path, disk: Disk) -> mounts.Recorded:
+    def start(folder: Path, disk: Disk) -> mounts.LockManagerCheck:
         return mounts.record_lock_manager(mail_home_here(folder, disk), named_hub=True)
 
     lay(tmp_path / "count")
-    own = mounts.lock_identity(mail_home_here(tmp_path / "count", MountedDisk()))
+    own = mounts.identify_lock_manager(mail_home_here(tmp_path / "count", MountedDisk()))
     for number, step in enumerate(steps_of(lambda disk: start(tmp_path / "count", disk)), 1):
         folder = tmp_path / str(number)
         lay(folder)
@@ -276,7 +276,7 @@ def test_record_when_any_step_fails_or_dies_then_whole_or_as_before_and_the_next
         path = folder / "inbox-lock-manager"
         found = path.read_text() if path.exists() else None
         assert found in (before, f"{own}\nm1\n", "none@m1\nm1\n"), step
-        assert start(folder, MountedDisk()) == mounts.Recorded(own, ""), step
+        assert start(folder, MountedDisk()) == mounts.LockManagerCheck(own, ""), step
         assert path.read_text() == f"{own}\nm1\n", step
         if fault == "fails" and step.name != "unlink":
             assert [name for name in os.listdir(folder) if name.startswith(".inbox")] == [], step

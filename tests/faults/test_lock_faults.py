@@ -17,8 +17,15 @@ from typing import TYPE_CHECKING, NamedTuple
 import pytest
 
 from sot_tui.comm import registry_lock
-from sot_tui.comm.home import Home
-from sot_tui.comm.registry_lock import Held, NotTaken, Wait, clear, release, take
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.registry_lock import (
+    HeldRegistryLock,
+    LockNotAcquired,
+    RegistryTimeout,
+    acquire,
+    clear_stale_lock,
+    release,
+)
 from tests.faults.disks import Counting, Dying, Failing, dies, steps_of
 from tests.seams import JumpingClock, Machine, MountedDisk, Process
 
@@ -26,7 +33,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
-    from sot_tui.base.process_proof import Record
+    from sot_tui.base.process_proof import ProcessRecord
 
 pytestmark = pytest.mark.disk
 
@@ -41,22 +48,22 @@ class Scene:
         self.lock = f"{path}/.registry.lock"
         self.live = self.home(MountedDisk())
         self.me = self.home(disk)
-        self.held: Held | None = None
+        self.held: HeldRegistryLock | None = None
 
-    def home(self, disk: MountedDisk | Counting | None = None) -> Home:
-        return Home(self.path, disk or MountedDisk(), self.clock, self.machine.start())
+    def home(self, disk: MountedDisk | Counting | None = None) -> CommHome:
+        return CommHome(self.path, disk or MountedDisk(), self.clock, self.machine.start())
 
-    def record(self, home: Home) -> Record:
+    def record(self, home: CommHome) -> ProcessRecord:
         assert isinstance(home.procs, Process)
         return home.procs.record()
 
-    def dead(self) -> Record:
+    def dead(self) -> ProcessRecord:
         home = self.home()
         record = self.record(home)
         self.machine.end(home.procs.pid())
         return record
 
-    def write(self, record: Record, of: Record | None = None) -> None:
+    def write(self, record: ProcessRecord, of: ProcessRecord | None = None) -> None:
         with open(f"{self.lock}.reclaim.{of.id}" if of else self.lock, "w", encoding="ascii") as file:
             file.write(record.line)
 
@@ -67,9 +74,9 @@ class Scene:
         except FileNotFoundError:
             return ""
 
-    def take(self, wait: Wait = Wait.TOUCH) -> None:
-        outcome = take(self.me, wait)
-        self.held = outcome if isinstance(outcome, Held) else None
+    def take(self, wait: RegistryTimeout = RegistryTimeout.TOUCH) -> None:
+        outcome = acquire(self.me, wait)
+        self.held = outcome if isinstance(outcome, HeldRegistryLock) else None
 
 
 def free(scene: Scene) -> None:
@@ -96,25 +103,25 @@ def left_by_a_thread(scene: Scene) -> None:
 
 def live_holder(scene: Scene) -> None:
     scene.write(scene.record(scene.live))
-    scene.take(Wait.HEARTBEAT)
+    scene.take(RegistryTimeout.HEARTBEAT)
 
 
 def live_reclaimer(scene: Scene) -> None:
     dead = scene.dead()
     scene.write(dead)
     scene.write(scene.record(scene.live), dead)
-    scene.take(Wait.HEARTBEAT)
+    scene.take(RegistryTimeout.HEARTBEAT)
 
 
 def released(scene: Scene) -> None:
-    outcome = take(scene.me._replace(disk=MountedDisk()), Wait.RULED)
-    assert isinstance(outcome, Held)
+    outcome = acquire(scene.me._replace(disk=MountedDisk()), RegistryTimeout.RULED)
+    assert isinstance(outcome, HeldRegistryLock)
     release(scene.me, outcome)
 
 
 def cleared(scene: Scene) -> None:
     scene.write(scene.dead())
-    clear(scene.me)
+    clear_stale_lock(scene.me)
 
 
 SCENES: list[Callable[[Scene], None]] = [
@@ -145,7 +152,7 @@ def _points() -> list[Point]:
     for scene in SCENES:
         with tempfile.TemporaryDirectory() as folder:
             steps = steps_of(lambda disk, scene=scene, folder=folder: scene(Scene(folder, disk)))  # type: ignore[misc]
-            registry_lock._new_turn()
+            registry_lock._reset_mutex_after_fork()
         points += [
             Point(scene, number, f"{scene.__name__}-{number}-{step.name}") for number, step in enumerate(steps, 1)
         ]
@@ -159,7 +166,7 @@ at_every_step = pytest.mark.parametrize("point", [pytest.param(point, id=point.l
 @pytest.fixture(autouse=True)
 def _turn() -> Iterator[None]:
     yield
-    registry_lock._new_turn()
+    registry_lock._reset_mutex_after_fork()
 
 
 def test_points_when_counted_then_no_scene_is_empty() -> None:
@@ -167,9 +174,9 @@ def test_points_when_counted_then_no_scene_is_empty() -> None:
     assert len(POINTS) > 120
 
 
-def gets_through(home: Home, wait: Wait = Wait.RULED) -> None:
-    outcome = take(home, wait)
-    assert isinstance(outcome, Held), outcome
+def gets_through(home: CommHome, wait: RegistryTimeout = RegistryTimeout.RULED) -> None:
+    outcome = acquire(home, wait)
+    assert isinstance(outcome, HeldRegistryLock), outcome
     release(home, outcome)
 
 
@@ -178,12 +185,12 @@ def check_alive(scene: Scene, guarded: str, mode: str) -> None:
     holder = scene.holder()
     if scene.held is not None:
         assert holder == scene.held.record.line, mode
-        registry_lock._new_turn()  # the other one is another process, whose turn is its own
-        refusal = take(scene.home(), Wait.HEARTBEAT)
-        assert isinstance(refusal, NotTaken), mode
-        registry_lock._turn.acquire()
+        registry_lock._reset_mutex_after_fork()  # the other one is another process, whose turn is its own
+        refusal = acquire(scene.home(), RegistryTimeout.HEARTBEAT)
+        assert isinstance(refusal, LockNotAcquired), mode
+        registry_lock._thread_mutex.acquire()
         release(scene.me._replace(disk=MountedDisk()), scene.held)
-    assert not registry_lock._turn.locked(), mode
+    assert not registry_lock._thread_mutex.locked(), mode
     if guarded:
         assert holder == guarded, mode
         os.unlink(scene.lock)  # the live one releases, and ends
@@ -232,19 +239,19 @@ def test_lock_when_the_process_dies_at_a_step_then_the_next_writer_reclaims(tmp_
         disk = Dying(point.step, after=after, part=part)
         scene = Scene(str(folder), disk)
         assert dies(lambda scene=scene: point.scene(scene))  # type: ignore[misc]
-        registry_lock._new_turn()
+        registry_lock._reset_mutex_after_fork()
         me = scene.record(scene.me)
         scene.machine.end(scene.me.procs.pid())
         if point.scene in GUARDED:
             assert scene.holder() == scene.record(scene.live).line or point.scene is live_reclaimer
             assert scene.holder(), mode
             os.unlink(scene.lock)
-        outcome = take(scene.home(), Wait.RULED)
-        if isinstance(outcome, NotTaken):
+        outcome = acquire(scene.home(), RegistryTimeout.RULED)
+        if isinstance(outcome, LockNotAcquired):
             # RSD-03: the lock and its marker name the same dead process, so only manual removal helps.
             assert point.scene is left_by_a_thread, mode
             assert f"names {me.line.strip()}, which its reclaim chain already holds, so no reclaim can pass it" in (
-                outcome.sentence
+                outcome.message
             )
             continue
         assert scene.holder() == outcome.record.line
@@ -257,17 +264,17 @@ def test_lock_when_another_process_acts_at_a_step_then_there_is_never_a_second_h
     tmp_path: Path, point: Point
 ) -> None:
     """At each step of `me`, another process makes one whole try of its own: at most one of the two is inside."""
-    held: list[tuple[Home, Held]] = []
+    held: list[tuple[CommHome, HeldRegistryLock]] = []
 
     class Between(Counting):
         def step(self, step, act):  # type: ignore[no-untyped-def]  # as Counting has it
             if len(self.steps) + 1 == point.step:
                 other = scene.home()
-                mine, registry_lock._turn = registry_lock._turn, allocate_lock()
-                outcome = take(other, Wait.HEARTBEAT)
-                if isinstance(outcome, Held):
+                mine, registry_lock._thread_mutex = registry_lock._thread_mutex, allocate_lock()
+                outcome = acquire(other, RegistryTimeout.HEARTBEAT)
+                if isinstance(outcome, HeldRegistryLock):
                     held.append((other, outcome))
-                registry_lock._turn = mine
+                registry_lock._thread_mutex = mine
             return super().step(step, act)
 
     scene = Scene(str(tmp_path), Between())

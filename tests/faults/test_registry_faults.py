@@ -1,6 +1,6 @@
 """The registry, with the disk failing, lying or dying at every single step of a replace and of `ensure_home`.
 
-The invariants: the registry is the old one or the new one, whole, never absent or partial; what was answered `Written`
+The invariants: the registry is the old one or the new one, whole, never absent or partial; what was answered `RegistryWritten`
 stands there and what was answered "nothing was written" does not; nothing is ever repaired; the next writer gets
 through.
 """
@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.comm import registry, registry_lock
-from sot_tui.comm.home import Home, ensure_home
-from sot_tui.comm.registry import NotWritten, Registry, Wait, Written, replace
+from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWriteFailed, RegistryWritten, update
 from tests.faults.disks import Counting, Dying, Failing, Step, dies, steps_of
 from tests.seams import JumpingClock, Machine, MountedDisk
 
@@ -47,16 +47,16 @@ class Scene:
 
     def __init__(self, path: str, disk: Counting, *, made: bool = True) -> None:
         clock, self.machine = JumpingClock(), Machine()
-        self.me = Home(f"{path}/comm", disk, clock, self.machine.start())
-        self.other = Home(f"{path}/comm", Quick(), clock, self.machine.start())
-        self.outcome: Written | NotWritten | None = None
+        self.me = CommHome(f"{path}/comm", disk, clock, self.machine.start())
+        self.other = CommHome(f"{path}/comm", Quick(), clock, self.machine.start())
+        self.outcome: RegistryWritten | RegistryWriteFailed | None = None
         if made:
             ensure_home(self.other)
             with open(self.me.registry, "wb") as file:
                 file.write(OLD)
 
     def replace(self) -> None:
-        self.outcome = replace(self.me, writes("new"), Wait.TOUCH)
+        self.outcome = update(self.me, writes("new"), RegistryTimeout.TOUCH)
 
     def state(self) -> str:
         found = registry.read(self.other)
@@ -107,7 +107,7 @@ OPEN_HOME = _count(_open_home, made=False)
 def _turn() -> Iterator[None]:
     registry.parse(b'{"agents":{}}')  # nothing is known from an earlier look
     yield
-    registry_lock._new_turn()
+    registry_lock._reset_mutex_after_fork()
 
 
 def test_steps_when_counted_then_every_step_that_matters_is_among_them() -> None:
@@ -121,8 +121,8 @@ def test_steps_when_counted_then_every_step_that_matters_is_among_them() -> None
 def next_writers_get_through(scene: Scene) -> None:
     before = scene.state()
     for home in (scene.me._replace(disk=Quick()), scene.other):
-        written = replace(home, writes(before + "+"), Wait.RULED)
-        assert isinstance(written, Written), written
+        written = update(home, writes(before + "+"), RegistryTimeout.RULED)
+        assert isinstance(written, RegistryWritten), written
         assert scene.state() == before + "+"
     left = set(os.listdir(scene.me.path)) - {"inbox", "read", "self", "registry.json"}
     assert all(name.startswith(".registry.lock.tmp.") for name in left), left
@@ -138,11 +138,11 @@ def test_replace_when_a_step_fails_then_its_answer_is_true(tmp_path: Path, step:
         scene = Scene(str(folder), Failing(step, error, until=step + until, lie=lie))
         scene.replace()
         state = scene.state()
-        assert isinstance(scene.outcome, Written | NotWritten)
-        if isinstance(scene.outcome, Written):
+        assert isinstance(scene.outcome, RegistryWritten | RegistryWriteFailed)
+        if isinstance(scene.outcome, RegistryWritten):
             assert state == "new"
         else:
-            assert scene.outcome.sentence.startswith(("FAILED: the registry ", "ERROR: registry lock "))
+            assert scene.outcome.message.startswith(("FAILED: the registry ", "ERROR: registry lock "))
             # A disk that answers nothing truly any more cannot be asked whether its rename was made.
             assert state == "old" or (lie and until == FOREVER)
         next_writers_get_through(scene)
@@ -157,12 +157,12 @@ def test_replace_when_the_process_dies_at_a_step_then_the_registry_is_the_old_or
         folder.mkdir()
         scene = Scene(str(folder), Dying(step, after=after, part=part))
         assert dies(scene.replace)
-        registry_lock._new_turn()
+        registry_lock._reset_mutex_after_fork()
         scene.machine.end(scene.me.procs.pid())
         renamed = REPLACE.index(next(label for label in REPLACE if label.endswith("rename"))) + 1
         assert scene.state() == ("new" if step > renamed or (step == renamed and after) else "old")
-        written = replace(scene.other, writes("next"), Wait.RULED)
-        assert isinstance(written, Written)
+        written = update(scene.other, writes("next"), RegistryTimeout.RULED)
+        assert isinstance(written, RegistryWritten)
         assert scene.state() == "next"
         assert not os.path.exists(f"{scene.me.registry}.tmp")
 
@@ -180,11 +180,11 @@ def test_replace_when_the_registry_is_unreadable_and_a_step_fails_then_it_stays_
             with open(scene.me.registry, "wb") as file:
                 file.write(data)
             scene.replace()
-            assert isinstance(scene.outcome, NotWritten)
+            assert isinstance(scene.outcome, RegistryWriteFailed)
             assert scene.other.disk.read(scene.me.registry) == data
 
 
-def check_home(home: Home, *, older: bool) -> None:
+def check_home(home: CommHome, *, older: bool) -> None:
     """The home is made whole by the next call; a registry that was there is the same to the byte."""
     good = home._replace(disk=Quick())
     if os.path.exists(home.registry):
@@ -249,7 +249,7 @@ def test_ensure_home_when_two_make_it_at_once_then_one_registry_is_published_and
     """LAY-05: both publish by hard link, so the slower one finds the name taken and changes nothing."""
     disk = Beside(step)
     scene = Scene(str(tmp_path), disk, made=False)
-    disk.act += [lambda: ensure_home(scene.other), lambda: replace(scene.other, joins_first, Wait.RULED)]
+    disk.act += [lambda: ensure_home(scene.other), lambda: update(scene.other, joins_first, RegistryTimeout.RULED)]
     ensure_home(scene.me)
     found = registry.read(scene.other)
     assert isinstance(found, Registry)

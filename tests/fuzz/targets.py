@@ -13,16 +13,16 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base import config, jsonline
 from sot_tui.base.disk import Disk
-from sot_tui.base.text import ACTING, LINE_LIMIT
-from sot_tui.comm import cursor, frames, names, registry_text
-from sot_tui.comm.home import Home
+from sot_tui.base.text import MAX_LINE_CHARS, UNSAFE_CODE_POINTS
+from sot_tui.comm import cursor, frames, names, registry_json
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.control import admission
 from sot_tui.engine.rows import store
 from sot_tui.engine.rows.row import Row
 from sot_tui.hooks import hook_input
 from sot_tui.notify import event as events, hook, socket_lines as requests
-from sot_tui.session import identity_slots
-from sot_tui.wake.terminal import Screen, Terminal
+from sot_tui.session import self_files
+from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 from sot_tui.wire import client as wire, topology
 from tests.caller import hello, request
 from tests.notify.pieces import ASKED, IDLE, PI_TURN, STOP, fields, line
@@ -58,8 +58,8 @@ def readable(*sentences: str) -> None:
     """Hold sentences that quote foreign text against what a person is shown: one line each, inert, and bounded."""
     for sentence in sentences:
         assert sentence
-        assert len(sentence) <= LINE_LIMIT
-        assert ACTING.isdisjoint(map(ord, sentence)), sentence
+        assert len(sentence) <= MAX_LINE_CHARS
+        assert UNSAFE_CODE_POINTS.isdisjoint(map(ord, sentence)), sentence
 
 
 # -- sockets and pipes ------------------------------------------------------------------------------------------------
@@ -82,12 +82,12 @@ class Parts:
         return ""
 
 
-def read(*parts: bytes) -> list[wire.Frame]:
+def read(*parts: bytes) -> list[wire.DaemonFrame]:
     """Return the frames of a connection on which these parts come."""
-    return list(wire._frames(JumpingClock(), Parts(list(parts)), 2000.0))
+    return list(wire._read_frames(JumpingClock(), Parts(list(parts)), 2000.0))
 
 
-PING = wire.Frame("res", "ping", {"ok": True}, 1)
+PING = wire.DaemonFrame("res", "ping", {"ok": True}, 1)
 
 
 def control(data: bytes) -> None:
@@ -99,9 +99,9 @@ def control(data: bytes) -> None:
     for frame in found:
         if frame.number >= 0:
             assert wire.decode(wire.encode(frame.number, frame.kind, frame.op, frame.payload)[:-1]) == frame
-        judged = admission.parsed(frame)
-        if isinstance(judged, admission.Denied):
-            readable(judged.sentence)
+        judged = admission.parse_hello(frame)
+        if isinstance(judged, admission.HandshakeRejection):
+            readable(judged.message)
 
 
 def notify(data: bytes) -> None:
@@ -115,16 +115,16 @@ def notify(data: bytes) -> None:
 
 def hooks(data: bytes) -> None:
     """An agent's words are refused in a few words, or make an event that every daemon takes."""
-    said = hook_input.read(data)
-    if isinstance(said, hook_input.Unfit):
-        readable(said.why)
+    said = hook_input.parse_input(data)
+    if isinstance(said, hook_input.InvalidHookInput):
+        readable(said.reason)
     try:
-        payload = hook.parse(data)
-        event = hook.prepare(Home("/nowhere"), payload._replace(transcript_path=""))
-    except (hook.Unusable, events.InvalidEvent) as error:
-        readable(error.sentence)
+        payload = hook.parse_payload(data)
+        event = hook.build_event(CommHome("/nowhere"), payload._replace(transcript_path=""))
+    except (hook.InvalidHookPayload, events.InvalidEvent) as error:
+        readable(error.message)
         return
-    notify(requests.encode(requests.Frame(event, "")))
+    notify(requests.encode(requests.NotifyFrame(event, "")))
 
 
 # -- the comm home ----------------------------------------------------------------------------------------------------
@@ -133,11 +133,11 @@ def hooks(data: bytes) -> None:
 def registry(data: bytes) -> None:
     """Registries, one after another, are what a strict reader finds, and stay so when they are written."""
     for text in data.split(b"\xff"):
-        found, wanted = registry_text.parse(text), _strictly(text)
+        found, wanted = registry_json.parse(text), _strictly(text)
         assert (found is None) == (wanted is None)
         if found is not None and wanted is not None:
             assert {**found.document, "agents": dict(found.agents)} == wanted
-            again = registry_text.parse(registry_text.data_of(found))
+            again = registry_json.parse(registry_json.serialize(found))
             assert again is not None
             assert {**again.document, "agents": dict(again.agents)} == wanted
 
@@ -154,25 +154,25 @@ def _strictly(data: bytes) -> dict[str, object] | None:
     except (ValueError, RecursionError):
         return None
     is_one = isinstance(found, dict) and isinstance(found.get("agents"), dict)
-    return found if is_one and not jsonline.is_deeper(found, jsonline.DEPTH_LIMIT) else None
+    return found if is_one and not jsonline.exceeds_depth(found, jsonline.MAX_DEPTH) else None
 
 
 def inbox(data: bytes) -> None:
     """A line is one entry of text or nothing, and what counts is shown."""
     for text in data.split(b"\n"):
-        shown = frames.shown(text)
+        shown = frames.format_for_poll(text)
         assert shown is None or (shown.endswith(b"\n") and shown.decode("utf-8"))
-        assert shown is not None or not frames.counts(text, "a")
+        assert shown is not None or not frames.is_mail_for(text, "a")
 
 
 def cursors(data: bytes) -> None:
     """A cursor (the first line) says a number of whole lines of the inbox behind it, and that number can be written."""
     said, _, mail = data.partition(b"\n")
-    place = cursor.offset(said, mail)
+    place = cursor.read_position(said, mail)
     lines = mail.split(b"\n")[:-1]
     assert 0 <= place.lines <= place.total == len(lines)
-    written = cursor.text(place.lines, lines[place.lines - 1]) if place.lines else "0"
-    assert cursor.offset(written.encode(), mail) == cursor.Offset(place.lines, place.total)
+    written = cursor.format_cursor(place.lines, lines[place.lines - 1]) if place.lines else "0"
+    assert cursor.read_position(written.encode(), mail) == cursor.ReadPosition(place.lines, place.total)
     assert mail[: cursor.line_start(mail, place.lines, place.total)] == b"".join(
         [text + b"\n" for text in lines[: place.lines]]
     )
@@ -180,9 +180,9 @@ def cursors(data: bytes) -> None:
 
 def selves(data: bytes) -> None:
     """A self file claims three lines, and claims the same when they are written."""
-    claim = identity_slots.claim_in(data)
-    assert identity_slots.claim_in("{}\nrepo={}\nroot={}\n".format(*claim).encode()) == claim
-    identity_slots._judged("box__ws-api-9f31.txt", data)
+    claim = self_files.parse_self_file(data)
+    assert self_files.parse_self_file("{}\nrepo={}\nroot={}\n".format(*claim).encode()) == claim
+    self_files._audit_self_file("box__ws-api-9f31.txt", data)
 
 
 # -- the person's files -----------------------------------------------------------------------------------------------
@@ -190,43 +190,43 @@ def selves(data: bytes) -> None:
 
 def settings(data: bytes) -> None:
     """Every key has a value that fits it, whatever the file says."""
-    found = config.read({"XDG_CONFIG_HOME": "/nowhere"}, Held(data))
+    found = config.load_config({"XDG_CONFIG_HOME": "/nowhere"}, Held(data))
     readable(*found.warnings)
     assert len(found.warnings) <= 2 * len(config.KEYS)
     for key in config.KEYS:
-        assert config._fitting(key, found.values[key.name]) == found.values[key.name]
+        assert config._coerce_value(key, found.values[key.name]) == found.values[key.name]
 
 
 def hosts(data: bytes) -> None:
     """The file lists boxes of which each can be told its ways, or says in one sentence why it lists none."""
     found = topology.read({"XDG_CONFIG_HOME": "/nowhere"}, Held(data))
     assert found is not None
-    if isinstance(found, topology.Unlisted):
-        readable(found.why)
+    if isinstance(found, topology.NoRoute):
+        readable(found.reason)
         return
     readable(*found.warnings)
-    for box in found.boxes:
-        readable(*topology.plan(found, box, "/run/user/1", "unix:/run/user/1/sotd.sock"))
+    for box in found.machines:
+        readable(*topology.format_routes(found, box, "/run/user/1", "unix:/run/user/1/sotd.sock"))
 
 
 def rows(data: bytes) -> None:
     """A row's file describes no row, or one that is still the same when it was written, beside the same tables."""
     try:
         text = data.decode()
-        row = store.parse(text, "api")
+        row = store.parse_row(text, "api")
     except ValueError:
         return
     assert names.is_file_safe(row.id)
-    foreign = store.foreign_tables(text)
-    written = store.text_of(row, foreign)
-    assert store.parse(written, "api") == row
-    assert store.foreign_tables(written) == foreign
+    foreign = store.extract_other_tables(text)
+    written = store.format_row(row, foreign)
+    assert store.parse_row(written, "api") == row
+    assert store.extract_other_tables(written) == foreign
 
 
 # -- the screen -------------------------------------------------------------------------------------------------------
 
 
-def check_screen(screen: Screen) -> None:
+def check_screen(screen: ScreenSnapshot) -> None:
     """Hold a screen against what every reader relies on."""
     assert len(screen.rows) == screen.lines
     assert 0 <= screen.cursor_x < screen.columns
@@ -243,16 +243,16 @@ def check_screen(screen: Screen) -> None:
 
 def terminal(data: bytes) -> None:
     """The screen is whole, and the same when the bytes come one at a time."""
-    at_once, slowly = Terminal(20, 6), Terminal(20, 6)
+    at_once, slowly = TerminalEmulator(20, 6), TerminalEmulator(20, 6)
     at_once.feed(data, now=0.0)
     for byte in data:
         slowly.feed(bytes([byte]), now=0.0)
     screen = at_once.snapshot(now=9.0)
     check_screen(screen)
     assert slowly.snapshot(now=9.0)._replace(revision=0) == screen._replace(revision=0)
-    replies = at_once.replies()
+    replies = at_once.take_replies()
     assert len(replies) <= 4096
-    assert slowly.replies() == replies
+    assert slowly.take_replies() == replies
 
 
 # -- the table --------------------------------------------------------------------------------------------------------
@@ -275,7 +275,9 @@ def recorded() -> Iterator[bytes]:
 
 
 ASKING = b'{"hook_event_name":"Notification","notification_type":"permission_prompt","session_id":"s","message":"%s"}'
-MAIL = frames.frame("b", "a", "p", "one", "2026-01-02T03:04:05Z") + frames.frame("a", "b", "p", "2", "2026-01-02T03")
+MAIL = frames.encode_frame("b", "a", "p", "one", "2026-01-02T03:04:05Z") + frames.encode_frame(
+    "a", "b", "p", "2", "2026-01-02T03"
+)
 ROW = Row("ws-api-9f31", "api", "api", "/home/u/api", 1_780_000_000, "claude", task="go", command=("x", "y"))
 TARGETS = {
     "control": Target(
@@ -295,7 +297,7 @@ TARGETS = {
     "registry": Target(registry, golden("registry.json")),
     "inbox": Target(inbox, golden("inbox/")),
     "cursors": Target(
-        cursors, (cursor.text(1, MAIL.partition(b"\n")[0]).encode() + b"\n" + MAIL, b"2026-01-02\n" + MAIL)
+        cursors, (cursor.format_cursor(1, MAIL.partition(b"\n")[0]).encode() + b"\n" + MAIL, b"2026-01-02\n" + MAIL)
     ),
     "selves": Target(selves, golden("self/")),
     "settings": Target(
@@ -318,7 +320,7 @@ TARGETS = {
     "rows": Target(
         rows,
         (
-            store.text_of(ROW, '[kernel]\n  name = "julia"  # mine\n\n[[hooks.list]]\nat = 1\n').encode(),
+            store.format_row(ROW, '[kernel]\n  name = "julia"  # mine\n\n[[hooks.list]]\nat = 1\n').encode(),
             # Tables by names of ours: they were kept, and with them nobody could read what was written.
             b'workspace_id="w"\nslug="api"\nproject_root="/x"\n[label]\na=1\n[\'tui\']\ncommand=["x"]\n',
         ),

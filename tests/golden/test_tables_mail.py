@@ -28,9 +28,9 @@ def test_line_hash_when_a_golden_row_then_the_same(row: dict[str, Any]) -> None:
 @pytest.mark.parametrize("row", rows("unread"), ids=lambda row: row["what"])
 def test_unread_when_a_golden_row_then_the_same_count(row: dict[str, Any]) -> None:
     inbox = _bytes(row)
-    at = cursor.offset((row["cursor"] or "").encode(), inbox)
+    at = cursor.read_position((row["cursor"] or "").encode(), inbox)
     lines = inbox.split(b"\n")[:-1]
     assert len(lines) == row["total"]
-    unread = sum(frames.counts(line, HANDLE) for line in lines[at.lines :])
+    unread = sum(frames.is_mail_for(line, HANDLE) for line in lines[at.lines :])
     # A line that is not strict JSON may be counted by one client and not by another: the contract allows both.
     assert unread == row["unread"] or (not row.get("strict_json", True) and unread == 0)

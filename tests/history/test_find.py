@@ -14,10 +14,10 @@ import pytest
 
 from bench.shared import transcripts
 from bench.shared.transcripts import write
-from sot_tui.agents.transcripts.events import SAID
-from sot_tui.comm.home import home_here
+from sot_tui.agents.transcripts.events import SEARCHABLE_KINDS
+from sot_tui.comm.home import current_home
 from sot_tui.history import index
-from sot_tui.history.files import FORMATS, LINE_BYTES, Archive
+from sot_tui.history.files import FORMATS, MAX_LINE_BYTES, TranscriptArchive
 from tests.machine import until
 
 both = pytest.mark.parametrize("agent", ["claude", "codex"])
@@ -31,7 +31,7 @@ def find(run):
         before = run("find", "--json", "--", *words)
         run("find", "--index")
         assert run("find", "--json", "--", *words) == before
-        os.unlink(index.path_of(os.environ))
+        os.unlink(index.index_path(os.environ))
         return before["hits"]
 
     return found
@@ -110,12 +110,12 @@ def test_find_when_files_are_broken_or_foreign_then_the_rest_is_found_and_nothin
 def test_find_when_a_line_is_huge_then_it_says_so_and_goes_on_in_bounded_memory(home, find, run):
     path = write(home, "claude", "/p", "x")
     lines = path.read_bytes().count(b"\n")
-    os.truncate(path, 8 * LINE_BYTES)
+    os.truncate(path, 8 * MAX_LINE_BYTES)
     append(path, b"\n" + prompt("long " * 60_000 + "idea").rstrip())
     tracemalloc.start()
     try:
         assert [(hit["line"], hit["text"][-9:]) for hit in find("idea")] == [(lines + 2, "long idea")]
-        assert tracemalloc.get_traced_memory()[1] < 3 * LINE_BYTES
+        assert tracemalloc.get_traced_memory()[1] < 3 * MAX_LINE_BYTES
     finally:
         tracemalloc.stop()
     assert not find("absent")
@@ -134,7 +134,9 @@ def _spoiled(value, depth=4):
 def test_records_when_any_field_has_another_type_then_only_texts_come_and_noise_hides_nothing(home, agent):
     kind = FORMATS[agent]
     for line in write(home, agent, "/p", "x").read_bytes().splitlines():
-        assert not (re.match(kind.noise, line) and any(what in SAID for what, _ in kind.events(json.loads(line))))
+        assert not (
+            re.match(kind.noise, line) and any(what in SEARCHABLE_KINDS for what, _ in kind.events(json.loads(line)))
+        )
         for record in list(_spoiled(json.loads(line)))[4:]:
             assert all(isinstance(text, str) for _, text in kind.events(record))
 
@@ -154,7 +156,7 @@ def test_find_when_misused_then_it_says_why(run, words):
 def test_index_when_old_busy_or_broken_then_the_search_is_still_right(home, run):
     changed, gone = write(home, "claude", "/p", "x"), write(home, "codex", "/p", "idea")
     run("find", "--index")
-    path = Path(index.path_of(os.environ))
+    path = Path(index.index_path(os.environ))
     assert path.stat().st_mode & 0o077 == 0
     append(changed, prompt("idea"))
     gone.unlink()
@@ -170,13 +172,13 @@ def test_index_when_old_busy_or_broken_then_the_search_is_still_right(home, run)
 
 def test_index_when_much_had_to_be_read_then_it_is_made_behind_the_search(home, run):
     write(home, "claude", "/p", "x")
-    archive = Archive(home_here(), os.environ)
+    archive = TranscriptArchive(current_home(), os.environ)
     run("find", "idea")
     assert not any((home.parent / "state").iterdir())
-    index.catch_up(archive, index.WORTH_BYTES + 1)
+    index.update_in_background(archive, index.UPDATE_THRESHOLD_BYTES + 1)
 
     def rules_out():
-        with closing(index.Reader(archive, ("idea",))) as reader:
+        with closing(index.SearchIndexReader(archive, ("idea",))) as reader:
             return reader.ruled_out
 
     until(rules_out)
@@ -185,12 +187,12 @@ def test_index_when_much_had_to_be_read_then_it_is_made_behind_the_search(home, 
 def test_index_when_a_long_search_ends_at_its_limit_then_it_is_made_too(home, run):
     path = write(home, "claude", "/p", "idea")
     append(path, prompt("x" * (2 << 20)))  # where the indexer stops reading
-    os.truncate(path, index.WORTH_BYTES + 1)
+    os.truncate(path, index.UPDATE_THRESHOLD_BYTES + 1)
     run("find", "idea", "--limit", "1")
 
     def known():
-        with closing(index.Reader(Archive(home_here(), os.environ), ())) as reader:
-            return reader.known
+        with closing(index.SearchIndexReader(TranscriptArchive(current_home(), os.environ), ())) as reader:
+            return reader.row_ids
 
     until(known)
 

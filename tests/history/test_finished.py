@@ -11,9 +11,9 @@ import pytest
 
 from bench.shared.transcripts import RECORDED, write
 from sot_tui.base.clock import SystemClock
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.history import finished
-from sot_tui.history.files import Archive
+from sot_tui.history.files import TranscriptArchive
 from sot_tui.work import new_worktree
 
 NOON = time.mktime((2025, 6, 11, 12, 0, 0, 0, 0, -1))
@@ -31,7 +31,7 @@ class Afternoon(SystemClock):
 
 
 def groups():
-    return finished.groups(Archive(Home("/none", clock=Afternoon()), os.environ))
+    return finished.list_finished_turns(TranscriptArchive(CommHome("/none", clock=Afternoon()), os.environ))
 
 
 def sh(folder, script, at=NOON + 600):
@@ -55,7 +55,7 @@ def test_finished_when_turns_are_of_several_days_then_they_are_grouped_by_period
         ("Today", "/a", 2), ("Today", "/b", 2), ("Earlier this week", "/a", 2),
     ]  # fmt: skip
     second, first = found[0].turns
-    assert (first.hit.text, first.answered, first.files) == ("task /a", "done /a", ("notes.md",))
+    assert (first.hit.text, first.answer, first.files) == ("task /a", "done /a", ("notes.md",))
     assert first.secs == first.ended - first.hit.at > 0
     assert (second.hit.text, second.files) == ("Second\nMailed", ())
 
@@ -84,7 +84,7 @@ def test_finished_when_a_turn_still_runs_or_is_a_forks_copy_then_it_is_not_liste
     ],
 )
 def test_finished_when_the_work_is_in_a_worktree_then_git_says_what_became_of_it(home, repo, there, here, state):
-    tree = Path(new_worktree.add(str(repo), "x").path)
+    tree = Path(new_worktree.create_worktree(str(repo), "x").path)
     write(home, "claude", tree, "task", NOON, branch="wt/x")
     sh(tree, f"echo a >notes.md; {there}")
     sh(repo, here, NOON + 700)
@@ -110,7 +110,7 @@ def test_command_when_run_then_it_prints_each_turn_and_documented_keys(home, run
 
 @pytest.mark.parametrize("update", ["rebase -X theirs", "merge --no-edit -X ours"])
 def test_finished_when_the_base_changed_the_same_file_then_that_is_not_taken_for_the_turns_work(home, repo, update):
-    tree = Path(new_worktree.add(str(repo), "x").path)
+    tree = Path(new_worktree.create_worktree(str(repo), "x").path)
     write(home, "claude", tree, "task", NOON, branch="wt/x")
     sh(repo, f"echo theirs >notes.md; {COMMIT}", NOON + 300)
     sh(tree, f"echo mine >notes.md; {COMMIT}; git {update} main")

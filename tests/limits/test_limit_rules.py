@@ -2,21 +2,21 @@
 
 import pytest
 
-from sot_tui.agents import limit_words
-from sot_tui.agents.report import REPORT, SCREEN, Report
+from sot_tui.agents import limit_messages
+from sot_tui.agents.report import REPORT, SCREEN, StatusReport
 from sot_tui.agents.sessions.session import Session
-from sot_tui.agents.sessions.usage import Usage, Window
-from sot_tui.base.clock import seconds_of, stamp
-from sot_tui.fleet import state as rules, untold_changes, usage
-from sot_tui.fleet.values import Fleet, RowSeen, State
+from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
+from sot_tui.base.clock import format_timestamp, parse_timestamp
+from sot_tui.fleet import state as rules, state_changes, usage
+from sot_tui.fleet.values import Fleet, RowSnapshot, State
 
-NOW = seconds_of("2026-12-25T16:00:00Z")
+NOW = parse_timestamp("2026-12-25T16:00:00Z")
 RESET = NOW + 3 * 3600
-HIT = Report("error", "You've hit your 5-hour limit · resets 7pm (UTC)", REPORT, NOW)
+HIT = StatusReport("error", "You've hit your 5-hour limit · resets 7pm (UTC)", REPORT, NOW)
 
 
 def fleet_of(*reports, way="report"):
-    rows = [RowSeen(f"r{n}", "", f"r{n}", "/", "claude", "ready", **{way: one}) for n, one in enumerate(reports)]
+    rows = [RowSnapshot(f"r{n}", "", f"r{n}", "/", "claude", "ready", **{way: one}) for n, one in enumerate(reports)]
     return Fleet(host="box", rows={row.id: row for row in rows})
 
 
@@ -29,11 +29,14 @@ def fleet_of(*reports, way="report"):
         ("resets Dec 24 at 9am (UTC)", "2026-12-24T09:00:00Z"),
         ("resets Jan 1 at 9am (UTC)", "2027-01-01T09:00:00Z"),
         ("try again at Dec 28th, 2026 7:05 PM (UTC)", "2026-12-28T19:05:00Z"),
-        *((words, stamp(0)) for words in ("resets 99:99", "resets 7pm (No/Where)", "resets 5 days from now")),
+        *(
+            (words, format_timestamp(0))
+            for words in ("resets 99:99", "resets 7pm (No/Where)", "resets 5 days from now")
+        ),
     ],
 )
 def test_reset_when_named_in_words(words, reset):
-    assert stamp(limit_words.reset_in(words, NOW)) == reset
+    assert format_timestamp(limit_messages.parse_reset_time(words, NOW)) == reset
 
 
 @pytest.mark.parametrize(
@@ -46,56 +49,61 @@ def test_reset_when_named_in_words(words, reset):
     ],
 )
 def test_failure_when_no_limit_of_a_plan_then_each_is_a_need(words):
-    assert len(rules.needs_you(fleet_of(*[HIT._replace(says=words)] * 2), NOW)) == 2
+    assert len(rules.collect_needs(fleet_of(*[HIT._replace(says=words)] * 2), NOW)) == 2
 
 
 def test_twenty_when_they_stop_and_go_on_one_by_one_then_one_need_and_one_push_until_the_next_limit():
     stops, told = [HIT._replace(since=NOW + 3 * n) for n in range(20)], []
     for n in range(1, 40):
         fleet, now = fleet_of(*stops[max(0, n - 20) : n]), NOW + 3 * n
-        assert len(rules.needs_you(fleet, now)) == 1
-        told += [one.key for one in untold_changes.limits(fleet, now, told)]
+        assert len(rules.collect_needs(fleet, now)) == 1
+        told += [one.key for one in state_changes.find_new_limits(fleet, now, told)]
     assert len(told) == 1
-    assert len(list(untold_changes.limits(fleet_of(HIT, HIT._replace(since=RESET + 900)), RESET + 999, told))) == 1
+    assert (
+        len(list(state_changes.find_new_limits(fleet_of(HIT, HIT._replace(since=RESET + 900)), RESET + 999, told))) == 1
+    )
 
 
 def test_limit_when_of_two_accounts_then_two_needs():
     fleet = fleet_of(HIT, HIT, HIT)._replace(sessions={"row:r0": Session("claude", "a", account="/work")})
-    assert len(rules.needs_you(fleet, NOW)) == 2
+    assert len(rules.collect_needs(fleet, NOW)) == 2
 
 
 def test_limit_when_snoozed_then_back_at_its_reset():
     fleet = fleet_of(HIT, HIT)
-    fleet = fleet._replace(aside={"row:r0": rules.aside_of(fleet, rules.line_of(fleet, "row:r0"))})
-    assert [len(rules.needs_you(fleet, now)) for now in (NOW, RESET)] == [0, 1]
+    fleet = fleet._replace(aside={"row:r0": rules.make_snooze(fleet, rules.find_agent(fleet, "row:r0"))})
+    assert [len(rules.collect_needs(fleet, now)) for now in (NOW, RESET)] == [0, 1]
 
 
 def test_top_bar_when_a_window_resets_then_its_figure_is_gone():
-    windows = (Window(300, 61.0, RESET, NOW), Window(10080, 20.0, RESET + 9, NOW))
-    fleet = Fleet(sessions={"a": Session("claude", "a", usage=Usage(windows=windows))})
-    said = [usage.headlines(fleet, now)[0][:1] for now in (NOW, RESET, RESET + 9)]
+    windows = (RateLimitWindow(300, 61.0, RESET, NOW), RateLimitWindow(10080, 20.0, RESET + 9, NOW))
+    fleet = Fleet(sessions={"a": Session("claude", "a", usage=SessionUsage(windows=windows))})
+    said = [usage.format_usage_headlines(fleet, now)[0][:1] for now in (NOW, RESET, RESET + 9)]
     assert said == [["61% of your plan used"], ["20% of your plan used (3h ago)"], []]
 
 
 def test_change_when_old_or_told_again_in_other_words_then_none():
-    changes, asks = untold_changes.Changes(Fleet(), NOW, ["r0"]), Report("blocked", "rm?", REPORT, NOW + 2)
-    assert not changes.new(fleet_of(asks._replace(source=SCREEN), way="screen"), NOW + 2)
+    changes, asks = (
+        state_changes.StateChangeTracker(Fleet(), NOW, ["r0"]),
+        StatusReport("blocked", "rm?", REPORT, NOW + 2),
+    )
+    assert not changes.detect_changes(fleet_of(asks._replace(source=SCREEN), way="screen"), NOW + 2)
     for report, states in (
-        (Report("done", "", REPORT, NOW - 1), []),
+        (StatusReport("done", "", REPORT, NOW - 1), []),
         (asks._replace(since=NOW + 3), [State.BLOCKED]),
         (asks._replace(since=NOW + 3, says="rm -r?"), []),
         (asks._replace(since=NOW + 4, says="make?"), [State.BLOCKED]),
-        (Report(), []),
+        (StatusReport(), []),
         (asks._replace(since=NOW + 4, says="make?"), []),
-        (Report("error", "", REPORT, NOW + 8), []),
+        (StatusReport("error", "", REPORT, NOW + 8), []),
         (HIT, [State.LIMITED]),
         (HIT._replace(since=NOW + 1), []),
     ):
-        assert [one.state for one in changes.new(fleet_of(report), NOW + 9)] == states, report
+        assert [one.state for one in changes.detect_changes(fleet_of(report), NOW + 9)] == states, report
 
 
 def test_others_at_a_limit_when_an_entry_has_changed_since_it_was_chosen_then_they_are_found_all_the_same():
     """The dialog for an account offered to move one agent alone: its entry had been stamped while it was open."""
     fleet = fleet_of(HIT, HIT, HIT)
-    first, *others = rules.lines(fleet)
-    assert rules.limited_with(fleet, first._replace(last_seen=stamp(NOW)), NOW) == others
+    first, *others = rules.list_agents(fleet)
+    assert rules.agents_sharing_limit(fleet, first._replace(last_seen=format_timestamp(NOW)), NOW) == others

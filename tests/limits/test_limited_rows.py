@@ -5,7 +5,7 @@ import pytest
 from sot_tui.base import processes
 from tests.e2e.conftest import open_dashboard
 from tests.live.conftest import topic
-from tests.machine import InRow, machine, until
+from tests.machine import AgentInRow, machine, until
 
 __all__ = ["machine", "open_dashboard", "topic"]
 pytestmark = pytest.mark.e2e
@@ -32,7 +32,7 @@ def start(machine, count):
     rows = []
     for number in range(count):
         (root := machine.folder / f"p{number}").mkdir()
-        rows.append(InRow(machine, machine.do("create_row", label="", root=str(root), agent="claude")["row"]))
+        rows.append(AgentInRow(machine, machine.do("create_row", label="", root=str(root), agent="claude")["row"]))
         rows[-1].becomes("done")
     return rows
 
@@ -100,7 +100,7 @@ def test_command_when_it_hangs_then_it_is_stopped_with_its_children(machine):
     machine.write("../config/sot/tui.toml", 'on_done = "sleep 987 & wait"\ncommand_secs = 1')
     start(machine, 1)
     until(lambda: logged(machine, "was stopped after 1 s"))
-    until(lambda: not any("987" in processes.words_of(pid) for pid in machine.pids()))
+    until(lambda: not any("987" in processes.read_cmdline(pid) for pid in machine.pids()))
 
 
 def test_move_all_when_one_went_on_while_the_person_was_asked_then_it_is_not_stopped(machine, open_dashboard):

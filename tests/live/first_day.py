@@ -92,7 +92,7 @@ class NewUser:
     """Works with one agent, and remembers the prompts that they gave."""
 
     def __init__(self, terminal, agent, api):
-        self.terminal, self.agent, self.api = terminal, catalog.SHIPPED[agent], api
+        self.terminal, self.agent, self.api = terminal, catalog.BUILT_IN[agent], api
         self.prompts = []
 
     def set_up(self):

@@ -39,7 +39,7 @@ def after_no(agent):
 
 
 def running(machine, words):
-    return [pid for pid in machine.pids() if words in " ".join(processes.words_of(pid))]
+    return [pid for pid in machine.pids() if words in " ".join(processes.read_cmdline(pid))]
 
 
 def is_quiet(one):

@@ -206,6 +206,6 @@ def test_codex_dialog_when_the_daemon_restarts_then_it_is_not_pushed_again(machi
     machine.stop()
     machine.start()
     until(machine.asked)
-    time.sleep(unhooked_needs.DIALOG_SECS + 2 * pushing.TICK_SECS)  # nothing marks the absence of a push
+    time.sleep(unhooked_needs.DIALOG_DELAY_SECS + 2 * pushing.TICK_SECS)  # nothing marks the absence of a push
     assert urgent() == pushed
     assert not {push["sequence_id"] for push in pushed} & set(phone.removed())

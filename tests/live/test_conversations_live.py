@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from tests.machine import InRow, until
+from tests.machine import AgentInRow, until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
 TOPICS = ("aardvark", "bandicoot", "capybara", "dugong")
@@ -42,7 +42,7 @@ def test_conversation_when_three_others_share_its_folder_then_the_right_one_goes
 
     def goes_on(place, topic, word):
         """Say a word in a row, see what the model is sent, and return the conversations that have the word."""
-        row = InRow(machine, machine.ask("workspace.list")["workspaces"][place]["workspace_id"])
+        row = AgentInRow(machine, machine.ask("workspace.list")["workspaces"][place]["workspace_id"])
         if agent == "codex" and place:
             row.becomes("blocked", "Folder access")
             row.answer("1")
@@ -87,7 +87,9 @@ def test_conversation_when_begun_above_the_state_root_then_it_goes_on_in_a_folde
     screen.type("\r")
     screen.shows("a folder of its own")
     screen.type("\r")
-    row = InRow(machine, until(lambda: machine.ask("workspace.list")["workspaces"], screen.text)[0]["workspace_id"])
+    row = AgentInRow(
+        machine, until(lambda: machine.ask("workspace.list")["workspaces"], screen.text)[0]["workspace_id"]
+    )
     row.becomes("blocked")
     row.answer("2" if "claude" in once else "1")
     row.shows("ibex")

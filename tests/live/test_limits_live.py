@@ -6,7 +6,7 @@ import time
 import pytest
 
 from tests.live.stand_in import REPLY
-from tests.machine import InRow, until
+from tests.machine import AgentInRow, until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
 
@@ -119,7 +119,7 @@ def test_twenty_when_they_meet_the_limit_then_one_need_one_push_and_all_go_on(ma
     machine.start()
     for root in known["projects"]:
         (machine.folder / root).mkdir()
-        rows.append(InRow(machine, machine.do("create_row", label="", root=root, agent="claude")["row"]))
+        rows.append(AgentInRow(machine, machine.do("create_row", label="", root=root, agent="claude")["row"]))
         rows[-1].becomes("idle")
     api.open.clear()
     for one in rows:

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from sot_tui.notify.phone import listener
-from sot_tui.notify.settings import Target
+from sot_tui.notify.settings import PushTarget
 from tests.asking.conftest import claude, events, start
 from tests.asking.crew import COMMAND, Member
 from tests.asking.ntfy_server import TOPIC, Phone, labels
@@ -37,7 +37,7 @@ class Ntfy:
     def start(self, *options):
         files = [f"--config={self.folder}/server.yml", f"--cache-file={self.folder}/cache"]
         self.process = subprocess.Popen(["ntfy", "serve", f"--listen-http={self.address}", *files, *options])
-        until(lambda: listener.probe(Target(self.url, "")).status)
+        until(lambda: listener.probe_topic(PushTarget(self.url, "")).status)
 
     def stop(self):
         if self.process:

@@ -63,7 +63,9 @@ def test_agent_when_its_terminal_is_killed_then_mode_arguments_and_newest_conver
     time.sleep(2)  # the agents write their files a moment after a turn
 
     killed = [
-        pid for pid in machine.pids() if processes.row_of(pid) == row.id or row.id in str(processes.words_of(pid))
+        pid
+        for pid in machine.pids()
+        if processes.find_row_id(pid) == row.id or row.id in str(processes.read_cmdline(pid))
     ]
     machine.stop()
     for pid in killed:

@@ -10,10 +10,10 @@ import subprocess
 import pytest
 
 from sot_tui.engine.prompts import keyboard
-from sot_tui.engine.prompts.delivery import Delivery, Status
-from sot_tui.engine.rows.row import LATCHED, Refused, Wanted
+from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
+from sot_tui.engine.rows.row import FINAL_PHASES, RowRefusal, RowSpec
 from sot_tui.wake import dialog, input_box
-from sot_tui.wake.prompt import text_of
+from sot_tui.wake.prompt import screen_lines
 from tests.live.received import prompts_received
 from tests.live.stand_in import BADLY, REPLY, SLOWLY
 from tests.machine import until
@@ -48,31 +48,31 @@ class Typed:
         try:
             async with asyncio.timeout(WAIT_SECS):
                 while not (found := await fact()):
-                    assert self.rows.find(self.row).phase not in LATCHED, "the agent has ended"
+                    assert self.rows.find(self.row).phase not in FINAL_PHASES, "the agent has ended"
                     await asyncio.sleep(0.2)
         except TimeoutError:
             seen = await self.rows.screen(self.row)
-            pytest.fail(seen.sentence if isinstance(seen, Refused) else "\n".join(text_of(seen.screen)))
+            pytest.fail(seen.sentence if isinstance(seen, RowRefusal) else "\n".join(screen_lines(seen.screen)))
         return found
 
     async def prompt(self, text):
         """Try until there is a result, and trust the folder if that is asked."""
 
         async def attempt():
-            if await keyboard.why_not_ready(self.rows, self.row, self.agent) == input_box.DIALOG:
+            if await keyboard.check_ready_for_prompt(self.rows, self.row, self.agent) == input_box.DIALOG:
                 seen = await self.rows.screen(self.row)
-                if dialog.read(seen.screen):
-                    await self.rows.type_on(self.row, b"\r", seen)
+                if dialog.detect_dialog(seen.screen):
+                    await self.rows.type_if_unchanged(self.row, b"\r", seen)
                 return None
             delivery = await keyboard.type_prompt(self.rows, self.row, self.agent, text)
-            return delivery.status is not Status.NOT_NOW and delivery
+            return delivery.status is not DeliveryStatus.NOT_NOW and delivery
 
         return await self.until(attempt)
 
     async def receives(self, text):
         """Type a prompt, and return what the API gets for it."""
         before = len(prompts_received(self.api))
-        assert await self.prompt(text) == Delivery(Status.DELIVERED), text[:40]
+        assert await self.prompt(text) == DeliveryResult(DeliveryStatus.DELIVERED), text[:40]
 
         async def received():
             return prompts_received(self.api)[before:]
@@ -93,7 +93,7 @@ async def typed(machine, set_up, supervised, agent, look):
     command = (shutil.which(agent), *without_shared_server(agent))
     size, colours = ((40, 18), {"NO_COLOR": "1"}) if look == "small" else ((110, 35), {})
     async with supervised(environ={**os.environ, **colours}) as rows:
-        row = await rows.create(Wanted("api", str(machine.project), command=command, size=size))
+        row = await rows.create(RowSpec("api", str(machine.project), command=command, size=size))
         yield Typed(rows, row.id, agent, api)
 
 
@@ -105,12 +105,12 @@ async def test_model_gets_the_text_that_was_typed(typed, agent, machine):
     tab = "\t" if agent in {"codex", "gemini", "opencode"} else "    "
     assert await typed.receives("a\ttab, and no\x1b[201~\x03 keys") == f"a{tab}tab, and no keys"
     if agent in {"copilot", "pi"}:
-        assert (await typed.prompt("!touch ran")).status is Status.FAILED
+        assert (await typed.prompt("!touch ran")).status is DeliveryStatus.FAILED
     else:
         assert (await typed.receives("!touch ran")).lstrip() == "!touch ran"
     assert not (machine.project / "ran").exists()
 
-    assert await typed.prompt(NEW_CONVERSATION.get(agent, "/clear")) == Delivery(Status.DELIVERED)
+    assert await typed.prompt(NEW_CONVERSATION.get(agent, "/clear")) == DeliveryResult(DeliveryStatus.DELIVERED)
     assert await typed.receives("a new topic") == "a new topic"
     assert not typed.api.heard("two lines")
     assert len(prompts_received(typed.api)) == len(TEXTS) + 2 + (agent not in {"copilot", "pi"})
@@ -130,7 +130,7 @@ async def test_longest_prompt_arrives_whole(typed, agent):
 @pytest.mark.parametrize(("agent", "start"), [("gemini", "/mem"), ("opencode", "/ne")])
 async def test_enter_picks_no_other_command_from_a_menu(typed, start):
     delivery = await typed.prompt(start)
-    assert delivery.status is Status.FAILED
+    assert delivery.status is DeliveryStatus.FAILED
     assert "its menu offers" in delivery.reason
 
 

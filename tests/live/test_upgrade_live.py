@@ -11,7 +11,7 @@ import pytest
 from sot_tui.base import processes
 from tests.compat.release import archive
 from tests.live.first_day import build_wheel, pip_install
-from tests.machine import InRow, until
+from tests.machine import AgentInRow, until
 from tests.people.clones import clone, commit
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
@@ -45,7 +45,7 @@ def test_upgrade_in_place_when_agents_wait_then_list_prompt_and_answer_just_work
         settings.write(f'[projects."{folders["codex"]}"]\ntrust_level = "trusted"\n')
     for agent in AGENTS:
         made = machine.ask("workspace.create", label=agent, project_root=str(folders[agent]), agent=agent)
-        rows[agent] = InRow(machine, made["workspace_id"])
+        rows[agent] = AgentInRow(machine, made["workspace_id"])
     for row in rows.values():
         row.becomes("idle")
         time.sleep(2)  # agents drop the keys of their first moment
@@ -53,7 +53,7 @@ def test_upgrade_in_place_when_agents_wait_then_list_prompt_and_answer_just_work
     until(lambda: len(machine.asked()) == 2, lambda: "\n".join(row.text() for row in rows.values()))
 
     def agent_pids():
-        programs = {pid: " ".join(processes.words_of(pid)[:2]) for pid in machine.pids()}
+        programs = {pid: " ".join(processes.read_cmdline(pid)[:2]) for pid in machine.pids()}
         return {pid for pid, program in programs.items() if any(agent in program for agent in (*AGENTS, "capsule"))}
 
     before = agent_pids()

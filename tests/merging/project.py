@@ -19,7 +19,7 @@ fi"""
 class Project(Repository):
     def agent(self, name, files=None):
         """Make a worktree with one commit, whose agent has long gone."""
-        assert not new_worktree.add(str(self.work), name).faults
+        assert not new_worktree.create_worktree(str(self.work), name).errors
         self.report(name, last_seen=LONG_AGO)
         self.save(self.tree(name), files or {name: f"{name}\n"})
         return self.tree(name)

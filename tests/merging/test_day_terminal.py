@@ -3,7 +3,7 @@
 import pytest
 
 from tests.e2e.box import COMMAND
-from tests.machine import InRow, until
+from tests.machine import AgentInRow, until
 from tests.screens.mailing import lines_of
 
 pytestmark = pytest.mark.e2e
@@ -50,7 +50,7 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     until(lambda: machine.ask("ping"))
     for name in ("cart", "docs", "tax"):
         started = machine.do("create_row", label="", root=str(project.work), agent="robin", worktree=name)
-        rows[name] = InRow(machine, started["row"])
+        rows[name] = AgentInRow(machine, started["row"])
         if name == "cart":
             rows[name].shows("[y/N]")
             rows[name].type("y\r")

@@ -1,7 +1,7 @@
 """The merge dialog on a real engine and a real repository, and the set-up in an agent's terminal."""
 
-from sot_tui.base.process_proof import SystemProcs
-from tests.machine import InRow, until
+from sot_tui.base.process_proof import SystemProcessInfo
+from tests.machine import AgentInRow, until
 from tests.screens.mailing import lines_of
 from tests.screens.real import joined
 
@@ -27,7 +27,7 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         await opened.until(lambda: opened.says("#merge-facts").isdigit())
         pid = int(opened.says("#merge-facts"))
         await opened.pilot.press("escape")
-        await opened.until(lambda: SystemProcs().start_of(pid) is None)
+        await opened.until(lambda: SystemProcessInfo().start_time(pid) is None)
 
         await opens("seq 100; false")
         await opened.pilot.press("ctrl+s")
@@ -44,7 +44,7 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         await closed()
 
         await opens(f"true{' x' * 400}; echo unseen")
-        assert "too long to show" in opened.app.screen.why_not("start")
+        assert "too long to show" in opened.app.screen.refusal_reason("start")
         await opened.pilot.press("escape")
         await closed()
 
@@ -53,7 +53,7 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         await opened.until(lambda: "Cancel Squash" in " ".join(opened.screen_text().split()))
         await opened.pilot.press("ctrl+s")
         await closed()
-        assert opened.app.desk.said.sentence.startswith("Squashed wt/a into main")
+        assert opened.app.window_state.last_outcome.sentence.startswith("Squashed wt/a into main")
 
 
 def test_set_up_when_it_fails_then_it_runs_again_until_it_has_succeeded_once(project, machine):
@@ -66,7 +66,7 @@ def test_set_up_when_it_fails_then_it_runs_again_until_it_has_succeeded_once(pro
     machine.start()
     command = ["sh", "-c", "echo agent runs; exec cat"]
     made = machine.do("create_row", label="", root=str(project.work), agent="none", command=command, worktree="a")
-    row, beside = InRow(machine, made["row"]), project.tree("a").parent
+    row, beside = AgentInRow(machine, made["row"]), project.tree("a").parent
     row.shows("[y/N]")
     row.becomes("blocked")
     assert "test -e ../mended" in row.text()

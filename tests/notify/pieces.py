@@ -6,13 +6,13 @@ import json
 import sys
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.notify.composer import Model
-from sot_tui.notify.event import Event
+from sot_tui.notify.composer import ComposerConfig
+from sot_tui.notify.event import NotifyEvent
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-PI_TURN = Event(
+PI_TURN = NotifyEvent(
     version=1,
     harness="pi",
     session_id="session-1",
@@ -43,7 +43,7 @@ ENDED = ASKED._replace(kind="cleanup", source_event="SessionEnd", notification_t
 IDLE = ASKED._replace(kind="ignored", notification_type="idle_prompt")
 
 
-def fields(event: Event = PI_TURN, workspace: object = "earth:3", **top: object) -> dict[str, Any]:
+def fields(event: NotifyEvent = PI_TURN, workspace: object = "earth:3", **top: object) -> dict[str, Any]:
     """Return a request's fields, to be spoiled."""
     return {"event": event._asdict(), "workspace": workspace, **top}
 
@@ -53,9 +53,9 @@ def line(said: object) -> bytes:
     return json.dumps(said, separators=(",", ":")).encode() + b"\n"
 
 
-def program(folder: Path, code: str) -> Model:
+def program(folder: Path, code: str) -> ComposerConfig:
     """Return a program that runs `code`, as one that composes."""
     path = folder / "composer"
     path.write_text(f"#!{sys.executable} -IS\nimport os, sys\n{code}\n")
     path.chmod(0o755)
-    return Model(str(path), "p", "m", "low")
+    return ComposerConfig(str(path), "p", "m", "low")

@@ -10,12 +10,20 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.clock import SystemClock
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.notify import composer as composers
-from sot_tui.notify.composer import Composed, Composer, Model, answer, configured, request, words_by
-from sot_tui.notify.generated_text import is_body, is_label
-from sot_tui.notify.labels import Labels
-from sot_tui.notify.push_wording import Words
+from sot_tui.notify.composer import (
+    ComposerConfig,
+    ComposeResult,
+    SummaryComposer,
+    encode_request,
+    make_text_generator,
+    parse_response,
+    read_composer_config,
+)
+from sot_tui.notify.generated_text import is_valid_body, is_valid_label
+from sot_tui.notify.labels import SessionLabelStore
+from sot_tui.notify.push_wording import GeneratedPushText
 from tests.notify.pieces import ASKED, PI_TURN, program
 
 if TYPE_CHECKING:
@@ -24,32 +32,34 @@ if TYPE_CHECKING:
 GOOD = b'{"version":1,"ok":true,"body":"Tests pass."}\n'
 
 
-def composed(model: Model, limit: float = 30) -> Composed:
-    return Composer(model, os.environ, SystemClock(), limit).compose(PI_TURN)
+def composed(model: ComposerConfig, limit: float = 30) -> ComposeResult:
+    return SummaryComposer(model, os.environ, SystemClock(), limit).compose(PI_TURN)
 
 
 def test_configuration_when_variables_are_set_then_they_count_and_empty_ones_are_errors(tmp_path: Path) -> None:
-    assert configured({}) == Model("steward-pi-helper", "openai-codex", "gpt-5.6-luna", "low")
+    assert read_composer_config({}) == ComposerConfig("steward-pi-helper", "openai-codex", "gpt-5.6-luna", "low")
     legacy = {"STEWARD_PI_HELPER": "x", "STEWARD_PI_MODEL": "y", "ANTHROPIC_SMALL_FAST_MODEL": "z"}
-    assert configured(legacy) == configured({})
+    assert read_composer_config(legacy) == read_composer_config({})
     said = {"HELPER_BIN": "/h", "MODEL_PROVIDER": "p", "MODEL_ID": "m", "MODEL_THINKING": "max"}
-    assert configured({f"STEWARD_{name}": value for name, value in said.items()}) == Model("/h", "p", "m", "max")
-    assert configured({"STEWARD_HELPER_BIN": "a\nb"}) is None
+    assert read_composer_config({f"STEWARD_{name}": value for name, value in said.items()}) == ComposerConfig(
+        "/h", "p", "m", "max"
+    )
+    assert read_composer_config({"STEWARD_HELPER_BIN": "a\nb"}) is None
     for name in ("HELPER_BIN", "MODEL_PROVIDER", "MODEL_ID", "MODEL_THINKING"):
-        assert configured({f"STEWARD_{name}": ""}) is None
-    assert configured({"STEWARD_MODEL_THINKING": "most"}) is None
-    assert configured({"STEWARD_MODEL_ID": "月" * 85 + "x"})
-    assert configured({"STEWARD_MODEL_ID": "月" * 86}) is None
-    words = words_by(None, Labels(home_here(), str(tmp_path / "base")))
-    assert words(PI_TURN) == Words(error="invalid configuration")
-    assert words(ASKED) == Words()
+        assert read_composer_config({f"STEWARD_{name}": ""}) is None
+    assert read_composer_config({"STEWARD_MODEL_THINKING": "most"}) is None
+    assert read_composer_config({"STEWARD_MODEL_ID": "月" * 85 + "x"})
+    assert read_composer_config({"STEWARD_MODEL_ID": "月" * 86}) is None
+    words = make_text_generator(None, SessionLabelStore(current_home(), str(tmp_path / "base")))
+    assert words(PI_TURN) == GeneratedPushText(error="invalid configuration")
+    assert words(ASKED) == GeneratedPushText()
     assert not (tmp_path / "base").exists()
 
 
 def test_request_when_a_program_reads_it_then_the_exact_line_and_no_argument(tmp_path: Path) -> None:
     """NFA-07: the composer never gets a second try at a completion."""
     code = f"open({str(tmp_path / 'got')!r}, 'ab').write(sys.stdin.buffer.read() + repr(sys.argv[1:]).encode())\n"
-    assert composed(program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")) == Composed("Tests pass.")
+    assert composed(program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")) == ComposeResult("Tests pass.")
     assert (tmp_path / "got").read_bytes() == (
         b'{"version":1,"operation":"compose","model":{"provider":"p","id":"m","thinking":"low"},'
         b'"input":{"user":"user","assistant":"assistant"},"label":{"current":"","refresh":false}}\n[]'
@@ -59,8 +69,8 @@ def test_request_when_a_program_reads_it_then_the_exact_line_and_no_argument(tmp
 def test_request_when_a_name_is_asked_for_then_the_one_so_far_goes_along(tmp_path: Path) -> None:
     code = f"open({str(tmp_path / 'got')!r}, 'ab').write(sys.stdin.buffer.read())\n"
     model = program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")
-    got = Composer(model, os.environ, SystemClock(), 30).compose(PI_TURN, "Fix the parser", refresh=True)
-    assert got == Composed("Tests pass.")
+    got = SummaryComposer(model, os.environ, SystemClock(), 30).compose(PI_TURN, "Fix the parser", refresh=True)
+    assert got == ComposeResult("Tests pass.")
     assert (tmp_path / "got").read_bytes().endswith(b',"label":{"current":"Fix the parser","refresh":true}}\n')
 
 
@@ -68,17 +78,17 @@ def test_environment_when_the_program_looks_then_the_secrets_of_the_push_are_not
     code = "import json\nwords = '-'.join(name for name in os.environ if name.startswith(('STEWARD', 'LISTEN')))\n"
     model = program(tmp_path, code + "print(json.dumps({'version': 1, 'ok': True, 'body': words}))")
     secrets = {"STEWARD_NTFY_URL": "u", "STEWARD_NTFY_TOKEN_FILE": "t", "LISTEN_FDS": "1", "STEWARD_KEPT": "k"}
-    writer = Composer(model, {**os.environ, **secrets}, SystemClock(), 30)
-    assert writer.compose(PI_TURN) == Composed("STEWARD_KEPT")
+    writer = SummaryComposer(model, {**os.environ, **secrets}, SystemClock(), 30)
+    assert writer.compose(PI_TURN) == ComposeResult("STEWARD_KEPT")
 
 
 def test_request_when_a_text_is_none_then_the_program_is_not_started(tmp_path: Path) -> None:
-    assert request(Model("x", "p", "m", "low"), PI_TURN._replace(user="\ud800")) is None
+    assert encode_request(ComposerConfig("x", "p", "m", "low"), PI_TURN._replace(user="\ud800")) is None
     model = program(tmp_path, f"open({str(tmp_path / 'ran')!r}, 'w')")
-    got = Composer(model, {}, SystemClock()).compose(PI_TURN._replace(user="\ud800"))
-    assert got == Composed(error="invalid compose request")
-    assert Composer(model, {}, SystemClock()).compose(PI_TURN, "L" * 121).error == "invalid compose request"
-    assert request(model, PI_TURN, "月" * 40)
+    got = SummaryComposer(model, {}, SystemClock()).compose(PI_TURN._replace(user="\ud800"))
+    assert got == ComposeResult(error="invalid compose request")
+    assert SummaryComposer(model, {}, SystemClock()).compose(PI_TURN, "L" * 121).error == "invalid compose request"
+    assert encode_request(model, PI_TURN, "月" * 40)
     assert not (tmp_path / "ran").exists()
 
 
@@ -111,38 +121,40 @@ def said(**changed: object) -> bytes:
     ],
 )
 def test_answer_when_it_is_not_exactly_one_then_a_failure(data: bytes, status: int) -> None:
-    assert answer(data, status) == Composed(error="invalid helper protocol")
+    assert parse_response(data, status) == ComposeResult(error="invalid helper protocol")
 
 
 @pytest.mark.parametrize("body", ["", " \ufeff", "x" * 181, "月" * 181, "a\nb", "a\tb", "a\u202eb", "# x", "**x**"])
 def test_answer_when_its_body_cannot_be_shown_then_a_failure(body: str) -> None:
-    assert answer(said(body=body), 0) == Composed(error="invalid compose result")
+    assert parse_response(said(body=body), 0) == ComposeResult(error="invalid compose result")
 
 
 def test_answer_when_it_is_one_then_its_body_or_its_fixed_word() -> None:
-    assert answer(GOOD, 0) == Composed("Tests pass.")
-    assert answer(b'{"version":1,"ok":false,"error":"unavailable_model"}\n', 1).error == "helper model unavailable"
+    assert parse_response(GOOD, 0) == ComposeResult("Tests pass.")
+    assert (
+        parse_response(b'{"version":1,"ok":false,"error":"unavailable_model"}\n', 1).error == "helper model unavailable"
+    )
 
 
 @pytest.mark.parametrize(
     ("more", "label", "refresh", "got"),
     [
-        ({"label": "Fix the parser"}, "", True, Composed("x", "Fix the parser")),
-        ({"label": "Fix the new parser"}, "Fix the parser", True, Composed("x", "Fix the new parser")),
-        ({}, "Fix the parser", True, Composed("x")),
-        ({}, "Fix the parser", False, Composed("x")),
-        ({}, "", False, Composed("x")),
-        ({}, "", True, Composed(error="invalid helper protocol")),
-        ({"label": "Fix the parser"}, "", False, Composed(error="invalid helper protocol")),
-        ({"label": "Fix the parser"}, "Fix the parser", False, Composed(error="invalid helper protocol")),
-        ({"label": None}, "Fix the parser", True, Composed(error="invalid helper protocol")),
-        ({"label": 7}, "", True, Composed(error="invalid helper protocol")),
+        ({"label": "Fix the parser"}, "", True, ComposeResult("x", "Fix the parser")),
+        ({"label": "Fix the new parser"}, "Fix the parser", True, ComposeResult("x", "Fix the new parser")),
+        ({}, "Fix the parser", True, ComposeResult("x")),
+        ({}, "Fix the parser", False, ComposeResult("x")),
+        ({}, "", False, ComposeResult("x")),
+        ({}, "", True, ComposeResult(error="invalid helper protocol")),
+        ({"label": "Fix the parser"}, "", False, ComposeResult(error="invalid helper protocol")),
+        ({"label": "Fix the parser"}, "Fix the parser", False, ComposeResult(error="invalid helper protocol")),
+        ({"label": None}, "Fix the parser", True, ComposeResult(error="invalid helper protocol")),
+        ({"label": 7}, "", True, ComposeResult(error="invalid helper protocol")),
     ],
 )
 def test_answer_when_a_name_is_asked_for_or_not_then_it_comes_only_where_it_may(
-    more: dict[str, object], label: str, refresh: bool, got: Composed
+    more: dict[str, object], label: str, refresh: bool, got: ComposeResult
 ) -> None:
-    assert answer(said(**more), 0, label, refresh=refresh) == got
+    assert parse_response(said(**more), 0, label, refresh=refresh) == got
 
 
 @pytest.mark.parametrize(
@@ -160,13 +172,15 @@ def test_answer_when_a_name_is_asked_for_or_not_then_it_comes_only_where_it_may(
     ],
 )
 def test_answer_when_the_name_is_none_then_a_failure(label: str) -> None:
-    assert answer(said(label=label), 0, "Fix the parser", refresh=True) == Composed(error="invalid compose result")
+    assert parse_response(said(label=label), 0, "Fix the parser", refresh=True) == ComposeResult(
+        error="invalid compose result"
+    )
 
 
 def test_label_when_at_its_limit_then_it_is_one() -> None:
-    assert is_label("月" * 18 + " a bcd")
-    assert is_label("a  b\u3000c d")
-    assert not is_label("月" * 19 + " a b")
+    assert is_valid_label("月" * 18 + " a bcd")
+    assert is_valid_label("a  b\u3000c d")
+    assert not is_valid_label("月" * 19 + " a b")
 
 
 @pytest.mark.parametrize(
@@ -186,7 +200,7 @@ def test_label_when_at_its_limit_then_it_is_one() -> None:
     ],
 )
 def test_body_when_it_only_looks_like_markup_then_plain(body: str) -> None:
-    assert is_body(body)
+    assert is_valid_body(body)
 
 
 @pytest.mark.parametrize(
@@ -198,11 +212,13 @@ def test_body_when_it_only_looks_like_markup_then_plain(body: str) -> None:
     ],
 )  # fmt: skip
 def test_body_when_it_has_markup_then_not_plain(body: str) -> None:
-    assert not is_body(body)
+    assert not is_valid_body(body)
 
 
 def test_program_when_missing_then_unavailable() -> None:
-    assert composed(Model("no-such-program-here", "p", "m", "low")) == Composed(error="helper unavailable")
+    assert composed(ComposerConfig("no-such-program-here", "p", "m", "low")) == ComposeResult(
+        error="helper unavailable"
+    )
 
 
 def test_program_when_it_hangs_then_it_and_its_children_are_ended(tmp_path: Path) -> None:
@@ -214,7 +230,7 @@ def test_program_when_it_hangs_then_it_and_its_children_are_ended(tmp_path: Path
     os.mkfifo(tmp_path / "held")
     holder = os.open(tmp_path / "held", os.O_RDONLY | os.O_NONBLOCK)
     try:
-        assert composed(model._replace(program=str(launch)), limit=1) == Composed(error="helper timed out")
+        assert composed(model._replace(program=str(launch)), limit=1) == ComposeResult(error="helper timed out")
         os.set_blocking(holder, True)
         assert os.read(holder, 1) == b""  # nobody has it open any more
     finally:
@@ -225,16 +241,16 @@ def test_composer_when_canceled_then_what_runs_ends_and_nothing_starts(tmp_path:
     os.mkfifo(tmp_path / "ran")
     code = f"open({str(tmp_path / 'ran')!r}, 'w').close()\nimport signal\nsignal.pause()"
     model = program(tmp_path, code)
-    writer = Composer(model, os.environ, SystemClock(), 30)
-    got: list[Composed] = []
+    writer = SummaryComposer(model, os.environ, SystemClock(), 30)
+    got: list[ComposeResult] = []
     thread = Thread(target=lambda: got.append(writer.compose(PI_TURN)))
     thread.start()
     with open(tmp_path / "ran", encoding="utf-8") as ran:
         ran.read()  # it has started
     writer.cancel()
     thread.join(60)
-    assert got == [Composed(error="helper canceled")]
-    assert writer.compose(PI_TURN) == Composed(error="helper canceled")
+    assert got == [ComposeResult(error="helper canceled")]
+    assert writer.compose(PI_TURN) == ComposeResult(error="helper canceled")
     writer.cancel()
 
 
@@ -243,8 +259,8 @@ def test_composer_when_canceled_then_what_runs_ends_and_nothing_starts(tmp_path:
 )
 def test_program_when_it_floods_then_it_is_ended_at_once(tmp_path: Path, code: str) -> None:
     assert composers.OUTPUT_BYTES == 4096
-    assert composed(program(tmp_path, code)) == Composed(error="invalid helper protocol")
+    assert composed(program(tmp_path, code)) == ComposeResult(error="invalid helper protocol")
 
 
 def test_program_when_it_never_reads_then_its_answer_counts(tmp_path: Path) -> None:
-    assert composed(program(tmp_path, f"sys.stdout.buffer.write({GOOD!r})")) == Composed("Tests pass.")
+    assert composed(program(tmp_path, f"sys.stdout.buffer.write({GOOD!r})")) == ComposeResult("Tests pass.")

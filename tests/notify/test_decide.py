@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.notify.decide import Notice, decide, is_claimable
-from sot_tui.notify.push_wording import notice, project
+from sot_tui.notify.decide import PushNotification, decide_push, is_claimable
+from sot_tui.notify.push_wording import build_notification, project_name
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP
 
 if TYPE_CHECKING:
-    from sot_tui.notify.event import Event
+    from sot_tui.notify.event import NotifyEvent
 
 
 @pytest.mark.parametrize(
@@ -34,14 +34,14 @@ if TYPE_CHECKING:
     ],
 )
 def test_decide_when_any_row_of_the_table_then_its_outcome_and_exact_reason(
-    event: Event, said: tuple[str, str, str]
+    event: NotifyEvent, said: tuple[str, str, str]
 ) -> None:
-    assert decide(event) == said
+    assert decide_push(event) == said
 
 
 @pytest.mark.parametrize("said", ["", "still working…", "approve this?", "ERROR"])
 def test_decide_when_the_text_differs_then_nothing_else_does(said: str) -> None:
-    assert decide(PI_TURN._replace(assistant=said, user=said)) == ("send", "done", "root completion")
+    assert decide_push(PI_TURN._replace(assistant=said, user=said)) == ("send", "done", "root completion")
 
 
 @pytest.mark.parametrize(
@@ -51,8 +51,8 @@ def test_decide_when_the_text_differs_then_nothing_else_does(said: str) -> None:
         IDLE._replace(harness="pi", notification_type="permission_prompt"),
     ],
 )
-def test_d5_decide_when_ignored_then_silent_whatever_its_source(event: Event) -> None:
-    assert decide(event).outcome == "silent"
+def test_d5_decide_when_ignored_then_silent_whatever_its_source(event: NotifyEvent) -> None:
+    assert decide_push(event).outcome == "silent"
     assert not is_claimable(event)
 
 
@@ -67,28 +67,30 @@ def test_d5_decide_when_ignored_then_silent_whatever_its_source(event: Event) ->
 )
 def test_notice_when_an_input_says_nothing_then_what_it_needs(kind: str, body: str) -> None:
     event = ASKED._replace(notification_type=kind, message="")
-    assert notice(event, "blocked", "earth:3", "earth").body == body
+    assert build_notification(event, "blocked", "earth:3", "earth").body == body
 
 
 def test_notice_when_a_completion_then_project_and_workspace_name_it() -> None:
     event = PI_TURN._replace(cwd="/home/user/project")
-    assert notice(event, "done", "earth:3", "earth") == Notice("project · earth:3", "assistant", "done")
-    assert notice(event, "done", "", "earth").title == "project · earth"
-    assert notice(event, "done", "", "earth", label="Fix the parser").title == "Fix the parser · earth"
+    assert build_notification(event, "done", "earth:3", "earth") == PushNotification(
+        "project · earth:3", "assistant", "done"
+    )
+    assert build_notification(event, "done", "", "earth").title == "project · earth"
+    assert build_notification(event, "done", "", "earth", label="Fix the parser").title == "Fix the parser · earth"
     needs = ASKED._replace(notification_type="agent_needs_input")
-    assert notice(needs, "blocked", "earth:3", "earth").title == "project · earth"
+    assert build_notification(needs, "blocked", "earth:3", "earth").title == "project · earth"
 
 
 @pytest.mark.parametrize(
     ("cwd", "name"), [("/home/user/project/", "project"), ("", "."), ("/", "/"), ("//", "/"), ("x", "x")]
 )
 def test_project_when_any_folder_then_its_last_element(cwd: str, name: str) -> None:
-    assert project(cwd) == name
+    assert project_name(cwd) == name
 
 
 @pytest.mark.parametrize("said", ["", "```\n```", '{"a":1}', " \n "])
 def test_notice_when_the_assistant_said_nothing_readable_then_turn_complete(said: str) -> None:
-    assert notice(PI_TURN._replace(assistant=said), "done", "", "earth").body == "turn complete"
+    assert build_notification(PI_TURN._replace(assistant=said), "done", "", "earth").body == "turn complete"
 
 
 @pytest.mark.parametrize(
@@ -104,6 +106,8 @@ def test_notice_when_the_assistant_said_nothing_readable_then_turn_complete(said
         (ENDED, False),
     ],
 )
-def test_is_claimable_when_any_event_then_only_named_completions_that_are_sent(event: Event, is_one: bool) -> None:
+def test_is_claimable_when_any_event_then_only_named_completions_that_are_sent(
+    event: NotifyEvent, is_one: bool
+) -> None:
     """NCL-01: a claim needs an eligible completion with a trustworthy id, outside a dry run."""
     assert is_claimable(event) is is_one

@@ -14,15 +14,15 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.engine import pushing
-from sot_tui.engine.client import ReadEvents, What
-from sot_tui.engine.pushing import Pusher
+from sot_tui.engine.client import EventTopic, ReadEvents
+from sot_tui.engine.maintenance import notifications
+from sot_tui.engine.pushing import PushService
 from sot_tui.engine.service import Engine
-from sot_tui.engine.upkeep import notifying
-from sot_tui.fleet.values import Fleet, LockPhase, LockState, Mail, MailCount, Stance
+from sot_tui.fleet.values import EngineRole, Fleet, LockPhase, LockState, Mail, MailCountStatus
 from sot_tui.notify import (
     decision_log,
     decision_outcome as decisions,
@@ -32,8 +32,8 @@ from sot_tui.notify import (
     server,
     settings,
 )
-from sot_tui.notify.decide import Notice
-from sot_tui.notify.decision_log import Sent
+from sot_tui.notify.decide import PushNotification
+from sot_tui.notify.decision_log import SendResult
 from tests.notify.pieces import PI_TURN, fields, line
 from tests.notify.running import ACCEPTED, DUPLICATE, PATIENT, Notifyd
 from tests.notify.test_quiet import around_now, settings as set_up
@@ -56,7 +56,7 @@ def environ(topic: Ntfy | None, **more: str) -> dict[str, str]:
     return {**os.environ, "SOT_SELF_HOST": "box", "SOT_COMM_TEST_HOST": "box", "STEWARD_HELPER_BIN": "", **url, **more}
 
 
-def engine(home: Home, topic: Ntfy | None) -> Engine:
+def engine(home: CommHome, topic: Ntfy | None) -> Engine:
     return Engine(home, environ(topic), tick_s=0.1)
 
 
@@ -70,8 +70,8 @@ async def until(fact: Callable[[], object], what: str) -> None:
 
 async def said(one: Engine, words: str) -> bool:
     """Tell whether a line about pushes, or about who takes them, says so."""
-    lines = (await one.do(ReadEvents())).lines
-    return any(words in each.text for each in lines if each.what in {What.PUSH, What.ENGINE})
+    lines = (await one.run_command(ReadEvents())).lines
+    return any(words in each.text for each in lines if each.what in {EventTopic.PUSH, EventTopic.ENGINE})
 
 
 async def until_said(one: Engine, words: str) -> None:
@@ -107,28 +107,28 @@ async def asked(data: bytes) -> bytes:
     return await asyncio.to_thread(answer, data)
 
 
-def mail(home: Home, text: str, to: str = OPERATOR) -> None:
-    one = frames.frame("anna", to, "r", text, stamp(home.clock.now()))
-    assert isinstance(inbox.file_lines(home, OPERATOR, one), inbox.Filed)
+def mail(home: CommHome, text: str, to: str = OPERATOR) -> None:
+    one = frames.encode_frame("anna", to, "r", text, format_timestamp(home.clock.now()))
+    assert isinstance(inbox.append_lines(home, OPERATOR, one), inbox.Filed)
 
 
-def book(home: Home) -> dict[str, Any]:
+def book(home: CommHome) -> dict[str, Any]:
     """Return what is kept of our own pushes; nothing while there is none."""
-    kept = Path(os.environ["XDG_STATE_HOME"], "sot", "tui", pushing.BOOK)
+    kept = Path(os.environ["XDG_STATE_HOME"], "sot", "tui", pushing.RECORD_FILE)
     if not kept.exists():
         return {}
     found: dict[str, Any] = json.loads(kept.read_text())[home.disk.real_path(home.path)]
     return found
 
 
-def is_begun(home: Home) -> bool:
+def is_begun(home: CommHome) -> bool:
     """Tell whether the operator's inbox was looked at once: from then on its mail is news."""
     there = book(home).get("mail")
     return isinstance(there, dict) and OPERATOR in there
 
 
 def log() -> list[Mapping[str, str]]:
-    kept = Path(settings.state_base(os.environ), decision_log.NAME)
+    kept = Path(settings.notify_state_dir(os.environ), decision_log.FILE_NAME)
     return [json.loads(each) for each in kept.read_text().splitlines()] if kept.exists() else []
 
 
@@ -162,23 +162,23 @@ async def test_hook_when_the_engine_serves_then_it_is_sent_once_and_not_by_the_h
         await until(log, "the decision")
         assert topic.bodies == ["built"]
         assert len(log()) == 1
-        record = server.holder(Home(str(comm_home)), path())
-        assert record == server.Holder(os.getpid(), "dashboard")
+        record = server.read_socket_owner(CommHome(str(comm_home)), path())
+        assert record == server.NotifySocketOwner(os.getpid(), "dashboard")
     assert not os.path.exists(path())
-    assert server.holder(Home(str(comm_home)), path()) is None
+    assert server.read_socket_owner(CommHome(str(comm_home)), path()) is None
 
 
 async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_stood_there_is_none(
     comm_home: Path,
 ) -> None:
     """The notifier's decisions also appear on the events screen."""
-    home, base = put(comm_home), settings.state_base(os.environ)
-    event = events.Event(
+    home, base = put(comm_home), settings.notify_state_dir(os.environ)
+    event = events.NotifyEvent(
         1, "claude-code", "s", events.IGNORED, "Stop", "", "c", "", "", "", "", "", "", goal_active=False
     )
 
     def decided(outcome: str, reason: str, title: str = "") -> None:
-        assert decision_log.append(home, base, event, decision_log.Entry(outcome, reason, title=title))
+        assert decision_log.append(home, base, event, decision_log.DecisionLogEntry(outcome, reason, title=title))
 
     decided("send", "long ago", "old")
     async with engine(home, None) as one:
@@ -187,16 +187,20 @@ async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_sto
         decided("send", "root completion", "Api\x1b[2J")
         decided("send", "root completion (send failed)", "Docs")
         await until_said(one, "“Docs” was not delivered (turn finished)")
-        lines = [each for each in (await one.do(ReadEvents())).lines if each.what in {What.PUSH, What.UNPUSHED}]
+        lines = [
+            each
+            for each in (await one.run_command(ReadEvents())).lines
+            if each.what in {EventTopic.PUSH, EventTopic.UNPUSHED}
+        ]
         # At the moment of the decision, by which it is the same line in the log of every engine.
-        moments = [decisions.moment(each["time"]) for each in log()[1:]]
+        moments = [decisions.parse_timestamp(each["time"]) for each in log()[1:]]
         assert [each.at for each in lines] == moments
-        kept = os.path.realpath(f"{base}/{decision_log.NAME}")
+        kept = os.path.realpath(f"{base}/{decision_log.FILE_NAME}")
         assert kept in open_files()
         assert [(each.what, each.good, each.text) for each in lines] == [
-            (What.UNPUSHED, True, "claude-code Stop: no push (continuation)"),
-            (What.PUSH, True, "“Api␛[2J” was pushed (turn finished)"),
-            (What.PUSH, False, "“Docs” was not delivered (turn finished)"),
+            (EventTopic.UNPUSHED, True, "claude-code Stop: no push (continuation)"),
+            (EventTopic.PUSH, True, "“Api␛[2J” was pushed (turn finished)"),
+            (EventTopic.PUSH, False, "“Docs” was not delivered (turn finished)"),
         ]
     assert kept not in open_files()
 
@@ -209,7 +213,9 @@ async def test_engine_when_a_notifyd_runs_then_says_so_and_takes_over_when_that_
         async with engine(put(comm_home), topic) as one:
             await until_said(one, "another notifyd is running: this engine serves no hooks until it ends")
             assert not one.fleet.faults
-            assert server.holder(Home(str(comm_home)), path()) == server.Holder(daemon.process.pid, "notifyd")
+            assert server.read_socket_owner(CommHome(str(comm_home)), path()) == server.NotifySocketOwner(
+                daemon.process.pid, "notifyd"
+            )
             assert await asked(line(fields(PI_TURN))) == ACCEPTED
             assert await asyncio.to_thread(daemon.end) == 0
             await until_said(one, "the hooks' pushes are taken at")
@@ -252,7 +258,7 @@ async def test_duty_when_its_folder_is_open_to_all_then_a_fault_that_heals(comm_
 async def test_socket_when_it_is_removed_then_it_is_made_anew(
     comm_home: Path, topic: Ntfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(pushing, "STANDS_SECS", 0.05)
+    monkeypatch.setattr(pushing, "SOCKET_CHECK_SECS", 0.05)
     async with engine(put(comm_home), topic) as one:
         await until_said(one, "the hooks' pushes are taken at")
         os.unlink(path())
@@ -262,7 +268,7 @@ async def test_socket_when_it_is_removed_then_it_is_made_anew(
 async def test_sender_when_it_is_configured_later_then_the_hooks_are_served(
     comm_home: Path, topic: Ntfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(notifying, "SENDER_SECS", 0.05)
+    monkeypatch.setattr(notifications, "SENDER_SECS", 0.05)
     secret = comm_home.parent / "topic"
     home = put(comm_home)
     async with Engine(home, environ(None, STEWARD_NTFY_URL_FILE=str(secret)), tick_s=0.1) as one:
@@ -299,7 +305,7 @@ async def test_mail_when_it_comes_then_one_push_and_none_for_what_was_there_befo
         await until(lambda: len(topic.got) > 1, "the push of what came meanwhile")
         await until(lambda: book(home)["waiting"] == [], "it is settled")
     async with engine(home, topic) as one:
-        await until(lambda: one.fleet.mail_of(OPERATOR).trust is MailCount.COUNTED, "a look")
+        await until(lambda: one.fleet.get_mail(OPERATOR).trust is MailCountStatus.COUNTED, "a look")
         mail(home, "the last")
         await until(lambda: len(topic.got) > 2, "the last push")
     assert topic.bodies == ["please look", "while nobody was there", "the last"]
@@ -341,7 +347,9 @@ async def test_mail_when_the_topic_fails_then_the_push_waits_and_survives_a_rest
         await until_said(one, "was not delivered (mail to the operator; cause: not authorised); it is tried again")
     (waits,) = book(home)["waiting"]
     assert (waits["tries"], waits["begun"]) == (1, False)
-    monkeypatch.setattr(engine_pushes, "due", lambda book, _now: next(iter(book.waiting), None))  # its pause is over
+    monkeypatch.setattr(
+        engine_pushes, "next_due_push", lambda book, _now: next(iter(book.waiting), None)
+    )  # its pause is over
     async with engine(home, topic):
         await until(lambda: book(home)["waiting"] == [], "it is sent")
     assert topic.bodies == ["please look"] * 2
@@ -374,7 +382,7 @@ async def test_mail_when_the_inbox_is_another_one_then_all_of_it_is_looked_at(co
         await until(lambda: OPERATOR in one.fleet.agents, "the join")
         for number in range(40):
             mail(home, f"old {number}")
-        await until(lambda: one.fleet.mail_of(OPERATOR).total == 40, "all are counted")
+        await until(lambda: one.fleet.get_mail(OPERATOR).total == 40, "all are counted")
         await until(lambda: (book(home).get("mail", {}).get(OPERATOR) or [[0]])[-1][0] == 40, "a look")
         await until(lambda: book(home)["waiting"] == [], "all are settled")
     told = len(topic.got)
@@ -390,7 +398,7 @@ async def test_book_when_it_cannot_be_used_then_a_fault_nothing_is_sent_and_it_s
     comm_home: Path, topic: Ntfy
 ) -> None:
     home = put(comm_home)
-    kept = Path(os.environ["XDG_STATE_HOME"], "sot", "tui", pushing.BOOK)
+    kept = Path(os.environ["XDG_STATE_HOME"], "sot", "tui", pushing.RECORD_FILE)
     kept.parent.mkdir(parents=True, mode=0o700)
     kept.write_text("{")
     async with engine(home, topic) as one:
@@ -398,7 +406,7 @@ async def test_book_when_it_cannot_be_used_then_a_fault_nothing_is_sent_and_it_s
         assert "move it aside" in one.fleet.faults[0].sentence
         await until(lambda: OPERATOR in one.fleet.agents, "the join")
         mail(home, "please look")
-        await until(lambda: one.fleet.mail_of(OPERATOR).unread, "it is counted")
+        await until(lambda: one.fleet.get_mail(OPERATOR).unread, "it is counted")
         assert kept.read_text() == "{"
     assert topic.got == []
 
@@ -412,7 +420,10 @@ async def test_mail_when_it_comes_in_quiet_hours_then_one_digest_after_them(comm
         mail(home, "please look")
         assert await asked(line(fields(PI_TURN))) == ACCEPTED
         await until(
-            lambda: quiet_queue.gate_of(home, os.environ, settings.state_base(os.environ)).count() == 2, "both held"
+            lambda: (
+                quiet_queue.open_held_push_queue(home, os.environ, settings.notify_state_dir(os.environ)).count() == 2
+            ),
+            "both held",
         )
         await until(lambda: book(home)["waiting"] == [], "it is settled")
     assert topic.got == []
@@ -451,7 +462,7 @@ async def test_pushes_when_the_decision_log_cannot_be_written_then_said_and_sent
     comm_home: Path, topic: Ntfy
 ) -> None:
     home = put(comm_home)
-    Path(settings.state_base(os.environ), decision_log.NAME).mkdir(parents=True)
+    Path(settings.notify_state_dir(os.environ), decision_log.FILE_NAME).mkdir(parents=True)
     async with engine(home, topic) as one:
         await until(lambda: is_begun(home), "the first look")
         mail(home, "please look")
@@ -461,12 +472,12 @@ async def test_pushes_when_the_decision_log_cannot_be_written_then_said_and_sent
 
 async def test_decisions_when_the_engine_only_looks_then_they_are_told_there_too(comm_home: Path) -> None:
     """A window that may not write is one that a person reads, too; the log is a file of this box."""
-    home, base = put(comm_home), settings.state_base(os.environ)
-    async with Engine(home, environ(None), only_look="it may not", tick_s=0.1) as one:
+    home, base = put(comm_home), settings.notify_state_dir(os.environ)
+    async with Engine(home, environ(None), read_only_reason="it may not", tick_s=0.1) as one:
         await until(one.decisions.is_set, "the first look at the log")
-        assert one.fleet.stance is not Stance.HOST
-        notice = Notice("T", "b", "info")
-        assert decision_log.append_own(home, base, engine_pushes.MAIL, notice, Sent(delivered=True))
+        assert one.fleet.stance is not EngineRole.HOST
+        notice = PushNotification("T", "b", "info")
+        assert decision_log.append_engine_push(home, base, engine_pushes.MAIL, notice, SendResult(delivered=True))
         await until_said(one, "“T” was pushed (mail to the operator)")
 
 
@@ -481,7 +492,10 @@ async def test_engine_when_it_hands_over_to_a_daemon_then_that_serves_and_tells_
         daemon = await asyncio.create_subprocess_exec(SOTD, "run", env=environ(topic), stderr=subprocess.DEVNULL)
     try:
         mail(home, "second")
-        await until(lambda: server.holder(home, path()) == server.Holder(daemon.pid, "daemon"), "the daemon serves")
+        await until(
+            lambda: server.read_socket_owner(home, path()) == server.NotifySocketOwner(daemon.pid, "daemon"),
+            "the daemon serves",
+        )
         await until(lambda: len(topic.got) > 1, "the second push")
         assert await asked(line(fields(PI_TURN))) == ACCEPTED
         await until(lambda: len(topic.got) > 2, "the turn's push")
@@ -497,7 +511,7 @@ async def test_duty_when_it_ends_while_it_binds_then_the_socket_is_not_left(
 ) -> None:
     binds, listen = threading.Event(), server.listen
 
-    def slow(*given: Any) -> server.Listening:
+    def slow(*given: Any) -> server.NotifySocket:
         bound = listen(*given)
         binds.set()
         loop.call_soon_threadsafe(duty.cancel)
@@ -507,31 +521,31 @@ async def test_duty_when_it_ends_while_it_binds_then_the_socket_is_not_left(
     monkeypatch.setattr(server, "listen", slow)
     home, loop = put(comm_home), asyncio.get_running_loop()
     pusher = _pusher(home, topic, Fleet())
-    duty = asyncio.create_task(pusher.serve(lambda: None))
+    duty = asyncio.create_task(pusher.serve_hooks(lambda: None))
     await asyncio.wait({duty})
     assert binds.is_set()
     assert duty.cancelled()
     assert not os.path.exists(path())
-    assert server.holder(home, path()) is None
+    assert server.read_socket_owner(home, path()) is None
     await pusher.close(1.0)
 
 
 # -- the registry lock ------------------------------------------------------------------------------------------------
 
 
-def _pusher(home: Home, topic: Ntfy, fleet: Fleet) -> Pusher:
-    return Pusher(
+def _pusher(home: CommHome, topic: Ntfy, fleet: Fleet) -> PushService:
+    return PushService(
         home,
         environ(topic),
-        settings.Target(topic.url, ""),
+        settings.PushTarget(topic.url, ""),
         what="daemon",
         fleet=lambda: fleet,
-        told=lambda *_: None,
-        stands=lambda _: None,
+        log_push=lambda *_: None,
+        log_status=lambda _: None,
     )
 
 
-async def two_rounds(home: Home, topic: Ntfy, fleet: Fleet) -> None:
+async def two_rounds(home: CommHome, topic: Ntfy, fleet: Fleet) -> None:
     """Have a notifier look at a fleet twice, as between a start and an end of the engine."""
     pusher = _pusher(home, topic, fleet)
     changed, rounds = asyncio.Event(), 0
@@ -540,7 +554,7 @@ async def two_rounds(home: Home, topic: Ntfy, fleet: Fleet) -> None:
         nonlocal rounds
         rounds += 1
 
-    duty = asyncio.create_task(pusher.push(changed, well))
+    duty = asyncio.create_task(pusher.push_engine_events(changed, well))
     await until(lambda: rounds, "a round")
     changed.set()
     await until(lambda: rounds > 1, "another round")
@@ -553,7 +567,7 @@ async def test_lock_when_nobody_clears_it_then_one_push_over_a_restart(comm_home
     home = put(comm_home)
     now = home.clock.now()
     wedged = LockState(LockPhase.HELD, "r", "lab pid 7 start 9", 200, verdict="not here", looks=3, looked_at=now)
-    fleet = Fleet(home=home.path, host="box", lock=wedged, mail={OPERATOR: Mail(MailCount.COUNTED)})
+    fleet = Fleet(home=home.path, host="box", lock=wedged, mail={OPERATOR: Mail(MailCountStatus.COUNTED)})
     for _ in range(2):
         await two_rounds(home, topic, fleet)
     assert [one.body for one in topic.got] == ["Held by lab pid 7 start 9 for 3m: not here"]

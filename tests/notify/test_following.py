@@ -8,32 +8,34 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base.errors import Unreadable
-from sot_tui.comm.home import Home
+from sot_tui.base.errors import UnreadableError
+from sot_tui.comm.home import CommHome
 from sot_tui.notify import decision_log, engine_pushes, event as events
 from sot_tui.notify.decide import SEND, SILENT
-from sot_tui.notify.decision_feed import LOOK_BYTES, LOST, Following, of_line
+from sot_tui.notify.decision_feed import ENTRIES_LOST, MAX_POLL_BYTES, DecisionLogFollower, parse_feed_entry
 
 if TYPE_CHECKING:
-    from sot_tui.notify.decision_feed import News
+    from sot_tui.notify.decision_feed import DecisionFeedEntry
 
-EVENT = events.Event(1, "claude-code", "s", events.IGNORED, "Stop", "", "c", "", "", "", "", "", "", goal_active=False)
+EVENT = events.NotifyEvent(
+    1, "claude-code", "s", events.IGNORED, "Stop", "", "c", "", "", "", "", "", "", goal_active=False
+)
 
 
 class Log:
     """A decision log, and somebody who follows it."""
 
     def __init__(self, room: Path) -> None:
-        self.home = Home(str(room / "comm"))
+        self.home = CommHome(str(room / "comm"))
         self.base = str(room / "base")
-        self.file = Path(self.base, decision_log.NAME)
-        self.following = Following(self.home, self.base)
+        self.file = Path(self.base, decision_log.FILE_NAME)
+        self.following = DecisionLogFollower(self.home, self.base)
 
     def add(self, title: str) -> None:
-        assert decision_log.append(self.home, self.base, EVENT, decision_log.Entry(SEND, "why", title=title))
+        assert decision_log.append(self.home, self.base, EVENT, decision_log.DecisionLogEntry(SEND, "why", title=title))
 
     def news(self) -> list[str]:
-        return [one.words for one in self.following.news()]
+        return [one.message for one in self.following.read_new_entries()]
 
 
 @pytest.fixture
@@ -86,7 +88,7 @@ def test_news_when_it_was_put_aside_twice_then_nothing_of_either_is_lost_and_tha
     log.add("c")
     put_aside(log)
     log.add("d")
-    assert log.news() == [*sent("b"), LOST, *sent("c", "d")]
+    assert log.news() == [*sent("b"), ENTRIES_LOST, *sent("c", "d")]
     log.add("e")
     assert log.news() == sent("e")
 
@@ -108,7 +110,7 @@ def test_news_when_a_look_fails_half_way_then_the_next_one_tells_all(log: Log) -
     log.add("b")
     put_aside(log)
     log.file.mkdir()
-    with pytest.raises(Unreadable):
+    with pytest.raises(UnreadableError):
         log.news()
     log.file.rmdir()
     log.add("c")
@@ -155,7 +157,7 @@ def test_news_when_half_a_line_stands_there_then_it_waits_for_the_other_half(log
 
 def test_news_when_it_grows_faster_than_it_is_read_then_the_newest_and_how_much_was_left_out(log: Log) -> None:
     log.news()
-    count = 2 * LOOK_BYTES // 100
+    count = 2 * MAX_POLL_BYTES // 100
     for number in range(count):
         log.add(str(number))
     told = log.news()
@@ -172,7 +174,7 @@ def test_news_when_it_may_not_be_read_then_that_is_said_and_nothing_is_lost(log:
     aside = log.file.with_suffix(".aside")
     log.file.rename(aside)
     log.file.mkdir()
-    with pytest.raises(Unreadable, match="could not be read"):
+    with pytest.raises(UnreadableError, match="could not be read"):
         log.news()
     log.file.rmdir()
     aside.rename(log.file)
@@ -241,8 +243,8 @@ def line(**said: object) -> bytes:
     ],
 )
 def test_line_when_it_is_read_then_says_what_came_of_it(data: bytes, words: tuple[object, ...] | None) -> None:
-    found: News | None = of_line(data)
-    assert (None if found is None else (found.words, found.good, found.pushed)) == words
+    found: DecisionFeedEntry | None = parse_feed_entry(data)
+    assert (None if found is None else (found.message, found.good, found.pushed)) == words
 
 
 @pytest.mark.parametrize(
@@ -256,15 +258,15 @@ def test_line_when_it_is_read_then_says_what_came_of_it(data: bytes, words: tupl
     ],
 )
 def test_line_when_it_says_when_then_that_is_its_moment(at: object, seconds: float | None) -> None:
-    found = of_line(line(time=at))
+    found = parse_feed_entry(line(time=at))
     assert found is not None
     assert found.at == seconds
 
 
 def test_words_when_they_are_long_then_are_cut() -> None:
-    found = of_line(line(outcome=SEND, title="x" * 5000))
+    found = parse_feed_entry(line(outcome=SEND, title="x" * 5000))
     assert found is not None
-    assert len(found.words) < 300
+    assert len(found.message) < 300
 
 
 def test_log_when_it_is_a_link_then_what_it_leads_to_is_followed(log: Log) -> None:

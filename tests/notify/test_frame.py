@@ -7,11 +7,11 @@ import json
 import pytest
 
 from sot_tui.notify import event as events, socket_lines as frames
-from sot_tui.notify.event import Event
-from sot_tui.notify.socket_lines import Frame
+from sot_tui.notify.event import NotifyEvent
+from sot_tui.notify.socket_lines import NotifyFrame
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP, fields, line
 
-STRINGS = [name for name in Event._fields if name not in {"version", "goal_active"}]
+STRINGS = [name for name in NotifyEvent._fields if name not in {"version", "goal_active"}]
 REFERENCE = (
     b'{"event":{"version":1,"harness":"pi","session_id":"session-1","kind":"completion","source_event":"TurnComplete",'
     b'"cwd":"/home/u/project","completion_id":"completion-1","user":"user","assistant":"assistant",'
@@ -22,7 +22,7 @@ REFERENCE = (
 def refused(data: bytes) -> None:
     with pytest.raises(frames.InvalidFrame) as caught:
         frames.decode(data)
-    assert caught.value.sentence == "notify: invalid frame"
+    assert caught.value.message == "notify: invalid frame"
 
 
 def spoiled(**changed: object) -> bytes:
@@ -33,21 +33,21 @@ def spoiled(**changed: object) -> bytes:
 
 def test_frame_when_written_and_read_then_it_is_the_same_and_holds_nothing_else() -> None:
     """NFY-01, NFR-11: the old `hook_input` format is rejected."""
-    written = frames.encode(Frame(PI_TURN, "earth:3", True))
-    assert frames.decode(written) == Frame(PI_TURN, "earth:3", True)
+    written = frames.encode(NotifyFrame(PI_TURN, "earth:3", True))
+    assert frames.decode(written) == NotifyFrame(PI_TURN, "earth:3", True)
     for word in (b"hook_input", b"transcript_path", b"environ", b"parent_pid"):
         assert word not in written
     refused(line({"hook_input": {"session_id": "s"}, "workspace": ""}))
 
 
 def test_frame_when_encoded_then_it_is_the_reference_bytes() -> None:
-    assert frames.encode(Frame(PI_TURN, "earth:3")) == REFERENCE
+    assert frames.encode(NotifyFrame(PI_TURN, "earth:3")) == REFERENCE
 
 
 @pytest.mark.parametrize("event", [PI_TURN, STOP, STOP._replace(goal_active=True), ASKED, ENDED, IDLE])
 @pytest.mark.parametrize("dry_run", [False, True])
-def test_frame_when_any_legal_shape_then_it_comes_back(event: Event, dry_run: bool) -> None:
-    assert frames.decode(frames.encode(Frame(event, "", dry_run))) == Frame(event, "", dry_run)
+def test_frame_when_any_legal_shape_then_it_comes_back(event: NotifyEvent, dry_run: bool) -> None:
+    assert frames.decode(frames.encode(NotifyFrame(event, "", dry_run))) == NotifyFrame(event, "", dry_run)
 
 
 def test_frame_when_a_further_key_then_rejected() -> None:
@@ -56,7 +56,7 @@ def test_frame_when_a_further_key_then_rejected() -> None:
     assert frames.decode(line(fields(dry_run=False))).dry_run is False
 
 
-@pytest.mark.parametrize("name", ["event", "workspace", *Event._fields])
+@pytest.mark.parametrize("name", ["event", "workspace", *NotifyEvent._fields])
 def test_keys_when_any_is_missing_then_rejected(name: str) -> None:
     """NFR-07: `workspace` and the event's fields may be empty but not missing."""
     said = fields()
@@ -129,9 +129,9 @@ def test_completion_id_when_a_whole_pair_then_it_is_the_character() -> None:
 
 @pytest.mark.parametrize("workspace", ["w" * 257, "a\nb", "a\udc80"])
 def test_workspace_when_too_long_or_unfit_then_nothing_is_written(workspace: str) -> None:
-    assert frames.decode(frames.encode(Frame(PI_TURN, "w" * 256))).workspace == "w" * 256
+    assert frames.decode(frames.encode(NotifyFrame(PI_TURN, "w" * 256))).workspace == "w" * 256
     with pytest.raises(frames.InvalidFrame):
-        frames.encode(Frame(PI_TURN, workspace))
+        frames.encode(NotifyFrame(PI_TURN, workspace))
     refused(line(fields(workspace=workspace)))
 
 
@@ -187,11 +187,11 @@ def test_ignored_when_at_its_limits_then_accepted_and_a_longer_message_rejected(
         PI_TURN._replace(kind="other"),
     ],
 )
-def test_event_when_its_shape_is_none_then_rejected(event: Event) -> None:
+def test_event_when_its_shape_is_none_then_rejected(event: NotifyEvent) -> None:
     """NFR-10, NFR-13: a malformed event is neither decoded nor encoded."""
     refused(line(fields(event)))
     with pytest.raises(frames.InvalidFrame):
-        frames.encode(Frame(event, ""))
+        frames.encode(NotifyFrame(event, ""))
 
 
 @pytest.mark.parametrize(
@@ -216,8 +216,8 @@ def test_completion_when_both_ids_are_empty_then_valid() -> None:
 
 def test_event_when_invalid_then_the_sentence_is_fixed() -> None:
     with pytest.raises(events.InvalidEvent) as caught:
-        events.check(PI_TURN._replace(session_id="SECRET\n"))
-    assert caught.value.sentence == "notify: invalid prepared event"
+        events.validate_event(PI_TURN._replace(session_id="SECRET\n"))
+    assert caught.value.message == "notify: invalid prepared event"
 
 
 def test_line_when_its_length_is_around_the_limit_then_one_byte_decides() -> None:
@@ -236,7 +236,7 @@ def test_line_when_no_utf8_or_a_mark_then_rejected(data: bytes) -> None:
 
 def test_longest_legal_event_when_encoded_then_it_fits_a_line() -> None:
     event = STOP._replace(user="\x01" * 8192, assistant="", cwd="<" * 4096, session_id="s" * 256)
-    assert frames.decode(frames.encode(Frame(event, ""))).event == event
+    assert frames.decode(frames.encode(NotifyFrame(event, ""))).event == event
 
 
 @pytest.mark.parametrize("status", ["accepted", "duplicate", "rejected"])
@@ -273,7 +273,7 @@ def test_ack_when_encoded_then_the_exact_bytes(status: str) -> None:
 def test_ack_when_anything_else_then_refused(data: bytes) -> None:
     with pytest.raises(frames.InvalidAck) as caught:
         frames.decode_ack(data)
-    assert caught.value.sentence == "notify: invalid ack"
+    assert caught.value.message == "notify: invalid ack"
 
 
 def test_ack_when_padded_to_its_limit_then_read() -> None:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.notify import decide, push_wording, server as servers, socket_lines as frames
-from sot_tui.notify.claims import key_of
+from sot_tui.notify.claims import completion_key
 from tests.notify.pieces import ASKED, IDLE, PI_TURN, STOP, fields, line
 from tests.notify.running import ACCEPTED, ANSWERS, DUPLICATE, REJECTED, Notifyd, heard, say
 from tests.notify.test_server import Daemon
@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from sot_tui.notify.claims import Key
-    from sot_tui.notify.event import Event
+    from sot_tui.notify.claims import CompletionKey
+    from sot_tui.notify.event import NotifyEvent
     from tests.notify.ntfy import Ntfy
 
 pytestmark = pytest.mark.bytes
@@ -189,16 +189,16 @@ def test_daemon_when_more_clients_dawdle_than_it_serves_then_the_others_wait_and
     at_rest = min(daemon.open_files() for _ in range(20_000))  # its start may still have a file open
     dawdling = []
     try:
-        for _ in range(servers.CONNECTIONS):
+        for _ in range(servers.MAX_CONNECTIONS):
             peer = daemon.asked()
             peer.sendall(b"{")
             dawdling.append(peer)
-        while daemon.open_files() < at_rest + servers.CONNECTIONS:
+        while daemon.open_files() < at_rest + servers.MAX_CONNECTIONS:
             assert daemon.process.poll() is None
         with daemon.asked() as late:
             late.sendall(line(fields(PI_TURN)))
             assert not select.select([late], [], [], 0.2)[0]
-            assert daemon.open_files() == at_rest + servers.CONNECTIONS
+            assert daemon.open_files() == at_rest + servers.MAX_CONNECTIONS
             dawdling.pop().close()
             assert heard(late) == ACCEPTED
     finally:
@@ -237,7 +237,7 @@ class Fuzz:
         self.daemon = daemon
         self.chance = random.Random(seed)
         self.number = 0
-        self.claimed: set[Key] = set()
+        self.claimed: set[CompletionKey] = set()
         self.due: Counter[str] = Counter()
         """The bodies that must be pushed, and how often."""
         self.spoken: list[tuple[socket.socket, bytes, bytes]] = []
@@ -246,7 +246,7 @@ class Fuzz:
         self.manners: Counter[str] = Counter()
         self.answers: Counter[bytes] = Counter()
 
-    def event(self) -> Event:
+    def event(self) -> NotifyEvent:
         """Return the next event, which says what no log may hold, and a body that is like no other."""
         self.number += 1
         event = self.chance.choice([PI_TURN, PI_TURN, STOP, STOP, ASKED, IDLE])
@@ -341,12 +341,12 @@ class Fuzz:
         if frame.dry_run:
             return ACCEPTED
         if decide.is_claimable(event):
-            if key_of(event) in self.claimed:
+            if completion_key(event) in self.claimed:
                 return DUPLICATE
-            self.claimed.add(key_of(event))
-        decision = decide.decide(event)
+            self.claimed.add(completion_key(event))
+        decision = decide.decide_push(event)
         if decision.outcome == decide.SEND:
-            self.due[push_wording.notice(event, decision.urgency, frame.workspace, "").body] += 1
+            self.due[push_wording.build_notification(event, decision.urgency, frame.workspace, "").body] += 1
         return ACCEPTED
 
 

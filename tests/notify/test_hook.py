@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.comm.home import Home, home_here
+from sot_tui.comm.home import CommHome, current_home
 from sot_tui.notify import event as events, hook, text, transcript
 from tests.seams import JumpingClock
 
 if TYPE_CHECKING:
-    from sot_tui.notify.event import Event
+    from sot_tui.notify.event import NotifyEvent
 
 PI = {
     "schema_version": 1,
@@ -30,14 +30,14 @@ PI = {
 STOP = {"hook_event_name": "Stop", "session_id": "s1", "cwd": "/w/project", "last_assistant_message": "hook text"}
 
 
-def prepared(said: object, harness: str = "") -> Event:
-    return hook.prepare(home_here(), hook.parse(json.dumps(said).encode(), harness))
+def prepared(said: object, harness: str = "") -> NotifyEvent:
+    return hook.build_event(current_home(), hook.parse_payload(json.dumps(said).encode(), harness))
 
 
 def refusal(data: bytes, harness: str = "") -> str:
-    with pytest.raises(hook.Unusable) as caught:
-        hook.parse(data, harness)
-    return caught.value.sentence
+    with pytest.raises(hook.InvalidHookPayload) as caught:
+        hook.parse_payload(data, harness)
+    return caught.value.message
 
 
 def user(said: object, **more: object) -> dict[str, object]:
@@ -61,7 +61,7 @@ def written(folder: Path, *records: object, end: str = "\n") -> str:
 
 def test_native_stop_when_all_fields_then_parsed_and_unknown_ones_ignored() -> None:
     said = {**STOP, "transcript_path": "/t", "agent_id": "a", "agent_type": "b", "x": {"session_id": 7, "y": [1]}}
-    got = hook.parse(json.dumps(said).encode(), "claude-code")
+    got = hook.parse_payload(json.dumps(said).encode(), "claude-code")
     assert (got.harness, got.session_id, got.transcript_path, got.agent_type) == ("claude-code", "s1", "/t", "b")
 
 
@@ -75,8 +75,8 @@ def test_native_when_neither_event_nor_session_then_unsupported() -> None:
 
 
 def test_harness_when_unknown_then_refused() -> None:
-    with pytest.raises(hook.Unusable, match="unknown harness"):
-        hook.known_harness("codex")
+    with pytest.raises(hook.InvalidHookPayload, match="unknown harness"):
+        hook.validate_harness("codex")
     assert refusal(json.dumps({**PI, "harness": "codex"}).encode()) == "unsupported canonical schema"
     assert refusal(json.dumps(PI).encode(), "claude-code") == "harness mismatch"
     assert refusal(json.dumps(STOP).encode(), "pi") == "Pi payload must be canonical"
@@ -84,7 +84,7 @@ def test_harness_when_unknown_then_refused() -> None:
 
 @pytest.mark.parametrize("rest", [b'{"session_id":"other"}', b"garbage", b"\xff\xfe", b"\n"])
 def test_stdin_when_more_follows_then_the_first_value_counts(rest: bytes) -> None:
-    assert hook.parse(json.dumps(STOP).encode() + rest).session_id == "s1"
+    assert hook.parse_payload(json.dumps(STOP).encode() + rest).session_id == "s1"
 
 
 @pytest.mark.parametrize(
@@ -107,7 +107,7 @@ def test_canonical_when_half_of_its_marks_is_missing_then_refused(name: str) -> 
 
 def test_canonical_when_aliases_follow_then_the_exact_spelling_counts() -> None:
     said = b'{"schema_version":1,"Schema_Version":2,"harness":"pi","Harness":"codex","Session_ID":"x","session_id":"y",'
-    got = hook.parse(said + b'"hook_event_name":"TurnComplete","completion_id":"c"}')
+    got = hook.parse_payload(said + b'"hook_event_name":"TurnComplete","completion_id":"c"}')
     assert (got.harness, got.session_id) == ("pi", "y")
 
 
@@ -164,7 +164,7 @@ def test_d1_assistant_text_when_a_character_stands_at_the_cut_then_it_goes_whole
     """NFR-17: long text is cut from the front, between characters."""
     for said, kept in (("é" * 1000 + "a", 1999), ("界" * 700, 1998), ("a" + "é" * 1000, 2000)):
         got = prepared({**STOP, "transcript_path": written(tmp_path, assistant(said))})
-        assert text.size(got.assistant) == kept
+        assert text.utf8_size(got.assistant) == kept
         assert got.completion_id == "u1"
 
 
@@ -198,14 +198,14 @@ def test_pi_when_texts_are_long_then_they_share_the_budget_and_no_transcript_is_
         "transcript_path": str(tmp_path),
     }
     got = prepared(said, "pi")
-    assert (text.size(got.user), got.assistant[0]) == (8090, "\ufffd")
+    assert (text.utf8_size(got.user), got.assistant[0]) == (8090, "\ufffd")
     assert got.kind == "completion"
 
 
 def test_pi_when_its_line_is_as_the_docs_have_it_then_it_is_a_completion() -> None:
     page = (Path(__file__).parents[2] / "docs" / "internals" / "phone.md").read_text(encoding="utf-8")
     line = page.partition("```json\n")[2].partition("```")[0]
-    got = hook.prepare(home_here(), hook.parse(line.encode(), "pi"))
+    got = hook.build_event(current_home(), hook.parse_payload(line.encode(), "pi"))
     assert (got.kind, got.completion_id, got.assistant) == ("completion", "…", "…")
 
 
@@ -224,7 +224,7 @@ def test_goal_when_its_last_status_is_read_then_active_or_not(
     tmp_path: Path, flags: dict[str, object], active: bool
 ) -> None:
     path = written(tmp_path, goal(met=active), assistant("x"), goal(**flags))
-    got = transcript.scan(home_here(), path)
+    got = transcript.scan_transcript(current_home(), path)
     assert (got.goal_active, got.completion_id) == (active, "u1")
 
 
@@ -242,11 +242,11 @@ def test_goal_when_its_last_status_is_read_then_active_or_not(
 )
 def test_user_text_when_a_record_holds_none_then_the_earlier_stays(tmp_path: Path, content: object, kept: str) -> None:
     path = written(tmp_path, user("first"), user(content), user("meta", isMeta=True), assistant("x"))
-    assert transcript.scan(home_here(), path).user == kept
+    assert transcript.scan_transcript(current_home(), path).user == kept
 
 
 def test_assistant_text_when_the_last_answer_only_calls_a_tool_then_the_earlier_stays(tmp_path: Path) -> None:
-    got = transcript.scan(home_here(), written(tmp_path, assistant("words"), assistant("", "u2"), end=""))
+    got = transcript.scan_transcript(current_home(), written(tmp_path, assistant("words"), assistant("", "u2"), end=""))
     assert (got.assistant, got.completion_id) == ("words", "u2")
 
 
@@ -254,7 +254,7 @@ def test_scan_when_a_line_is_too_long_then_unreliable_but_the_goal_is_kept(tmp_p
     path = written(tmp_path, goal(), assistant("x"))
     with open(path, "a", encoding="utf-8") as file:
         file.write("x" * transcript.LINE_BYTES)
-    assert transcript.scan(home_here(), path) == transcript.Scanned(goal_active=True)
+    assert transcript.scan_transcript(current_home(), path) == transcript.TranscriptScan(goal_active=True)
 
 
 def test_scan_when_time_runs_out_then_unreliable(tmp_path: Path) -> None:
@@ -264,7 +264,7 @@ def test_scan_when_time_runs_out_then_unreliable(tmp_path: Path) -> None:
             return self.mono
 
     path = written(tmp_path, *[assistant("x")] * 9)
-    assert transcript.scan(Home("/nowhere", clock=Slow()), path) == transcript.Scanned()
+    assert transcript.scan_transcript(CommHome("/nowhere", clock=Slow()), path) == transcript.TranscriptScan()
 
 
 @pytest.mark.parametrize(
@@ -272,10 +272,10 @@ def test_scan_when_time_runs_out_then_unreliable(tmp_path: Path) -> None:
 )
 def test_scan_when_the_last_record_is_none_then_unreliable(tmp_path: Path, line: str) -> None:
     path = written(tmp_path, assistant("x"), end=f"\n{line}\n")
-    assert not transcript.scan(home_here(), path).is_reliable
+    assert not transcript.scan_transcript(current_home(), path).is_reliable
     with open(path, "a", encoding="utf-8") as file:
         file.write("null\n\n" + json.dumps({"type": "system"}) + "\r\n" + json.dumps(assistant("y", "u9")) + "\r\n")
-    assert transcript.scan(home_here(), path).completion_id == "u9"
+    assert transcript.scan_transcript(current_home(), path).completion_id == "u9"
 
 
 @given(st.lists(st.one_of(st.binary(max_size=50), st.sampled_from([json.dumps(assistant("x")).encode(), b"null"]))))
@@ -285,5 +285,5 @@ def test_scan_when_any_bytes_then_an_answer(lines: list[bytes]) -> None:
     with NamedTemporaryFile() as file:
         file.write(b"\n".join(lines))
         file.flush()
-        got = transcript.scan(home_here(), file.name)
-    assert text.size(got.assistant) <= transcript.ASSISTANT_BYTES
+        got = transcript.scan_transcript(current_home(), file.name)
+    assert text.utf8_size(got.assistant) <= transcript.ASSISTANT_BYTES

@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.base.clock import SystemClock
-from sot_tui.comm.home import Home, home_here
+from sot_tui.comm.home import CommHome, current_home
 from sot_tui.notify import delivery, labels
-from sot_tui.notify.composer import Composer, words_by
-from sot_tui.notify.decision_log import Sent
-from sot_tui.notify.delivery import Channel
-from sot_tui.notify.labels import Labels, Plan, Unavailable, digest
-from sot_tui.notify.push_wording import Words
-from sot_tui.notify.socket_lines import Frame
+from sot_tui.notify.composer import SummaryComposer, make_text_generator
+from sot_tui.notify.decision_log import SendResult
+from sot_tui.notify.delivery import DeliveryContext
+from sot_tui.notify.labels import LabelsUnavailable, LabelUpdatePlan, SessionLabelStore, hash_pair
+from sot_tui.notify.push_wording import GeneratedPushText
+from sot_tui.notify.socket_lines import NotifyFrame
 from tests.e2e.box import COMMAND
 from tests.faults.disks import Failing, steps_of
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP, program
@@ -29,8 +29,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-    from sot_tui.notify.decide import Notice
-    from sot_tui.notify.event import Event
+    from sot_tui.notify.decide import PushNotification
+    from sot_tui.notify.event import NotifyEvent
 
 SESSION = "f3d5320affd09a091f10bbc85136562744735bca7b9fd988fd7ccc1d86d38004.json"
 MATERIAL = "37e89435e7ee0cd6b5c61248eece6af72d8f847cd536ed653f0ac75f2463f819"
@@ -43,11 +43,11 @@ def base(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def store(base: Path) -> Labels:
-    return Labels(home_here(), str(base))
+def store(base: Path) -> SessionLabelStore:
+    return SessionLabelStore(current_home(), str(base))
 
 
-def turn(number: int, event: Event = PI_TURN) -> Event:
+def turn(number: int, event: NotifyEvent = PI_TURN) -> NotifyEvent:
     """Return the completion of an exchange, with words of its own."""
     return event._replace(completion_id=f"c{number}", user=f"question {number}")
 
@@ -61,11 +61,11 @@ def kept(base: Path) -> dict[str, Any]:
     return said
 
 
-def named(store: Labels, event: Event = PI_TURN) -> None:
+def named(store: SessionLabelStore, event: NotifyEvent = PI_TURN) -> None:
     """Give the event's session its name, as its first exchange."""
-    plan = store.plan(event)
+    plan = store.begin_update(event)
     assert plan.refresh
-    assert store.finish(plan, LABEL) == LABEL
+    assert store.finish_update(plan, LABEL) == LABEL
 
 
 def seen(folder: Path) -> dict[str, tuple[object, ...]]:
@@ -92,13 +92,13 @@ def seen(folder: Path) -> dict[str, tuple[object, ...]]:
     ],
 )
 def test_digest_when_a_pair_is_named_then_the_references_own(pair: tuple[str, str], name: str) -> None:
-    assert digest(*pair) == name
+    assert hash_pair(*pair) == name
 
 
 def test_first_completion_when_planned_and_finished_then_a_private_record_of_nine_keys(
-    base: Path, store: Labels
+    base: Path, store: SessionLabelStore
 ) -> None:
-    plan = store.plan(PI_TURN)
+    plan = store.begin_update(PI_TURN)
     assert (plan.label, plan.refresh) == ("", True)
     planned = {
         "version": 1,
@@ -113,60 +113,70 @@ def test_first_completion_when_planned_and_finished_then_a_private_record_of_nin
     }
     assert kept(base) == planned
     assert list(kept(base)) == list(planned)
-    assert store.finish(plan, LABEL) == LABEL
+    assert store.finish_update(plan, LABEL) == LABEL
     assert kept(base) == {**planned, "label": LABEL, "last_successful_refresh_exchange": 1}
     assert stat.S_IMODE(file_of(base).stat().st_mode) == 0o600
     assert {stat.S_IMODE(path.stat().st_mode) for path in (base, base / labels.FOLDER)} == {0o700}
     assert os.listdir(base / labels.FOLDER) == [SESSION]
 
 
-def test_label_when_the_answer_leaves_it_out_then_it_is_kept_and_counts_as_given(base: Path, store: Labels) -> None:
+def test_label_when_the_answer_leaves_it_out_then_it_is_kept_and_counts_as_given(
+    base: Path, store: SessionLabelStore
+) -> None:
     named(store)
-    plans = [store.plan(turn(number)) for number in range(2, 6)]
+    plans = [store.begin_update(turn(number)) for number in range(2, 6)]
     assert [plan.refresh for plan in plans] == [False, False, False, True]
-    assert store.finish(plans[-1], "") == LABEL
+    assert store.finish_update(plans[-1], "") == LABEL
     assert (kept(base)["label"], kept(base)["last_successful_refresh_exchange"]) == (LABEL, 5)
 
 
-def test_plan_when_the_same_completion_comes_again_then_nothing_is_asked_or_written(base: Path, store: Labels) -> None:
+def test_plan_when_the_same_completion_comes_again_then_nothing_is_asked_or_written(
+    base: Path, store: SessionLabelStore
+) -> None:
     named(store)
     before = seen(base)
-    assert store.plan(PI_TURN)[:2] == (LABEL, False)
+    assert store.begin_update(PI_TURN)[:2] == (LABEL, False)
     assert seen(base) == before
 
 
-def test_plan_when_an_attempt_failed_then_other_words_are_tried_and_the_same_are_not(base: Path, store: Labels) -> None:
-    assert store.plan(turn(1)).refresh
-    assert not store.plan(turn(2)._replace(user="question 1")).refresh
-    assert store.plan(turn(3)).refresh
+def test_plan_when_an_attempt_failed_then_other_words_are_tried_and_the_same_are_not(
+    base: Path, store: SessionLabelStore
+) -> None:
+    assert store.begin_update(turn(1)).refresh
+    assert not store.begin_update(turn(2)._replace(user="question 1")).refresh
+    assert store.begin_update(turn(3)).refresh
     assert (kept(base)["exchange_count"], kept(base)["label"]) == (3, "")
 
 
-def test_plan_when_words_were_never_tried_then_they_are_though_an_exchange_before_had_them(store: Labels) -> None:
+def test_plan_when_words_were_never_tried_then_they_are_though_an_exchange_before_had_them(
+    store: SessionLabelStore,
+) -> None:
     named(store, turn(1))
     for number in (2, 3, 4):
-        assert not store.plan(turn(number)).refresh
-    assert store.plan(turn(5)._replace(user="question 4")).refresh
+        assert not store.begin_update(turn(number)).refresh
+    assert store.begin_update(turn(5)._replace(user="question 4")).refresh
 
 
-def test_plan_when_the_counter_is_full_then_unavailable_and_nothing_written(base: Path, store: Labels) -> None:
+def test_plan_when_the_counter_is_full_then_unavailable_and_nothing_written(
+    base: Path, store: SessionLabelStore
+) -> None:
     named(store)
-    full = {**kept(base), "source_generation": labels.MOST, "exchange_count": labels.MOST}
+    full = {**kept(base), "source_generation": labels.MAX_COUNTER, "exchange_count": labels.MAX_COUNTER}
     file_of(base).write_text(json.dumps(full))
     before = seen(base)
-    with pytest.raises(Unavailable):
-        store.plan(turn(2))
+    with pytest.raises(LabelsUnavailable):
+        store.begin_update(turn(2))
     assert seen(base) == before
-    assert labels.look(home_here(), str(base), "pi", "session-1") is not None
+    assert labels.read_label_record(current_home(), str(base), "pi", "session-1") is not None
 
 
 def test_finish_when_a_later_completion_was_planned_then_the_record_stays_and_the_push_has_its_name(
-    base: Path, store: Labels
+    base: Path, store: SessionLabelStore
 ) -> None:
-    first = store.plan(turn(1))
-    store.plan(turn(2))
+    first = store.begin_update(turn(1))
+    store.begin_update(turn(2))
     before = seen(base)
-    assert store.finish(first, LABEL) == LABEL
+    assert store.finish_update(first, LABEL) == LABEL
     assert seen(base) == before
 
 
@@ -195,7 +205,7 @@ def test_finish_when_a_later_completion_was_planned_then_the_record_stays_and_th
     ],
 )
 def test_record_when_it_is_not_as_this_program_writes_it_then_unavailable_and_left_as_it_is(
-    base: Path, store: Labels, spoil: dict[str, object]
+    base: Path, store: SessionLabelStore, spoil: dict[str, object]
 ) -> None:
     named(store)
     file_of(base).write_text(json.dumps({**kept(base), **spoil}))
@@ -211,29 +221,29 @@ def test_record_when_it_is_not_as_this_program_writes_it_then_unavailable_and_le
         lambda said: said.replace(LABEL.encode(), b"Fix the \\ud800"),
         lambda said: said.replace(LABEL.encode(), b"Fix the \xff"),
         lambda _: b"",
-        lambda said: said.ljust(labels.FILE_BYTES + 1),
+        lambda said: said.ljust(labels.MAX_FILE_BYTES + 1),
     ],
 )
 def test_record_when_its_bytes_are_none_then_unavailable_and_left_as_it_is(
-    base: Path, store: Labels, spoil: Callable[[bytes], bytes]
+    base: Path, store: SessionLabelStore, spoil: Callable[[bytes], bytes]
 ) -> None:
     named(store)
     file_of(base).write_bytes(spoil(file_of(base).read_bytes()))
     unavailable(base, store)
 
 
-def unavailable(base: Path, store: Labels) -> None:
+def unavailable(base: Path, store: SessionLabelStore) -> None:
     """See that nobody reads or writes the labels, and that all stays as it is."""
     before = seen(base.parent)
-    for act in (lambda: store.plan(turn(2)), lambda: store.of(PI_TURN)):
-        with pytest.raises(Unavailable):
+    for act in (lambda: store.begin_update(turn(2)), lambda: store.get_label(PI_TURN)):
+        with pytest.raises(LabelsUnavailable):
             act()
     assert seen(base.parent) == before
 
 
 @pytest.mark.parametrize("spoil", ["open folder", "linked folder", "linked file", "open file", "folder", "linked base"])
 def test_store_when_it_is_not_private_then_unavailable_and_nothing_modified(
-    base: Path, store: Labels, spoil: str
+    base: Path, store: SessionLabelStore, spoil: str
 ) -> None:
     named(store)
     folder, file, aside = base / labels.FOLDER, file_of(base), base.parent / "aside"
@@ -254,7 +264,7 @@ def test_store_when_it_is_not_private_then_unavailable_and_nothing_modified(
 
 def test_store_when_any_step_on_the_disk_fails_then_unavailable_or_the_whole_record(base: Path) -> None:
     def act(disk: Any) -> None:
-        named(Labels(Home(home_here().path, disk=disk), str(base)))
+        named(SessionLabelStore(CommHome(current_home().path, disk=disk), str(base)))
 
     def clean() -> None:
         subprocess.run(["rm", "-rf", str(base.parent)], check=True)
@@ -264,11 +274,13 @@ def test_store_when_any_step_on_the_disk_fails_then_unavailable_or_the_whole_rec
     order = [step.name for step in steps]
     assert order.index("flush") < order.index("rename") < order.index("flush_folder")
     for step in range(1, len(steps) + 1):
-        with suppress(Unavailable):
+        with suppress(LabelsUnavailable):
             act(Failing(step, errno.EIO))
         if file_of(base).exists():
             assert kept(base)["label"] in {"", LABEL}
-            assert not Labels(home_here(), str(base)).plan(PI_TURN).refresh  # it stands, and is sound
+            assert (
+                not SessionLabelStore(current_home(), str(base)).begin_update(PI_TURN).refresh
+            )  # it stands, and is sound
         clean()
 
 
@@ -283,18 +295,18 @@ class Pushes:
         head = f"line = sys.stdin.buffer.read()\nopen({str(self.requests)!r}, 'ab').write(line)\n"
         head += "import json\nasked = json.loads(line)['label']\n"
         self.base = base
-        self.sent: list[Notice] = []
-        composer = Composer(program(folder, head + code), os.environ, SystemClock(), 30)
-        words = words_by(composer, Labels(home_here(), str(base)))
-        self.channel = Channel(home_here(), str(base), "earth", self.send, print, print, words)
+        self.sent: list[PushNotification] = []
+        composer = SummaryComposer(program(folder, head + code), os.environ, SystemClock(), 30)
+        words = make_text_generator(composer, SessionLabelStore(current_home(), str(base)))
+        self.channel = DeliveryContext(current_home(), str(base), "earth", self.send, print, print, words)
 
-    def send(self, notice: Notice) -> Sent:
+    def send(self, notice: PushNotification) -> SendResult:
         self.sent.append(notice)
-        return Sent(delivered=True)
+        return SendResult(delivered=True)
 
-    def tell(self, event: Event) -> tuple[str, str, dict[str, str]]:
+    def tell(self, event: NotifyEvent) -> tuple[str, str, dict[str, str]]:
         """Return title and body of the push, and what the log says of it."""
-        delivery.deliver(self.channel, Frame(event, "earth:3"))
+        delivery.deliver_event(self.channel, NotifyFrame(event, "earth:3"))
         log = (self.base / "notify-decisions.jsonl").read_text(encoding="utf-8").splitlines()
         return self.sent[-1].title, self.sent[-1].body, json.loads(log[-1])
 
@@ -385,21 +397,23 @@ def test_push_when_the_program_gives_no_name_at_first_then_the_project_is_the_ti
     ],
 )
 def test_labels_when_no_completion_is_composed_for_then_no_folder_is_made(
-    base: Path, pushes: Pushes, event: Event
+    base: Path, pushes: Pushes, event: NotifyEvent
 ) -> None:
-    delivery.deliver(pushes.channel, Frame(event, ""))
-    delivery.deliver(pushes.channel, Frame(PI_TURN, "", dry_run=True))
+    delivery.deliver_event(pushes.channel, NotifyFrame(event, ""))
+    delivery.deliver_event(pushes.channel, NotifyFrame(PI_TURN, "", dry_run=True))
     assert not (base / labels.FOLDER).exists()
     assert not pushes.requests.exists()
 
 
-def test_labels_when_no_composer_can_run_then_a_name_that_there_is_still_shows(base: Path, store: Labels) -> None:
+def test_labels_when_no_composer_can_run_then_a_name_that_there_is_still_shows(
+    base: Path, store: SessionLabelStore
+) -> None:
     named(store)
     before = seen(base)
-    assert words_by(None, store)(turn(2)) == Words(LABEL, error="invalid configuration")
+    assert make_text_generator(None, store)(turn(2)) == GeneratedPushText(LABEL, error="invalid configuration")
     assert seen(base) == before
-    with pytest.raises(Unavailable):
-        store.finish(Plan(), LABEL)
+    with pytest.raises(LabelsUnavailable):
+        store.finish_update(LabelUpdatePlan(), LABEL)
 
 
 # -- the command ------------------------------------------------------------------------------------------------------
@@ -426,10 +440,10 @@ def test_session_metadata_when_the_session_is_unknown_then_missing_and_nothing_c
 
 @pytest.mark.e2e
 def test_session_metadata_when_there_is_a_record_then_known_or_unavailable_and_nothing_touched(
-    base: Path, store: Labels
+    base: Path, store: SessionLabelStore
 ) -> None:
     named(store)
-    store.plan(turn(2))
+    store.begin_update(turn(2))
     words = ("--harness", "pi", "--session-id", "session-1", "--state-base", str(base))
     before = seen(base)
     code, out, err = metadata(*words)

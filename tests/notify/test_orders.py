@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.notify import delivery, socket_lines as frames
-from sot_tui.notify.delivery import Channel
-from sot_tui.notify.sender import Sender
-from sot_tui.notify.settings import Target
-from sot_tui.notify.socket_lines import Frame
+from sot_tui.notify.delivery import DeliveryContext
+from sot_tui.notify.sender import PushSender
+from sot_tui.notify.settings import PushTarget
+from sot_tui.notify.socket_lines import NotifyFrame
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP
 from tests.notify.running import ACCEPTED, DUPLICATE
 from tests.notify.test_server import DEADLINE_SECS, Daemon
@@ -28,9 +28,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-    from sot_tui.notify.decide import Notice
-    from sot_tui.notify.decision_log import Sent
-    from sot_tui.notify.event import Event
+    from sot_tui.notify.decide import PushNotification
+    from sot_tui.notify.decision_log import SendResult
+    from sot_tui.notify.event import NotifyEvent
     from tests.notify.ntfy import Ntfy
 
 pytestmark = pytest.mark.daemon
@@ -48,13 +48,13 @@ class Pushing(Daemon):
         self.sender = sender(topic)
         super().__init__(folder)
 
-    def send(self, notice: Notice) -> Sent:
+    def send(self, notice: PushNotification) -> SendResult:
         self.while_sending()
         return self.sender.send(notice)
 
 
-def sender(topic: Ntfy) -> Sender:
-    return Sender(Target(topic.url, ""), "earth", JumpingClock())
+def sender(topic: Ntfy) -> PushSender:
+    return PushSender(PushTarget(topic.url, ""), "earth", JumpingClock())
 
 
 class Asked(NamedTuple):
@@ -77,7 +77,7 @@ class Model:
         self.excused: Counter[tuple[str, ...]] = Counter()
         """Pushes of a completion that was told already, each for a reason that the protocol names."""
 
-    def push(self, event: Event) -> bool:
+    def push(self, event: NotifyEvent) -> bool:
         """Note the requests of one push, and tell whether it is delivered."""
         status = self.script.pop(0) if self.script else 200
         self.asked.append(Asked(body(event), status))
@@ -86,7 +86,7 @@ class Model:
             self.asked.append(Asked(body(event), status))
         return status == 200
 
-    def hook(self, event: Event, *, lost: bool, dry: bool) -> bytes:
+    def hook(self, event: NotifyEvent, *, lost: bool, dry: bool) -> bytes:
         """Return what the daemon answers; empty when there is none."""
         key = key_of(event)
         answer = b""
@@ -114,15 +114,15 @@ class Model:
         self.is_up = is_up
 
 
-def key_of(event: Event) -> tuple[str, ...]:
+def key_of(event: NotifyEvent) -> tuple[str, ...]:
     return (event.harness, event.session_id, event.completion_id)
 
 
-def body(event: Event) -> str:
+def body(event: NotifyEvent) -> str:
     return event.assistant or event.message
 
 
-def is_pushed(event: Event) -> bool:
+def is_pushed(event: NotifyEvent) -> bool:
     return event.kind in {"completion", "input"} and not event.agent_id and not event.agent_type
 
 
@@ -134,7 +134,7 @@ class Order:
         self.model = Model()
         self.daemon: Pushing | None = Pushing(room, topic)
         self.done: list[str] = []
-        self.known: list[Event] = []
+        self.known: list[NotifyEvent] = []
         self.number = 0
         topic.got.clear()
         topic.script.clear()
@@ -237,9 +237,9 @@ class Order:
         go = Flag()
         self.daemon.while_sending = lambda: go.wait(DEADLINE_SECS)
         wanted = self.model.hook(event, lost=False, dry=False)
-        with self.daemon.asked(frames.encode(Frame(event, ""))) as peer:
+        with self.daemon.asked(frames.encode(NotifyFrame(event, ""))) as peer:
             assert peer.recv(100) == wanted == ACCEPTED
-            assert self.daemon.answer(frames.encode(Frame(event, ""))) == DUPLICATE
+            assert self.daemon.answer(frames.encode(NotifyFrame(event, ""))) == DUPLICATE
             go.set()
             assert peer.recv(100) == b""
         self.daemon.while_sending = bool
@@ -253,7 +253,7 @@ class Order:
         event = self.next_completion()
         self.model.hook(event, lost=False, dry=False)
         answers: list[bytes] = []
-        daemon, data = self.daemon, frames.encode(Frame(event, ""))
+        daemon, data = self.daemon, frames.encode(NotifyFrame(event, ""))
         threads = [Thread(target=lambda: answers.append(daemon.answer(data))) for _ in range(4)]
         for thread in threads:
             thread.start()
@@ -263,7 +263,7 @@ class Order:
 
     # -- what they are made of --
 
-    def next_completion(self, *, known: bool = True) -> Event:
+    def next_completion(self, *, known: bool = True) -> NotifyEvent:
         """Return a completion that nobody has told of yet."""
         event = self.words(self.chance.choice([PI_TURN, STOP]))
         event = event._replace(session_id=self.chance.choice("st"), completion_id=f"completion {self.number}")
@@ -271,13 +271,13 @@ class Order:
             self.known.append(event)
         return event
 
-    def words(self, event: Event) -> Event:
+    def words(self, event: NotifyEvent) -> NotifyEvent:
         self.number += 1
         return event._replace(assistant=f"said {self.number}")
 
-    def hook(self, event: Event, *, lost: bool = False, dry: bool = False) -> None:
+    def hook(self, event: NotifyEvent, *, lost: bool = False, dry: bool = False) -> None:
         """Do as a hook does: ask the daemon, and deliver what it does not take."""
-        frame = Frame(event, "", dry)
+        frame = NotifyFrame(event, "", dry)
         wanted = self.model.hook(event, lost=lost, dry=dry)
         # To the end of the event, so that the next step finds it done.
         said = self.daemon.answer(frames.encode(frame)) if self.daemon else b""
@@ -285,8 +285,9 @@ class Order:
         if lost or said not in {ACCEPTED, DUPLICATE}:
             inline, said_here = sender(self.topic), list[str]()
             send = inline.send
-            delivery.deliver(
-                Channel(home_here(), f"{self.room}/base", "earth", send, said_here.append, said_here.append), frame
+            delivery.deliver_event(
+                DeliveryContext(current_home(), f"{self.room}/base", "earth", send, said_here.append, said_here.append),
+                frame,
             )
 
     def end(self) -> None:

@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, cast
 
 import pytest
 
-from sot_tui.comm.home import Home, home_here
+from sot_tui.comm.home import CommHome, current_home
 from sot_tui.notify import decision_log, delivery, quiet, quiet_queue
-from sot_tui.notify.decide import BLOCKED, DONE, INFO, Notice
-from sot_tui.notify.decision_log import Sent
-from sot_tui.notify.quiet import Hours
-from sot_tui.notify.socket_lines import Frame
+from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
+from sot_tui.notify.decision_log import SendResult
+from sot_tui.notify.quiet import QuietHours
+from sot_tui.notify.socket_lines import NotifyFrame
 from sot_tui.verbs import notifyd
 from tests.e2e.box import COMMAND
 from tests.notify.pieces import ASKED, PI_TURN, STOP, fields, line
@@ -30,10 +30,10 @@ if TYPE_CHECKING:
 
     from tests.notify.ntfy import Ntfy
 
-NIGHT = Hours(22 * 60, 7 * 60, blocked_passes=False)
-NOON = Hours(12 * 60, 13 * 60, blocked_passes=True)
-TURN = Notice("a · box", "built", DONE)
-NEED = Notice("b · box", "Allow it?", BLOCKED)
+NIGHT = QuietHours(22 * 60, 7 * 60, blocked_passes=False)
+NOON = QuietHours(12 * 60, 13 * 60, blocked_passes=True)
+TURN = PushNotification("a · box", "built", DONE)
+NEED = PushNotification("b · box", "Allow it?", BLOCKED)
 DEADLINE_SECS = 60
 
 
@@ -43,19 +43,19 @@ def settings(text: str) -> None:
     folder.joinpath("tui.toml").write_text(text)
 
 
-def taking(sent: list[Notice]) -> Callable[[Notice], Sent]:
+def taking(sent: list[PushNotification]) -> Callable[[PushNotification], SendResult]:
     """Return a topic that takes everything, into a list."""
 
-    def send(notice: Notice) -> Sent:
+    def send(notice: PushNotification) -> SendResult:
         sent.append(notice)
-        return Sent(delivered=True)
+        return SendResult(delivered=True)
 
     return send
 
 
 def around_now(*, quiet_now: bool) -> str:
     """Return hours that this moment lies in, or does not, for as long as a test takes."""
-    minute = quiet.minute_of(time.time())
+    minute = quiet.minute_of_day(time.time())
     start, end = (minute - 60, minute + 60) if quiet_now else (minute + 60, minute + 120)
     return "-".join(f"{one % 1440 // 60:02}:{one % 60:02}" for one in (start, end))
 
@@ -87,105 +87,116 @@ def until(fact: Callable[[], object], what: str) -> None:
     ],
 )
 def test_hours_when_asked_of_a_minute_then_quiet_from_their_start_to_before_their_end(
-    hours: Hours | None, minute: int, is_quiet: bool
+    hours: QuietHours | None, minute: int, is_quiet: bool
 ) -> None:
     assert quiet.is_quiet(hours, minute) is is_quiet
 
 
 def test_blocked_when_the_settings_let_it_pass_then_only_it_does() -> None:
-    assert not quiet.holds(NOON, BLOCKED, 12 * 60)
-    assert quiet.holds(NOON, DONE, 12 * 60)
-    assert quiet.holds(NOON, INFO, 12 * 60)
-    assert quiet.holds(NIGHT, BLOCKED, 0)
-    assert not quiet.holds(NIGHT, BLOCKED, 12 * 60)
+    assert not quiet.should_hold(NOON, BLOCKED, 12 * 60)
+    assert quiet.should_hold(NOON, DONE, 12 * 60)
+    assert quiet.should_hold(NOON, INFO, 12 * 60)
+    assert quiet.should_hold(NIGHT, BLOCKED, 0)
+    assert not quiet.should_hold(NIGHT, BLOCKED, 12 * 60)
 
 
 def test_digest_when_many_were_held_then_the_newest_are_told_the_others_counted_and_the_most_urgent_rules() -> None:
-    many = [Notice(f"t{number} · box", "xy " * 200, DONE) for number in range(40)]
-    told = quiet.digest([*many, NEED], "box")
+    many = [PushNotification(f"t{number} · box", "xy " * 200, DONE) for number in range(40)]
+    told = quiet.build_digest([*many, NEED], "box")
     assert told.title == "41 pushes held back in quiet hours · box"
     assert told.urgency == BLOCKED
     assert told.body.startswith("and 29 before these\nt29 · box: xy xy")
     assert told.body.endswith("\nb · box: Allow it?")
     assert len(told.body.encode()) < 4096
-    assert quiet.digest([TURN], "box") == Notice("1 push held back in quiet hours · box", "a · box: built", DONE)
+    assert quiet.build_digest([TURN], "box") == PushNotification(
+        "1 push held back in quiet hours · box", "a · box: built", DONE
+    )
 
 
 def test_kept_when_the_hours_end_then_one_digest_tells_all_and_nothing_is_left(room: Path) -> None:
     clock = JumpingClock()
-    home = Home(str(room / "comm"), clock=clock)
-    minute = quiet.minute_of(clock.now())
-    hours = Hours(minute, (minute + 10) % 1440, blocked_passes=False)
-    gate = quiet_queue.Gate(home, str(room / "base"), hours)
-    sent: list[Notice] = []
+    home = CommHome(str(room / "comm"), clock=clock)
+    minute = quiet.minute_of_day(clock.now())
+    hours = QuietHours(minute, (minute + 10) % 1440, blocked_passes=False)
+    gate = quiet_queue.HeldPushQueue(home, str(room / "base"), hours)
+    sent: list[PushNotification] = []
     assert gate.send(taking([]), TURN).postponed
     assert gate.send(taking([]), NEED).postponed
-    assert gate.release("box", taking(sent)) is None
-    again = quiet_queue.Gate(home, str(room / "base"), hours)  # as after a restart
+    assert gate.send_digest("box", taking(sent)) is None
+    again = quiet_queue.HeldPushQueue(home, str(room / "base"), hours)  # as after a restart
     assert again.count() == 2
     clock.sleep(600)
     assert not again.send(taking([]), TURN).postponed
-    released = again.release("box", taking(sent))
+    released = again.send_digest("box", taking(sent))
     assert released is not None
-    assert (released.told, released.delivered) == (2, True)
-    assert sent == [quiet.digest([TURN, NEED], "box")]
-    assert again.release("box", taking(sent)) is None
+    assert (released.push_count, released.delivered) == (2, True)
+    assert sent == [quiet.build_digest([TURN, NEED], "box")]
+    assert again.send_digest("box", taking(sent)) is None
     assert again.count() == 0
 
 
 def test_kept_when_the_digest_is_not_delivered_then_it_stays_and_a_torn_line_spoils_nothing(room: Path) -> None:
-    home = Home(str(room / "comm"))
-    minute = quiet.minute_of(time.time())
+    home = CommHome(str(room / "comm"))
+    minute = quiet.minute_of_day(time.time())
     folder = str(room / "base")
-    keeping = quiet_queue.Gate(home, folder, Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False))
+    keeping = quiet_queue.HeldPushQueue(
+        home, folder, QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
+    )
     assert keeping.send(taking([]), TURN).postponed
     with open(keeping.path, "ab") as file:
         file.write(b'{"title":"torn')
     assert keeping.send(taking([]), NEED).postponed
-    telling = quiet_queue.Gate(home, folder, None)
-    refused = telling.release("box", lambda _notice: Sent(delivered=False))
+    telling = quiet_queue.HeldPushQueue(home, folder, None)
+    refused = telling.send_digest("box", lambda _notice: SendResult(delivered=False))
     assert refused is not None
     assert not refused.delivered
     assert telling.count() == 2
-    told = telling.release("box", lambda _notice: Sent(delivered=True))
+    told = telling.send_digest("box", lambda _notice: SendResult(delivered=True))
     assert told is not None
-    assert told.notice == quiet.digest([TURN, NEED], "box")
+    assert told.notice == quiet.build_digest([TURN, NEED], "box")
 
 
 def test_digest_when_two_tell_at_once_then_one_does(room: Path) -> None:
-    home, folder = Home(str(room / "comm")), str(room / "base")
-    minute = quiet.minute_of(time.time())
+    home, folder = CommHome(str(room / "comm")), str(room / "base")
+    minute = quiet.minute_of_day(time.time())
     assert (
-        quiet_queue.Gate(home, folder, Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False))
+        quiet_queue.HeldPushQueue(
+            home, folder, QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
+        )
         .send(taking([]), TURN)
         .postponed
     )
     sending, may_end = threading.Event(), threading.Event()
 
-    def slow(_notice: Notice) -> Sent:
+    def slow(_notice: PushNotification) -> SendResult:
         sending.set()
-        return Sent(may_end.wait(DEADLINE_SECS))
+        return SendResult(may_end.wait(DEADLINE_SECS))
 
-    first = threading.Thread(target=quiet_queue.Gate(home, folder, None).release, args=("box", slow))
+    first = threading.Thread(target=quiet_queue.HeldPushQueue(home, folder, None).send_digest, args=("box", slow))
     first.start()
     assert sending.wait(DEADLINE_SECS)
-    assert quiet_queue.Gate(home, folder, None).release("box", lambda _notice: Sent(delivered=True)) is None
+    assert (
+        quiet_queue.HeldPushQueue(home, folder, None).send_digest("box", lambda _notice: SendResult(delivered=True))
+        is None
+    )
     may_end.set()
     first.join()
-    assert quiet_queue.Gate(home, folder, None).count() == 0
+    assert quiet_queue.HeldPushQueue(home, folder, None).count() == 0
 
 
 def test_push_when_it_cannot_be_kept_then_it_is_sent(room: Path) -> None:
     """Louder than asked is better than lost."""
-    home = Home(str(room / "comm"))
-    minute = quiet.minute_of(time.time())
+    home = CommHome(str(room / "comm"))
+    minute = quiet.minute_of_day(time.time())
     (room / "base").write_text("no folder")
-    gate = quiet_queue.Gate(
-        home, str(room / "base"), Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
+    gate = quiet_queue.HeldPushQueue(
+        home, str(room / "base"), QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
     )
-    sent: list[Notice] = []
-    channel = delivery.Channel(home, str(room / "state"), "box", lambda it: gate.send(taking(sent), it), print, print)
-    assert delivery.deliver(channel, Frame(PI_TURN, "earth:3", False))
+    sent: list[PushNotification] = []
+    channel = delivery.DeliveryContext(
+        home, str(room / "state"), "box", lambda it: gate.send(taking(sent), it), print, print
+    )
+    assert delivery.deliver_event(channel, NotifyFrame(PI_TURN, "earth:3", False))
     assert [one.urgency for one in sent] == [DONE]
 
 
@@ -206,7 +217,7 @@ def test_hook_when_it_delivers_by_itself_in_quiet_hours_then_held_and_the_next_o
     settings(f'quiet_hours = "{around_now(quiet_now=True)}"\n')
     hook(topic)
     assert topic.got == []
-    log = Path(base(), decision_log.NAME).read_text().splitlines()
+    log = Path(base(), decision_log.FILE_NAME).read_text().splitlines()
     assert json.loads(log[-1])["reason"].endswith("(held back: quiet hours)")
     settings(f'quiet_hours = "{around_now(quiet_now=False)}"\n')
     hook(topic)
@@ -234,7 +245,7 @@ def test_notifyd_when_quiet_then_accepted_and_held_and_the_next_one_sends_one_di
             "3 pushes held back in quiet hours",
             "project",
         ]
-        log = Path(base(), decision_log.NAME)
+        log = Path(base(), decision_log.FILE_NAME)
         until(lambda: '"quiet hours are over"' in log.read_text(), "the digest is logged, which follows its sending")
         assert "quiet hours are over" in [json.loads(each)["reason"] for each in log.read_text().split("\n")[:-1]]
         settings(f'quiet_hours = "{around_now(quiet_now=True)}"\n')  # a change counts at once
@@ -257,15 +268,17 @@ class Waits:
 
 
 def test_digest_when_the_topic_refuses_it_then_a_daemon_asks_ever_more_rarely_until_it_is_taken(room: Path) -> None:
-    home, folder, minute = home_here(), str(room / "base"), quiet.minute_of(home_here().clock.now())
-    hours = Hours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
+    home, folder, minute = current_home(), str(room / "base"), quiet.minute_of_day(current_home().clock.now())
+    hours = QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
     answers = [False, False, False, True]
-    assert quiet_queue.Gate(home, folder, hours).send(taking([]), TURN).postponed
+    assert quiet_queue.HeldPushQueue(home, folder, hours).send(taking([]), TURN).postponed
     over = Waits(6)
-    notifyd._release(quiet_queue.Gate(home, folder, None), "box", lambda _: Sent(answers.pop(0)), cast("Event", over))
+    notifyd._send_digests(
+        quiet_queue.HeldPushQueue(home, folder, None), "box", lambda _: SendResult(answers.pop(0)), cast("Event", over)
+    )
     assert over.pauses == [0.0, 30.0, 60.0, 120.0, *[quiet_queue.RELEASE_SECS] * 3]
     assert answers == []
 
 
 def test_home_when_it_has_no_held_file_then_count_is_nothing() -> None:
-    assert quiet_queue.gate_of(home_here(), os.environ, base()).count() == 0
+    assert quiet_queue.open_held_push_queue(current_home(), os.environ, base()).count() == 0

@@ -11,49 +11,49 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.notify import decision_log, delivery, hook, sender as senders, settings
-from sot_tui.notify.decide import Notice
-from sot_tui.notify.decision_log import Entry
-from sot_tui.notify.delivery import Channel
-from sot_tui.notify.push_wording import Words
-from sot_tui.notify.sender import Sender, Sent
-from sot_tui.notify.settings import Target
-from sot_tui.notify.socket_lines import Frame
+from sot_tui.notify.decide import PushNotification
+from sot_tui.notify.decision_log import DecisionLogEntry
+from sot_tui.notify.delivery import DeliveryContext
+from sot_tui.notify.push_wording import GeneratedPushText
+from sot_tui.notify.sender import PushSender, SendResult
+from sot_tui.notify.settings import PushTarget
+from sot_tui.notify.socket_lines import NotifyFrame
 from tests.notify.pieces import ASKED, ENDED, PI_TURN, STOP
 from tests.seams import JumpingClock
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from sot_tui.notify.event import Event
+    from sot_tui.notify.event import NotifyEvent
     from tests.notify.ntfy import Ntfy
 
-NOTICE = Notice("project · earth:3", "Fertig – 完", "done")
+NOTICE = PushNotification("project · earth:3", "Fertig – 完", "done")
 
 
-def sender(topic: Ntfy, clock: JumpingClock | None = None, token: str = "") -> Sender:
-    return Sender(Target(topic.url, token), "earth", clock or JumpingClock())
+def sender(topic: Ntfy, clock: JumpingClock | None = None, token: str = "") -> PushSender:
+    return PushSender(PushTarget(topic.url, token), "earth", clock or JumpingClock())
 
 
-def channel(base: Path, **more: object) -> Channel:
+def channel(base: Path, **more: object) -> DeliveryContext:
     said: dict[str, object] = {
-        "home": home_here(),
+        "home": current_home(),
         "base": str(base),
         "host": "earth",
-        "send": lambda _: Sent(delivered=True),
+        "send": lambda _: SendResult(delivered=True),
         "say": str,
         "warn": str,
     }
-    return Channel(**{**said, **more})  # type: ignore[arg-type]
+    return DeliveryContext(**{**said, **more})  # type: ignore[arg-type]
 
 
 def logged(base: Path) -> list[dict[str, str]]:
-    return [json.loads(line) for line in (base / decision_log.NAME).read_text(encoding="utf-8").splitlines()]
+    return [json.loads(line) for line in (base / decision_log.FILE_NAME).read_text(encoding="utf-8").splitlines()]
 
 
 def test_send_when_delivered_then_the_words_stand_in_body_and_headers(topic: Ntfy) -> None:
-    assert sender(topic).send(NOTICE) == Sent(delivered=True, status=200)
+    assert sender(topic).send(NOTICE) == SendResult(delivered=True, status=200)
     (got,) = topic.got
     assert (got.path, got.body) == ("/topic", "Fertig – 完")
     assert got.headers["title"] == "project · earth:3"
@@ -77,11 +77,11 @@ def test_send_when_delivered_then_the_words_stand_in_body_and_headers(topic: Ntf
     ],
 )
 def test_push_when_an_event_is_sent_then_its_words_and_urgency_reach_the_topic(
-    topic: Ntfy, tmp_path: Path, event: Event, title: str, body: str, priority: str, tags: str
+    topic: Ntfy, tmp_path: Path, event: NotifyEvent, title: str, body: str, priority: str, tags: str
 ) -> None:
     sends = sender(topic)
     over = channel(tmp_path, send=sends.send)
-    assert delivery.deliver(over, Frame(event._replace(cwd="/home/user/project"), "earth:3"))
+    assert delivery.deliver_event(over, NotifyFrame(event._replace(cwd="/home/user/project"), "earth:3"))
     (got,) = topic.got
     assert (got.headers["title"], got.body) == (title, body)
     assert (got.headers["priority"], got.headers["tags"]) == (priority, tags)
@@ -89,8 +89,8 @@ def test_push_when_an_event_is_sent_then_its_words_and_urgency_reach_the_topic(
 
 def test_push_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellipsis(topic: Ntfy, tmp_path: Path) -> None:
     sends = sender(topic)
-    over = channel(tmp_path, send=sends.send, words=lambda _: Words(body="完" * 100))
-    assert delivery.deliver(over, Frame(PI_TURN, ""))
+    over = channel(tmp_path, send=sends.send, words=lambda _: GeneratedPushText(body="完" * 100))
+    assert delivery.deliver_event(over, NotifyFrame(PI_TURN, ""))
     assert topic.bodies == ["完" * 65 + "…"]
     assert len(topic.bodies[0].encode()) <= 200
 
@@ -101,14 +101,14 @@ def test_send_when_the_connection_breaks_twice_then_two_attempts_and_no_secret_i
     """NFA-09: the log is free of payloads, prompts, secrets and unfiltered error text."""
     topic.script = [0, 0]
     url = topic.url.replace("//", "//SECRETUSER:SECRETWORD@").replace("/topic", "/SECRETTOPIC")
-    sends = Sender(Target(url, "SECRETTOKEN"), "earth", JumpingClock())
-    delivered = delivery.deliver(channel(tmp_path, send=sends.send), Frame(PI_TURN, ""))
+    sends = PushSender(PushTarget(url, "SECRETTOKEN"), "earth", JumpingClock())
+    delivered = delivery.deliver_event(channel(tmp_path, send=sends.send), NotifyFrame(PI_TURN, ""))
     assert not delivered
     assert len(topic.got) == 2
     (line,) = logged(tmp_path)
     assert line["outcome"] == "send"
     assert line["reason"].endswith(" (send failed)")
-    assert "SECRET" not in (tmp_path / decision_log.NAME).read_text(encoding="utf-8")
+    assert "SECRET" not in (tmp_path / decision_log.FILE_NAME).read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize(
@@ -131,7 +131,7 @@ def test_send_when_the_server_answers_then_only_its_own_faults_are_tried_once_mo
     """NFA-08: a failed HTTP request is retried a limited number of times."""
     topic.script, topic.headers = list(script), {"Location": topic.url + "/else"}
     clock = JumpingClock()
-    assert sender(topic, clock).send(NOTICE) == Sent(delivered=status < 300, status=status)
+    assert sender(topic, clock).send(NOTICE) == SendResult(delivered=status < 300, status=status)
     assert len(topic.got) == requests
     assert clock.slept == [1.0] * (requests - 1)
     assert {got.path for got in topic.got} == {"/topic"}
@@ -140,7 +140,7 @@ def test_send_when_the_server_answers_then_only_its_own_faults_are_tried_once_mo
 def test_send_when_a_token_is_set_then_it_is_the_bearer_else_there_is_none(topic: Ntfy) -> None:
     sender(topic, token="tk_1").send(NOTICE)
     sender(topic).send(NOTICE)
-    Sender(Target(topic.url.replace("//", "//us%40er:pw@"), ""), "", JumpingClock()).send(NOTICE)
+    PushSender(PushTarget(topic.url.replace("//", "//us%40er:pw@"), ""), "", JumpingClock()).send(NOTICE)
     assert [got.headers.get("authorization") for got in topic.got] == ["Bearer tk_1", None, "Basic dXNAZXI6cHc="]
     assert topic.got[2].headers["tags"] == "white_check_mark"
 
@@ -149,7 +149,7 @@ def test_send_when_the_server_asks_for_patience_then_the_next_push_waits_and_non
     topic.script, topic.headers = [429], {"Retry-After": "7"}
     clock = JumpingClock()
     sends = sender(topic, clock)
-    assert sends.send(NOTICE) == Sent(delivered=False, status=429)
+    assert sends.send(NOTICE) == SendResult(delivered=False, status=429)
     assert sends.send(NOTICE._replace(body="next")).delivered
     assert clock.slept == [7.0]
     assert topic.bodies == [NOTICE.body, "next"]
@@ -163,7 +163,7 @@ def test_send_when_the_patience_asked_for_is_longer_than_a_delivery_then_nothing
     clock = JumpingClock()
     sends = sender(topic, clock)
     sends.send(NOTICE)
-    assert sends.send(NOTICE) == Sent(delivered=False, status=429, held=True)
+    assert sends.send(NOTICE) == SendResult(delivered=False, status=429, held=True)
     assert len(topic.got) == 1
     clock.pass_(3601)
     assert sends.send(NOTICE).delivered
@@ -176,7 +176,7 @@ def test_send_when_the_address_leads_nowhere_then_not_delivered(url: str) -> Non
     with socket.socket() as deaf:
         deaf.bind(("127.0.0.1", 0))
         url = url.format(port=deaf.getsockname()[1])
-        assert Sender(Target(url, ""), "", JumpingClock()).send(NOTICE) == Sent(delivered=False)
+        assert PushSender(PushTarget(url, ""), "", JumpingClock()).send(NOTICE) == SendResult(delivered=False)
 
 
 def test_send_when_the_server_stays_mute_then_each_attempt_ends_in_its_time(
@@ -184,7 +184,7 @@ def test_send_when_the_server_stays_mute_then_each_attempt_ends_in_its_time(
 ) -> None:
     monkeypatch.setattr(senders, "ATTEMPT_SECS", 4.0)
     topic.script = [-1, 200]
-    assert sender(topic).send(NOTICE) == Sent(delivered=True, status=200)
+    assert sender(topic).send(NOTICE) == SendResult(delivered=True, status=200)
     assert len(topic.got) == 2
 
 
@@ -208,7 +208,7 @@ def test_send_when_the_server_drips_its_answer_then_the_attempt_ends_all_the_sam
         thread = Thread(target=drip)
         thread.start()
         url = f"http://127.0.0.1:{listener.getsockname()[1]}/"
-        assert Sender(Target(url, ""), "", JumpingClock()).send(NOTICE) == Sent(delivered=False)
+        assert PushSender(PushTarget(url, ""), "", JumpingClock()).send(NOTICE) == SendResult(delivered=False)
         thread.join(60)
         assert not thread.is_alive()
 
@@ -217,19 +217,19 @@ def test_target_when_a_file_holds_the_address_then_it_is_trimmed_and_disabled_wi
     (tmp_path / "url").write_text(" https://h/t\n")
     (tmp_path / "token").write_text("tk\n")
     files = {"STEWARD_NTFY_URL_FILE": f"{tmp_path}/url", "STEWARD_NTFY_TOKEN_FILE": f"{tmp_path}/token"}
-    home = home_here()
-    assert settings.target(home, files) == Target("https://h/t", "tk")
-    assert settings.target(home, {**files, "STEWARD_NTFY_URL": " direct "}) == Target("direct", "tk")
-    assert settings.target(home, {"STEWARD_NTFY_URL_FILE": f"{tmp_path}/absent"}) is None
-    assert settings.target(home, {**files, "STEWARD_NTFY_DISABLED": "true"}) is None
-    assert settings.target(home, {**files, "STEWARD_NTFY_DISABLED": "0"}) is not None
-    assert settings.target(home, {"CC_TOOLS_NTFY_URL": "x", "STEWARD_NTFY_URL": ""}) is None
+    home = current_home()
+    assert settings.read_push_target(home, files) == PushTarget("https://h/t", "tk")
+    assert settings.read_push_target(home, {**files, "STEWARD_NTFY_URL": " direct "}) == PushTarget("direct", "tk")
+    assert settings.read_push_target(home, {"STEWARD_NTFY_URL_FILE": f"{tmp_path}/absent"}) is None
+    assert settings.read_push_target(home, {**files, "STEWARD_NTFY_DISABLED": "true"}) is None
+    assert settings.read_push_target(home, {**files, "STEWARD_NTFY_DISABLED": "0"}) is not None
+    assert settings.read_push_target(home, {"CC_TOOLS_NTFY_URL": "x", "STEWARD_NTFY_URL": ""}) is None
 
 
 def test_state_base_when_the_state_home_is_set_then_below_it() -> None:
-    assert settings.state_base({"XDG_STATE_HOME": "/state", "HOME": "/h"}) == "/state/steward/notify"
-    assert settings.state_base({"HOME": "/h"}) == "/h/.local/state/steward/notify"
-    assert settings.state_base({}).endswith("/steward/notify")
+    assert settings.notify_state_dir({"XDG_STATE_HOME": "/state", "HOME": "/h"}) == "/state/steward/notify"
+    assert settings.notify_state_dir({"HOME": "/h"}) == "/h/.local/state/steward/notify"
+    assert settings.notify_state_dir({}).endswith("/steward/notify")
 
 
 def test_socket_path_when_the_runtime_folder_is_set_or_not_then_the_shared_rule() -> None:
@@ -241,20 +241,20 @@ def test_socket_path_when_the_runtime_folder_is_set_or_not_then_the_shared_rule(
 def test_workspace_when_the_multiplexer_answers_or_not_then_its_words_or_none(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert settings.workspace({}) == ""
+    assert settings.tmux_window_name({}) == ""
     tmux = tmp_path / "tmux"
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert settings.workspace({"TMUX_PANE": "%1", "PATH": str(tmp_path)}) == ""
+    assert settings.tmux_window_name({"TMUX_PANE": "%1", "PATH": str(tmp_path)}) == ""
     tmux.write_text(
         "#!/bin/sh\n[ \"$*\" = 'display-message -pt %1 #{session_name}:#{window_index}' ] && echo earth:3\n"
     )
     tmux.chmod(0o755)
-    assert settings.workspace({"TMUX_PANE": "%1", "PATH": str(tmp_path)}) == "earth:3"
+    assert settings.tmux_window_name({"TMUX_PANE": "%1", "PATH": str(tmp_path)}) == "earth:3"
 
 
 def test_log_when_there_is_no_completion_then_its_keys_are_absent(tmp_path: Path) -> None:
-    delivery.deliver(channel(tmp_path), Frame(ASKED, ""))
-    delivery.deliver(channel(tmp_path), Frame(ENDED, ""))
+    delivery.deliver_event(channel(tmp_path), NotifyFrame(ASKED, ""))
+    delivery.deliver_event(channel(tmp_path), NotifyFrame(ENDED, ""))
     asked, ended = logged(tmp_path)
     assert list(asked) == ["time", "session_id", "event", "harness", "outcome", "reason", "urgency", "title", "body"]
     assert list(ended) == ["time", "session_id", "event", "harness", "outcome", "reason"]
@@ -265,18 +265,24 @@ def test_log_when_there_is_no_completion_then_its_keys_are_absent(tmp_path: Path
     ("event", "words", "reason", "outcome", "error"),
     [
         (PI_TURN, None, " (enrichment disabled: composer unavailable)", "fallback", "composer unavailable"),
-        (PI_TURN, Words(body="x"), " (enriched)", "composed", None),
-        (PI_TURN, Words("l", "x", "", True), " (labels unavailable) (enriched)", "composed", "labels unavailable"),
+        (PI_TURN, GeneratedPushText(body="x"), " (enriched)", "composed", None),
         (
             PI_TURN,
-            Words(error="helper timed out"),
+            GeneratedPushText("l", "x", "", True),
+            " (labels unavailable) (enriched)",
+            "composed",
+            "labels unavailable",
+        ),
+        (
+            PI_TURN,
+            GeneratedPushText(error="helper timed out"),
             " (enrichment failed: helper timed out)",
             "fallback",
             "helper timed out",
         ),
         (
             PI_TURN._replace(completion_id=""),
-            Words(body="never"),
+            GeneratedPushText(body="never"),
             " (enrichment skipped: completion identity unavailable)",
             "fallback",
             "completion identity unavailable",
@@ -284,18 +290,18 @@ def test_log_when_there_is_no_completion_then_its_keys_are_absent(tmp_path: Path
     ],
 )
 def test_log_when_a_completion_is_sent_then_its_composition_is_told(
-    tmp_path: Path, event: Event, words: Words | None, reason: str, outcome: str, error: str | None
+    tmp_path: Path, event: NotifyEvent, words: GeneratedPushText | None, reason: str, outcome: str, error: str | None
 ) -> None:
-    delivery.deliver(channel(tmp_path, words=words and (lambda _: words)), Frame(event, ""))
+    delivery.deliver_event(channel(tmp_path, words=words and (lambda _: words)), NotifyFrame(event, ""))
     (line,) = logged(tmp_path)
     assert line["reason"] == f"root completion{reason}"
     assert (line["composition_outcome"], line.get("composition_error")) == (outcome, error)
 
 
 def test_log_when_a_goal_is_active_then_silent_without_an_id(tmp_path: Path) -> None:
-    sent: list[Notice] = []
+    sent: list[PushNotification] = []
     event = STOP._replace(goal_active=True, completion_id="")
-    assert delivery.deliver(channel(tmp_path, send=sent.append), Frame(event, ""))
+    assert delivery.deliver_event(channel(tmp_path, send=sent.append), NotifyFrame(event, ""))
     (line,) = logged(tmp_path)
     assert "goal active" in line["reason"]
     assert "completion_id" not in line
@@ -306,9 +312,11 @@ def test_stop_when_a_goal_is_active_and_the_hook_has_a_stale_id_then_silent_with
     goal = {"type": "attachment", "attachment": {"type": "goal_status", "sentinel": True}}
     (tmp_path / "transcript").write_text(json.dumps(goal) + "\n{")
     said = {"hook_event_name": "Stop", "session_id": "s", "completion_id": "stale", "last_assistant_message": "x"}
-    payload = hook.parse(json.dumps({**said, "transcript_path": str(tmp_path / "transcript")}).encode())
-    sent: list[Notice] = []
-    assert delivery.deliver(channel(tmp_path, send=sent.append), Frame(hook.prepare(home_here(), payload), ""))
+    payload = hook.parse_payload(json.dumps({**said, "transcript_path": str(tmp_path / "transcript")}).encode())
+    sent: list[PushNotification] = []
+    assert delivery.deliver_event(
+        channel(tmp_path, send=sent.append), NotifyFrame(hook.build_event(current_home(), payload), "")
+    )
     (line,) = logged(tmp_path)
     assert (line["outcome"], line["reason"]) == ("silent", "goal active: deferring to built-in /goal")
     assert "completion_id" not in line
@@ -316,11 +324,14 @@ def test_stop_when_a_goal_is_active_and_the_hook_has_a_stale_id_then_silent_with
 
 
 def test_dry_run_when_the_frame_or_the_process_says_so_then_one_line_and_no_push(tmp_path: Path) -> None:
-    for changed, frame in (({"send": None}, Frame(PI_TURN, "earth:3")), ({}, Frame(PI_TURN, "earth:3", True))):
-        sent: list[Notice] = []
+    for changed, frame in (
+        ({"send": None}, NotifyFrame(PI_TURN, "earth:3")),
+        ({}, NotifyFrame(PI_TURN, "earth:3", True)),
+    ):
+        sent: list[PushNotification] = []
         said: list[str] = []
         over = channel(tmp_path, **{"send": sent.append, "say": said.append, "words": lambda _: 1 / 0, **changed})
-        assert delivery.deliver(over, frame)
+        assert delivery.deliver_event(over, frame)
         assert said == ["DRY RUN: [done] project · earth:3 — assistant\n"]
         assert not sent
     assert logged(tmp_path)[1]["composition_error"] == "dry run"
@@ -329,21 +340,21 @@ def test_dry_run_when_the_frame_or_the_process_says_so_then_one_line_and_no_push
 def test_log_when_it_cannot_be_written_then_one_line_of_narration_and_the_push_goes(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     warned: list[str] = []
-    assert delivery.deliver(channel(tmp_path / "file" / "base", warn=warned.append), Frame(PI_TURN, ""))
+    assert delivery.deliver_event(channel(tmp_path / "file" / "base", warn=warned.append), NotifyFrame(PI_TURN, ""))
     assert warned == ["steward: decision log append failed"]
 
 
 def test_log_when_it_grows_then_rotated_once_and_no_line_of_many_writers_is_torn(tmp_path: Path) -> None:
-    home = home_here()
+    home = current_home()
     for _ in range(5):
-        assert decision_log.append(home, str(tmp_path), PI_TURN, Entry("send", "r", body="b" * 1_500_000))
-    path = tmp_path / decision_log.NAME
-    assert (tmp_path / f"{decision_log.NAME}.1").stat().st_size > path.stat().st_size
+        assert decision_log.append(home, str(tmp_path), PI_TURN, DecisionLogEntry("send", "r", body="b" * 1_500_000))
+    path = tmp_path / decision_log.FILE_NAME
+    assert (tmp_path / f"{decision_log.FILE_NAME}.1").stat().st_size > path.stat().st_size
     base = tmp_path / "many"
 
     def write() -> None:
         for _ in range(20):
-            decision_log.append(home, str(base), PI_TURN, Entry("send", "r"))
+            decision_log.append(home, str(base), PI_TURN, DecisionLogEntry("send", "r"))
 
     threads = [Thread(target=write) for _ in range(10)]
     for thread in threads:

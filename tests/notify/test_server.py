@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.clock import SystemClock
-from sot_tui.comm.home import Home, home_here
+from sot_tui.comm.home import CommHome, current_home
 from sot_tui.notify import client, server as servers, socket_lines as frames
-from sot_tui.notify.decision_log import Sent
-from sot_tui.notify.delivery import Channel
-from sot_tui.notify.push_wording import Words
-from sot_tui.notify.server import CannotListen, Server
-from sot_tui.notify.socket_lines import Frame
+from sot_tui.notify.decision_log import SendResult
+from sot_tui.notify.delivery import DeliveryContext
+from sot_tui.notify.push_wording import GeneratedPushText
+from sot_tui.notify.server import CannotListen, NotifyServer
+from sot_tui.notify.socket_lines import NotifyFrame
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP, fields, line
 from tests.notify.running import say
 from tests.seams import JumpingClock
@@ -29,8 +29,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
-    from sot_tui.notify.decide import Notice
-    from sot_tui.notify.event import Event
+    from sot_tui.notify.decide import PushNotification
+    from sot_tui.notify.event import NotifyEvent
 
 ACCEPTED, DUPLICATE, REJECTED = (frames.encode_ack(word) for word in ("accepted", "duplicate", "rejected"))
 DEADLINE_SECS = 60
@@ -39,16 +39,20 @@ DEADLINE_SECS = 60
 class Daemon:
     """A server in this process, with everything that it says and sends."""
 
-    def __init__(self, folder: Path, words: Callable[[Event], Words] | None = None, **more: object) -> None:
+    def __init__(
+        self, folder: Path, words: Callable[[NotifyEvent], GeneratedPushText] | None = None, **more: object
+    ) -> None:
         self.path = f"{folder}/run/steward/notifyd.sock"
-        self.home = home_here()
+        self.home = current_home()
         self.logged: list[str] = []
-        self.sent: list[Notice] = []
+        self.sent: list[PushNotification] = []
         self.delivers = True
         self.while_sending: Callable[[], object] = bool
         self.base = folder / "base"
-        self.server = Server(
-            Channel(self.home, str(self.base), "earth", self.send, self.logged.append, self.logged.append, words),
+        self.server = NotifyServer(
+            DeliveryContext(
+                self.home, str(self.base), "earth", self.send, self.logged.append, self.logged.append, words
+            ),
             self.logged.append,
             **more,  # type: ignore[arg-type]
         )
@@ -60,10 +64,10 @@ class Daemon:
     def serve(self) -> None:
         self.fault = self.server.serve(self.listening.listener)
 
-    def send(self, notice: Notice) -> Sent:
+    def send(self, notice: PushNotification) -> SendResult:
         self.while_sending()
         self.sent.append(notice)
-        return Sent(self.delivers)
+        return SendResult(self.delivers)
 
     def end(self) -> None:
         self.server.stop()
@@ -84,7 +88,7 @@ class Daemon:
         with self.asked(data) as peer:
             return heard(peer)
 
-    def tell(self, event: Event, **top: object) -> bytes:
+    def tell(self, event: NotifyEvent, **top: object) -> bytes:
         return self.answer(line(fields(event, **top)))
 
 
@@ -111,17 +115,17 @@ def test_server_when_nothing_is_under_way_then_it_waits_without_an_end(daemon: D
         assert daemon.tell(event) == ACCEPTED
     assert daemon.answer(b"\n") == REJECTED
     end = time.monotonic() + DEADLINE_SECS
-    while daemon.server._patience_ms(None) is not None:  # what was served last ends in another thread
+    while daemon.server._poll_timeout_ms(None) is not None:  # what was served last ends in another thread
         assert time.monotonic() < end
         time.sleep(0.01)
-    turns, turn = 0, daemon.server._turn
+    turns, turn = 0, daemon.server._poll_once
 
     def counted(end: float | None = None) -> set[int]:
         nonlocal turns
         turns += 1
         return turn(end)
 
-    daemon.server._turn = counted  # type: ignore[method-assign]
+    daemon.server._poll_once = counted  # type: ignore[method-assign]
     assert daemon.answer(b"\n") == REJECTED  # this one wakes it once, for itself and for its end
     assert turns <= 4
 
@@ -134,10 +138,10 @@ def test_listen_when_a_stale_file_lies_there_then_folder_and_socket_are_private(
     folder = room / "run" / "steward"
     folder.mkdir(mode=0o700)
     (folder / "notifyd.sock").write_text("stale")
-    listening = servers.listen(home_here(), {}, f"{folder}/notifyd.sock")
+    listening = servers.listen(current_home(), {}, f"{folder}/notifyd.sock")
     assert stat.S_IMODE(folder.stat().st_mode) == 0o700
     assert stat.S_IMODE((folder / "notifyd.sock").stat().st_mode) == 0o600
-    servers.close(home_here(), listening)
+    servers.close(current_home(), listening)
     assert not (folder / "notifyd.sock").exists()
 
 
@@ -150,16 +154,16 @@ def test_listen_when_the_folder_is_not_private_then_refused_and_left_as_it_is(ro
     else:
         folder.symlink_to(room / "home")
     with pytest.raises(CannotListen):
-        servers.listen(home_here(), {}, f"{folder}/notifyd.sock")
+        servers.listen(current_home(), {}, f"{folder}/notifyd.sock")
     assert os.listdir(folder) == []
 
 
 def test_d6_listen_when_a_daemon_runs_then_refused_and_its_socket_stays(daemon: Daemon) -> None:
     with pytest.raises(CannotListen, match="another notifyd is running"):
-        servers.listen(home_here(), {}, daemon.path)
+        servers.listen(current_home(), {}, daemon.path)
     os.unlink(f"{daemon.path}.lock")
     with pytest.raises(CannotListen, match="another notifyd listens there"):
-        servers.listen(home_here(), {}, daemon.path)
+        servers.listen(current_home(), {}, daemon.path)
     assert daemon.tell(IDLE) == ACCEPTED
 
 
@@ -189,10 +193,10 @@ def test_read_deadline_when_accepted_then_five_seconds_in_all(room: Path, ahead:
             now, self.mono = self.mono, 1000.0 + ahead
             return now
 
-    home = Home(home_here().path, clock=Later())
+    home = CommHome(current_home().path, clock=Later())
     logged: list[str] = []
-    served = Server(Channel(home, str(room / "base"), "", None, print, print), logged.append)
-    listening = servers.listen(home_here(), {}, f"{room}/run/steward/notifyd.sock")
+    served = NotifyServer(DeliveryContext(home, str(room / "base"), "", None, print, print), logged.append)
+    listening = servers.listen(current_home(), {}, f"{room}/run/steward/notifyd.sock")
     with socket.socket(socket.AF_UNIX) as peer:
         peer.settimeout(DEADLINE_SECS)
         peer.connect(listening.path)
@@ -203,7 +207,7 @@ def test_read_deadline_when_accepted_then_five_seconds_in_all(room: Path, ahead:
             heard(peer)
         served.stop()
         thread.join(DEADLINE_SECS)
-    servers.close(home_here(), listening)
+    servers.close(current_home(), listening)
     assert told in logged[0]
     assert len(logged) == 1
 
@@ -235,7 +239,7 @@ def test_serve_when_no_more_can_be_accepted_then_it_says_why() -> None:
     listener, other = socket.socketpair()  # takes no connections
     with listener, other:
         other.close()
-        served = Server(Channel(home_here(), "/nowhere", "", None, print, print), print)
+        served = NotifyServer(DeliveryContext(current_home(), "/nowhere", "", None, print, print), print)
         assert served.serve(listener).startswith("accept failed: ")
         served.stop()
         assert listener.fileno() >= 0  # whoever opened it closes it, once
@@ -378,7 +382,7 @@ def test_ack_when_nobody_hears_it_then_the_push_goes_all_the_same(daemon: Daemon
 
 def test_claim_when_nobody_could_compose_but_the_push_went_then_it_stays(room: Path) -> None:
     """NCL-08: the claim stands if the composer fails but the plain push goes out."""
-    served = Daemon(room, words=lambda _: Words(error="helper timed out"))
+    served = Daemon(room, words=lambda _: GeneratedPushText(error="helper timed out"))
     assert served.tell(PI_TURN) == ACCEPTED
     assert served.tell(PI_TURN) == DUPLICATE
     served.end()
@@ -438,7 +442,7 @@ def answering(path: Path, reply: bytes | None, before: Callable[[], object] = bo
 def test_hand_over_when_taken_then_at_once_though_the_daemon_stays(room: Path, reply: bytes) -> None:
     """NAK-08: the client must deliver the event itself unless it hears `accepted` or `duplicate`."""
     with answering(room, reply) as path:
-        assert client.hand_over(Frame(PI_TURN, ""), path, SystemClock(), budget=DEADLINE_SECS)
+        assert client.submit_event(NotifyFrame(PI_TURN, ""), path, SystemClock(), budget=DEADLINE_SECS)
 
 
 @pytest.mark.parametrize(
@@ -447,7 +451,7 @@ def test_hand_over_when_taken_then_at_once_though_the_daemon_stays(room: Path, r
 def test_hand_over_when_anything_else_comes_then_not_taken(room: Path, reply: bytes | None) -> None:
     """NAK-08, NAK-09: an invalid answer or a dropped connection leaves delivery to the client."""
     with answering(room, reply) as path:
-        assert not client.hand_over(Frame(PI_TURN, ""), path, JumpingClock(), budget=0.1)
+        assert not client.submit_event(NotifyFrame(PI_TURN, ""), path, JumpingClock(), budget=0.1)
 
 
 def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(room: Path) -> None:
@@ -455,7 +459,7 @@ def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(room: 
     clock = SystemClock()
     with answering(room, None) as path:
         end = clock.monotonic() + 0.02
-        assert not client.hand_over(Frame(PI_TURN, ""), path, clock, budget=DEADLINE_SECS, deadline=end)
+        assert not client.submit_event(NotifyFrame(PI_TURN, ""), path, clock, budget=DEADLINE_SECS, deadline=end)
         assert clock.monotonic() < end + DEADLINE_SECS / 2
     assert client.BUDGET_SECS == 0.25
 
@@ -463,8 +467,8 @@ def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(room: 
 def test_hand_over_when_there_is_no_socket_or_no_event_then_not_taken(room: Path, daemon: Daemon) -> None:
     """NFA-02: with no daemon to reach, the hook sends the push itself, once."""
     clock = SystemClock()
-    assert not client.hand_over(Frame(PI_TURN, ""), f"{room}/absent", clock)
-    assert not client.hand_over(Frame(PI_TURN, ""), "/" + "x" * 300, clock)
-    assert not client.hand_over(Frame(PI_TURN._replace(version=2), ""), daemon.path, clock)
+    assert not client.submit_event(NotifyFrame(PI_TURN, ""), f"{room}/absent", clock)
+    assert not client.submit_event(NotifyFrame(PI_TURN, ""), "/" + "x" * 300, clock)
+    assert not client.submit_event(NotifyFrame(PI_TURN._replace(version=2), ""), daemon.path, clock)
     assert not daemon.logged
-    assert client.hand_over(Frame(PI_TURN, "earth:3"), daemon.path, clock, budget=DEADLINE_SECS)
+    assert client.submit_event(NotifyFrame(PI_TURN, "earth:3"), daemon.path, clock, budget=DEADLINE_SECS)

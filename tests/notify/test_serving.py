@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.notify import running_senders, settings
-from sot_tui.notify.running_senders import Sends, Serves
-from sot_tui.notify.settings import Target
+from sot_tui.notify.running_senders import SenderProcess, TopicComparison
+from sot_tui.notify.settings import PushTarget
 from sot_tui.setup.checks import notifier_checks
-from sot_tui.setup.checks.finding import Level
-from sot_tui.setup.checks.notifier_checks import Unlike
+from sot_tui.setup.checks.finding import FindingLevel
+from sot_tui.setup.checks.notifier_checks import MismatchedSender
 from tests.notify.running import Notifyd
 from tests.notify.test_standing import SOMEBODY, info, ran
 from tests.screens.real import put
@@ -38,8 +38,8 @@ def url(topic: Ntfy, name: str = SECRET) -> str:
     return f"{topic.url}/{name}"
 
 
-def all_here(**more: str) -> tuple[Serves, ...]:
-    return running_senders.all_here(home_here(), {**os.environ, **more})
+def all_here(**more: str) -> tuple[SenderProcess, ...]:
+    return running_senders.list_running_senders(current_home(), {**os.environ, **more})
 
 
 @contextmanager
@@ -112,15 +112,15 @@ def test_daemon_when_its_topic_comes_later_then_its_word_follows(comm_home: Path
     secret = comm_home.parent / "topic"
     environ = {**os.environ, "STEWARD_NTFY_URL_FILE": str(secret)}
     home = put(comm_home)
-    assert running_senders.engines_target(home, environ, "daemon") is None
-    assert [one.sends for one in all_here(STEWARD_NTFY_URL=url(topic))] == [Sends.NOWHERE]
+    assert running_senders.resolve_engine_target(home, environ, "daemon") is None
+    assert [one.sends for one in all_here(STEWARD_NTFY_URL=url(topic))] == [TopicComparison.NOWHERE]
     secret.write_text(url(topic))
-    assert running_senders.engines_target(home, environ, "daemon") == Target(url(topic), "")
+    assert running_senders.resolve_engine_target(home, environ, "daemon") == PushTarget(url(topic), "")
     (record,) = Path(os.environ["XDG_STATE_HOME"]).rglob("notifier.json")
     written = record.stat().st_ino
-    assert running_senders.engines_target(home, environ, "daemon") == Target(url(topic), "")
+    assert running_senders.resolve_engine_target(home, environ, "daemon") == PushTarget(url(topic), "")
     assert record.stat().st_ino == written  # it is asked for again and again, and says the same
-    assert [one.sends for one in all_here(STEWARD_NTFY_URL=url(topic))] == [Sends.AS_HERE]
+    assert [one.sends for one in all_here(STEWARD_NTFY_URL=url(topic))] == [TopicComparison.AS_HERE]
 
 
 def test_daemon_when_it_reads_other_settings_then_which_is_said(comm_home: Path) -> None:
@@ -144,10 +144,10 @@ def test_notifyd_when_the_topic_has_changed_since_then_that_is_said(topic: Ntfy)
 
 
 def test_daemon_when_a_service_manager_started_it_then_it_says_so_and_nothing_below_it_does() -> None:
-    home = home_here()
+    home = current_home()
     for pid, managed in ((os.getpid(), True), (1, False)):
         environ = {**os.environ, "SYSTEMD_EXEC_PID": str(pid)}
-        running_senders.engines_target(home, environ, "daemon")
+        running_senders.resolve_engine_target(home, environ, "daemon")
         assert [one.managed for one in all_here()] == [managed]
 
 
@@ -163,33 +163,35 @@ def test_daemon_when_a_service_manager_started_it_then_it_says_so_and_nothing_be
     ],
 )
 def test_record_when_it_is_none_or_of_one_that_is_gone_then_it_says_nothing(said: str) -> None:
-    base = Path(settings.state_base(os.environ))
+    base = Path(settings.notify_state_dir(os.environ))
     base.mkdir(parents=True)
     (base / "notifyd.json").write_text(said)
     assert all_here() == ()
 
 
-ENGINE = Unlike(7, "daemon", managed=False, sends=True, same=False, settings="")
+ENGINE = MismatchedSender(7, "daemon", managed=False, sends=True, same=False, settings="")
 
 
 @pytest.mark.parametrize(
     ("found", "level", "step"),
     [
-        (ENGINE, Level.WARN, "kill 7 && sot-tui"),
-        (ENGINE._replace(what="dashboard"), Level.WARN, "sot-tui"),
+        (ENGINE, FindingLevel.WARN, "kill 7 && sot-tui"),
+        (ENGINE._replace(what="dashboard"), FindingLevel.WARN, "sot-tui"),
         (
             ENGINE._replace(managed=True),
-            Level.WARN,
+            FindingLevel.WARN,
             "sot-tui service install && systemctl --user daemon-reload && systemctl --user restart sotd.service",
         ),
     ],
 )
-def test_pushes_when_one_is_unlike_this_environment_then_this_step(found: Unlike, level: Level, step: str) -> None:
-    (*_, last) = notifier_checks.of_notifier(SOMEBODY._replace(unlike=(found,)))
+def test_pushes_when_one_is_unlike_this_environment_then_this_step(
+    found: MismatchedSender, level: FindingLevel, step: str
+) -> None:
+    (*_, last) = notifier_checks.assess_notifications(SOMEBODY._replace(mismatched=(found,)))
     assert (last.level, last.step) == (level, step)
 
 
 def test_pushes_when_only_an_engine_has_a_sender_then_that_nothing_is_pushed_is_not_said() -> None:
-    first, second = notifier_checks.of_notifier(SOMEBODY._replace(sender=False, unlike=(ENGINE,)))
+    first, second = notifier_checks.assess_notifications(SOMEBODY._replace(sender=False, mismatched=(ENGINE,)))
     assert first.fact == "off for programs started from this shell"
-    assert (first.level, second.level, second.step) == (Level.OK, Level.OK, "")
+    assert (first.level, second.level, second.step) == (FindingLevel.OK, FindingLevel.OK, "")

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui import cli
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.notify import (
     decision_log,
     decision_outcome,
@@ -22,11 +22,11 @@ from sot_tui.notify import (
     settings as configured,
     socket_lines as frames,
 )
-from sot_tui.notify.decision_log import Entry
-from sot_tui.notify.decision_outcome import Came, Decided
+from sot_tui.notify.decision_log import DecisionLogEntry
+from sot_tui.notify.decision_outcome import LoggedDecision, PushOutcome
 from sot_tui.setup.checks import notifier_checks
-from sot_tui.setup.checks.finding import Level
-from sot_tui.setup.checks.notifier_checks import Notifier
+from sot_tui.setup.checks.finding import FindingLevel
+from sot_tui.setup.checks.notifier_checks import NotificationFacts
 from tests.notify.pieces import PI_TURN, fields, line
 from tests.notify.running import ACCEPTED, PATIENT, Notifyd
 from tests.notify.test_quiet import around_now, base, settings, until
@@ -34,8 +34,8 @@ from tests.notify.test_quiet import around_now, base, settings, until
 if TYPE_CHECKING:
     from tests.notify.ntfy import Ntfy
 
-NOBODY = Notifier(
-    sender=False, disabled=False, served_by="", quiet="", quiet_now=False, held=0, last="", last_failed=False
+NOBODY = NotificationFacts(
+    sender=False, disabled=False, served_by="", quiet_hours="", quiet_now=False, held=0, last="", last_failed=False
 )
 SOMEBODY = NOBODY._replace(sender=True)
 
@@ -110,14 +110,14 @@ def test_notifier_when_a_daemon_serves_in_quiet_hours_then_who_what_and_how_many
 
 
 def test_last_push_when_the_log_ends_in_others_then_the_last_one_that_was_decided_to_be_sent() -> None:
-    home = home_here()
+    home = current_home()
 
     def log(outcome: str, reason: str, error: str = "", *, dry_run: bool = False) -> None:
-        entry = Entry(outcome, reason, composition_error=error, dry_run=dry_run)
-        assert decision_log.append(home, base(), engine_pushes.as_event(engine_pushes.MAIL, "k"), entry)
+        entry = DecisionLogEntry(outcome, reason, composition_error=error, dry_run=dry_run)
+        assert decision_log.append(home, base(), engine_pushes.make_log_event(engine_pushes.MAIL, "k"), entry)
 
     def last() -> tuple[str, str] | None:
-        found = notifier_status._last(home, f"{base()}/{decision_log.NAME}")
+        found = notifier_status._read_last_push(home, f"{base()}/{decision_log.FILE_NAME}")
         return None if found is None else (found.result, found.reason)
 
     assert last() is None
@@ -129,7 +129,7 @@ def test_last_push_when_the_log_ends_in_others_then_the_last_one_that_was_decide
     log("silent", "session end")
     log("send", "root completion (enrichment skipped: dry run)", "dry run")
     log("send", "permission prompt", dry_run=True)
-    with open(f"{base()}/{decision_log.NAME}", "ab") as file:
+    with open(f"{base()}/{decision_log.FILE_NAME}", "ab") as file:
         file.write(b'{"outcome":"send","reason":"tor')
     assert last() == ("not delivered", "permission prompt")
 
@@ -155,9 +155,9 @@ def hooked(payload: dict[str, str], *words: str, **more: str) -> None:
     )
 
 
-def decisions() -> list[Decided]:
-    lines = Path(base(), decision_log.NAME).read_bytes().splitlines()
-    return [one for line in lines if (one := decision_outcome.of_line(line))]
+def decisions() -> list[LoggedDecision]:
+    lines = Path(base(), decision_log.FILE_NAME).read_bytes().splitlines()
+    return [one for line in lines if (one := decision_outcome.parse_decision(line))]
 
 
 @pytest.mark.parametrize("payload", [PERMISSION, TURN, WITHIN], ids=["need", "turn", "agent"])
@@ -171,10 +171,10 @@ def test_rehearsal_when_it_is_of_anything_then_is_never_told_as_a_push(
         daemon = Notifyd(topic.url, words=("--dry-run",))
         try:
             hooked(payload, STEWARD_NTFY_URL=topic.url)
-            until(lambda: os.path.exists(f"{base()}/{decision_log.NAME}"), "the decision")
+            until(lambda: os.path.exists(f"{base()}/{decision_log.FILE_NAME}"), "the decision")
         finally:
             daemon.end()
-    assert [one.came for one in decisions()] == [Came.REHEARSED]
+    assert [one.outcome for one in decisions()] == [PushOutcome.REHEARSED]
     assert topic.got == []
     assert info(STEWARD_NTFY_URL=topic.url)["last"] is None
     assert findings(STEWARD_NTFY_URL=topic.url)["pushes"][1].endswith("last one: none")
@@ -184,10 +184,10 @@ def test_rehearsal_when_a_frame_asks_for_it_then_is_told_as_one(topic: Ntfy) -> 
     """NFR-06: a request may omit `dry_run` and nothing else."""
     daemon = Notifyd(topic.url)
     try:
-        assert daemon.answer(frames.encode(frames.Frame(PI_TURN, "", dry_run=True))) == ACCEPTED
+        assert daemon.answer(frames.encode(frames.NotifyFrame(PI_TURN, "", dry_run=True))) == ACCEPTED
     finally:
         daemon.end()
-    assert [one.came for one in decisions()] == [Came.REHEARSED]
+    assert [one.outcome for one in decisions()] == [PushOutcome.REHEARSED]
 
 
 def test_test_when_it_went_out_then_it_is_the_last_push(topic: Ntfy) -> None:
@@ -203,29 +203,34 @@ def test_test_when_it_went_out_then_it_is_the_last_push(topic: Ntfy) -> None:
 @pytest.mark.parametrize("words", ["", "12 99", "x 99 notifyd", "1 99 notifyd more", "12 99 notifyd"])
 def test_record_when_it_names_no_process_that_lives_then_nobody_serves(words: str, room: Path) -> None:
     (room / "s.lock").write_text(words)
-    assert server.holder(home_here(), str(room / "s")) is None
+    assert server.read_socket_owner(current_home(), str(room / "s")) is None
 
 
 @pytest.mark.parametrize(
     ("found", "expected"),
     [
-        (NOBODY._replace(disabled=True), [(Level.OK, "pushes", "")]),
-        (SOMEBODY, [(Level.OK, "pushes", "")]),
+        (NOBODY._replace(disabled=True), [(FindingLevel.OK, "pushes", "")]),
+        (SOMEBODY, [(FindingLevel.OK, "pushes", "")]),
         (
             SOMEBODY._replace(last="not delivered at t", last_failed=True),
-            [(Level.WARN, "pushes", "sot-tui notify test")],
+            [(FindingLevel.WARN, "pushes", "sot-tui notify test")],
         ),
-        (NOBODY._replace(held=None), [(Level.OK, "pushes", ""), (Level.WARN, "quiet hours", "sot-tui info")]),
-        (SOMEBODY._replace(held=3), [(Level.OK, "pushes", ""), (Level.OK, "quiet hours", "")]),
+        (
+            NOBODY._replace(held=None),
+            [(FindingLevel.OK, "pushes", ""), (FindingLevel.WARN, "quiet hours", "sot-tui info")],
+        ),
+        (SOMEBODY._replace(held=3), [(FindingLevel.OK, "pushes", ""), (FindingLevel.OK, "quiet hours", "")]),
     ],
 )
-def test_pushes_when_they_stand_so_then_this(found: Notifier, expected: list[tuple[Level, str, str]]) -> None:
-    assert [(one.level, one.what, one.step) for one in notifier_checks.of_notifier(found)] == expected
+def test_pushes_when_they_stand_so_then_this(
+    found: NotificationFacts, expected: list[tuple[FindingLevel, str, str]]
+) -> None:
+    assert [(one.level, one.what, one.step) for one in notifier_checks.assess_notifications(found)] == expected
 
 
 def test_frame_when_it_claims_to_be_the_engines_own_then_it_is_none() -> None:
     """The engine's own events are no frames, so a frame cannot be one of them."""
-    own_event = engine_pushes.as_event(engine_pushes.MAIL, "k")
+    own_event = engine_pushes.make_log_event(engine_pushes.MAIL, "k")
     with pytest.raises(frames.InvalidFrame):
         frames.decode(line(fields(own_event)))
 
@@ -251,4 +256,4 @@ def test_frame_when_it_claims_to_be_the_engines_own_then_it_is_none() -> None:
 def test_doubts_when_a_variable_cannot_be_used_then_says_which_and_no_secret(
     variables: dict[str, str], told: tuple[str, ...]
 ) -> None:
-    assert configured.doubts(home_here(), variables) == told
+    assert configured.find_config_warnings(current_home(), variables) == told

@@ -28,8 +28,8 @@ def test_shared_when_texts_are_long_then_each_keeps_the_tail_of_its_budget(
     user: str, assistant: str, kept: tuple[int, int]
 ) -> None:
     """NFR-17: each text is guaranteed 4096 bytes and may use whatever the other leaves."""
-    got = text.shared(user, assistant)
-    assert (text.size(got[0]), text.size(got[1])) == kept
+    got = text.trim_to_shared_budget(user, assistant)
+    assert (text.utf8_size(got[0]), text.utf8_size(got[1])) == kept
     assert user.endswith(got[0])
     assert assistant.endswith(got[1])
 
@@ -37,11 +37,11 @@ def test_shared_when_texts_are_long_then_each_keeps_the_tail_of_its_budget(
 @given(st.text(), st.text(), st.integers(0, 40))
 def test_shared_and_tail_when_any_text_then_characters_stay_whole(user: str, assistant: str, limit: int) -> None:
     """NFR-17: long text is cut from the front, between characters."""
-    kept = text.shared(user * 200, assistant * 300)
-    assert text.size(kept[0]) + text.size(kept[1]) <= 8192
-    assert text.size(text.kept_tail(user, limit)) <= limit
-    assert user.endswith(text.kept_tail(user, limit))
-    assert user.startswith(text.kept_head(user, limit))
+    kept = text.trim_to_shared_budget(user * 200, assistant * 300)
+    assert text.utf8_size(kept[0]) + text.utf8_size(kept[1]) <= 8192
+    assert text.utf8_size(text.last_bytes(user, limit)) <= limit
+    assert user.endswith(text.last_bytes(user, limit))
+    assert user.startswith(text.first_bytes(user, limit))
 
 
 @pytest.mark.parametrize(
@@ -73,18 +73,18 @@ def test_shared_and_tail_when_any_text_then_characters_stay_whole(user: str, ass
     ],
 )
 def test_plain_when_text_has_markup_then_only_words_stay(said: str, shown: str) -> None:
-    assert text.plain(said) == shown
+    assert text.strip_markdown(said) == shown
 
 
 @pytest.mark.parametrize(("said", "shown"), [("*a *", "*a *"), ("**a **", "*a *"), ("_x _", "_x _")])
 def test_d2_plain_when_the_only_closers_follow_a_blank_then_it_ends(said: str, shown: str) -> None:
-    assert text.plain(said) == shown
+    assert text.strip_markdown(said) == shown
 
 
 @pytest.mark.parametrize(("said", "shown"), [("**# Title**", "Title"), ("1.\nfoo", "foo"), ("`- x`", "x")])
 def test_d3_message_when_markup_shows_after_other_markup_then_it_goes_too(said: str, shown: str) -> None:
-    assert text.message(said) == shown
-    assert text.is_message(shown)
+    assert text.normalize_message(said) == shown
+    assert text.is_normalized_message(shown)
 
 
 MARKED = st.text(st.sampled_from('ab*_~`#>[](){}!-+1. \n\t\x07\x85…é😀"/\\'), max_size=400)
@@ -93,17 +93,17 @@ MARKED = st.text(st.sampled_from('ab*_~`#>[](){}!-+1. \n\t\x07\x85…é😀"/\\'
 @given(st.one_of(MARKED, st.text(max_size=400)))
 def test_message_when_any_text_then_it_is_its_own_message_within_its_limit(said: str) -> None:
     """NFR-18: the message of an input event is stripped of markup and limited to 160 bytes."""
-    got = text.message(said)
-    assert text.message(got) == got
-    assert text.is_message(got)
-    assert text.size(got) <= 160
-    assert not text.has_control(got)
-    assert text.plain(text.plain(said)) == text.plain(said)
+    got = text.normalize_message(said)
+    assert text.normalize_message(got) == got
+    assert text.is_normalized_message(got)
+    assert text.utf8_size(got) <= 160
+    assert not text.has_control_chars(got)
+    assert text.strip_markdown(text.strip_markdown(said)) == text.strip_markdown(said)
 
 
 @pytest.mark.parametrize("piece", ["*a", "(*", "*a*", "[x](", "`- ", "> ", "**_~~", "1. ", "_a _", "[["])
 def test_plain_when_a_hostile_text_repeats_then_it_ends_within_its_bound(piece: str) -> None:
-    assert text.size(text.plain(piece * (40_000 // len(piece)))) <= 8192
+    assert text.utf8_size(text.strip_markdown(piece * (40_000 // len(piece)))) <= 8192
 
 
 @pytest.mark.parametrize(
@@ -128,7 +128,7 @@ def test_plain_when_a_hostile_text_repeats_then_it_ends_within_its_bound(piece: 
     ],
 )
 def test_head_when_text_is_too_long_then_its_beginning_and_an_ellipsis(said: str, limit: int, shown: str) -> None:
-    assert text.head(said, limit) == shown
+    assert text.truncate_end(said, limit) == shown
 
 
 @pytest.mark.parametrize(
@@ -144,10 +144,10 @@ def test_head_when_text_is_too_long_then_its_beginning_and_an_ellipsis(said: str
     ],
 )
 def test_tail_when_text_is_too_long_then_an_ellipsis_and_its_end(said: str, limit: int, shown: str) -> None:
-    assert text.tail(said, limit) == shown
+    assert text.truncate_start(said, limit) == shown
 
 
 def test_head_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellipsis() -> None:
-    got = text.head("完" * 100, text.COMPOSED_BYTES)
-    assert text.size(got) <= 200
+    got = text.truncate_end("完" * 100, text.COMPOSED_BYTES)
+    assert text.utf8_size(got) <= 200
     assert got.endswith("…")

@@ -16,9 +16,9 @@ import pytest
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.notify import sender as senders
-from sot_tui.notify.decide import Notice
-from sot_tui.notify.sender import Sender, Sent
-from sot_tui.notify.settings import Target
+from sot_tui.notify.decide import PushNotification
+from sot_tui.notify.sender import PushSender, SendResult
+from sot_tui.notify.settings import PushTarget
 from tests.notify.test_quiet import until
 from tests.seams import JumpingClock
 
@@ -27,9 +27,9 @@ if TYPE_CHECKING:
 
     from tests.notify.ntfy import Ntfy
 
-NOTICE = Notice("project · earth:3", "body", "done")
+NOTICE = PushNotification("project · earth:3", "body", "done")
 GOOD = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
-DELIVERED = Sent(delivered=True, status=200)
+DELIVERED = SendResult(delivered=True, status=200)
 RESET = struct.pack("ii", 1, 0)
 """A socket that lingers for no time: its close is a reset."""
 
@@ -116,10 +116,10 @@ TRANSPORT_FAULTS = (
 )
 
 
-def send(server: Server) -> tuple[Sent, list[float]]:
+def send(server: Server) -> tuple[SendResult, list[float]]:
     """Send one push, and return what came of it and for how long it was waited in between."""
     clock = JumpingClock()
-    return Sender(Target(server.url, ""), "", clock).send(NOTICE), clock.slept
+    return PushSender(PushTarget(server.url, ""), "", clock).send(NOTICE), clock.slept
 
 
 @pytest.mark.parametrize("fault", TRANSPORT_FAULTS)
@@ -136,7 +136,7 @@ def test_send_when_the_transport_fails_again_then_no_third_attempt(
     fault: Callable[[Server, socket.socket], None],
 ) -> None:
     with playing(fault, fault) as server:  # a third connection would be refused, or hang
-        assert send(server) == (Sent(delivered=False), [1.0])
+        assert send(server) == (SendResult(delivered=False), [1.0])
 
 
 @pytest.mark.parametrize("code", [301, 302, 303, 307, 308])
@@ -146,8 +146,8 @@ def test_send_when_the_server_redirects_then_refused_and_the_token_goes_to_no_on
         peer.sendall(f"HTTP/1.1 {code} x\r\nLocation: {topic.url}\r\nContent-Length: 0\r\n\r\n".encode())
 
     with playing(redirects) as server:
-        sent = Sender(Target(server.url, "SECRET"), "", JumpingClock()).send(NOTICE)
-        assert sent == Sent(delivered=False, status=code)
+        sent = PushSender(PushTarget(server.url, "SECRET"), "", JumpingClock()).send(NOTICE)
+        assert sent == SendResult(delivered=False, status=code)
         assert len(server.requests) == 1
     assert not topic.got
 
@@ -189,8 +189,8 @@ def test_send_when_the_patience_asked_for_is_none_then_the_next_push_waits_the_s
 
     with playing(refuses, takes) as server:
         clock = JumpingClock()
-        sends = Sender(Target(server.url, ""), "", clock)
-        assert sends.send(NOTICE) == Sent(delivered=False, status=429)
+        sends = PushSender(PushTarget(server.url, ""), "", clock)
+        assert sends.send(NOTICE) == SendResult(delivered=False, status=429)
         assert sends.send(NOTICE) == DELIVERED
         assert clock.slept == [5.0]
 
@@ -199,8 +199,8 @@ def test_send_when_a_server_was_patient_then_what_waited_goes_once_and_none_of_t
     """A 429 fails immediately, and its Retry-After delays the next push."""
     topic.script, topic.headers = [429, 200, 200], {"Retry-After": "5"}
     clock = JumpingClock()
-    sends = Sender(Target(topic.url, ""), "", clock)
-    assert sends.send(NOTICE._replace(body="refused")) == Sent(delivered=False, status=429)
+    sends = PushSender(PushTarget(topic.url, ""), "", clock)
+    assert sends.send(NOTICE._replace(body="refused")) == SendResult(delivered=False, status=429)
     assert sends.send(NOTICE._replace(body="held")) == DELIVERED
     assert sends.send(NOTICE._replace(body="after")) == DELIVERED
     assert topic.bodies == ["refused", "held", "after"]
@@ -216,7 +216,7 @@ def test_send_when_held_for_most_of_its_time_then_what_is_left_bounds_its_attemp
     topic.go.clear()
     clock = SystemClock()
     began = time.monotonic()
-    assert Sender(Target(topic.url, ""), "", clock).send(NOTICE) == Sent(delivered=False)
+    assert PushSender(PushTarget(topic.url, ""), "", clock).send(NOTICE) == SendResult(delivered=False)
     assert time.monotonic() - began < senders.ATTEMPT_SECS
     until(lambda: topic.got, "the request")
     assert len(topic.got) == 1

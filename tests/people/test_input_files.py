@@ -6,8 +6,8 @@ import pytest
 
 from sot_tui import cli
 from sot_tui.base import config
-from sot_tui.base.errors import Refused
-from sot_tui.comm.home import home_here
+from sot_tui.base.errors import RefusedError
+from sot_tui.comm.home import current_home
 from sot_tui.engine import screen_verb
 from sot_tui.fleet import filters
 from sot_tui.hooks import settings
@@ -22,7 +22,7 @@ URL = "https://ntfy.example/topic"
 def configured(folder, text, encoding="utf-8"):
     (folder / "sot").mkdir(exist_ok=True)
     (folder / "sot" / "tui.toml").write_bytes(text.encode(encoding))
-    return config.read({"XDG_CONFIG_HOME": str(folder)})
+    return config.load_config({"XDG_CONFIG_HOME": str(folder)})
 
 
 @pytest.mark.parametrize(
@@ -55,15 +55,19 @@ def test_setting_when_it_is_wrong_then_the_line_and_the_form_are_named(tmp_path,
 def test_editor_when_named_from_home_then_it_is_found(tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", "/my home")
     found = configured(tmp_path, (FILES / "tui-home-path.toml").read_text())
-    assert (editor.words_of(found.of("editor")), found.of("theme")) == (["/my home/bin/ed"], "sot-light")
-    assert editor.words_of("$HOME/ed '$HOME'") == ["/my home/ed", "$HOME"]
+    assert (editor.split_editor_command(found.get_str("editor")), found.get_str("theme")) == (
+        ["/my home/bin/ed"],
+        "sot-light",
+    )
+    assert editor.split_editor_command("$HOME/ed '$HOME'") == ["/my home/ed", "$HOME"]
 
 
 def test_hosts_when_spelled_another_way_then_they_are_read_or_the_cause_is_named():
     for name in ("capital", "quoted-true"):
         assert topology.read({"SOT_HOSTS": f"{FILES}/hosts-{name}.toml"}) == ("atlas", {"atlas": (True, False)}, ())
     assert (
-        "a dot in a name starts a sub-table (line 2)" in topology.read({"SOT_HOSTS": f"{FILES}/hosts-dotted.toml"}).why
+        "a dot in a name starts a sub-table (line 2)"
+        in topology.read({"SOT_HOSTS": f"{FILES}/hosts-dotted.toml"}).reason
     )
 
 
@@ -74,10 +78,10 @@ def test_row_file_when_it_has_a_mark_then_it_says_the_same():
 
 
 def test_agent_settings_when_marked_or_empty_then_they_are_read_and_keep_their_form():
-    assert settings.read(home_here(), f"{FILES}/settings-bom.json").settings == {"model": "opus"}
-    assert settings.read(home_here(), f"{FILES}/settings-empty.json").settings == {}
+    assert settings.read_settings(current_home(), f"{FILES}/settings-bom.json").settings == {"model": "opus"}
+    assert settings.read_settings(current_home(), f"{FILES}/settings-empty.json").settings == {}
     windows = b'\xef\xbb\xbf{\r\n  "a": 1\r\n}\r\n'
-    assert settings.text_of({"a": 1}, windows) == windows
+    assert settings.serialize_settings({"a": 1}, windows) == windows
 
 
 @pytest.mark.parametrize(
@@ -99,8 +103,8 @@ def test_agent_settings_when_marked_or_empty_then_they_are_read_and_keep_their_f
 )
 def test_agent_settings_when_not_json_then_the_cause_is_named(tmp_path, data, cause):
     (tmp_path / "s").write_bytes(data)
-    with pytest.raises(Refused, match=cause):
-        settings.read(home_here(), f"{tmp_path}/s")
+    with pytest.raises(RefusedError, match=cause):
+        settings.read_settings(current_home(), f"{tmp_path}/s")
 
 
 @pytest.mark.parametrize(
@@ -108,18 +112,18 @@ def test_agent_settings_when_not_json_then_the_cause_is_named(tmp_path, data, ca
     [("", f"{URL} "), ("", f'"{URL}"'), ("_FILE", "~/ntfy-url-bom.txt"), ("_FILE", "$HOME/ntfy-url-bom.txt")],
 )
 def test_topic_when_pasted_or_saved_untidily_then_it_is_the_address(name, value):
-    assert pushes.target(home_here(), {"HOME": str(FILES), f"STEWARD_NTFY_URL{name}": value}).url == URL
+    assert pushes.read_push_target(current_home(), {"HOME": str(FILES), f"STEWARD_NTFY_URL{name}": value}).url == URL
 
 
 def test_pushes_when_disabled_by_any_word_but_a_no_then_they_are_off():
     for word in ("1", "yes", "TRUE ", "ture", "0", "No", ""):
         environ = {"STEWARD_NTFY_URL": URL, "STEWARD_NTFY_DISABLED": word}
-        assert bool(pushes.target(home_here(), environ)) == (word in {"0", "No", ""})
-        assert len(pushes.doubts(home_here(), environ)) == (word == "ture")
+        assert bool(pushes.read_push_target(current_home(), environ)) == (word in {"0", "No", ""})
+        assert len(pushes.find_config_warnings(current_home(), environ)) == (word == "ture")
 
 
 def test_filter_when_a_name_has_its_at_sign_then_it_is_the_same_filter():
-    assert filters.terms("@Docs !@api @") == filters.terms("docs !api")
+    assert filters.parse_filter("@Docs !@api @") == filters.parse_filter("docs !api")
 
 
 @pytest.mark.parametrize(
@@ -139,8 +143,8 @@ def test_recording_when_asciinema_made_it_then_it_is_replayed(capfd, name, at, s
 
 
 def test_recording_when_a_size_is_impossible_then_its_line_is_named():
-    with pytest.raises(screen_verb.NoCast, match="line 2 has a size of 99999x99999"):
-        screen_verb.read(f"{FILES}/huge-resize.cast")
+    with pytest.raises(screen_verb.InvalidRecording, match="line 2 has a size of 99999x99999"):
+        screen_verb.read_recording(f"{FILES}/huge-resize.cast")
 
 
 @pytest.mark.parametrize(
@@ -153,4 +157,4 @@ def test_recording_when_a_size_is_impossible_then_its_line_is_named():
 )
 def test_agent_settings_that_claude_code_accepts_are_read_as_it_reads_them(tmp_path, data):
     (tmp_path / "s").write_bytes(data)
-    assert settings.in_effect(home_here(), f"{tmp_path}/s")["disableAllHooks"] is True
+    assert settings.read_effective_settings(current_home(), f"{tmp_path}/s")["disableAllHooks"] is True

@@ -2,9 +2,9 @@
 
 import pytest
 
-from sot_tui.engine.client import Folders
+from sot_tui.engine.client import FolderSuggestions
 from sot_tui.engine.rows import new_row
-from sot_tui.screens.dialogs.spawn import Form
+from sot_tui.screens.dialogs.spawn import StartAgentForm
 
 
 @pytest.mark.parametrize(
@@ -15,12 +15,12 @@ def test_folder_when_typed_as_in_a_shell_then_the_form_finds_it(tmp_path, monkey
     (here / "My Project").mkdir()
     monkeypatch.chdir(here)
     monkeypatch.setenv("HOME", str(here))
-    assert Form(text.format(here)).wish(Folders()).root == f"{here}/My Project"
-    assert Form(".").wish(Folders()).root == str(here)
+    assert StartAgentForm(text.format(here)).build_request(FolderSuggestions()).root == f"{here}/My Project"
+    assert StartAgentForm(".").build_request(FolderSuggestions()).root == str(here)
 
 
 def test_completion_when_a_folder_has_thousands_of_names_then_none_is_left_out(tmp_path, monkeypatch):
     monkeypatch.setattr(new_row, "LIST_SECS", 3600)
     for number in range(5010):
         (tmp_path / f"p{number}").symlink_to(".")
-    assert len(list(new_row._below(str(tmp_path), "P"))) == 5010
+    assert len(list(new_row._matching_subfolders(str(tmp_path), "P"))) == 5010

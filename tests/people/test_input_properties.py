@@ -9,7 +9,7 @@ from tempfile import TemporaryDirectory
 import pytest
 from hypothesis import strategies as st
 
-from sot_tui.base import config, options, saved_text, typed_values
+from sot_tui.base import config, options, text_encoding, user_input
 from sot_tui.comm import facts, frames, inbox
 from sot_tui.engine import screen_verb
 from sot_tui.wake import asciicast
@@ -25,19 +25,19 @@ ODD = "ab \\'\"$~ü#=\n"
 
 @drawn(WORDS, few=60, many=5000)
 def test_words_when_after_two_dashes_or_within_text_then_none_is_changed(words):
-    assert options.read(["--all", "--", *words], USAGE) == ([("--all", "")], words, "")
-    assert options.read(["hi", *words], USAGE, 0) == ([], ["hi", *words], "")
-    assert options.read(["-x", *words], USAGE, 0).wrong
+    assert options.parse_args(["--all", "--", *words], USAGE) == ([("--all", "")], words, "")
+    assert options.parse_args(["hi", *words], USAGE, 0) == ([], ["hi", *words], "")
+    assert options.parse_args(["-x", *words], USAGE, 0).error
 
 
 @drawn(st.text(ODD.replace("$", "").replace("~", "")), st.lists(st.text(ODD)), few=60, many=5000)
 def test_command_when_it_has_nothing_to_expand_then_it_splits_as_shlex_does(text, words):
-    assert typed_values.command(shlex.join(words), {"a": "no"}) == words
+    assert user_input.split_command(shlex.join(words), {"a": "no"}) == words
     expected = found = None
     with suppress(ValueError):
         expected = shlex.split(text)
     with suppress(ValueError):
-        found = typed_values.command(text, {})
+        found = user_input.split_command(text, {})
     assert found == expected
 
 
@@ -48,13 +48,13 @@ def test_folder_when_plain_quoted_or_escaped_then_it_is_found(middle):
         Path(home, name).mkdir()
         escaped = "".join(f"\\{char}" for char in name)
         for text in (name, f"~/{name}", f"$HOME/{escaped}", shlex.quote(f"{home}/{name}") + " "):
-            assert typed_values.path(text, {"HOME": home}, home) == f"{home}/{name}"
+            assert user_input.parse_path(text, {"HOME": home}, home) == f"{home}/{name}"
 
 
 @drawn(st.text("aü项😀\r\n"), few=30, many=3000)
 def test_text_when_saved_in_any_unicode_encoding_then_no_letter_changes(text):
     for encoding in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"):
-        assert saved_text.text(f"\ufeff{text}".encode(encoding)) == text
+        assert text_encoding.decode_text(f"\ufeff{text}".encode(encoding)) == text
 
 
 @drawn(st.lists(st.sampled_from(["=", " ", "Yes", "#", '"', "'", "\n", ","])), few=30, many=3000)
@@ -65,12 +65,12 @@ def test_toml_when_a_string_resembles_a_truth_value_then_it_is_untouched(parts):
 
 @drawn(st.sets(st.text("aAbB", min_size=1, max_size=2)), few=20, many=1000)
 def test_handle_when_typed_exactly_then_no_other_is_chosen(known):
-    assert all(typed_values.handle(f"@{name}", known) == name for name in known)
+    assert all(user_input.parse_handle(f"@{name}", known) == name for name in known)
 
 
-@pytest.mark.parametrize("verb", facts.Verb)
+@pytest.mark.parametrize("verb", facts.StatusVerb)
 def test_entry_when_any_verb_writes_it_then_every_text_is_bounded(verb):
-    entry = facts.apply({"note": "x" * 9999}, verb, "y" * 9999, "", "now")
+    entry = facts.apply_status({"note": "x" * 9999}, verb, "y" * 9999, "", "now")
     assert max(len(str(value)) for value in entry.values()) <= facts.TEXT_LIMIT
 
 
@@ -83,7 +83,7 @@ def test_recording_when_it_is_accepted_then_it_can_be_replayed(events):
         cast = asciicast.parse("\n".join(map(json.dumps, [{"width": 9, "height": 3}, *events])).encode())
     except ValueError:
         return
-    screen_verb.moment_at(*cast, None)
+    screen_verb.replay_until(*cast, None)
 
 
 def test_recording_when_cut_at_any_byte_then_the_whole_events_are_kept():
@@ -92,14 +92,14 @@ def test_recording_when_cut_at_any_byte_then_the_whole_events_are_kept():
 
 
 def test_count_when_one_message_is_added_then_only_that_is_parsed(comm_home, monkeypatch):
-    home, line = mail_home(comm_home), frames.frame("a", "h", "r", "hi", "t")
+    home, line = mail_home(comm_home), frames.encode_frame("a", "h", "r", "hi", "t")
     Path(home.inbox("h")).write_bytes(line * 5000)
-    inbox.unread(home, "h")
+    inbox.count_unread(home, "h")
     inbox_file, parsed = Path(home.inbox("h")), []
     with inbox_file.open("ab") as file:
         file.write(line)
-    monkeypatch.setattr(frames, "counts", lambda line, _: parsed.append(line) or True)
-    assert (inbox.unread(home, "h").unread, len(parsed)) == (5001, 1)
+    monkeypatch.setattr(frames, "is_mail_for", lambda line, _: parsed.append(line) or True)
+    assert (inbox.count_unread(home, "h").unread, len(parsed)) == (5001, 1)
 
 
 STEPS = st.lists(st.sampled_from(["h", "h", "", "half", "cut", "poll", "4", "3 1-1", "t2"]), min_size=1, max_size=3)
@@ -113,7 +113,7 @@ def test_count_when_it_goes_on_from_the_last_then_it_equals_a_fresh_one(rounds):
             for step in steps:
                 serial += 1
                 if step in {"h", "", "half"}:
-                    line = frames.frame("a", step, "r", "x" * 40_000, f"t{serial}")
+                    line = frames.encode_frame("a", step, "r", "x" * 40_000, f"t{serial}")
                     data += line[:9] if step == "half" else line
                 elif step == "cut":
                     data = data[: data.rfind(b"\n", 0, -1) + 1]
@@ -122,4 +122,4 @@ def test_count_when_it_goes_on_from_the_last_then_it_equals_a_fresh_one(rounds):
                 else:
                     Path(home.cursor("h")).write_text(step)
                 Path(home.inbox("h")).write_bytes(data)
-            assert inbox.unread(home, "h") == inbox.unread(home, "h", most=1000)
+            assert inbox.count_unread(home, "h") == inbox.count_unread(home, "h", limit=1000)

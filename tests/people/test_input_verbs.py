@@ -47,20 +47,20 @@ def test_text_when_it_only_resembles_an_option_then_it_is_sent(box, start):
 
 @pytest.mark.parametrize("verb", ["ask", "answer", "find"])
 def test_text_when_options_may_follow_it_then_it_may_still_start_with_a_dash(verb):
-    usage, words = import_module(cli.module_of(verb)).USAGE, ["- first item", "-1", "-x is wrong", "->"]
-    assert options.read(words, usage) == ([], words, "")
-    assert "put -- before text" in options.read(["--force"], usage).wrong
+    usage, words = import_module(cli.verb_module_name(verb)).USAGE, ["- first item", "-1", "-x is wrong", "->"]
+    assert options.parse_args(words, usage) == ([], words, "")
+    assert "put -- before text" in options.parse_args(["--force"], usage).error
 
 
 def test_value_when_it_is_left_out_then_the_next_option_is_not_taken_for_it():
     known = {"--message": True, "--into": True}
-    assert options.scan(["--message", "--into=dev"], known).wrong == "--message needs a value"
+    assert options.parse_args_with_options(["--message", "--into=dev"], known).error == "--message needs a value"
 
 
 @pytest.mark.parametrize("verb", cli.VERBS)
 def test_verb_when_given_each_option_of_its_usage_then_help_is_still_found(verb, capfd):
-    usage = import_module(cli.module_of(verb)).USAGE
-    for option, valued in options.declared(usage).items():
+    usage = import_module(cli.verb_module_name(verb)).USAGE
+    for option, valued in options.options_from_usage(usage).items():
         assert cli.main([verb, f"{option}=x" if valued else option, "--help"]) == 0
         assert capfd.readouterr().out == usage
 

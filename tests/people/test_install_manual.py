@@ -76,12 +76,12 @@ def test_fish_when_asked_to_complete_then_it_offers_the_same(tmp_path):
 
 def test_options_when_a_help_text_shows_them_then_they_are_completed():
     for verb in cli.VERBS:
-        text = import_module(cli.module_of(verb)).USAGE
-        assert usage.of(verb) == text
+        text = import_module(cli.verb_module_name(verb)).USAGE
+        assert usage.load_help(verb) == text
         own = re.sub(r" -- --\S+", "", text)  # what follows -- is the agent's
         shown = " ".join(re.findall(rf"(?m)^  (?:sot-tui {verb} |(?=--))(\S+(?: \S+)*)", own))
-        assert set(re.findall(r"--[a-z-]+", shown)) <= set(completion.candidates("sot-tui", [verb], "-")), verb
-    assert {"working", "idle", "done"} <= set(completion.candidates("sot-tui", ["status"], ""))
+        assert set(re.findall(r"--[a-z-]+", shown)) <= set(completion.list_completions("sot-tui", [verb], "-")), verb
+    assert {"working", "idle", "done"} <= set(completion.list_completions("sot-tui", ["status"], ""))
 
 
 @pytest.mark.usefixtures("_things")
@@ -103,13 +103,13 @@ def test_options_when_a_help_text_shows_them_then_they_are_completed():
 )
 def test_candidates_when_words_stand_before_then_only_what_may_follow_them(line, wanted):
     program, *before, word = line.split(" ")
-    assert [one.split("\t")[0] for one in completion.candidates(program, before, word)] == wanted.split()
+    assert [one.split("\t")[0] for one in completion.list_completions(program, before, word)] == wanted.split()
 
 
 def test_man_page_when_formatted_then_it_has_every_help_text_and_no_warning():
     need("groff")
     command = ["groff", "-man", "-Tutf8", "-ww", "-P-cbou"]
-    ran = subprocess.run(command, input=man.page(), capture_output=True, encoding="utf-8", check=True)
+    ran = subprocess.run(command, input=man.render_man_page(), capture_output=True, encoding="utf-8", check=True)
     assert ran.stderr == ""
     page = "".join(ran.stdout.split())
-    assert [verb for verb in cli.VERBS if "".join(usage.of(verb).split()) not in page] == []
+    assert [verb for verb in cli.VERBS if "".join(usage.load_help(verb).split()) not in page] == []

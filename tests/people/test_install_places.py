@@ -12,7 +12,7 @@ import pytest
 from sot_tui import cli
 from sot_tui.agents import catalog
 from sot_tui.base import program
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import Row
 from sot_tui.setup import services
@@ -31,10 +31,10 @@ def write(name, text=""):
 def run(capfd, monkeypatch):
     write("project/.git/HEAD")
     monkeypatch.chdir(write("project/src/file").parent)
-    for key, table in catalog.HOOKED.items():
+    for key, table in catalog.WITH_HOOKS.items():
         moved = table._replace(managed_settings=tuple(f"{Path.home()}{path}" for path in table.managed_settings))
-        monkeypatch.setitem(catalog.HOOKED, key, moved)
-        monkeypatch.setitem(catalog.SHIPPED, key, moved)
+        monkeypatch.setitem(catalog.WITH_HOOKS, key, moved)
+        monkeypatch.setitem(catalog.BUILT_IN, key, moved)
     return lambda line: (cli.main(line.split()), "".join(capfd.readouterr()))
 
 
@@ -81,10 +81,10 @@ def test_commands_when_pip_put_them_outside_the_path_then_they_are_found(install
     monkeypatch.setattr(sys, "base_prefix", sys.prefix)
     monkeypatch.setitem(sysconfig.get_config_vars(), "userbase", str(own.parents[1]))
     monkeypatch.setenv("PATH", "/nowhere")
-    assert services.daemon_command() == f"{own.parent}/sotd"
-    assert launch.place("", "", "").program == str(own.parent)
-    assert program.as_typed("sotd run", os.environ) == f"{own.parent}/sotd run"
-    assert program.to_link(os.environ).startswith("export ")
+    assert services.find_daemon_command() == f"{own.parent}/sotd"
+    assert launch.make_engine_paths("", "", "").program == str(own.parent)
+    assert program.make_command_runnable("sotd run", os.environ) == f"{own.parent}/sotd run"
+    assert program.add_to_path_command(os.environ).startswith("export ")
 
 
 @pytest.mark.parametrize(
@@ -134,7 +134,7 @@ def test_row_when_its_account_is_new_then_it_gets_hooks_unless_they_are_unwanted
     def start(account):
         folder = write(f".claude-auth/{account}/login").parent
         row = Row(id="ws-a", slug="a", label="a", root=os.getcwd(), created=0, agent="claude", account=account)
-        launch.prepare(home_here(), row, os.environ, launch.place("", "box", ""), resumes=False)
+        launch.prepare_launch(current_home(), row, os.environ, launch.make_engine_paths("", "box", ""), resumes=False)
         return (folder / "skills").exists() and "hooks" in json.loads((folder / "settings.json").read_text())
 
     assert not start("early")

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.wire import client as wire
-from sot_tui.wire.endpoints import Remote
+from sot_tui.wire.endpoints import SshEndpoint
 from sot_tui.work import worktrees
 from tests.e2e.box import Box
 
@@ -55,7 +55,7 @@ def test_worktree_verbs_when_git_is_old_or_the_clone_is_bare_then_they_work(comm
 @given(st.lists(st.text('a /\nä"', max_size=8).map("/{}".format), max_size=3))
 def test_worktree_list_when_old_git_prints_any_paths_then_they_are_read_back(paths):
     listing = "".join(f"worktree {path}\nHEAD {'0' * 40}\ndetached\n\n" for path in paths).encode()
-    assert [tree.path for tree in worktrees.parsed(worktrees.nul_separated(listing))] == paths
+    assert [tree.path for tree in worktrees.parse_worktree_list(worktrees.to_nul_separated(listing))] == paths
 
 
 @pytest.mark.parametrize("shell", ["sh", "bash", "zsh", "fish", "tcsh"])
@@ -65,7 +65,7 @@ def test_bridge_when_any_login_shell_runs_its_command_then_sotd_is_found(shell):
     sotd.parent.mkdir(parents=True)
     sotd.write_text('#!/bin/sh\necho "$@"; cat\n')
     sotd.chmod(0o755)
-    command = wire.bridge_command(Remote("hub", "desk"), shared=())[-1]
+    command = wire.bridge_command(SshEndpoint("hub", "desk"), shared=())[-1]
     words = [shutil.which(shell) or pytest.skip(f"no {shell}"), "-c", command]
     out = subprocess.check_output(words, env={"HOME": str(home), "PATH": os.defpath}, input=b"hello")
     assert out == b"stdio-bridge --host desk\nhello"

@@ -8,12 +8,12 @@ from urllib.parse import urlsplit
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.notify import proxies, sender
-from sot_tui.notify.decide import Notice
-from sot_tui.notify.rate_limit import Pause, PauseFile
-from sot_tui.notify.sender import Sender
-from sot_tui.notify.settings import Target
+from sot_tui.notify.decide import PushNotification
+from sot_tui.notify.rate_limit import RateLimitFile, RateLimitPause
+from sot_tui.notify.sender import PushSender
+from sot_tui.notify.settings import PushTarget
 from sot_tui.setup import services
 from tests.e2e.box import Box
 from tests.notify.ntfy import serving
@@ -21,7 +21,7 @@ from tests.rows.supervised import until
 from tests.rows.test_row_commands import engine_on
 from tests.seams import JumpingClock
 
-NOTICE = Notice("api", "done", "done")
+NOTICE = PushNotification("api", "done", "done")
 
 
 @pytest.fixture
@@ -37,7 +37,7 @@ def topic(monkeypatch):
 
 def test_push_when_a_proxy_is_set_then_it_goes_through_it_within_the_size_limit(topic, monkeypatch):
     monkeypatch.setenv("HTTP_PROXY", f"ann:p%40@{urlsplit(topic.url).netloc}")
-    assert Sender(Target("http://u:p@push.invalid/t", ""), "").send(NOTICE._replace(body="ä" * 3000)).delivered
+    assert PushSender(PushTarget("http://u:p@push.invalid/t", ""), "").send(NOTICE._replace(body="ä" * 3000)).delivered
     (got,) = topic.got
     assert (got.path, got.headers["host"], got.body) == ("http://push.invalid/t", "push.invalid", "ä" * 2047)
     assert got.headers["proxy-authorization"] == "Basic YW5uOnBA"
@@ -47,7 +47,7 @@ def test_push_when_a_proxy_is_set_then_it_goes_through_it_within_the_size_limit(
 def test_push_when_https_goes_through_a_proxy_then_that_sees_neither_topic_nor_token(monkeypatch):
     with ThreadPoolExecutor() as pool, socket.create_server(("127.0.0.1", 0)) as proxy:
         monkeypatch.setenv("https_proxy", f"http://127.0.0.1:{proxy.getsockname()[1]}")
-        pool.submit(Sender(Target("https://push.invalid/SECRET", "SECRET"), "", JumpingClock()).send, NOTICE)
+        pool.submit(PushSender(PushTarget("https://push.invalid/SECRET", "SECRET"), "", JumpingClock()).send, NOTICE)
         proxy.settimeout(60)
         with proxy.accept()[0] as peer:
             request = peer.recv(4096)
@@ -74,31 +74,33 @@ def test_proxy_when_a_host_is_exempt_then_none(host, exempt, direct):
 
 
 def test_service_when_proxies_are_set_then_its_file_has_those_without_a_password():
-    text = services.service({"https_proxy": "http://p:1", "http_proxy": "http://u:SECRET@p:1"}, "/sotd", "linux").text
+    text = services.build_service_file(
+        {"https_proxy": "http://p:1", "http_proxy": "http://u:SECRET@p:1"}, "/sotd", "linux"
+    ).text
     assert "https_proxy=http://p:1" in text
     assert "SECRET" not in text
 
 
 def test_push_when_each_hook_is_refused_for_an_hour_then_few_requests_and_success_ends_the_pause(topic, tmp_path):
-    clock, target = JumpingClock(), Target(topic.url, "")
-    shared = PauseFile(home_here(), str(tmp_path), target)
+    clock, target = JumpingClock(), PushTarget(topic.url, "")
+    shared = RateLimitFile(current_home(), str(tmp_path), target)
     topic.script = [429] * 6
     for _ in range(360):
-        assert not Sender(target, "", clock, shared).send(NOTICE).delivered
+        assert not PushSender(target, "", clock, shared).send(NOTICE).delivered
         clock.pass_(10)
     assert len(topic.got) == 6
     clock.pass_(3600)
-    assert Sender(target, "", clock, shared).send(NOTICE).delivered
-    assert shared.read() == Pause()
+    assert PushSender(target, "", clock, shared).send(NOTICE).delivered
+    assert shared.read() == RateLimitPause()
 
 
 @given(st.lists(st.tuples(st.integers(-9000, 9000), st.text("019 -x", max_size=12)), max_size=9))
 def test_pause_when_clock_and_server_say_anything_then_between_five_seconds_and_an_hour(refusals):
-    pause, now = Pause(), 1e9
+    pause, now = RateLimitPause(), 1e9
     for jump, header in refusals:
         now += jump
         pause = pause.after_refusal(now, header)
-        assert 5 <= pause.left(now) <= 3600
+        assert 5 <= pause.seconds_left(now) <= 3600
 
 
 async def test_limit_when_it_is_reached_then_test_doctor_and_dashboard_say_so(topic, comm_home, monkeypatch):
@@ -107,4 +109,4 @@ async def test_limit_when_it_is_reached_then_test_doctor_and_dashboard_say_so(to
     assert b"daily limit" in box.run("notify", "test")[2]
     assert b"daily limit" in box.run("doctor")[1]
     async with engine_on(comm_home) as engine:
-        await until(lambda: "daily limit" in str(engine.core.journal.after(0)))
+        await until(lambda: "daily limit" in str(engine.core.event_buffer.get_lines_after(0)))

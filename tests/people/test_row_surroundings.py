@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.comm.home import home_here
-from sot_tui.engine.rows import environment_origin, foreign_environment
-from sot_tui.engine.rows.row import Phase, Wanted
+from sot_tui.comm.home import current_home
+from sot_tui.engine.rows import environment_origin, project_environment
+from sot_tui.engine.rows.row import RowPhase, RowSpec
 from tests.e2e.box import Box
 from tests.e2e.test_sotd import Daemons, asked
 from tests.rows.supervised import DEADLINE_S, capsules_below, supervised, until
@@ -24,16 +24,16 @@ from tests.rows.test_row_commands import project
 __all__ = ["supervised"]
 DASHBOARD = """
 import asyncio, os, sys
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.engine import client, socket_client
 
 async def main():
-    engine = await socket_client.connect(home_here(), os.environ, sys.argv[1], asyncio.to_thread)
+    engine = await socket_client.connect(current_home(), os.environ, sys.argv[1], asyncio.to_thread)
     for command in (client.EndRow(sys.argv[2], remove=False), client.ResumeRow(sys.argv[2])):
         assert (await engine.do(command)).good
     await engine.close()
 
-socket_client.GREET_SECS = 60
+socket_client.HANDSHAKE_SECS = 60
 asyncio.run(main())
 """
 
@@ -42,7 +42,11 @@ def agent():
     """Return the only row's capsule, and its agent's environment and folder."""
     (capsule,) = capsules_below(os.environ["XDG_STATE_HOME"])
     pid = int(Path(f"/proc/{capsule}/comm").read_text().partition(":")[2])
-    return capsule, environment_origin.of_process(home_here(), capsule), os.readlink(f"/proc/{pid}/cwd")
+    return (
+        capsule,
+        environment_origin.read_process_environment(current_home(), capsule),
+        os.readlink(f"/proc/{pid}/cwd"),
+    )
 
 
 def program(path, text):
@@ -76,11 +80,11 @@ def test_row_when_a_verb_then_a_dashboard_starts_it_then_it_has_their_environmen
 async def test_row_when_it_crashes_under_the_next_engine_then_environment_and_folder_are_kept(supervised, tmp_path):
     (tmp_path / "api").mkdir()
     async with supervised(environ={"LOGIN": "first"}) as rows:
-        assert (await rows.create(Wanted("a", str(tmp_path), folder="/usr"))).code == "no_such_path"
-        row = await rows.create(Wanted("a", str(tmp_path), command=("cat",), folder=f"{tmp_path}/api"))
+        assert (await rows.create(RowSpec("a", str(tmp_path), folder="/usr"))).code == "no_such_path"
+        row = await rows.create(RowSpec("a", str(tmp_path), command=("cat",), folder=f"{tmp_path}/api"))
     async with supervised(environ={"LOGIN": "second"}, crash_pauses=(0.0,)) as rows:
         os.kill(agent()[0], signal.SIGKILL)
-        await until(lambda: rows.find(row.id).run != row.run and rows.find(row.id).phase is Phase.READY)
+        await until(lambda: rows.find(row.id).run != row.run and rows.find(row.id).phase is RowPhase.READY)
         _, environ, cwd = agent()
         assert (environ["LOGIN"], cwd) == ("first", f"{tmp_path}/api")
 
@@ -97,29 +101,29 @@ async def test_row_when_it_crashes_under_the_next_engine_then_environment_and_fo
 def test_environment_when_the_daemon_is_a_service_then_the_login_shell_completes_it(
     comm_home, monkeypatch, shell, profile, line
 ):
-    monkeypatch.setattr(environment_origin, "ASK_SECS", DEADLINE_S)
+    monkeypatch.setattr(environment_origin, "COMMAND_TIMEOUT_SECS", DEADLINE_S)
     file = comm_home.parent / profile
     file.parent.mkdir(exist_ok=True)
     file.write_text(f"printf 'Welcome=you'\n{line}\n")
     own = {name: os.environ[name] for name in ("HOME", "XDG_CONFIG_HOME")}
     own |= {"SHELL": shutil.which(shell) or pytest.skip(f"no {shell}"), "PATH": "/unit:/usr/bin", "INVOCATION_ID": "1"}
-    found = environment_origin.environment(home_here(), own, 0)
+    found = environment_origin.resolve_environment(current_home(), own, 0)
     assert (found["KEY"], found.get("Welcome")) == ("a b", None)
     assert "/unit" in found["PATH"].split(":")
 
 
 @pytest.mark.parametrize("does", ["exit 1", "exec sleep 600", "exec yes"])
 def test_environment_when_the_login_shell_is_broken_then_the_daemons_own(tmp_path, monkeypatch, does):
-    monkeypatch.setattr(environment_origin, "ASK_SECS", 0.05)
+    monkeypatch.setattr(environment_origin, "COMMAND_TIMEOUT_SECS", 0.05)
     own = {"HOME": str(tmp_path), "SHELL": program(tmp_path / "shell", does), "INVOCATION_ID": "1"}
-    assert environment_origin.environment(home_here(), own, 0) == own
+    assert environment_origin.resolve_environment(current_home(), own, 0) == own
 
 
 def test_environment_when_tmux_has_outlived_the_login_then_the_newest_ssh_agent(tmp_path, monkeypatch):
-    monkeypatch.setattr(environment_origin, "ASK_SECS", DEADLINE_S)
+    monkeypatch.setattr(environment_origin, "COMMAND_TIMEOUT_SECS", DEADLINE_S)
     program(tmp_path / "tmux", f"echo SSH_AUTH_SOCK={tmp_path}")
     own = {"PATH": str(tmp_path), "TMUX": "x", "SSH_AUTH_SOCK": f"{tmp_path}/gone"}
-    assert environment_origin.environment(home_here(), own, 0)["SSH_AUTH_SOCK"] == str(tmp_path)
+    assert environment_origin.resolve_environment(current_home(), own, 0)["SSH_AUTH_SOCK"] == str(tmp_path)
 
 
 def test_environment_when_an_agent_in_a_row_asks_then_not_its_account_or_what_it_sets_for_tools():
@@ -127,7 +131,9 @@ def test_environment_when_an_agent_in_a_row_asks_then_not_its_account_or_what_it
     row = own | {"SOT_WORKSPACE_ID": "ws-a-1", "CLAUDE_CONFIG_DIR": "/work-account", "KEY": "1"}
     words = ["/bin/sh", "-c", "CLAUDECODE=1 GIT_EDITOR=true /bin/sh -c 'echo $$; read x'; :"]
     with subprocess.Popen(words, env=row, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as parent:
-        assert environment_origin.environment(home_here(), own, int(parent.stdout.readline())) == own | {"KEY": "1"}
+        assert environment_origin.resolve_environment(current_home(), own, int(parent.stdout.readline())) == own | {
+            "KEY": "1"
+        }
 
 
 @given(
@@ -149,15 +155,15 @@ def test_environment_when_tools_were_activated_for_one_project_then_only_that_pr
         new = {"AWS_PROFILE": "web", "DATABASE_URL": "db", "DIRENV_DIR": "-/src/web"}
         record = json.dumps({"p": {"AWS_PROFILE": "me"}, "n": new}).encode()
         active |= new | {"DIRENV_DIFF": base64.urlsafe_b64encode(zlib.compress(record)).decode()}
-    assert foreign_environment.removed(active, other) == plain
-    assert foreign_environment.removed(active, "/src/web") == active
+    assert project_environment.strip_other_projects(active, other) == plain
+    assert project_environment.strip_other_projects(active, "/src/web") == active
 
 
 async def test_row_when_systemd_runs_then_a_scope_is_asked_for_by_pid_and_a_refusal_stops_nothing(supervised, tmp_path):
     (Path(os.environ["XDG_RUNTIME_DIR"]) / "bus").touch()
     program(tmp_path / "busctl", f'echo "$@" >>{tmp_path}/calls; exit 1')
     async with supervised(environ={"PATH": f"{tmp_path}:/usr/bin:/bin"}) as rows:
-        row = await rows.create(Wanted("a", str(tmp_path), command=("cat",)))
+        row = await rows.create(RowSpec("a", str(tmp_path), command=("cat",)))
         pid = agent()[0]
     new, old = (tmp_path / "calls").read_text().splitlines()
     assert f"sot-row-{row.id}-{pid}.scope fail 3 PIDs au 1 {pid} " in new

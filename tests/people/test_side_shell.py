@@ -10,7 +10,7 @@ __all__ = ["ended_rows", "supervised"]
 
 
 async def size(engine, row):
-    await until(lambda: engine.rows.lane(row))
+    await until(lambda: engine.rows.capsule_client(row))
     screen = (await engine.rows.screen(row)).screen
     return screen.columns, screen.lines
 
@@ -20,32 +20,32 @@ async def test_shell_when_beside_a_row_then_there_is_one_without_a_handle_until_
     folder = project(comm_home)
     async with engine_on(comm_home) as engine:
         row = await started(engine, folder)
-        shell, twin = await asyncio.gather(*(engine.do(OpenShell(row, (70, 20))) for _ in range(2)))
+        shell, twin = await asyncio.gather(*(engine.run_command(OpenShell(row, (70, 20))) for _ in range(2)))
         assert shell.row == twin.row != row
         assert await size(engine, shell.row) == (70, 20)
         await engine.rows.type(shell.row, b"sot-tui join --name x 2>err; echo $? >>err; mv err said\n", enter=False)
         await until((folder / "said").exists)
         assert (folder / "said").read_text().endswith("sot-tui worktree-new NAME\n1\n")
-        assert (await engine.rows.declare(shell.row, "x")).code == "bad_handle"
+        assert (await engine.rows.declare_handle(shell.row, "x")).code == "bad_handle"
     async with engine_on(comm_home) as engine:
-        await until(lambda: engine.rows.began and shell.row in engine.fleet.rows)
+        await until(lambda: engine.rows.has_started and shell.row in engine.fleet.rows)
         assert (engine.fleet.rows[shell.row].beside, engine.fleet.rows[shell.row].handle) == (row, "")
-        assert (await engine.do(OpenShell(shell.row))).row == shell.row
-        assert (await engine.do(EndRow(row, remove=True))).good
+        assert (await engine.run_command(OpenShell(shell.row))).row == shell.row
+        assert (await engine.run_command(EndRow(row, remove=True))).good
         await until(lambda: not engine.fleet.rows)
-        assert not (await engine.do(OpenShell(row))).good
+        assert not (await engine.run_command(OpenShell(row))).good
 
 
 async def test_shell_when_in_a_plain_folder_then_that_stays_free_and_exit_removes_the_shell(comm_home, monkeypatch):
     monkeypatch.setenv("SHELL", "/bin/sh")
     folder = str(project(comm_home))
     async with engine_on(comm_home) as engine:
-        assert (await engine.do(OpenShell(f"{folder}/gone"))).code == "no_such_path"
-        shell = (await engine.do(OpenShell(folder, (0, 0)))).row
-        row = (await engine.do(CreateRow("", folder, "none", command=SHELL, size=(5000, 9)))).row
+        assert (await engine.run_command(OpenShell(f"{folder}/gone"))).code == "no_such_path"
+        shell = (await engine.run_command(OpenShell(folder, (0, 0)))).row
+        row = (await engine.run_command(CreateRow("", folder, "none", command=SHELL, size=(5000, 9)))).row
         assert [await size(engine, one) for one in (shell, row)] == [(120, 40), (1000, 9)]
         await engine.rows.type(shell, b"exit 3\n", enter=False)
         await until(lambda: list(engine.fleet.rows) == [row])
-        await engine.do(EndRow(row, remove=False))
-        await engine.do(ResumeRow(row, (60, 15)))
+        await engine.run_command(EndRow(row, remove=False))
+        await engine.run_command(ResumeRow(row, (60, 15)))
         assert await size(engine, row) == (60, 15)

@@ -40,7 +40,7 @@ def test_posix_cksum_when_any_bytes_then_as_the_command(data: bytes) -> None:
 @settings(max_examples=15)
 @given(st.lists(st.tuples(TEXTS, TEXTS, TEXTS, TEXTS, TEXTS), min_size=1, max_size=BATCH))
 def test_frame_when_any_texts_then_the_bytes_jq_writes(fields: list[tuple[str, str, str, str, str]]) -> None:
-    ours = b"".join(frames.frame(*words) for words in fields)
+    ours = b"".join(frames.encode_frame(*words) for words in fields)
     said = "\n".join(json.dumps(dict(zip(("from", "to", "repo", "msg", "ts"), words, strict=True))) for words in fields)
     assert ours == _run(["jq", "-c", "."], said.encode())
 
@@ -52,7 +52,7 @@ def test_shown_when_any_object_then_what_jq_interpolates(objects: list[dict[str,
     program = r'"[\(.ts // "")] [\(.from // ""):\(.repo // "")] \(.msg // "")" | sub("\n+$"; "")'
     lines = [json.dumps(fields).encode() for fields in objects]
     expected = _run(["jq", "-r", program], b"\n".join(lines))
-    assert b"".join(frames.shown(line) or b"" for line in lines) == expected
+    assert b"".join(frames.format_for_poll(line) or b"" for line in lines) == expected
 
 
 @jq
@@ -61,7 +61,7 @@ def test_shown_when_any_object_then_what_jq_interpolates(objects: list[dict[str,
 def test_counts_when_any_object_then_the_shells_rule(objects: list[dict[str, object]]) -> None:
     lines = [json.dumps(fields).encode() for fields in objects]
     expected = _run(["jq", "-c", 'select(.to == "a" and .from != "a")'], b"\n".join(lines)).count(b"\n")
-    assert sum(frames.counts(line, "a") for line in lines) == expected
+    assert sum(frames.is_mail_for(line, "a") for line in lines) == expected
 
 
 @given(st.lists(st.binary(max_size=12).map(lambda line: line.replace(b"\n", b""))), st.binary(max_size=5), st.data())
@@ -71,8 +71,8 @@ def test_offset_when_the_cursor_was_written_from_a_shown_line_then_it_stands_jus
     """Whatever is filed behind it, a cursor that poll wrote neither skips nor repeats a line."""
     inbox = b"".join(line + b"\n" for line in lines) + tail.replace(b"\n", b"")
     shown = data.draw(st.integers(0, len(lines)))
-    said = cursor.text(shown, lines[shown - 1]) if shown else "0"
-    assert cursor.offset(said.encode(), inbox) == cursor.Offset(shown, len(lines))
+    said = cursor.format_cursor(shown, lines[shown - 1]) if shown else "0"
+    assert cursor.read_position(said.encode(), inbox) == cursor.ReadPosition(shown, len(lines))
     assert inbox[cursor.line_start(inbox, shown, len(lines)) :] == b"\n".join(
         [*lines[shown:], tail.replace(b"\n", b"")]
     )

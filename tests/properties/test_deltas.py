@@ -9,30 +9,30 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from hypothesis import strategies as st
 
-from sot_tui.agents.report import Part, Report
-from sot_tui.agents.sessions.handle_links import Link
+from sot_tui.agents.report import BackgroundTask, StatusReport
+from sot_tui.agents.sessions.handle_links import HandleLink
 from sot_tui.agents.sessions.session import Session
-from sot_tui.agents.sessions.usage import Usage, Window
+from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.fleet.values import (
     Agent,
-    Aside,
-    Fault,
+    EngineRole,
     Fleet,
     LockCleared,
     LockPhase,
     LockState,
     Mail,
-    MailCount,
+    MailCountStatus,
     PromptQueue,
     QueuedPrompt,
-    Reading,
+    RegistryReadStatus,
     RegistryState,
     Request,
-    RowSeen,
-    Stance,
+    RowSnapshot,
+    ServiceFailure,
+    Snooze,
     State,
-    Unwoken,
+    WakeFailure,
 )
 from tests.properties.examples import drawn
 
@@ -56,11 +56,13 @@ AGENT = st.builds(
     done=st.booleans(),
 )
 REQUEST = st.builds(Request, TEXT, TEXT, TEXT, NUMBER, TEXT, TEXT, st.tuples(TEXT), st.tuples(TEXT))
-MAIL = st.builds(Mail, st.sampled_from(MailCount), COUNT, TEXT, TEXT, COUNT, questions=st.tuples(REQUEST))
-ASIDE = st.builds(Aside, TEXT, TEXT, COUNT, TEXT)
-REPORT = st.builds(Report, TEXT, TEXT, TEXT, NUMBER, parts=st.tuples(st.builds(Part, TEXT, TEXT, TEXT, NUMBER)))
+MAIL = st.builds(Mail, st.sampled_from(MailCountStatus), COUNT, TEXT, TEXT, COUNT, questions=st.tuples(REQUEST))
+ASIDE = st.builds(Snooze, TEXT, TEXT, COUNT, TEXT)
+REPORT = st.builds(
+    StatusReport, TEXT, TEXT, TEXT, NUMBER, parts=st.tuples(st.builds(BackgroundTask, TEXT, TEXT, TEXT, NUMBER))
+)
 ROW = st.builds(
-    RowSeen,
+    RowSnapshot,
     TEXT,
     TEXT,
     TEXT,
@@ -75,13 +77,18 @@ ROW = st.builds(
     interrupted=NUMBER,
 )
 USAGE = st.builds(
-    Usage, TEXT, st.none() | NUMBER, NUMBER, st.tuples(st.builds(Window, COUNT, NUMBER, NUMBER, NUMBER)), NUMBER
+    SessionUsage,
+    TEXT,
+    st.none() | NUMBER,
+    NUMBER,
+    st.tuples(st.builds(RateLimitWindow, COUNT, NUMBER, NUMBER, NUMBER)),
+    NUMBER,
 )
-UNWOKEN = st.builds(Unwoken, TEXT, NUMBER)
+UNWOKEN = st.builds(WakeFailure, TEXT, NUMBER)
 LOCK = st.builds(
     LockState, st.sampled_from(LockPhase), TEXT, TEXT, NUMBER, st.booleans(), TEXT, TEXT, COUNT, NUMBER, NUMBER
 )
-REGISTRY = st.builds(RegistryState, st.sampled_from(Reading), st.none() | NUMBER, st.booleans(), TEXT, JSON)
+REGISTRY = st.builds(RegistryState, st.sampled_from(RegistryReadStatus), st.none() | NUMBER, st.booleans(), TEXT, JSON)
 
 
 def mapping(of: st.SearchStrategy[Any]) -> st.SearchStrategy[Mapping[str, Any]]:
@@ -98,17 +105,17 @@ FLEET = st.builds(
     mail=mapping(MAIL),
     registry=REGISTRY,
     lock=LOCK,
-    faults=st.lists(st.builds(Fault, TEXT, TEXT, NUMBER), max_size=2).map(tuple),
+    faults=st.lists(st.builds(ServiceFailure, TEXT, TEXT, NUMBER), max_size=2).map(tuple),
     live_secs=NUMBER,
     doubt_secs=NUMBER,
     aside=mapping(ASIDE),
-    stance=st.sampled_from(Stance),
+    stance=st.sampled_from(EngineRole),
     stance_why=TEXT,
     events=COUNT,
     rows=mapping(ROW),
     unwoken=mapping(UNWOKEN),
     sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT, usage=USAGE, finished=NUMBER)),
-    links=mapping(st.builds(Link, TEXT, TEXT, st.booleans())),
+    links=mapping(st.builds(HandleLink, TEXT, TEXT, st.booleans())),
     requests=mapping(REQUEST),
     away=st.booleans(),
     queues=mapping(st.builds(PromptQueue, st.tuples(st.builds(QueuedPrompt, TEXT, TEXT, NUMBER)), TEXT, TEXT, TEXT)),
@@ -117,7 +124,7 @@ FLEET = st.builds(
 
 
 def crossed(was: Fleet, newer: Fleet) -> Fleet:
-    return fleet_deltas.applied(was, json.loads(json.dumps(fleet_deltas.changes(was, newer))))
+    return fleet_deltas.apply_delta(was, json.loads(json.dumps(fleet_deltas.compute_delta(was, newer))))
 
 
 def orders(fleet: Fleet) -> list[list[str]]:
@@ -139,8 +146,8 @@ def test_fleet_when_it_crosses_then_is_the_very_same_in_the_same_order(first: Fl
     then = crossed(whole, second)
     assert then == second
     assert orders(then) == orders(second)
-    assert fleet_deltas.changes(then, second) == {}
-    assert json_values.decoded(Fleet, json.loads(json.dumps(json_values.encoded(first)))) == first
+    assert fleet_deltas.compute_delta(then, second) == {}
+    assert json_values.decode_value(Fleet, json.loads(json.dumps(json_values.encode_value(first)))) == first
 
 
 @drawn(FLEET, few=10, many=300)
@@ -148,7 +155,7 @@ def test_fleet_when_one_handle_changes_then_nothing_else_crosses(fleet: Fleet) -
     agents = dict(fleet.agents) | {"one": Agent("one", summary="a")}
     was = fleet._replace(agents=MappingProxyType(agents))
     newer = was._replace(agents=MappingProxyType(agents | {"one": Agent("one", summary="b")}))
-    said = fleet_deltas.changes(was, newer)
+    said = fleet_deltas.compute_delta(was, newer)
     assert list(said) == ["agents"]
     assert list(said["agents"]) == ["put"]
     assert list(said["agents"]["put"]) == ["one"]
@@ -172,12 +179,12 @@ def test_fleet_when_one_handle_changes_then_nothing_else_crosses(fleet: Fleet) -
     ],
 )
 def test_changes_when_one_is_not_understood_then_all_are_refused(said: object) -> None:
-    with pytest.raises(json_values.BadValue):
-        fleet_deltas.applied(Fleet(), said)
+    with pytest.raises(json_values.JsonDecodingError):
+        fleet_deltas.apply_delta(Fleet(), said)
 
 
 def test_tuple_when_it_has_other_parts_than_its_type_then_refused() -> None:
-    assert json_values.decoded(tuple[int, str], [1, "a"]) == (1, "a")
+    assert json_values.decode_value(tuple[int, str], [1, "a"]) == (1, "a")
     for said in ([1], [1, "a", "b"], ["a", 1], "ab"):
-        with pytest.raises(json_values.BadValue):
-            json_values.decoded(tuple[int, str], said)
+        with pytest.raises(json_values.JsonDecodingError):
+            json_values.decode_value(tuple[int, str], said)

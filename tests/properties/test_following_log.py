@@ -8,11 +8,11 @@ from pathlib import Path
 
 from hypothesis import given, settings, strategies as st
 
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.notify import decision_log, event as events
-from sot_tui.notify.decision_feed import LOST, Following
+from sot_tui.notify.decision_feed import ENTRIES_LOST, DecisionLogFollower
 
-EVENT = events.Event(1, "pi", "s", events.IGNORED, "Stop", "", "c", "", "", "", "", "", "", goal_active=False)
+EVENT = events.NotifyEvent(1, "pi", "s", events.IGNORED, "Stop", "", "c", "", "", "", "", "", "", goal_active=False)
 STEPS = st.lists(st.sampled_from(["line", "line", "line", "put aside", "look"]), max_size=40)
 
 
@@ -20,28 +20,30 @@ STEPS = st.lists(st.sampled_from(["line", "line", "line", "put aside", "look"]),
 @given(STEPS)
 def test_following_when_the_log_is_put_aside_at_any_moment_then_nothing_is_lost_unsaid(steps: list[str]) -> None:
     with tempfile.TemporaryDirectory() as folder:
-        home, file = Home(f"{folder}/comm"), Path(folder, decision_log.NAME)
-        following = Following(home, folder)
-        following.news()
+        home, file = CommHome(f"{folder}/comm"), Path(folder, decision_log.FILE_NAME)
+        following = DecisionLogFollower(home, folder)
+        following.read_new_entries()
         written, turns, readable = 0, 0, 1
         due: list[int] = []
         told: list[int] = []
 
         def look() -> None:
             nonlocal turns, readable
-            words = [one.words for one in following.news()]
+            words = [one.message for one in following.read_new_entries()]
             found = [int(number[1]) for one in words if (number := re.match("“([0-9]+)”", one))]
             if turns <= readable:  # the one that is held open, and the one put aside last, are still there
                 assert found == due
             assert found == sorted(found)
-            assert set(due) <= set(found) or LOST in words
+            assert set(due) <= set(found) or ENTRIES_LOST in words
             told.extend(found)
             due.clear()
             turns, readable = 0, 1 + file.exists()
 
         for step in [*steps, "look"]:
             if step == "line":
-                assert decision_log.append(home, folder, EVENT, decision_log.Entry("send", "r", title=str(written)))
+                assert decision_log.append(
+                    home, folder, EVENT, decision_log.DecisionLogEntry("send", "r", title=str(written))
+                )
                 due.append(written)
                 written += 1
             elif step == "put aside" and file.exists():

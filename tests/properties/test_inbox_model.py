@@ -18,7 +18,7 @@ from hypothesis import settings, strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 
 from sot_tui.comm import cursor, frames, inbox, inbox_pages
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from tests.faults.disks import Crash, Dying, Failing
 from tests.mailbox import TS, Machine, mail_home
 
@@ -53,24 +53,24 @@ class InboxMachine(RuleBasedStateMachine):
 
     def line(self, sender: str, body: str) -> bytes:
         self.serial += 1
-        return frames.frame(sender, "a", "r", f"{self.serial} {body}", TS)
+        return frames.encode_frame(sender, "a", "r", f"{self.serial} {body}", TS)
 
-    def on(self, disk: Disk) -> Home:
-        return Home(str(self.folder), disk, procs=Machine())
+    def on(self, disk: Disk) -> CommHome:
+        return CommHome(str(self.folder), disk, procs=Machine())
 
     # -- writers
 
     @rule(sender=SENDERS, body=BODIES)
     def a_writer_files(self, sender: str, body: str) -> None:
         line = self.line(sender, body)
-        assert isinstance(inbox.file_lines(self.home, "a", line, wait_s=0), inbox.Filed)
+        assert isinstance(inbox.append_lines(self.home, "a", line, wait_s=0), inbox.Filed)
         self.kept.append(line)
 
     @rule(body=BODIES, at=st.integers(1, 16), after=st.booleans(), part=st.none() | st.integers(0, 60))
     def a_writer_dies(self, body: str, at: int, *, after: bool, part: int | None) -> None:
         line = self.line("b", body)
         try:
-            filed = inbox.file_lines(self.on(Dying(at, after=after, part=part)), "a", line, wait_s=0)
+            filed = inbox.append_lines(self.on(Dying(at, after=after, part=part)), "a", line, wait_s=0)
         except Crash:
             # It was not answered; the model looks whether the death left it whole.
             if line in self.path.read_bytes() if self.path.exists() else False:
@@ -83,7 +83,7 @@ class InboxMachine(RuleBasedStateMachine):
     def a_writer_meets_a_fault(self, body: str, at: int, error: int) -> None:
         line = self.line("b", body)
         disk = Failing(at, error)
-        if isinstance(inbox.file_lines(self.on(disk), "a", line, wait_s=0), inbox.Filed):
+        if isinstance(inbox.append_lines(self.on(disk), "a", line, wait_s=0), inbox.Filed):
             self.kept.append(line)
         disk.bury()
 
@@ -105,11 +105,11 @@ class InboxMachine(RuleBasedStateMachine):
     @rule()
     def a_reader_polls(self) -> None:
         batch = inbox.read_batch(self.home, "a", wait_s=0)
-        assert isinstance(batch, inbox.Batch)
+        assert isinstance(batch, inbox.UnreadBatch)
         assert [line + b"\n" for line in batch.lines] == self.kept[self.shown_up_to :]
         assert batch.start == self.shown_up_to
         assert not batch.note
-        assert isinstance(inbox.write_cursor(self.home, "a", batch), inbox.CursorMoved)
+        assert isinstance(inbox.write_cursor(self.home, "a", batch), inbox.CursorSaved)
         self.shown_up_to = len(self.kept)
 
     @rule(at=st.integers(1, 20), after=st.booleans())
@@ -118,7 +118,7 @@ class InboxMachine(RuleBasedStateMachine):
         before = self.shown_up_to
         try:
             batch = inbox.read_batch(home, "a", wait_s=0)
-            if not isinstance(batch, inbox.Batch):
+            if not isinstance(batch, inbox.UnreadBatch):
                 return
             shown = [line + b"\n" for line in batch.lines]
             # An unreadable cursor or a broken lock may show a line again; it never leaves one out.
@@ -128,7 +128,7 @@ class InboxMachine(RuleBasedStateMachine):
             pass
         said = self.folder / "read" / "a.cursor"
         if said.exists():
-            self.shown_up_to = cursor.offset(said.read_bytes(), b"".join(self.kept)).lines
+            self.shown_up_to = cursor.read_position(said.read_bytes(), b"".join(self.kept)).lines
         assert self.shown_up_to in (before, len(self.kept))
 
     @rule(body=BODIES)
@@ -142,20 +142,20 @@ class InboxMachine(RuleBasedStateMachine):
         with self.path.open("wb") as file:
             file.write(whole + lost)
         batch = inbox.read_batch(self.home, "a", wait_s=0)
-        assert isinstance(batch, inbox.Batch)
+        assert isinstance(batch, inbox.UnreadBatch)
         assert batch.lines == [lost[:-1]]
         inbox.write_cursor(self.home, "a", batch)
         with self.path.open("wb") as file:
             file.write(whole)
         again = inbox.read_batch(self.home, "a", wait_s=0)
-        assert isinstance(again, inbox.Batch)
+        assert isinstance(again, inbox.UnreadBatch)
         assert (again.lines, bool(again.note)) == ([], True)
         # The next line takes the lost one's place: it is shown, with the note, and no line is left out.
         new = self.line("b", body)
-        assert isinstance(inbox.file_lines(self.home, "a", new, wait_s=0), inbox.Filed)
+        assert isinstance(inbox.append_lines(self.home, "a", new, wait_s=0), inbox.Filed)
         self.kept.append(new)
         found = inbox.read_batch(self.home, "a", wait_s=0)
-        assert isinstance(found, inbox.Batch)
+        assert isinstance(found, inbox.UnreadBatch)
         assert (found.lines, bool(found.note)) == ([new[:-1]], True)
         inbox.write_cursor(self.home, "a", found)
         self.shown_up_to = len(self.kept)
@@ -174,15 +174,15 @@ class InboxMachine(RuleBasedStateMachine):
 
     @invariant()
     def the_count_is_that_of_the_kept_lines(self) -> None:
-        found = inbox.unread(self.home, "a", wait_s=0)
-        assert isinstance(found, inbox.Count)
+        found = inbox.count_unread(self.home, "a", wait_s=0)
+        assert isinstance(found, inbox.UnreadCount)
         assert found.total == len(self.kept)
-        assert found.unread == sum(frames.counts(line, "a") for line in self.kept[self.shown_up_to :])
+        assert found.unread == sum(frames.is_mail_for(line, "a") for line in self.kept[self.shown_up_to :])
 
     @invariant()
     def a_peek_marks_what_was_read(self) -> None:
-        found = inbox_pages.peek(self.home, "a", 3)
-        assert isinstance(found, inbox_pages.Peek)
+        found = inbox_pages.peek_inbox(self.home, "a", 3)
+        assert isinstance(found, inbox_pages.InboxPage)
         assert [line.line + b"\n" for line in found.lines] == self.kept[-3:]
         assert [line.read for line in found.lines] == [line.number <= self.shown_up_to for line in found.lines]
 

@@ -10,8 +10,8 @@ from hypothesis import given, strategies as st
 
 from sot_tui.base.disk import Disk
 from sot_tui.comm import cursor, frames, inbox
-from sot_tui.comm.home import Home, ensure_home
-from sot_tui.comm.inbox import Batch, Count, Filed, NotFiled
+from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.inbox import Filed, NotFiled, UnreadBatch, UnreadCount
 from tests.mailbox import mail_home
 from tests.seams import MountedDisk
 
@@ -31,10 +31,10 @@ class Dribbling(Disk):
         return super().read_at(descriptor, min(count, self.most), offset)
 
 
-MINE = frames.frame("b", "h", "r", "x", "2026-01-02T03:04:05Z")
+MINE = frames.encode_frame("b", "h", "r", "x", "2026-01-02T03:04:05Z")
 LINES = st.lists(
     st.sampled_from(
-        [MINE, frames.frame("b", "", "r", "all", "2026-01-02T03:04:06Z"), b"\n", b"junk\0\n", b"x" * 40 + b"\n"]
+        [MINE, frames.encode_frame("b", "", "r", "all", "2026-01-02T03:04:06Z"), b"\n", b"junk\0\n", b"x" * 40 + b"\n"]
     ),
     max_size=8,
 )
@@ -48,7 +48,9 @@ def cursors(lines: list[bytes]) -> st.SearchStrategy[bytes]:
         st.just(b""),
         counts.map(lambda count: b"%d" % count),
         st.tuples(counts, hashes).map(lambda pair: f"{pair[0]} {pair[1]}\n".encode()),
-        counts.filter(lambda count: 0 < count <= len(lines)).map(lambda n: cursor.text(n, lines[n - 1]).encode())
+        counts.filter(lambda count: 0 < count <= len(lines)).map(
+            lambda n: cursor.format_cursor(n, lines[n - 1]).encode()
+        )
         if lines
         else st.just(b"0"),
         st.sampled_from([b"2026-01-02T03:04:05Z", b"9" * 30, b"junk"]),
@@ -59,60 +61,60 @@ def cursors(lines: list[bytes]) -> st.SearchStrategy[bytes]:
 def test_lines_when_found_in_blocks_then_they_are_those_of_the_whole_inbox(
     comm_home_once: Path, data: st.DataObject, lines: list[bytes], tail: bytes, most: int
 ) -> None:
-    home = Home(str(comm_home_once), disk=Dribbling(most))
+    home = CommHome(str(comm_home_once), disk=Dribbling(most))
     whole = b"".join(lines) + tail
     said = data.draw(cursors(lines))
     Path(home.inbox("h")).write_bytes(whole)
     Path(home.cursor("h")).write_bytes(said)
-    at = cursor.offset(said, whole)
+    at = cursor.read_position(said, whole)
     past = whole[cursor.line_start(whole, at.lines, at.total) :].split(b"\n")[:-1]
     batch = inbox.read_batch(home, "h", manager="")
-    assert isinstance(batch, Batch)
+    assert isinstance(batch, UnreadBatch)
     assert (batch.lines, batch.start, batch.total, bool(batch.note)) == (past, at.lines, at.total, at.stepped_back)
-    count = inbox.unread(home, "h", manager="")
-    wanted = [line for line in past if frames.counts(line, "h")]
-    assert isinstance(count, Count)
+    count = inbox.count_unread(home, "h", manager="")
+    wanted = [line for line in past if frames.is_mail_for(line, "h")]
+    assert isinstance(count, UnreadCount)
     assert (count.unread, count.total) == (len(wanted), at.total)
     assert count.oldest == ("2026-01-02T03:04:05Z" if wanted else "")
-    one = inbox.unread(home, "h", manager="", most=1)
-    assert isinstance(one, Count)
+    one = inbox.count_unread(home, "h", manager="", limit=1)
+    assert isinstance(one, UnreadCount)
     assert (one.unread, one.total) == (min(1, len(wanted)), at.total)
 
 
 @pytest.mark.parametrize("read", [True, False], ids=["all of it shown", "none of it shown"])
 def test_count_when_the_inbox_is_big_then_only_a_block_of_it_is_held(comm_home: Path, read: bool) -> None:
-    home = Home(str(comm_home))
+    home = CommHome(str(comm_home))
     ensure_home(home)
-    line = frames.frame("b", "h", "r", "x" * 2000, "2026-01-02T03:04:05Z")
+    line = frames.encode_frame("b", "h", "r", "x" * 2000, "2026-01-02T03:04:05Z")
     lines = BIG // len(line)
     Path(home.inbox("h")).write_bytes(line * lines)
     if read:
-        Path(home.cursor("h")).write_text(cursor.text(lines, line))
+        Path(home.cursor("h")).write_text(cursor.format_cursor(lines, line))
     tracemalloc.start()
     try:
-        count = inbox.unread(home, "h", manager="")
+        count = inbox.count_unread(home, "h", manager="")
         peak = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()
-    assert isinstance(count, Count)
+    assert isinstance(count, UnreadCount)
     assert (count.unread, count.total) == (0 if read else lines, lines)
     assert peak < HELD
 
 
 def test_batch_when_a_big_inbox_was_shown_but_for_one_line_then_only_that_is_held(comm_home: Path) -> None:
-    home = Home(str(comm_home))
+    home = CommHome(str(comm_home))
     ensure_home(home)
-    line = frames.frame("b", "h", "r", "x" * 2000, "2026-01-02T03:04:05Z")
+    line = frames.encode_frame("b", "h", "r", "x" * 2000, "2026-01-02T03:04:05Z")
     lines = BIG // len(line)
     Path(home.inbox("h")).write_bytes(line * lines)
-    Path(home.cursor("h")).write_text(cursor.text(lines - 1, line))
+    Path(home.cursor("h")).write_text(cursor.format_cursor(lines - 1, line))
     tracemalloc.start()
     try:
         batch = inbox.read_batch(home, "h", manager="")
         peak = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()
-    assert isinstance(batch, Batch)
+    assert isinstance(batch, UnreadBatch)
     assert (batch.lines, batch.start, batch.total) == ([line[:-1]], lines - 1, lines)
     assert peak < HELD
 
@@ -129,16 +131,18 @@ def test_count_when_a_writer_comes_while_lines_are_parsed_then_it_files_at_once_
 
         def read_at(self, descriptor: int, count: int, offset: int) -> bytes:
             if len(filed) < 2:
-                filed.append(inbox.file_lines(home, "h", MINE, wait_s=0))
+                filed.append(inbox.append_lines(home, "h", MINE, wait_s=0))
             return super().read_at(descriptor, count, offset)
 
-    assert isinstance(inbox.file_lines(home, "h", MINE), Filed)
-    assert inbox.unread(home._replace(disk=Meanwhile()), "h") == Count(1, 1, "2026-01-02T03:04:05Z", newest=1)
+    assert isinstance(inbox.append_lines(home, "h", MINE), Filed)
+    assert inbox.count_unread(home._replace(disk=Meanwhile()), "h") == UnreadCount(
+        1, 1, "2026-01-02T03:04:05Z", newest=1
+    )
     assert isinstance(filed[0], NotFiled)
     assert "was held for 0s" in filed[0].reason
     assert isinstance(filed[1], Filed)
-    after = inbox.unread(home, "h")
-    assert isinstance(after, Count)
+    after = inbox.count_unread(home, "h")
+    assert isinstance(after, UnreadCount)
     assert after.unread == 2
 
 
@@ -146,5 +150,5 @@ def test_count_when_a_writer_comes_while_lines_are_parsed_then_it_files_at_once_
 def comm_home_once(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return one comm home for every example."""
     folder = tmp_path_factory.mktemp("once") / "comm"
-    ensure_home(Home(str(folder)))
+    ensure_home(CommHome(str(folder)))
     return folder

@@ -7,42 +7,42 @@ from typing import TYPE_CHECKING
 from hypothesis import given, strategies as st
 
 from sot_tui.wire import links
-from sot_tui.wire.links import LinkStanding, Ok, Refusal, Silent
+from sot_tui.wire.links import LinkFiled, LinkRefusal, LinkStatus, LinkTimeout
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
 HOSTS = st.sampled_from(["lab", "desk", "wing"])
 REFUSALS = st.builds(
-    Refusal, st.sampled_from(["not_here", "file_failed", "no_live_session", ""]), st.text(min_size=1, max_size=20)
+    LinkRefusal, st.sampled_from(["not_here", "file_failed", "no_live_session", ""]), st.text(min_size=1, max_size=20)
 )
-ANSWERS = st.lists(st.one_of(st.builds(Ok), REFUSALS, st.builds(Silent, HOSTS)), max_size=8)
+ANSWERS = st.lists(st.one_of(st.builds(LinkFiled), REFUSALS, st.builds(LinkTimeout, HOSTS)), max_size=8)
 MISSING = st.lists(HOSTS, unique=True, max_size=3)
 
 
 @given(ANSWERS, MISSING)
 def test_combined_when_any_answers_come_then_the_contract_s_order_decides(
-    answers: Sequence[Ok | Refusal | Silent], missing: list[str]
+    answers: Sequence[LinkFiled | LinkRefusal | LinkTimeout], missing: list[str]
 ) -> None:
     """RT2-03: an `ok` beats a real refusal, which beats a timeout, which beats `not_here`.
 
     Among equals the earliest wins. If nobody knows the handle, the refusal lists any missing links.
     """
-    said = links.combined("h", answers, 3.0, missing)
-    refusals = [one for one in answers if isinstance(one, Refusal) and one.code != "not_here"]
-    silent = [one.host for one in answers if isinstance(one, Silent)]
-    if any(isinstance(one, Ok) for one in answers):
-        expected: Ok | Refusal = Ok()
+    said = links.combine_link_responses("h", answers, 3.0, missing)
+    refusals = [one for one in answers if isinstance(one, LinkRefusal) and one.code != "not_here"]
+    silent = [one.host for one in answers if isinstance(one, LinkTimeout)]
+    if any(isinstance(one, LinkFiled) for one in answers):
+        expected: LinkFiled | LinkRefusal = LinkFiled()
     elif refusals:
         expected = refusals[0]
     elif silent:
         words = f"the daemon on {silent[0]} did not answer within 3s; @h may still be filed"
-        expected = Refusal("file_failed", words)
+        expected = LinkRefusal("file_failed", words)
     elif missing:
         words = f"no linked box knows that handle: h; not linked: {', '.join(missing)}"
-        expected = Refusal("not_here", words)
+        expected = LinkRefusal("not_here", words)
     else:
-        expected = Refusal("not_here", "no box knows that handle: h")
+        expected = LinkRefusal("not_here", "no box knows that handle: h")
     assert said == expected
     assert isinstance(said, type(expected))
 
@@ -57,10 +57,10 @@ JSON = st.recursive(
 @given(JSON)
 def test_read_when_any_answer_comes_then_only_a_plain_ok_is_one(payload: object) -> None:
     """Never filed without a box's own ok: whatever stands beside an error, it is a refusal."""
-    said = links.read(payload)
+    said = links.parse_link_response(payload)
     is_ok = isinstance(payload, dict) and payload.get("ok") is True and payload.get("error") is None
-    assert isinstance(said, Ok) == is_ok
-    if isinstance(said, Refusal):
+    assert isinstance(said, LinkFiled) == is_ok
+    if isinstance(said, LinkRefusal):
         assert isinstance(payload, dict)
         assert payload["error"] is not None
         assert said.sentence
@@ -74,20 +74,20 @@ def test_next_pause_when_connections_stand_for_any_time_then_it_doubles_to_its_l
     """The pause before reconnecting doubles from 1 s up to 30 s, and resets after a link has held for 60 s."""
     pause = 0.0
     for seconds in lasted:
-        before, pause = pause, links.next_pause(pause, seconds)
+        before, pause = pause, links.next_reconnect_delay(pause, seconds)
         assert pause == (1.0 if not before or seconds >= 60 else min(30.0, before * 2))
 
 
 def test_next_pause_when_no_connection_ever_stands_then_one_two_four_up_to_thirty() -> None:
     pauses = [0.0]
     for _ in range(8):
-        pauses.append(links.next_pause(pauses[-1], 0.0))
+        pauses.append(links.next_reconnect_delay(pauses[-1], 0.0))
     assert pauses[1:] == [1, 2, 4, 8, 16, 30, 30, 30]
 
 
 @given(
     st.builds(
-        LinkStanding,
+        LinkStatus,
         st.text(max_size=5),
         st.booleans(),
         st.integers(0, 99),
@@ -97,13 +97,13 @@ def test_next_pause_when_no_connection_ever_stands_then_one_two_four_up_to_thirt
         st.lists(st.text(max_size=3), max_size=3).map(tuple),
     )
 )
-def test_standing_when_said_and_read_then_the_same(standing: LinkStanding) -> None:
+def test_standing_when_said_and_read_then_the_same(standing: LinkStatus) -> None:
     said = standing._asdict()
-    assert links.standing_in({**said, "linked": list(standing.linked), "more": 1}) == standing
+    assert links.parse_link_status({**said, "linked": list(standing.linked), "more": 1}) == standing
 
 
-@given(st.dictionaries(st.sampled_from(LinkStanding._fields), JSON) | JSON)
+@given(st.dictionaries(st.sampled_from(LinkStatus._fields), JSON) | JSON)
 def test_standing_when_anything_is_said_then_it_is_whole_or_none(said: object) -> None:
-    found = links.standing_in(said)
+    found = links.parse_link_status(said)
     if found is not None:
-        assert [type(one) for one in found] == [type(one) for one in LinkStanding()]
+        assert [type(one) for one in found] == [type(one) for one in LinkStatus()]

@@ -19,11 +19,18 @@ import pytest
 from hypothesis import HealthCheck, settings, strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 
-from sot_tui.base.process_proof import Record, parse_record
-from sot_tui.base.race_points import listen
+from sot_tui.base.process_proof import ProcessRecord, parse_record
+from sot_tui.base.race_points import set_listener
 from sot_tui.comm import registry_lock
-from sot_tui.comm.home import Home
-from sot_tui.comm.registry_lock import Held, NotTaken, Wait, clear, release, take
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.registry_lock import (
+    HeldRegistryLock,
+    LockNotAcquired,
+    RegistryTimeout,
+    acquire,
+    clear_stale_lock,
+    release,
+)
 from tests.faults.disks import Counting, Crash, Step
 from tests.seams import JumpingClock, Machine, Process
 
@@ -76,9 +83,9 @@ class Taker:
         self.disk = Mortal()
         self.machine = machine
         self.procs: Process = machine.start(pid)
-        self.home = Home(path, self.disk, clock, self.procs)
+        self.home = CommHome(path, self.disk, clock, self.procs)
         self.turn = allocate_lock()
-        self.held: Held | None = None
+        self.held: HeldRegistryLock | None = None
         self.record = self.procs.record()
 
     @property
@@ -87,13 +94,13 @@ class Taker:
 
     def does(self, act: Callable[[], Any]) -> Any:
         """Run something as this process, with its own turn; a death in it ends it."""
-        mine, registry_lock._turn = registry_lock._turn, self.turn
+        mine, registry_lock._thread_mutex = registry_lock._thread_mutex, self.turn
         try:
             return act()
         except Crash:
             return None
         finally:
-            registry_lock._turn = mine
+            registry_lock._thread_mutex = mine
 
     def die(self) -> None:
         self.disk.dead = True
@@ -118,7 +125,7 @@ class Fleet(RuleBasedStateMachine):
             self.start(machine)
 
     def teardown(self) -> None:
-        listen(None)
+        set_listener(None)
         try:
             self.everybody_gone_then_a_newcomer_gets_through()
         finally:
@@ -141,10 +148,10 @@ class Fleet(RuleBasedStateMachine):
         except FileNotFoundError:
             return ""
 
-    def tries(self, taker: Taker, wait: Wait) -> None:
+    def tries(self, taker: Taker, wait: RegistryTimeout) -> None:
         if taker.held is None and not taker.turn.locked():
-            outcome = taker.does(lambda: take(taker.home, wait))
-            if taker.alive and isinstance(outcome, Held):
+            outcome = taker.does(lambda: acquire(taker.home, wait))
+            if taker.alive and isinstance(outcome, HeldRegistryLock):
                 taker.held = outcome
                 self.check()
 
@@ -188,7 +195,7 @@ class Fleet(RuleBasedStateMachine):
         for rival in self.living():
             if rival is not mine and rival.machine is mine.machine and not rival.turn.locked():
                 self.acting = rival
-                self.tries(rival, Wait.TOUCH)
+                self.tries(rival, RegistryTimeout.TOUCH)
                 self.acting = mine
                 return
 
@@ -213,9 +220,9 @@ class Fleet(RuleBasedStateMachine):
         elif taker.alive and taker is not self.acting:
             self.acting = taker
             if what == "try":
-                self.tries(taker, self.data.draw(st.sampled_from([Wait.HEARTBEAT, Wait.TOUCH])))
+                self.tries(taker, self.data.draw(st.sampled_from([RegistryTimeout.HEARTBEAT, RegistryTimeout.TOUCH])))
             elif what == "clear" and not taker.turn.locked():
-                taker.does(lambda: clear(taker.home))
+                taker.does(lambda: clear_stale_lock(taker.home))
             elif what == "release":
                 self.lets_go(taker)
             elif what == "die":
@@ -238,21 +245,25 @@ class Fleet(RuleBasedStateMachine):
 
     # -- rules --------------------------------------------------------------------------------------------------------
 
-    @rule(data=st.data(), index=st.integers(0, 20), wait=st.sampled_from([Wait.HEARTBEAT, Wait.TOUCH]))
+    @rule(
+        data=st.data(),
+        index=st.integers(0, 20),
+        wait=st.sampled_from([RegistryTimeout.HEARTBEAT, RegistryTimeout.TOUCH]),
+    )
     @precondition(lambda self: self.living())
-    def try_to_take(self, data: st.DataObject, index: int, wait: Wait) -> None:
+    def try_to_take(self, data: st.DataObject, index: int, wait: RegistryTimeout) -> None:
         self.act(data, index, lambda taker: self.tries(taker, wait))
 
     @rule(data=st.data(), index=st.integers(0, 20))
     @precondition(lambda self: self.living())
     def clear_it(self, data: st.DataObject, index: int) -> None:
-        self.act(data, index, lambda taker: None if taker.held else taker.does(lambda: clear(taker.home)))
+        self.act(data, index, lambda taker: None if taker.held else taker.does(lambda: clear_stale_lock(taker.home)))
 
     @rule(data=st.data(), machine=st.sampled_from([0, 0, 0, 1]), point=st.sampled_from(LAST_POINTS))
     def somebody_dies_in_the_midst_of_a_try(self, data: st.DataObject, machine: int, point: str) -> None:
         self.last_point = point
         victim = self.start(machine)
-        self.act(data, 0, lambda taker: self.tries(taker, Wait.TOUCH), [victim])
+        self.act(data, 0, lambda taker: self.tries(taker, RegistryTimeout.TOUCH), [victim])
         self.last_point = ""
         if victim.alive:
             victim.die()
@@ -265,7 +276,7 @@ class Fleet(RuleBasedStateMachine):
         one = self.start(0)
         self.start(0)
         self.rival_at = point
-        self.act(data, 0, lambda taker: self.tries(taker, Wait.TOUCH), [one])
+        self.act(data, 0, lambda taker: self.tries(taker, RegistryTimeout.TOUCH), [one])
         self.rival_at = ""
 
     @rule(index=st.integers(0, 20), count=st.integers(1, 2))
@@ -318,11 +329,11 @@ class Fleet(RuleBasedStateMachine):
     ) -> None:
         among = among or self.living()
         self.data, self.acting = data, among[index % len(among)]
-        listen(self.at_a_point)
+        set_listener(self.at_a_point)
         try:
             what(self.acting)
         finally:
-            listen(None)
+            set_listener(None)
             self.data = self.acting = None
 
     # -- what must hold -----------------------------------------------------------------------------------------------
@@ -340,17 +351,17 @@ class Fleet(RuleBasedStateMachine):
         for taker in self.living():
             taker.die()
         newcomer = self.start(1 if named and named.machine == "m2" else 0)
-        outcome = newcomer.does(lambda: take(newcomer.home, Wait.RULED))
-        if isinstance(outcome, NotTaken):
-            assert "so no reclaim can pass it" in outcome.sentence, outcome.sentence
-            assert self.some_marker_closes_a_circle(), outcome.sentence
+        outcome = newcomer.does(lambda: acquire(newcomer.home, RegistryTimeout.RULED))
+        if isinstance(outcome, LockNotAcquired):
+            assert "so no reclaim can pass it" in outcome.message, outcome.message
+            assert self.some_marker_closes_a_circle(), outcome.message
         else:
-            assert isinstance(outcome, Held)
+            assert isinstance(outcome, HeldRegistryLock)
             assert self.holder() == newcomer.record.line
 
     def some_marker_closes_a_circle(self) -> bool:
         """Tell whether the markers from the lock on lead back to a record on the way (RCL-08)."""
-        record, passed = parse_record(self.holder().encode()), list[Record]()
+        record, passed = parse_record(self.holder().encode()), list[ProcessRecord]()
         while record is not None and record not in passed:
             passed.append(record)
             marker = b""

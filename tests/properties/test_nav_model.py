@@ -26,19 +26,19 @@ import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.comm import mounts
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.service import Engine
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list import agent_list
 from sot_tui.screens.list.nav import NavScreen
-from sot_tui.screens.messages import letters
-from sot_tui.screens.messages.mail import MailScreen
-from sot_tui.screens.show import Words
+from sot_tui.screens.messages import message_list
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.show import SafeText
 from sot_tui.screens.widgets import lines
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.widgets.lines import LineList
 from tests.properties import nav_model as model
 from tests.properties.nav_model import Lock, World, stamp
-from tests.screens.pilot import patient_pilot, strips  # noqa: F401  (a fixture)
+from tests.screens.pilot import patient_pilot, render_screen_lines  # noqa: F401  (a fixture)
 from tests.screens.real import DEADLINE_SECS
 
 if TYPE_CHECKING:
@@ -122,7 +122,7 @@ class Play:
     def __init__(self, folder: Path, seed: int) -> None:
         self.seed, self.random = seed, random.Random(seed)
         self.clock, self.disk = OurClock(), LookedAt()
-        self.home = Home(str(folder), self.disk, self.clock)
+        self.home = CommHome(str(folder), self.disk, self.clock)
         self.folder = folder
         self.world = World(BEGAN, self.clock.mono, HOST, f"operator-{HOST}")
         self.told: list[str] = []
@@ -146,12 +146,12 @@ class Play:
         return screen
 
     @property
-    def lines(self) -> Lines:
-        return self.nav.query_one("#fleet", Lines)
+    def lines(self) -> LineList:
+        return self.nav.query_one("#fleet", LineList)
 
     def says(self, piece: str) -> str:
         """Return what a piece of the nav says; empty when it is not displayed."""
-        words = self.nav.query_one(piece, Words)
+        words = self.nav.query_one(piece, SafeText)
         return str(words.content) if words.display else ""
 
     # -- what happens in the comm home -------------------------------------------------------------------------------
@@ -390,7 +390,7 @@ class Play:
         """Let screen and model see the new time before anything else happens: it may make a need, which then stays."""
         self.world.now = self.clock.at
         self.world.take_places()
-        self.app._time_passed()
+        self.app._refresh_screens()
 
     def time(self) -> str:
         """Have time pass; most sessions say that they are alive when it was long."""
@@ -444,7 +444,7 @@ class Play:
     async def clicks(self) -> str:
         """Click a line: it is selected, and its `done` is cleared."""
         await self.settles()
-        seen = list(filter(None, self.lines._rows))
+        seen = list(filter(None, self.lines._row_keys))
         if not seen:
             return "there is no line to click"
         finished = [handle for handle in seen if self.world.is_done(handle)]
@@ -493,8 +493,8 @@ class Play:
             box.list_all(handle)
         shut = box.broken or (handle == world.operator and not world.readable)
         await self.pilot.press("enter")
-        await self.until(lambda: isinstance(self.app.screen, MailScreen), "the mail is open")
-        index = self.app.screen.query_one("#index", Lines)
+        await self.until(lambda: isinstance(self.app.screen, InboxScreen), "the mail is open")
+        index = self.app.screen.query_one("#index", LineList)
         await self.until(lambda: index.keys or not box.lines or shut, "it is listed")
         await self.pilot.pause()
         await self.pilot.press("escape")
@@ -591,7 +591,7 @@ class Play:
         await self.until(lambda: not self.wrong(), "the nav says it")
         if self.random.random() < 0.2:
             await self.looks(2)
-            self.app._time_passed()
+            self.app._refresh_screens()
             await self.pilot.pause()
             assert not self.wrong(), self.story(self.wrong())
 
@@ -599,7 +599,7 @@ class Play:
         """Have the engine look so often, as a hint of the watch would; it looks seldom while the lock is held."""
         for _ in range(passes):
             wanted = self.disk.looks + 1
-            self.engine.core.look_hint.set()
+            self.engine.core.rescan_requested.set()
             await self.until(lambda wanted=wanted: self.disk.looks >= wanted, "the engine looks", screen=False)  # type: ignore[misc]
 
     async def until(self, fact: Callable[[], object], what: str, *, screen: bool = True) -> None:
@@ -611,12 +611,12 @@ class Play:
                 raise AssertionError(self.story(f"never: {what}\n{self.wrong()}"))
             await asyncio.sleep(0.002)
             if screen:
-                self.app._time_passed()
+                self.app._refresh_screens()
                 await self.pilot.pause(0)
 
     def story(self, wrong: str) -> str:
         last = "\n".join(f"  {told}" for told in self.told[-12:])
-        shown = "\n".join(line.text.rstrip() for line in strips(self.app))
+        shown = "\n".join(line.text.rstrip() for line in render_screen_lines(self.app))
         when = f"seed {self.seed}, after {len(self.told)} events, of which the last are"
         return f"{wrong}\n{when}\n{last}\nthe screen:\n{shown}"
 
@@ -640,7 +640,7 @@ class Play:
         return "\n".join(wrong)
 
     def wrong_lines(self, order: list[str]) -> list[str]:
-        world, rows = self.world, self.lines._rows
+        world, rows = self.world, self.lines._row_keys
         seen = [handle for handle in dict.fromkeys(rows) if handle]
         if world.selected not in seen or seen != [handle for handle in order if handle in seen]:
             return [f"in sight: {seen}"]
@@ -673,7 +673,7 @@ class Play:
         wrong = [] if told == want else [f"top bar {told}, want {want}"]
         sections = [place[0] for handle, place in world.places.items() if handle != world.operator]
         counts = {f"{sections.count(model.WORKING)} working", f"{sections.count(model.QUIET)} quiet"}
-        texts = (self.lines.render_line(y).text.strip() for y, key in enumerate(self.lines._rows) if key is None)
+        texts = (self.lines.render_line(y).text.strip() for y, key in enumerate(self.lines._row_keys) if key is None)
         headings = {text for text in texts if re.fullmatch(r"\d+ \w+", text)}
         return wrong if headings <= counts else [*wrong, f"headings {headings}, want {counts}"]
 
@@ -726,7 +726,7 @@ async def played(folder: Path, seed: int) -> AsyncIterator[Play]:
             async with play.app.run_test(size=play.size) as pilot:
                 play.pilot = pilot
                 await play.until(lambda: play.world.operator in engine.fleet.agents, "the person has joined")
-                play.proves = sys.platform == "linux" and mounts.proves_fresh_reads(play.home)
+                play.proves = sys.platform == "linux" and mounts.home_has_fresh_reads(play.home)
                 play.world.entries = json.loads((folder / "registry.json").read_bytes())["agents"]
                 play.nav.select(play.world.operator)
                 play.world.selected = play.world.operator
@@ -741,9 +741,9 @@ async def played(folder: Path, seed: int) -> AsyncIterator[Play]:
 @pytest.fixture(autouse=True)
 def _nobody_stays_on_a_message(monkeypatch: pytest.MonkeyPatch) -> None:
     """In an hour that passes within seconds, whoever closes their mail at once has opened nothing."""
-    monkeypatch.setattr(letters, "OPENED_SECS", float("inf"))
-    monkeypatch.setattr(lines, "MOVED_SECS", 0.0)  # and a click comes as soon as the lines have moved
-    monkeypatch.setattr(agent_list, "STILL_SECS", 0.0)
+    monkeypatch.setattr(message_list, "MARK_OPENED_SECS", float("inf"))
+    monkeypatch.setattr(lines, "CLICK_GRACE_SECS", 0.0)  # and a click comes as soon as the lines have moved
+    monkeypatch.setattr(agent_list, "HOLD_SECS", 0.0)
 
 
 @pytest.mark.parametrize("seed", RICH_SEEDS)

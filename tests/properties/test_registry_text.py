@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.comm.registry_text import data_of, parse
+from sot_tui.comm.registry_json import parse, serialize
 
 pytestmark = pytest.mark.bytes
 
@@ -48,7 +48,7 @@ def test_registry_when_changed_again_and_again_then_equals_a_plain_dict(
             else:
                 registry.agents[key] = value
                 plain["agents"][key] = value
-        data = data_of(registry)
+        data = serialize(registry)
         assert json.loads(data) == json.loads(json.dumps(plain))
         assert list(json.loads(data)["agents"]) == list(plain["agents"])
         assert data.endswith(b"}\n")

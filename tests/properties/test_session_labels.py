@@ -7,9 +7,9 @@ from pathlib import Path
 
 from hypothesis import given, strategies as st
 
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.notify import labels
-from sot_tui.notify.labels import Labels, Plan
+from sot_tui.notify.labels import LabelUpdatePlan, SessionLabelStore
 from tests.notify.pieces import PI_TURN
 
 NAMES = ("Fix the parser", "Write the docs", "Trace a leak now")
@@ -50,24 +50,24 @@ def test_labels_when_turns_come_and_end_in_any_order_then_they_stand_as_the_mode
 ) -> None:
     with tempfile.TemporaryDirectory() as folder:
         base = str(Path(folder) / "base")
-        home, model, number = Home("/nowhere"), Model(), 0
-        waiting: list[tuple[Plan, str, int]] = []
+        home, model, number = CommHome("/nowhere"), Model(), 0
+        waiting: list[tuple[LabelUpdatePlan, str, int]] = []
         for kind, what, which in steps:
-            store = Labels(home, base)  # a daemon that begins anew knows no less
+            store = SessionLabelStore(home, base)  # a daemon that begins anew knows no less
             if kind == "turn":
                 assert isinstance(what, int)
                 number += which != 2
                 event = PI_TURN._replace(completion_id=f"c{number}", user=f"words {what}")
-                plan = store.plan(event)
+                plan = store.begin_update(event)
                 assert plan[:2] == model.turn(event.completion_id, what)
                 if plan.refresh:
                     waiting.append((plan, event.completion_id, model.count))
             elif waiting:
                 plan, completion, at = waiting.pop(which % len(waiting))
                 label = str(what) or plan.label or NAMES[0]
-                assert store.finish(plan, label) == label
+                assert store.finish_update(plan, label) == label
                 model.end(completion, at, label)
-            assert store.of(PI_TURN) == model.label
-            record = labels.look(home, base, "pi", "session-1")
+            assert store.get_label(PI_TURN) == model.label
+            record = labels.read_label_record(home, base, "pi", "session-1")
             if record is not None:
                 assert (record.exchange_count, record.last_successful_refresh_exchange) == (model.count, model.given)

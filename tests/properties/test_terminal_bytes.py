@@ -10,7 +10,7 @@ from random import Random
 
 import pytest
 
-from sot_tui.wake.terminal import Terminal
+from sot_tui.wake.terminal import TerminalEmulator
 from tests.fuzz.targets import check_screen
 from tests.mixes import KINDS
 
@@ -63,8 +63,8 @@ def _noise(random: Random, size: int) -> bytes:
     return bytes(noise[:size])
 
 
-def _feed_cut(noise: bytes, random: Random, largest: int, check_every: int) -> Terminal:
-    terminal = Terminal(80, 24)
+def _feed_cut(noise: bytes, random: Random, largest: int, check_every: int) -> TerminalEmulator:
+    terminal = TerminalEmulator(80, 24)
     at, now, reads = 0, 0.0, 0
     while at < len(noise):
         size = random.choice((1, 1, 2, 3, random.randint(1, largest)))
@@ -76,7 +76,7 @@ def _feed_cut(noise: bytes, random: Random, largest: int, check_every: int) -> T
             terminal.resize(random.randint(1, 120), random.randint(1, 50))
         if reads % check_every == 0:
             check_screen(terminal.snapshot(now))
-            assert len(terminal.replies()) <= 4096
+            assert len(terminal.take_replies()) <= 4096
     check_screen(terminal.snapshot(now + 2))
     return terminal
 
@@ -113,7 +113,7 @@ def test_recordings_when_read_a_byte_at_a_time_then_they_end_the_same() -> None:
         with path.open(encoding="utf-8") as file:
             head, *events = map(json.loads, file)
         output = "".join([data for _, kind, data in events if kind == "o"]).encode()
-        whole, cut = (Terminal(head["width"], head["height"]) for _ in range(2))
+        whole, cut = (TerminalEmulator(head["width"], head["height"]) for _ in range(2))
         whole.feed(output, now=0.0)
         for byte in output:
             cut.feed(bytes([byte]), now=0.0)

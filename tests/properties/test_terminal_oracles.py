@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.wake.terminal import Terminal
-from tests.mixes import COLUMNS, KINDS, LINES, MEANT, mix
-from tests.oracles import AFRESH, Ghostty, Seen, Tmux, seen, text
+from sot_tui.wake.terminal import TerminalEmulator
+from tests.mixes import COLUMNS, KINDS, LINES, MEANT, generate_output
+from tests.oracles import AFRESH, Ghostty, ScreenCapture, Tmux, capture_screen, text
 from tests.unit.wake.test_terminal_recordings import FOLDER, INDEX
 
 CUT_BY_TMUX = "👨\u200d👩\u200d👧\u200d👦"
@@ -32,14 +32,14 @@ _LEAST = 0.98
 """The share of a kind's programs that must come out equal, cell by cell."""
 
 
-def _ours(program: bytes) -> Seen:
-    terminal = Terminal(COLUMNS, LINES)
+def _ours(program: bytes) -> ScreenCapture:
+    terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(AFRESH + program + b"\x1b\\", now=0.0)
     screen = terminal.snapshot(now=0.0)
-    return seen(screen.rows, screen.cursor_x, screen.cursor_y)
+    return capture_screen(screen.rows, screen.cursor_x, screen.cursor_y)
 
 
-def _without_c1(shown: Seen) -> Seen:
+def _without_c1(shown: ScreenCapture) -> ScreenCapture:
     """Leave out C1 controls: tmux keeps them in the cell before, ours lets none through to another terminal."""
     return shown._replace(
         rows=tuple(tuple(cell for cell in row if not "\x7f" <= cell.data <= "\x9f") for row in shown.rows)
@@ -61,13 +61,13 @@ class _Tally:
         second = Ghostty(COLUMNS, LINES) if importlib.util.find_spec("pyghostty") else None
         with Tmux(folder, COLUMNS, LINES, _PANES) as tmux:
             for _ in range(programs // _PANES):
-                mixes = [mix(random, kinds) for _ in range(_PANES)]
+                mixes = [generate_output(random, kinds) for _ in range(_PANES)]
                 for (drawn, program), shown in zip(
                     mixes, tmux.show([AFRESH + program for _, program in mixes]), strict=True
                 ):
                     self._hold(drawn, program, _without_c1(shown), second)
 
-    def _hold(self, drawn: list[str], program: bytes, shown: Seen, second: Ghostty | None) -> None:
+    def _hold(self, drawn: list[str], program: bytes, shown: ScreenCapture, second: Ghostty | None) -> None:
         ours = _ours(program)
         other = second.show(AFRESH + program + b"\x1b\\") if second else None
         is_equal = ours == shown
@@ -122,7 +122,7 @@ def test_recording_when_tmux_is_given_the_same_bytes_then_every_cell_has_the_sam
     """At the same sizes, resized at the same places; what is painted of a row are these cells (see test_cells)."""
     with (FOLDER / entry["file"]).open(encoding="utf-8") as file:
         head, *events = map(json.loads, file)
-    terminal = Terminal(head["width"], head["height"])
+    terminal = TerminalEmulator(head["width"], head["height"])
     now, waiting = 0.0, AFRESH
     with Tmux(tmp_path, head["width"], head["height"]) as tmux:
         for now, kind, data in events:
@@ -138,7 +138,7 @@ def test_recording_when_tmux_is_given_the_same_bytes_then_every_cell_has_the_sam
         tmux.write(0, waiting)
         shown = tmux.look(0)
     screen = terminal.snapshot(now)
-    ours = seen(screen.rows, screen.cursor_x, screen.cursor_y)
+    ours = capture_screen(screen.rows, screen.cursor_x, screen.cursor_y)
     assert ours.cursor == shown.cursor
     for row, there in zip(ours.rows, shown.rows, strict=True):
         if CUT_BY_TMUX not in "".join(cell.data for cell in row):
@@ -177,11 +177,11 @@ _WRAPPED = {
 
 def _joined(program: bytes) -> list[str]:
     """Return the lines of our screen and its history, those that were wrapped as one."""
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(AFRESH + program, now=0.0)
     screen, kept = terminal.snapshot(now=9.0), terminal.history_length
     rows = [*([] if screen.alternate else terminal.history_rows(0, kept)), *screen.rows]
-    wrapped = [*([] if screen.alternate else terminal.history_wrapped(0, kept)), *screen.wrapped]
+    wrapped = [*([] if screen.alternate else terminal.history_wrap_counts(0, kept)), *screen.wrapped]
     lines = [""]
     for row, goes_on in zip(rows, wrapped, strict=True):
         lines[-1] += "".join(cell.data for cell in row[: goes_on or None])

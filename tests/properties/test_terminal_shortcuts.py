@@ -6,9 +6,9 @@ from random import Random
 import pytest
 from wcwidth import wcwidth
 
-from sot_tui.engine.rows.emulation import TURN_BYTES, Emulation
+from sot_tui.engine.rows.emulation import BATCH_BYTES, QueuedEmulator
 from sot_tui.wake.cells import WIDTHS
-from sot_tui.wake.terminal import Terminal
+from sot_tui.wake.terminal import TerminalEmulator
 from tests.mixes import KINDS
 from tests.properties.examples import few_or_many
 
@@ -31,8 +31,8 @@ def reads(random):
 
 
 def seen(terminal, now):
-    history = terminal.history_total, terminal.history_rows(0, 99), terminal.history_wrapped(0, 99)
-    return terminal.snapshot(now)._replace(revision=0), history, terminal.replies(), terminal.told()
+    history = terminal.history_total, terminal.history_rows(0, 99), terminal.history_wrap_counts(0, 99)
+    return terminal.snapshot(now)._replace(revision=0), history, terminal.take_replies(), terminal.take_reports()
 
 
 @pytest.mark.timeout(900)
@@ -41,7 +41,7 @@ def test_output_when_fed_whole_then_screen_and_history_are_as_byte_by_byte(examp
     for seed in range(examples):
         random = Random(seed)
         size = random.randint(1, 12), random.randint(1, 5)
-        short, long = Terminal(*size, history=30), Terminal(*size, history=30)
+        short, long = TerminalEmulator(*size, history=30), TerminalEmulator(*size, history=30)
         for data in reads(random):
             short.feed(data, 0)
             for byte in data:
@@ -60,38 +60,38 @@ def test_output_when_fed_whole_then_screen_and_history_are_as_byte_by_byte(examp
 def test_drawing_when_put_off_then_no_answer_or_title_is_late_and_the_screen_is_the_same(examples):
     for seed in range(examples):
         random, now = Random(seed), 0.0
-        short, long = Emulation(12, 4), Terminal(12, 4)
+        short, long = QueuedEmulator(12, 4), TerminalEmulator(12, 4)
         for data in reads(random):
             now += random.random() / 2
             long.feed(data, now)
-            said = long.replies(), long.told()
-            if short.put_off(data, now):
+            said = long.take_replies(), long.take_reports()
+            if short.defer_output(data, now):
                 assert said == (b"", []), seed
                 continue
-            short.take(data)
-            short.catch_up()
-            assert (short.feed(now), short.told(), short.lag) == (*said, 0), seed
+            short.enqueue_output(data)
+            short.feed_deferred()
+            assert (short.feed(now), short.take_reports(), short.lag) == (*said, 0), seed
             assert short.screen(now)[:-1] == long.snapshot(now)[:-1], seed
 
 
 def test_drawing_when_a_turns_worth_or_a_resize_waits_then_it_is_not_put_off():
-    emulation = Emulation(80, 24)
-    assert emulation.put_off(b"x" * TURN_BYTES, 0)
-    assert not emulation.put_off(b"x", 0)
-    emulation.catch_up()
+    emulation = QueuedEmulator(80, 24)
+    assert emulation.defer_output(b"x" * BATCH_BYTES, 0)
+    assert not emulation.defer_output(b"x", 0)
+    emulation.feed_deferred()
     emulation.resize(9, 9)
-    assert not emulation.put_off(b"x", 0)
+    assert not emulation.defer_output(b"x", 0)
 
 
 def test_log_when_it_scrolls_by_unseen_then_no_cell_is_made_for_it():
-    terminal = Terminal(80, 1)
+    terminal = TerminalEmulator(80, 1)
     terminal.feed(b"\r\nthe quick brown fox" * 99 + b"\r\n", 0)
-    assert terminal._grid.palette.made == 0
+    assert terminal._grid.palette.cells_created == 0
 
 
 def test_history_when_attributes_come_in_several_sequences_then_it_keeps_all_its_rows():
     """A style without cells was taken for unknown each time, and so counted against history's bound."""
-    terminal = Terminal(80, 24)
+    terminal = TerminalEmulator(80, 24)
     terminal.feed((b"\x1b[1m\x1b[32mx\x1b[m" * 8 + b"\r\n") * 2100, 0)
     assert terminal.history_length == 2000
 

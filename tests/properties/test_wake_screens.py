@@ -5,9 +5,9 @@ from __future__ import annotations
 from hypothesis import given, strategies as st
 
 from sot_tui.wake import choices, dialog, policy, prompt
-from sot_tui.wake.policy import Act, RowFacts, Sight
-from sot_tui.wake.prompt import Verdict
-from sot_tui.wake.terminal import Terminal
+from sot_tui.wake.policy import RowWakeContext, TerminalObservation, WakeAction
+from sot_tui.wake.prompt import PromptVerdict
+from sot_tui.wake.terminal import TerminalEmulator
 
 COLUMNS, LINES = 40, 8
 RULE = "─" * COLUMNS
@@ -52,31 +52,31 @@ drawn = st.one_of(
 
 @given(drawn, st.integers(1, 60), st.integers(1, 12))
 def test_screen_when_anything_is_drawn_then_it_is_read_without_a_fault(text: str, columns: int, lines: int) -> None:
-    terminal = Terminal(columns, lines)
+    terminal = TerminalEmulator(columns, lines)
     terminal.feed(text.encode("utf-8", "replace"), 0.0)
     screen = terminal.snapshot(0.0)
-    prompt.read_codex(screen)
-    dialog.read(screen)
-    choices.offered(screen)
-    policy.watched_part(screen)
+    prompt.read_codex_prompt(screen)
+    dialog.detect_dialog(screen)
+    choices.parse_dialog(screen)
+    policy.watched_screen_region(screen)
 
 
 @given(st.lists(st.sampled_from(PIECES), max_size=30).map("".join))
 def test_screen_when_it_is_taken_for_free_then_the_contract_s_words_hold_for_it(text: str) -> None:
     """WAK-02: a free prompt has its glyph and no-break space between two rules, no draft, and the cursor in front."""
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     # A box below whatever is drawn, so that many of the screens come near to a free one.
     terminal.feed(f"{text}\x1b[0m\x1b[6;1H{RULE}\r\n❯\u00a0\r\n{RULE}\x1b[7;3H{text[-1:]}".encode(), 0.0)
     screen = terminal.snapshot(0.0)
-    seen = prompt.read(screen)
-    if seen.verdict is Verdict.FREE:
-        rows = prompt.text_of(screen)
+    seen = prompt.read_claude_prompt(screen)
+    if seen.verdict is PromptVerdict.FREE:
+        rows = prompt.screen_lines(screen)
         row = screen.rows[screen.cursor_y]
-        assert all(prompt.is_rule(rows[at], COLUMNS) for at in (screen.cursor_y - 1, screen.cursor_y + 1))
+        assert all(prompt.is_horizontal_rule(rows[at], COLUMNS) for at in (screen.cursor_y - 1, screen.cursor_y + 1))
         start = "".join(cell.data for cell in row).index("❯\u00a0")
         assert start + 1 <= screen.cursor_x <= start + 2
         undimmed = [cell for cell in row[start + 2 :] if not cell.dim and cell.data != " "]
         assert all(cell.reverse for cell in undimmed)
-        assert dialog.read(screen) is None
-    judged = policy.judge(Sight(screen), RowFacts(), 2.0)
-    assert judged.act is Act.NO or seen.verdict is not Verdict.REFUSED
+        assert dialog.detect_dialog(screen) is None
+    judged = policy.decide_wake(TerminalObservation(screen), RowWakeContext(), 2.0)
+    assert judged.action is WakeAction.NO or seen.verdict is not PromptVerdict.REFUSED

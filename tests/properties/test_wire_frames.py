@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.wire import client as wire
-from sot_tui.wire.client import Frame
+from sot_tui.wire.client import DaemonFrame
 from tests.fuzz.targets import read
 
 pytestmark = pytest.mark.bytes
@@ -52,5 +52,5 @@ def test_frames_when_cut_anywhere_then_the_same_ones_are_read_and_no_blob_is_tak
     for number, (payload, blob) in enumerate(wanted):
         said = payload if blob is None else {**payload, "blob": {"len": len(blob)}}
         data += wire.encode(number, "evt", f"op{number}", said) + (blob or b"")
-        expected.append(Frame("evt", f"op{number}", said, number))
+        expected.append(DaemonFrame("evt", f"op{number}", said, number))
     assert read(*cut(data, places)) == expected

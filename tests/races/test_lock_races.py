@@ -9,28 +9,28 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base.process_proof import SystemProcs, own_record
+from sot_tui.base.process_proof import SystemProcessInfo, current_process_record
 from sot_tui.comm import registry_lock
-from sot_tui.comm.lock_files import LockIs
-from sot_tui.comm.lock_look import look
-from tests.actors import Actor, proving_home
+from sot_tui.comm.lock_files import LockFileState
+from sot_tui.comm.lock_inspection import inspect_lock
+from tests.actors import Actor, make_reclaimable_home
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 pytestmark = pytest.mark.lock
 
 
 @pytest.fixture
-def home(tmp_path: Path) -> Iterator[Home]:
-    yield proving_home(tmp_path)
-    registry_lock._new_turn()
+def home(tmp_path: Path) -> Iterator[CommHome]:
+    yield make_reclaimable_home(tmp_path)
+    registry_lock._reset_mutex_after_fork()
 
 
-def die_inside(home: Home) -> int:
+def die_inside(home: CommHome) -> int:
     """Let a process take the lock and die with it; return its pid, which is free again."""
     with Actor(home) as dead:
         assert dead.asks(do="take", wait="HEARTBEAT")["taken"]
@@ -38,16 +38,16 @@ def die_inside(home: Home) -> int:
         return dead.pid
 
 
-def holder_of(home: Home) -> str:
-    record = look(home).record
+def holder_of(home: CommHome) -> str:
+    record = inspect_lock(home).record
     return record.pid if record else ""
 
 
-def markers(home: Home) -> list[str]:
+def markers(home: CommHome) -> list[str]:
     return sorted(name for name in os.listdir(home.path) if ".reclaim." in name)
 
 
-def test_reclaim_when_two_prove_the_death_at_once_then_one_acts_and_the_other_waits(home: Home) -> None:
+def test_reclaim_when_two_prove_the_death_at_once_then_one_acts_and_the_other_waits(home: CommHome) -> None:
     dead = die_inside(home)
     with Actor(home) as one, Actor(home) as other:
         for actor in (one, other):
@@ -64,7 +64,7 @@ def test_reclaim_when_two_prove_the_death_at_once_then_one_acts_and_the_other_wa
         assert holder_of(home) == str(loser.pid)
 
 
-def holder_waits_for(one: Actor, other: Actor, home: Home) -> bool:
+def holder_waits_for(one: Actor, other: Actor, home: CommHome) -> bool:
     """Wait until the lock names one of the two; tell whether it is the first."""
     while True:
         time.sleep(0.01)  # between two looks
@@ -73,7 +73,7 @@ def holder_waits_for(one: Actor, other: Actor, home: Home) -> bool:
             return holder == str(one.pid)
 
 
-def test_reclaim_when_a_second_comes_during_the_settle_then_it_does_not_touch_the_lock(home: Home) -> None:
+def test_reclaim_when_a_second_comes_during_the_settle_then_it_does_not_touch_the_lock(home: CommHome) -> None:
     dead = die_inside(home)
     with Actor(home) as one, Actor(home) as other:
         assert one.asks(do="take", wait="RULED", stop="lock.settled") == {"at": "lock.settled"}
@@ -87,15 +87,15 @@ def test_reclaim_when_a_second_comes_during_the_settle_then_it_does_not_touch_th
         assert holder_of(home) == str(one.pid)
 
 
-def look_name(home: Home) -> str:
-    record = look(home).record
+def look_name(home: CommHome) -> str:
+    record = inspect_lock(home).record
     assert record is not None
     return record.name
 
 
 @pytest.mark.parametrize("point", ["lock.marked", "lock.settled", "lock.reread"])
 def test_reclaim_when_the_reclaimer_is_frozen_and_then_killed_then_the_next_passes_its_marker(
-    home: Home, point: str
+    home: CommHome, point: str
 ) -> None:
     die_inside(home)
     with Actor(home) as one, Actor(home) as other:
@@ -109,16 +109,18 @@ def test_reclaim_when_the_reclaimer_is_frozen_and_then_killed_then_the_next_pass
         assert len(markers(home)) == 2
 
 
-def test_reclaim_when_the_reclaimer_dies_between_removal_and_retake_then_the_lock_is_simply_free(home: Home) -> None:
+def test_reclaim_when_the_reclaimer_dies_between_removal_and_retake_then_the_lock_is_simply_free(
+    home: CommHome,
+) -> None:
     die_inside(home)
     with Actor(home) as one, Actor(home) as other:
         assert one.asks(do="take", wait="HEARTBEAT", stop="lock.removed") == {"at": "lock.removed"}
         one.kill()
-        assert look(home).state is LockIs.FREE
+        assert inspect_lock(home).state is LockFileState.FREE
         assert other.asks(do="take", wait="HEARTBEAT")["taken"]
 
 
-def test_reclaim_when_another_takes_the_lock_before_the_retake_then_it_keeps_it(home: Home) -> None:
+def test_reclaim_when_another_takes_the_lock_before_the_retake_then_it_keeps_it(home: CommHome) -> None:
     die_inside(home)
     with Actor(home) as one, Actor(home) as other:
         assert one.asks(do="take", wait="HEARTBEAT", stop="lock.removed") == {"at": "lock.removed"}
@@ -129,7 +131,9 @@ def test_reclaim_when_another_takes_the_lock_before_the_retake_then_it_keeps_it(
         assert holder_of(home) == str(other.pid)
 
 
-def test_reclaim_when_a_person_removes_the_lock_during_the_settle_then_the_next_holder_is_spared(home: Home) -> None:
+def test_reclaim_when_a_person_removes_the_lock_during_the_settle_then_the_next_holder_is_spared(
+    home: CommHome,
+) -> None:
     die_inside(home)
     with Actor(home) as one, Actor(home) as other:
         assert one.asks(do="take", wait="HEARTBEAT", stop="lock.settled") == {"at": "lock.settled"}
@@ -140,7 +144,7 @@ def test_reclaim_when_a_person_removes_the_lock_during_the_settle_then_the_next_
         assert holder_of(home) == str(other.pid)
 
 
-def test_clear_when_a_writer_is_reclaiming_then_says_that_another_cleared_it(home: Home) -> None:
+def test_clear_when_a_writer_is_reclaiming_then_says_that_another_cleared_it(home: CommHome) -> None:
     die_inside(home)
     with Actor(home) as writer, Actor(home) as person:
         assert writer.asks(do="write", wait="RULED", name="w", stop="lock.marked") == {"at": "lock.marked"}
@@ -151,11 +155,11 @@ def test_clear_when_a_writer_is_reclaiming_then_says_that_another_cleared_it(hom
         said = f"registry lock {home.lock} was cleared by another writer"
         # Whether the writer is done by then is the machine's to say.
         assert re.fullmatch(rf"{re.escape(said)}(; \S+ pid {writer.pid} holds it now)?", heard["said"])
-        assert heard["cleared"] == "Cleared"
-        assert look(home).state is LockIs.FREE
+        assert heard["cleared"] == "StaleLockCleared"
+        assert inspect_lock(home).state is LockFileState.FREE
 
 
-def test_left_lock_when_a_thread_of_a_process_forgot_it_then_only_that_process_clears_it(home: Home) -> None:
+def test_left_lock_when_a_thread_of_a_process_forgot_it_then_only_that_process_clears_it(home: CommHome) -> None:
     with Actor(home) as one, Actor(home) as other:
         assert one.asks(do="take", wait="HEARTBEAT")["taken"]
         assert one.asks(do="forget") == {"forgotten": True}
@@ -168,13 +172,13 @@ def test_left_lock_when_a_thread_of_a_process_forgot_it_then_only_that_process_c
         assert other.asks(do="take", wait="HEARTBEAT")["taken"]
 
 
-def look_id(home: Home) -> str:
-    record = look(home).record
+def look_id(home: CommHome) -> str:
+    record = inspect_lock(home).record
     assert record is not None
     return record.id
 
 
-def test_left_lock_when_its_process_dies_in_its_own_reclaim_then_only_a_person_can_clear_it(home: Home) -> None:
+def test_left_lock_when_its_process_dies_in_its_own_reclaim_then_only_a_person_can_clear_it(home: CommHome) -> None:
     """RSD-03: a marker that points to itself blocks every reclaim until someone deletes the lock."""
     with Actor(home) as one, Actor(home) as other:
         assert one.asks(do="take", wait="HEARTBEAT")["taken"]
@@ -185,15 +189,15 @@ def test_left_lock_when_its_process_dies_in_its_own_reclaim_then_only_a_person_c
         assert (
             "which its reclaim chain already holds, so no reclaim can pass it. If its holder is dead, remove" in refused
         )
-        assert other.asks(do="clear")["cleared"] == "NotCleared"
+        assert other.asks(do="clear")["cleared"] == "LockNotCleared"
         os.unlink(home.lock)
         assert other.asks(do="take", wait="HEARTBEAT")["taken"]
 
 
-def test_look_when_this_very_process_is_asked_then_its_record_is_the_actors_machine(home: Home) -> None:
+def test_look_when_this_very_process_is_asked_then_its_record_is_the_actors_machine(home: CommHome) -> None:
     with Actor(home) as one:
         assert one.asks(do="take", wait="HEARTBEAT")["taken"]
-        record = look(home).record
+        record = inspect_lock(home).record
         assert record is not None
-        mine = own_record(SystemProcs(), fresh_reads=True)
+        mine = current_process_record(SystemProcessInfo(), fresh_reads=True)
         assert record._replace(pid=mine.pid, start=mine.start) == mine

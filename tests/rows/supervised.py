@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import pytest
 
-from sot_tui.comm.home import Home, ensure_home
-from sot_tui.engine.executors import Executor
+from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.rows import launch as agents
-from sot_tui.engine.rows.supervisor import Rows
+from sot_tui.engine.rows.row_manager import RowManager
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterator
@@ -28,27 +28,27 @@ AGENT = Path(__file__).with_name("scripted_agent.py")
 class Supervised(Protocol):
     """Makes the rows of a box, as a daemon does when it starts."""
 
-    def __call__(self, **more: Any) -> AbstractAsyncContextManager[Rows]: ...
+    def __call__(self, **more: Any) -> AbstractAsyncContextManager[RowManager]: ...
 
 
 @pytest.fixture
 def supervised(comm_home: Path) -> Iterator[Supervised]:
     """Return what starts a daemon's rows; what it told is in `rows.said`."""
-    home = Home(str(comm_home))
+    home = CommHome(str(comm_home))
     ensure_home(home)
     environ = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST")}
 
     @asynccontextmanager
-    async def make(**more: Any) -> AsyncIterator[Rows]:
-        disk, starts, begins = Executor("rows"), Executor("start"), more.pop("begins", True)
+    async def make(**more: Any) -> AsyncIterator[RowManager]:
+        disk, starts, begins = SingleThreadExecutor("rows"), SingleThreadExecutor("start"), more.pop("begins", True)
         said: list[str] = []
-        rows = Rows(
+        rows = RowManager(
             home,
             environ | more.pop("environ", {}),
-            agents.place(home.path, "box", ""),
+            agents.make_engine_paths(home.path, "box", ""),
             blocking=disk.run,
             starting=starts.run,
-            told=lambda words, _good: said.append(words),
+            log=lambda words, _good: said.append(words),
             **more,
         )
         rows.said = said  # type: ignore[attr-defined]  # for the tests to read

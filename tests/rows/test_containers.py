@@ -9,8 +9,8 @@ import pytest
 
 from sot_tui.agents import conversations
 from sot_tui.base import paths
-from sot_tui.comm.home import Home
-from sot_tui.engine.rows.row import Wanted
+from sot_tui.comm.home import CommHome
+from sot_tui.engine.rows.row import RowSpec
 from sot_tui.engine.service import Engine
 from sot_tui.fleet import state as rules
 from tests.rows.supervised import until
@@ -28,14 +28,14 @@ async def test_row_when_its_container_clears_the_conversation_then_it_stays_one_
     for folder in (agents, sessions):
         folder.mkdir(parents=True, exist_ok=True)
     (agents / "claude.toml").write_text(f'program = "{script}"\n')
-    home = Home(str(comm_home))
+    home = CommHome(str(comm_home))
     async with Engine(home, os.environ) as engine:
         await until(lambda: engine.rows is not None)
-        row = await engine.rows.create(Wanted("api", str(project), agent="claude"))
+        row = await engine.rows.create(RowSpec("api", str(project), agent="claude"))
         await until(lambda: engine.fleet.rows[row.id].report.state)
 
         def recorded():
-            return conversations.of_row(home, paths.row_folder(os.environ, row.id), "claude")
+            return conversations.read_conversation_id(home, paths.row_folder(os.environ, row.id), "claude")
 
         async def write_session(conversation):
             fields = {"sessionId": conversation, "cwd": str(project), "pidDomain": "linux:other:pid:[1]"}

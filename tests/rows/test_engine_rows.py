@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.home import Home
-from sot_tui.engine.client import RestWrites
-from sot_tui.engine.rows.row import Row, Wanted
+from sot_tui.comm.home import CommHome
+from sot_tui.engine.client import PauseRegistryWrites
+from sot_tui.engine.rows.row import Row, RowSpec
 from sot_tui.engine.service import Engine
 from tests.rows.supervised import capsules_below, until
 
@@ -37,11 +37,11 @@ async def test_engine_when_it_hosts_then_its_rows_are_in_the_fleet_live_and_outl
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     project = comm_home.parent / "api"
     project.mkdir()
-    home = Home(str(comm_home))
+    home = CommHome(str(comm_home))
     async with Engine(home, os.environ) as engine:
         await until(lambda: engine.rows is not None)
         assert engine.rows is not None
-        row = await engine.rows.create(Wanted("api", str(project), agent_name="api-box", command=SHELL))
+        row = await engine.rows.create(RowSpec("api", str(project), agent_name="api-box", command=SHELL))
         assert isinstance(row, Row)
         await until(lambda: engine.fleet.rows[row.id].phase == "ready")
         seen = engine.fleet.rows[row.id]
@@ -66,18 +66,18 @@ async def test_engine_when_a_recover_dialog_is_open_then_no_row_is_stamped(
     monkeypatch.setattr("sot_tui.engine.liveness.TICK_SECS", 0.05)
     project = comm_home.parent / "api"
     project.mkdir()
-    async with Engine(Home(str(comm_home)), os.environ) as engine:
+    async with Engine(CommHome(str(comm_home)), os.environ) as engine:
         await until(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
         assert engine.rows is not None
-        await engine.do(RestWrites(rest=True))
+        await engine.run_command(PauseRegistryWrites(rest=True))
         agents = {"api-box": {"host": "box", "last_seen": "2020-01-01T00:00:00Z"}}
         (comm_home / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": agents}))
-        row = await engine.rows.create(Wanted("api", str(project), agent_name="api-box", command=SHELL))
+        row = await engine.rows.create(RowSpec("api", str(project), agent_name="api-box", command=SHELL))
         assert isinstance(row, Row)
         await until(lambda: engine.fleet.rows[row.id].phase == "ready")
         await asyncio.sleep(0.5)
         assert last_seen(comm_home, "api-box") == "2020-01-01T00:00:00Z"
-        await engine.do(RestWrites(rest=False))
+        await engine.run_command(PauseRegistryWrites(rest=False))
         await until(lambda: last_seen(comm_home, "api-box") > "2026")
 
 
@@ -91,10 +91,10 @@ async def test_engine_when_a_stamp_fails_then_the_log_says_so_with_the_handles(
     project.mkdir()
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "1")
     (comm_home / ".registry.lock").write_text("nobody's record")
-    async with Engine(Home(str(comm_home)), os.environ) as engine:
+    async with Engine(CommHome(str(comm_home)), os.environ) as engine:
         await until(lambda: engine.rows is not None)
         assert engine.rows is not None
-        row = await engine.rows.create(Wanted("api", str(project), agent_name="api-box", command=SHELL))
+        row = await engine.rows.create(RowSpec("api", str(project), agent_name="api-box", command=SHELL))
         assert isinstance(row, Row)
         log = Path(os.environ["XDG_STATE_HOME"]) / "sot/tui/events.log"
         await until(lambda: log.exists() and "row liveness stamp failed" in log.read_text())

@@ -23,8 +23,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.base.clock import stamp
-from sot_tui.comm.home import Home, ensure_home
+from sot_tui.base.clock import format_timestamp
+from sot_tui.comm.home import CommHome, ensure_home
 from tests.caller import hello, request
 from tests.rows.supervised import capsules_below, end_below
 
@@ -108,7 +108,7 @@ class Daemon:
 
 @pytest.fixture
 def daemon(comm_home: Path) -> Iterator[Daemon]:
-    ensure_home(Home(str(comm_home)))
+    ensure_home(CommHome(str(comm_home)))
     found = Daemon(comm_home.parent)
     yield found
     found.process.terminate()
@@ -173,7 +173,7 @@ def check(daemon: Daemon, before: dict[str, str], untouched: set[str]) -> None:
 def test_row_when_daemon_capsule_and_agent_are_killed_in_every_order_then_what_should_live_lives(
     daemon: Daemon, comm_home: Path
 ) -> None:
-    entry = {"host": "box", "last_seen": stamp(time.time()), "root": "/x", "repo": "x"}
+    entry = {"host": "box", "last_seen": format_timestamp(time.time()), "root": "/x", "repo": "x"}
     (comm_home / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": {"post-box": entry}}))
     assert daemon.ask("comm.file", **{"from": "a", "to": "post-box", "text": "before", "broadcast": False}) == {
         "ok": True

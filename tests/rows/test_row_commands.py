@@ -11,20 +11,20 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import (
     AnswerDialog,
+    CommandOutcome,
     CreateRow,
     EndRow,
+    EventTopic,
+    GetResumeCommand,
     ListFolders,
-    Outcome,
     ReadDialog,
     ReadEvents,
-    ResumeLine,
     ResumeRow,
     RowDialog,
-    RowDone,
-    What,
+    StartRowResult,
 )
 from sot_tui.engine.service import Engine
 from tests.rows.supervised import DEADLINE_S, until
@@ -57,7 +57,7 @@ def ended_rows(supervised: Supervised, monkeypatch: pytest.MonkeyPatch) -> None:
 
 @asynccontextmanager
 async def engine_on(comm_home: Path) -> AsyncIterator[Engine]:
-    async with Engine(Home(str(comm_home)), os.environ) as engine:
+    async with Engine(CommHome(str(comm_home)), os.environ) as engine:
         await until(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
         yield engine
 
@@ -70,7 +70,7 @@ def project(comm_home: Path, name: str = "api") -> Path:
 
 
 async def started(engine: Engine, folder: Path, command: tuple[str, ...] = SHELL) -> str:
-    done = await engine.do(CreateRow("", str(folder), "none", command=command))
+    done = await engine.run_command(CreateRow("", str(folder), "none", command=command))
     assert done.good, done
     await until(lambda: engine.fleet.rows[done.row].phase == "ready")
     return done.row
@@ -80,7 +80,7 @@ async def asked(engine: Engine, row: str) -> RowDialog:
     """Return the dialog of a row, once it is drawn."""
     found = RowDialog()
     for _ in range(100):
-        found = await engine.do(ReadDialog(row))
+        found = await engine.run_command(ReadDialog(row))
         if found.lines:
             break
     assert found.lines, found
@@ -97,12 +97,12 @@ async def test_create_when_asked_below_a_projects_top_then_the_row_is_the_projec
     folder = project(comm_home)
     (folder / "src").mkdir()
     async with engine_on(comm_home) as engine:
-        done = await engine.do(CreateRow("", str(folder / "src"), "none", command=SHELL))
-        assert done == RowDone(good=True, sentence=f"started agent 'api' in {folder}/src", row=done.row)
+        done = await engine.run_command(CreateRow("", str(folder / "src"), "none", command=SHELL))
+        assert done == StartRowResult(good=True, sentence=f"started agent 'api' in {folder}/src", row=done.row)
         assert engine.fleet.rows[done.row].label == "api"
         assert engine.fleet.rows[done.row].handle == ""
-        (line,) = [one for one in (await engine.do(ReadEvents())).lines if one.text == done.sentence]
-        assert line.what is What.ROW
+        (line,) = [one for one in (await engine.run_command(ReadEvents())).lines if one.text == done.sentence]
+        assert line.what is EventTopic.ROW
 
 
 @pytest.mark.parametrize(
@@ -142,19 +142,19 @@ async def test_create_when_refused_then_the_daemon_says_why_and_nothing_is_made(
         book = json.loads((comm_home / "registry.json").read_text())
         book["agents"]["peer-box"] = {"host": "box", "last_seen": "2020-01-01T00:00:00Z"}
         (comm_home / "registry.json").write_text(json.dumps(book))
-        done = await engine.do(wish)
+        done = await engine.run_command(wish)
         assert (done.good, done.code, done.row) == (False, code, "")
         assert words in done.sentence
         assert not engine.fleet.rows
-        last = (await engine.do(ReadEvents())).lines[-1]
-        assert (last.what, last.text, last.good) == (What.ROW, done.sentence, False)
+        last = (await engine.run_command(ReadEvents())).lines[-1]
+        assert (last.what, last.text, last.good) == (EventTopic.ROW, done.sentence, False)
 
 
 async def test_create_when_the_project_has_a_row_then_it_gets_no_second_one(comm_home: Path) -> None:
     folder = project(comm_home)
     async with engine_on(comm_home) as engine:
         row = await started(engine, folder)
-        done = await engine.do(CreateRow("", str(folder), "none", command=SHELL))
+        done = await engine.run_command(CreateRow("", str(folder), "none", command=SHELL))
         assert done.code == "label_in_use"
         assert list(engine.fleet.rows) == [row]
 
@@ -170,7 +170,7 @@ async def test_create_when_an_agent_is_asked_for_then_its_derived_handle_is_anno
     monkeypatch.setenv("PATH", f"{programs}:{os.environ['PATH']}")
     folder = project(comm_home)
     async with engine_on(comm_home) as engine:
-        done = await engine.do(CreateRow("API", str(folder), task="look at the login\nand so on"))
+        done = await engine.run_command(CreateRow("API", str(folder), task="look at the login\nand so on"))
         assert done.sentence == f"started agent 'API' of @api-box in {folder}"
         entry = json.loads((comm_home / "registry.json").read_text())["agents"]["api-box"]
         assert (entry["status"], entry["workspace_id"], entry["root"]) == ("spawning", done.row, str(folder))
@@ -178,7 +178,7 @@ async def test_create_when_an_agent_is_asked_for_then_its_derived_handle_is_anno
         made = engine.rows.find(done.row)
         assert made is not None
         assert made.task == "look at the login"
-        again = await engine.do(CreateRow("", str(project(comm_home, "other")), agent_name="api-box"))
+        again = await engine.run_command(CreateRow("", str(project(comm_home, "other")), agent_name="api-box"))
         assert again.code == "handle_in_use"
 
 
@@ -186,20 +186,20 @@ async def test_end_when_the_row_is_kept_then_it_stays_with_its_end_and_runs_agai
     folder = project(comm_home)
     async with engine_on(comm_home) as engine:
         row = await started(engine, folder)
-        ended = await engine.do(EndRow(row, remove=False))
-        assert ended == Outcome(good=True, sentence="agent 'api' has ended; it stays in the list")
+        ended = await engine.run_command(EndRow(row, remove=False))
+        assert ended == CommandOutcome(good=True, sentence="agent 'api' has ended; it stays in the list")
         assert engine.fleet.rows[row].phase == "ended_no_respawn"
-        line = await engine.do(ResumeLine(row))
+        line = await engine.run_command(GetResumeCommand(row))
         assert line.text == "/bin/sh -c 'echo up; read x'"
-        again = await engine.do(ResumeRow(row))
-        assert again == Outcome(good=True, sentence="agent 'api' is running again")
+        again = await engine.run_command(ResumeRow(row))
+        assert again == CommandOutcome(good=True, sentence="agent 'api' is running again")
         await until(lambda: engine.fleet.rows[row].phase == "ready")
-        twice = await engine.do(ResumeRow(row))
-        assert twice == Outcome(good=False, sentence="agent 'api' has not ended (phase: ready)")
-        gone = await engine.do(EndRow(row, remove=True))
-        assert gone == Outcome(good=True, sentence="agent 'api' is removed")
+        twice = await engine.run_command(ResumeRow(row))
+        assert twice == CommandOutcome(good=False, sentence="agent 'api' has not ended (phase: ready)")
+        gone = await engine.run_command(EndRow(row, remove=True))
+        assert gone == CommandOutcome(good=True, sentence="agent 'api' is removed")
         assert not engine.fleet.rows
-        said = [one.text for one in (await engine.do(ReadEvents())).lines if one.what is What.ROW]
+        said = [one.text for one in (await engine.run_command(ReadEvents())).lines if one.what is EventTopic.ROW]
         assert [ended.sentence, again.sentence, twice.sentence, gone.sentence] == [
             text for text in said if text in {ended.sentence, again.sentence, twice.sentence, gone.sentence}
         ]
@@ -213,22 +213,24 @@ async def test_answer_when_the_very_dialog_stands_then_its_key_is_typed_and_the_
         assert dialog == RowDialog(
             ("Allow Bash?", "", "  rm -r build", "", "❯ 1. Yes", "  2. No"), ("1", "2"), effects=("allow", "deny")
         )
-        other = await engine.do(AnswerDialog(row, "1", ("Allow Edit?", *dialog.lines[1:])))
-        assert other == Outcome(
+        other = await engine.run_command(AnswerDialog(row, "1", ("Allow Edit?", *dialog.lines[1:])))
+        assert other == CommandOutcome(
             good=False, sentence="api: too late: that question is no longer on its screen; nothing was typed"
         )
-        beyond = await engine.do(AnswerDialog(row, "3", dialog.lines))
-        assert beyond == Outcome(good=False, sentence="api: its dialog has no option 3; nothing was typed")
+        beyond = await engine.run_command(AnswerDialog(row, "3", dialog.lines))
+        assert beyond == CommandOutcome(good=False, sentence="api: its dialog has no option 3; nothing was typed")
         assert "chosen" not in await shown(engine, row)
-        done = await engine.do(AnswerDialog(row, "2", dialog.lines))
-        assert done == Outcome(good=True, sentence="Answered “No” in api: Allow Bash?")
+        done = await engine.run_command(AnswerDialog(row, "2", dialog.lines))
+        assert done == CommandOutcome(good=True, sentence="Answered “No” in api: Allow Bash?")
         async with asyncio.timeout(DEADLINE_S):
             while "chosen 2" not in await shown(engine, row):  # noqa: ASYNC110  (a fact of another process)
                 await asyncio.sleep(0.02)
-        late = await engine.do(AnswerDialog(row, "2", dialog.lines))
+        late = await engine.run_command(AnswerDialog(row, "2", dialog.lines))
         assert not late.good
         assert "nothing was typed" in late.sentence
-        lines = [(one.text, one.good) for one in (await engine.do(ReadEvents())).lines if one.what is What.ROW]
+        lines = [
+            (one.text, one.good) for one in (await engine.run_command(ReadEvents())).lines if one.what is EventTopic.ROW
+        ]
         assert (f"in the hosting dashboard: {done.sentence}", True) in lines
         assert (f"in the hosting dashboard: {other.sentence}", False) in lines
 
@@ -237,8 +239,10 @@ async def test_zero_presses_the_dialogs_own_no(comm_home):
     async with engine_on(comm_home) as engine:
         row = await started(engine, project(comm_home), ASKS)
         dialog = await asked(engine, row)
-        assert not (await engine.do(AnswerDialog(row, "0", ("Allow Edit?", *dialog.lines[1:])))).good
-        assert (await engine.do(AnswerDialog(row, "0", dialog.lines))).sentence == "Answered “No” in api: Allow Bash?"
+        assert not (await engine.run_command(AnswerDialog(row, "0", ("Allow Edit?", *dialog.lines[1:])))).good
+        assert (
+            await engine.run_command(AnswerDialog(row, "0", dialog.lines))
+        ).sentence == "Answered “No” in api: Allow Bash?"
         async with asyncio.timeout(DEADLINE_S):
             while "chosen 2" not in await shown(engine, row):  # noqa: ASYNC110  (a fact of another process)
                 await asyncio.sleep(0.02)
@@ -246,12 +250,12 @@ async def test_zero_presses_the_dialogs_own_no(comm_home):
 
 async def test_row_commands_when_nothing_is_hosted_here_then_they_say_why(comm_home: Path) -> None:
     project(comm_home)
-    async with Engine(Home(str(comm_home)), os.environ, only_look="it only looks") as engine:
-        assert (await engine.do(CreateRow("", "/"))).sentence == "it only looks; nothing was started"
+    async with Engine(CommHome(str(comm_home)), os.environ, read_only_reason="it only looks") as engine:
+        assert (await engine.run_command(CreateRow("", "/"))).sentence == "it only looks; nothing was started"
         for command in (EndRow("a", remove=True), ResumeRow("a"), AnswerDialog("a", "1", ())):
-            assert (await engine.do(command)).sentence == "it only looks; nothing was changed"
-        assert (await engine.do(ResumeLine("a"))).fault == "it only looks"
-        assert (await engine.do(ReadDialog("a"))).fault == "it only looks"
+            assert (await engine.run_command(command)).sentence == "it only looks; nothing was changed"
+        assert (await engine.run_command(GetResumeCommand("a"))).fault == "it only looks"
+        assert (await engine.run_command(ReadDialog("a"))).fault == "it only looks"
 
 
 async def test_folders_when_a_path_is_begun_then_those_that_fit_are_brought(comm_home: Path) -> None:
@@ -259,16 +263,16 @@ async def test_folders_when_a_path_is_begun_then_those_that_fit_are_brought(comm
     for name in ("Api", "api-tools", "web", ".hidden"):
         (parent / name).mkdir(parents=True)
     (parent / "apple").touch()
-    async with Engine(Home(str(comm_home)), os.environ, only_look="it only looks") as engine:
-        found = await engine.do(ListFolders(f"{parent}/ap"))
+    async with Engine(CommHome(str(comm_home)), os.environ, read_only_reason="it only looks") as engine:
+        found = await engine.run_command(ListFolders(f"{parent}/ap"))
         assert found.names == (f"{parent}/Api", f"{parent}/api-tools")
-        assert (await engine.do(ListFolders(f"{parent}/"))).names[-1] == f"{parent}/web"
-        assert (await engine.do(ListFolders(f"{parent}/."))).names == (f"{parent}/.hidden",)
-        assert (await engine.do(ListFolders(f"{parent}/no/x"))).fault.endswith("No such file or directory")
+        assert (await engine.run_command(ListFolders(f"{parent}/"))).names[-1] == f"{parent}/web"
+        assert (await engine.run_command(ListFolders(f"{parent}/."))).names == (f"{parent}/.hidden",)
+        assert (await engine.run_command(ListFolders(f"{parent}/no/x"))).fault.endswith("No such file or directory")
         assert found.accounts == ("default",)
         (Path(os.environ["HOME"]) / "mine").mkdir(parents=True)
         (Path(os.environ["HOME"]) / ".claude-auth" / "work").mkdir(parents=True)
         (Path(os.environ["HOME"]) / ".claude-auth" / "no account").mkdir()
         (Path(os.environ["HOME"]) / ".claude-auth" / "notes").touch()
-        assert (await engine.do(ListFolders("~/mi"))).accounts == ("default", "work")
-        assert (await engine.do(ListFolders("~/mi"))).names == (f"{os.environ['HOME']}/mine",)
+        assert (await engine.run_command(ListFolders("~/mi"))).accounts == ("default", "work")
+        assert (await engine.run_command(ListFolders("~/mi"))).names == (f"{os.environ['HOME']}/mine",)

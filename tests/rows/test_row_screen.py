@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, NamedTuple
 import pytest
 from textual import events
 
-from sot_tui.engine.client import NotLive
-from sot_tui.engine.rows.row import Row, Wanted
+from sot_tui.engine.client import TerminalUnavailable
+from sot_tui.engine.rows.row import Row, RowSpec
 from sot_tui.fleet.state import row_key
 from tests.screens.real import Opened, joined, put
 
@@ -102,17 +102,17 @@ async def rowed(
     async with joined(comm_home, size) as opened:
         await opened.until(lambda: opened.engine.rows is not None, "the rows")
         assert opened.engine.rows is not None
-        row = await opened.engine.rows.create(Wanted("api", str(project), command=command))
+        row = await opened.engine.rows.create(RowSpec("api", str(project), command=command))
         assert isinstance(row, Row), row
         await opened.until(lambda: row_key(row.id) in opened.lines.keys, "its line")
         opened.nav.go_to(row_key(row.id))
         await opened.pilot.pause()
         if key:
             await opened.pilot.press(key)
-            await opened.until(lambda: not opened.nav.has_list(), "the terminal has the keys")
+            await opened.until(lambda: not opened.nav.list_has_focus(), "the terminal has the keys")
             rowed = Rowed(opened, row)
             if key == "enter":
-                await opened.until(lambda: opened.nav.takes_keys, "it takes the keys")
+                await opened.until(lambda: opened.nav.keys_go_to_agent, "it takes the keys")
                 await opened.until(lambda: rowed.agent_size == opened.nav.terminal_size(), "its size")
             await opened.until(lambda: rowed.agent_size != (0, 0), "a first screen")
         yield Rowed(opened, row)
@@ -135,13 +135,13 @@ async def test_row_when_opened_then_what_is_typed_is_echoed_and_its_size_is_that
         await one.until_shown("\na-/bq?")
         await one.type(*"stty size", "enter")
         await one.until_shown(f"{view.size.height} {view.size.width}")
-        assert one.opened.nav.takes_keys, "no key of the dashboard was answered"
+        assert one.opened.nav.keys_go_to_agent, "no key of the dashboard was answered"
         await one.opened.pilot.resize_terminal(70, 20)
         await one.opened.until(
             lambda: one.agent_size == (view.size.width, view.size.height) != (90, 30), "the new size"
         )
         await one.type("ctrl+right_square_bracket")
-        await one.opened.until(one.opened.nav.has_list, "the list")
+        await one.opened.until(one.opened.nav.list_has_focus, "the list")
 
 
 async def test_row_when_a_session_joins_in_it_or_leaves_then_its_terminal_stays(comm_home: Path) -> None:
@@ -176,7 +176,7 @@ async def test_keys_when_typed_then_each_reaches_the_agent_but_the_one_that_leav
         }.items():  # fmt: skip
             await one.type(key)
             await one.until_shown(said)
-        assert one.opened.nav.takes_keys
+        assert one.opened.nav.keys_go_to_agent
 
 
 async def test_paste_when_it_comes_then_it_is_one_paste_to_the_agent(comm_home: Path) -> None:
@@ -202,11 +202,11 @@ async def test_wheel_when_the_agent_does_not_ask_then_what_was_scrolled_off_is_l
         await one.until_shown("line 300")
         for _ in range(20):
             view.post_message(events.MouseScrollUp(view, 5, 2, 0, 0, 0, False, False, False))
-        await one.opened.until(lambda: view.looks_back == 60, "sixty lines back")
+        await one.opened.until(lambda: view.rows_scrolled_up == 60, "sixty lines back")
         await one.until_shown("line 220")
         await one.opened.until(lambda: "60 lines back" in one.says("card"), "how far back")
         await one.type("x")
-        await one.opened.until(lambda: not view.looks_back, "typing leads back to the screen")
+        await one.opened.until(lambda: not view.rows_scrolled_up, "typing leads back to the screen")
         await one.until_shown("line 300")
 
 
@@ -214,22 +214,22 @@ async def test_search_when_looking_then_the_last_place_is_shown_and_further_ones
     async with rowed(comm_home, "/bin/sh", "-c", "seq -f 'line %g' 900; exec cat", key="v") as one:
         view = one.view
         await one.until_shown("line 900")
-        assert not one.opened.nav.takes_keys
+        assert not one.opened.nav.keys_go_to_agent
         await one.type("slash", *"LINE 1", "2", "3")
         await one.until_shown("line 123")
-        await one.opened.until(lambda: view.found == (1, 1), "the one place")
+        await one.opened.until(lambda: view.match_position == (1, 1), "the one place")
         await one.type("backspace", "backspace")
-        await one.opened.until(lambda: view.found == (111, 111), "all of them")
+        await one.opened.until(lambda: view.match_position == (111, 111), "all of them")
         await one.type("enter")
-        await one.opened.until(lambda: view.found == (110, 111), "the one above")
+        await one.opened.until(lambda: view.match_position == (110, 111), "the one above")
         await one.type("escape")
-        await one.opened.until(lambda: view.found == (0, 0), "the search is over")
+        await one.opened.until(lambda: view.match_position == (0, 0), "the search is over")
         await one.type("end")
         await one.until_shown("line 900")
         await one.type("home")
         await one.until_shown("line 1\n")
         await one.type("escape", "escape")
-        await one.opened.until(one.opened.nav.has_list, "the list")
+        await one.opened.until(one.opened.nav.list_has_focus, "the list")
 
 
 async def test_search_when_the_one_before_was_cancelled_as_it_scrolled_then_the_rows_still_come(comm_home):
@@ -237,7 +237,7 @@ async def test_search_when_the_one_before_was_cancelled_as_it_scrolled_then_the_
     async with rowed(comm_home, "/bin/sh", "-c", "seq -f 'line %g' 900; exec cat", key="v") as one:
         await one.until_shown("line 900")
         searching = asyncio.create_task(one.view.search("line 123"))
-        while not one.view.looks_back:  # noqa: ASYNC110  (the very round of the loop counts)
+        while not one.view.rows_scrolled_up:  # noqa: ASYNC110  (the very round of the loop counts)
             await asyncio.sleep(0)
         searching.cancel()
         await one.view.search("line 123")
@@ -252,7 +252,7 @@ async def test_mark_when_dragged_then_it_is_copied_without_the_blanks_behind_it(
         await pilot.hover(view, offset=(4, 1))
         await pilot.mouse_up(view, offset=(4, 1))
         await one.opened.until(lambda: one.opened.app.clipboard == "漢 two\nthree", "it is copied")
-        assert "Copied 11 characters" in one.opened.app.desk.said.sentence
+        assert "Copied 11 characters" in one.opened.app.window_state.last_outcome.sentence
 
 
 async def test_row_when_its_agent_ends_then_its_last_screen_its_end_and_the_way_back_are_shown(comm_home: Path) -> None:
@@ -263,21 +263,21 @@ async def test_row_when_its_agent_ends_then_its_last_screen_its_end_and_the_way_
         await one.opened.until(lambda: "(exit 3)" in one.says("ask"), "its end")
         await one.opened.until(lambda: "last screen" in one.says("card"), "its last screen")
         await one.until_shown("the last words")
-        assert not one.opened.nav.takes_keys
+        assert not one.opened.nav.keys_go_to_agent
         await one.type("f12", "a")  # the leave key ends the pause in which typing goes nowhere
         await one.opened.until(lambda: "read x; exit 3" in one.opened.screen_text(), "the command")
         await one.type("escape")
         assert isinstance(await one.opened.engine.rows.resume(one.row.id), Row)
         await one.opened.until(lambda: one.view.snapshot is not None, "it lives again")
         await one.type("enter")
-        await one.opened.until(lambda: one.opened.nav.takes_keys, "it takes the keys")
+        await one.opened.until(lambda: one.opened.nav.keys_go_to_agent, "it takes the keys")
 
 
 async def test_size_when_two_look_then_it_is_that_of_who_types(comm_home: Path) -> None:
     async with rowed(comm_home, *BASH) as one:
         await one.opened.until(lambda: one.agent_size[0] == one.view.size.width, "its own size")
-        other = await one.opened.engine.viewer(one.row.id)
-        assert not isinstance(other, NotLive)
+        other = await one.opened.engine.open_viewer(one.row.id)
+        assert not isinstance(other, TerminalUnavailable)
         assert await other.resize(60, 10, "another window") == ""
         await one.opened.until(lambda: one.agent_size == (60, 10), "the size of the other")
         await one.type("x")
@@ -296,7 +296,7 @@ async def test_row_when_a_flood_runs_in_it_then_keys_are_answered_and_it_can_be_
     async with rowed(comm_home, "/bin/sh", "-c", "while :; do seq 1 1000; done") as one:
         await one.until_shown("99")
         await one.type("ctrl+right_square_bracket")
-        await one.opened.until(one.opened.nav.has_list, "the list")
+        await one.opened.until(one.opened.nav.list_has_focus, "the list")
 
 
 async def test_row_when_looked_at_by_one_who_may_only_look_then_no_key_goes_to_it(comm_home: Path) -> None:

@@ -13,10 +13,10 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.engine.client import NotLive
+from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.rows import last_screen, run_folder
-from sot_tui.engine.rows.lane_client import PASTE_CHARS, Lane
-from sot_tui.engine.rows.open_terminal import viewer_of
+from sot_tui.engine.rows.capsule_client import PASTE_CHARS, CapsuleClient
+from sot_tui.engine.rows.open_terminal import open_row_terminal
 from tests.capsule.process import CapsuleRow, alive, until
 
 if TYPE_CHECKING:
@@ -47,13 +47,13 @@ async def in_thread(function: Callable[[], T]) -> T:
     return await asyncio.to_thread(function)
 
 
-async def looked() -> Lane | NotLive:
-    return await viewer_of(Disk(), os.environ, "ws-1", in_thread)
+async def looked() -> CapsuleClient | TerminalUnavailable:
+    return await open_row_terminal(Disk(), os.environ, "ws-1", in_thread)
 
 
-async def live() -> Lane:
+async def live() -> CapsuleClient:
     found = await looked()
-    assert isinstance(found, Lane), found
+    assert isinstance(found, CapsuleClient), found
     return found
 
 
@@ -68,8 +68,8 @@ async def test_viewer_when_the_row_runs_then_it_is_its_capsules_own_terminal(row
 @pytest.mark.parametrize("row_id", ["ws-2", "../ws-1", "", "a/b"])
 async def test_viewer_when_there_is_no_such_row_then_it_is_refused(row: CapsuleRow, row_id: str) -> None:
     row.up("cat")
-    found = await viewer_of(Disk(), os.environ, row_id, in_thread)
-    assert isinstance(found, NotLive)
+    found = await open_row_terminal(Disk(), os.environ, row_id, in_thread)
+    assert isinstance(found, TerminalUnavailable)
     assert found.sentence in {"it has never run", f"unknown workspace: {row_id}"}
 
 
@@ -78,7 +78,7 @@ async def test_viewer_when_the_agent_has_ended_then_its_last_screen_and_its_end_
     assert row.start("sh", "-c", "echo the last words; exit 3").code == 0  # and no lane: it may be over by then
     row.ended()
     found = await looked()
-    assert isinstance(found, NotLive)
+    assert isinstance(found, TerminalUnavailable)
     assert found.sentence == "it exited with 3"
     assert found.screen is not None
     assert "".join(cell.data for cell in found.screen.rows[0]).rstrip() == "the last words"
@@ -89,14 +89,14 @@ async def test_viewer_when_the_last_screen_cannot_be_read_then_that_is_said_and_
 ) -> None:
     run = row.start("sh", "-c", "echo words").run
     row.ended()
-    file = Path(run_folder.folder(str(row.folder), run), last_screen.FILE)
+    file = Path(run_folder.run_path(str(row.folder), run), last_screen.FILE)
     file.write_text(file.read_text()[:-20])
     found = await looked()
-    assert isinstance(found, NotLive)
+    assert isinstance(found, TerminalUnavailable)
     assert "is damaged" in found.sentence
     assert found.screen is None
     file.unlink()
-    assert await looked() == NotLive("it exited with 0; no screen was kept", None, row.ended().ended)
+    assert await looked() == TerminalUnavailable("it exited with 0; no screen was kept", None, row.ended().ended)
 
 
 async def test_viewer_when_the_capsule_was_killed_then_its_end_is_not_made_up(row: CapsuleRow) -> None:
@@ -104,7 +104,7 @@ async def test_viewer_when_the_capsule_was_killed_then_its_end_is_not_made_up(ro
     os.kill(row.pids[0], signal.SIGKILL)
     until(lambda: not alive(row.pids[0]), "it is gone")
     found = await looked()
-    assert found == NotLive("its terminal process is gone and left no exit status or last screen")
+    assert found == TerminalUnavailable("its terminal process is gone and left no exit status or last screen")
 
 
 async def test_viewer_when_the_capsule_is_there_and_silent_then_it_is_not_taken_for_ended(row: CapsuleRow) -> None:
@@ -114,7 +114,7 @@ async def test_viewer_when_the_capsule_is_there_and_silent_then_it_is_not_taken_
         found = await looked()
     finally:
         os.kill(row.pids[0], signal.SIGCONT)
-    assert isinstance(found, NotLive)
+    assert isinstance(found, TerminalUnavailable)
     assert found.sentence.startswith("the capsule cannot be asked: no answer") or "no capsule answers" in found.sentence
     assert found.screen is None
 
@@ -139,7 +139,7 @@ async def test_paste_when_it_is_longer_than_a_lane_takes_then_it_arrives_whole(r
 async def test_paste_when_the_agent_stops_reading_then_how_much_went_is_said(
     row: CapsuleRow, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("sot_tui.engine.rows.lane_client.PASTE_WAIT_SECS", 0.3)
+    monkeypatch.setattr("sot_tui.engine.rows.capsule_client.PASTE_WAIT_SECS", 0.3)
     row.up("sh", "-c", "stty raw -echo; echo up; exec sleep 1000").shows("up")
     lane = await live()
     said = await lane.paste("x" * 1_000_000)

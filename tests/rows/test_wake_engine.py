@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui import cli
-from sot_tui.base.clock import stamp
-from sot_tui.comm.home import Home
+from sot_tui.base.clock import format_timestamp
+from sot_tui.comm.home import CommHome
 from sot_tui.engine import waking
-from sot_tui.engine.client import Known, OpenMail, Send
-from sot_tui.engine.rows.row import Row, Wanted
-from sot_tui.engine.rows.terminal_values import Key
+from sot_tui.engine.client import ReadInbox, SendMessage, YesNoUnknown
+from sot_tui.engine.rows.row import Row, RowSpec
+from sot_tui.engine.rows.terminal_values import KeyPress
 from sot_tui.engine.service import Engine
 from sot_tui.wake.prompt import WAKE_LINE
 from tests import machine
@@ -49,32 +49,32 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
     project = tmp_path / "api"
     project.mkdir()
     os.mkfifo(project / "orders")
-    async with Engine(Home(str(comm_home)), os.environ) as engine:
+    async with Engine(CommHome(str(comm_home)), os.environ) as engine:
         await until(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
         assert engine.rows is not None
-        row = await engine.rows.create(Wanted("api", str(project), agent="claude", agent_name="api-box"))
+        row = await engine.rows.create(RowSpec("api", str(project), agent="claude", agent_name="api-box"))
         assert isinstance(row, Row), row
         path = comm_home / "registry.json"
         book = json.loads(path.read_text())
-        book["agents"]["api-box"] = {"host": "box", "workspace_id": row.id, "last_seen": stamp(time.time())}
+        book["agents"]["api-box"] = {"host": "box", "workspace_id": row.id, "last_seen": format_timestamp(time.time())}
         path.write_text(json.dumps(book))
         await until(lambda: "api-box" in engine.fleet.agents and engine.fleet.rows[row.id].phase == "ready")
 
-        sent = await engine.do(Send("api-box", "hello"))
+        sent = await engine.run_command(SendMessage("api-box", "hello"))
         assert sent.good, sent.sentence
         await until(lambda: _submitted(row) == [WAKE_LINE])
-        page = await engine.do(OpenMail("api-box", poll=False))
-        assert [letter.rung for letter in page.letters] == [Known.YES]
+        page = await engine.run_command(ReadInbox("api-box", poll=False))
+        assert [letter.rung for letter in page.letters] == [YesNoUnknown.YES]
 
-        lane = engine.rows.lane(row.id)
+        lane = engine.rows.capsule_client(row.id)
         assert lane is not None
-        await until(lambda: engine.fleet.mail_of("api-box").unread == 0)
-        assert not await lane.keys([Key("x")])
-        assert (await engine.do(Send("api-box", "again"))).good
+        await until(lambda: engine.fleet.get_mail("api-box").unread == 0)
+        assert not await lane.keys([KeyPress("x")])
+        assert (await engine.run_command(SendMessage("api-box", "again"))).good
         await until(lambda: engine.fleet.unwoken.get("api-box"))
         await until(lambda: engine.fleet.unwoken["api-box"].reason == "draft in its input box")
-        page = await engine.do(OpenMail("api-box", poll=False))
-        assert [letter.rung for letter in page.letters] == [Known.YES, Known.NO]
+        page = await engine.run_command(ReadInbox("api-box", poll=False))
+        assert [letter.rung for letter in page.letters] == [YesNoUnknown.YES, YesNoUnknown.NO]
 
         def explained() -> str:
             assert cli.main(["explain", "@api-box"]) == 0
@@ -83,8 +83,10 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
         # In a thread, because the command asks the engine on this loop.
         await asyncio.to_thread(machine.until, lambda: "not woken: draft in its input box" in explained())
         monkeypatch.setattr(waking, "SPANS_KEPT", 1)
-        assert not await lane.keys([Key("u", ctrl=True)])
+        assert not await lane.keys([KeyPress("u", ctrl=True)])
         await until(lambda: _submitted(row) == [WAKE_LINE] * 2)
         await until(lambda: not engine.fleet.unwoken)
-        page = await engine.do(OpenMail("api-box", poll=False))
-        assert [letter.rung for letter in page.letters] == [Known.UNKNOWN, Known.YES], "old wakes are forgotten"
+        page = await engine.run_command(ReadInbox("api-box", poll=False))
+        assert [letter.rung for letter in page.letters] == [YesNoUnknown.UNKNOWN, YesNoUnknown.YES], (
+            "old wakes are forgotten"
+        )

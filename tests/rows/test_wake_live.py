@@ -21,15 +21,15 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox, mounts, registry
-from sot_tui.comm.home import Home
-from sot_tui.comm.registry_lock import Wait
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.registry_lock import RegistryTimeout
 from sot_tui.engine import waking
-from sot_tui.engine.executors import Pool
-from sot_tui.engine.rows.row import Phase, Row, Wanted
-from sot_tui.engine.rows.terminal_values import Key
-from sot_tui.engine.waking import Wakes
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.rows.row import Row, RowPhase, RowSpec
+from sot_tui.engine.rows.terminal_values import KeyPress
+from sot_tui.engine.waking import WakeService
 from sot_tui.wake import policy
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.rows.supervised import DEADLINE_S, scripted, until
@@ -37,9 +37,9 @@ from tests.rows.supervised import DEADLINE_S, scripted, until
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping
 
-    from sot_tui.comm.registry_text import Registry
-    from sot_tui.engine.rows.supervisor import Rows
-    from sot_tui.fleet.values import Unwoken
+    from sot_tui.comm.registry_json import Registry
+    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.fleet.values import WakeFailure
     from tests.rows.supervised import Supervised
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
@@ -52,29 +52,29 @@ SETTLED_SECS = 9.0
 class Awake:
     """Some rows with scripted agents, and the wake that watches them."""
 
-    def __init__(self, home: Home, rows: Rows, base: Path) -> None:
+    def __init__(self, home: CommHome, rows: RowManager, base: Path) -> None:
         self.home, self.rows, self.base = home, rows, base
         self.hint = asyncio.Event()
-        self.why: Mapping[str, Unwoken] = {}
+        self.why: Mapping[str, WakeFailure] = {}
         self.told: list[str] = []
-        self.pool = Pool("wake", 4)
+        self.pool = GrowingThreadPool("wake", 4)
         self.filed: dict[str, int] = {}
         self.wakes = self.daemon()
         self.running: asyncio.Task[None] | None = None
 
-    def daemon(self) -> Wakes:
+    def daemon(self) -> WakeService:
         """Return the wake of a daemon that has just begun."""
 
-        def seen(why: Mapping[str, Unwoken]) -> None:
+        def seen(why: Mapping[str, WakeFailure]) -> None:
             self.why = why
 
-        return Wakes(
+        return WakeService(
             self.home,
             dict(os.environ),
             self.rows,
             blocking=self.pool.run,
-            told=lambda words, _good: self.told.append(words),
-            seen=seen,
+            log=lambda words, _good: self.told.append(words),
+            on_reasons=seen,
         )
 
     def begin(self) -> None:
@@ -96,10 +96,10 @@ class Awake:
         folder = self.base / name
         folder.mkdir()
         os.mkfifo(folder / "orders")
-        made = await self.rows.create(Wanted(name, str(folder), agent=agent, agent_name=name))
+        made = await self.rows.create(RowSpec(name, str(folder), agent=agent, agent_name=name))
         assert isinstance(made, Row), made
-        self.edit(name, host="box", workspace_id=made.id, last_seen=stamp(time.time()), status="idle")
-        await until(lambda: (now := self.rows.find(name)) is not None and now.phase is Phase.READY)
+        self.edit(name, host="box", workspace_id=made.id, last_seen=format_timestamp(time.time()), status="idle")
+        await until(lambda: (now := self.rows.find(name)) is not None and now.phase is RowPhase.READY)
         await self.draws(made)
         found = self.rows.find(name)
         assert found is not None
@@ -121,7 +121,7 @@ class Awake:
             book.agents[handle] = {name: value for name, value in kept.items() if value is not None}
             return True
 
-        assert not isinstance(registry.replace(self.home, change, Wait.RULED), registry.NotWritten)
+        assert not isinstance(registry.update(self.home, change, RegistryTimeout.RULED), registry.RegistryWriteFailed)
 
     def entry(self, handle: str) -> dict[str, Any]:
         book = registry.read(self.home)
@@ -129,16 +129,16 @@ class Awake:
 
     def mail(self, handle: str, *, hint: bool = True) -> float:
         """File a message; return when."""
-        line = frames.frame("peer", handle, "r", "hello", stamp(time.time()))
-        assert isinstance(inbox.file_lines(self.home, handle, line), inbox.Filed)
+        line = frames.encode_frame("peer", handle, "r", "hello", format_timestamp(time.time()))
+        assert isinstance(inbox.append_lines(self.home, handle, line), inbox.Filed)
         self.filed[handle] = self.filed.get(handle, 0) + 1
         if hint:
             self.hint.set()
         return time.monotonic()
 
     def unread(self, handle: str) -> int:
-        counted = inbox.unread(self.home, handle)
-        assert isinstance(counted, inbox.Count)
+        counted = inbox.count_unread(self.home, handle)
+        assert isinstance(counted, inbox.UnreadCount)
         return counted.unread
 
     def log(self, row: Row) -> list[dict[str, Any]]:
@@ -152,10 +152,10 @@ class Awake:
         (Path(row.root) / "orders").write_text(words + "\n")
 
     async def press(self, row: Row, text: str) -> None:
-        lane = self.rows.lane(row.id)
+        lane = self.rows.capsule_client(row.id)
         assert lane is not None
         for char in text:
-            assert not await lane.keys([Key("u", ctrl=True) if char == "\x15" else Key(char)])
+            assert not await lane.keys([KeyPress("u", ctrl=True) if char == "\x15" else KeyPress(char)])
 
 
 @pytest.fixture
@@ -171,7 +171,7 @@ async def _awake(supervised: Supervised, comm_home: Path, tmp_path: Path) -> Asy
     base = tmp_path / "projects"
     base.mkdir()
     async with supervised(environ={"PATH": f"{programs}:{os.environ['PATH']}"}) as rows:
-        home = Home(str(comm_home))
+        home = CommHome(str(comm_home))
         mounts.record_lock_manager(home, named_hub=False)
         made = Awake(home, rows, base)
         try:
@@ -249,7 +249,7 @@ async def test_vim_when_it_stands_in_the_agent_s_settings_then_nothing_is_typed(
 async def test_stop_hook_when_it_runs_then_nothing_is_typed_until_the_mark_is_gone(awake: Awake) -> None:
     """WAK-11: a `stop_at` from the last 60 seconds postpones the wake."""
     row = await awake.row("alpha")
-    awake.edit("alpha", stop_at=stamp(time.time()))
+    awake.edit("alpha", stop_at=format_timestamp(time.time()))
     awake.begin()
     awake.mail("alpha")
     await until(lambda: awake.why.get("alpha"))
@@ -297,7 +297,7 @@ async def test_rows_when_two_claim_one_handle_then_neither_is_typed_into(awake: 
     slot = Path(awake.home.path) / "self" / f"box__{second.id}.txt"
     slot.write_text("alpha\n")
     await awake.rows.live_handles()
-    assert awake.rows.handle_of(second) == "alpha"
+    assert awake.rows.row_handle(second) == "alpha"
     awake.begin()
     awake.mail("alpha")
     await until(lambda: awake.why.get("alpha"))
@@ -338,7 +338,7 @@ async def test_cursor_when_of_any_form_then_the_wake_counts_by_it_and_never_writ
     awake.mail("alpha")
     path = Path(awake.home.path) / "read" / "alpha.cursor"
     path.write_bytes(cursor)
-    awake.edit("alpha", stop_at=stamp(time.time()))
+    awake.edit("alpha", stop_at=format_timestamp(time.time()))
     awake.begin()
     await until(lambda: awake.why.get("alpha"))
     assert awake.why["alpha"].reason == "stop hook running"
@@ -361,7 +361,7 @@ async def test_daemon_when_it_restarts_then_read_mail_wakes_nobody_and_new_mail_
 
 
 async def _disturb(awake: Awake, row: Row, what: str) -> None:
-    lane = awake.rows.lane(row.id)
+    lane = awake.rows.capsule_client(row.id)
     assert lane is not None
     match what:
         case "draft":

@@ -6,61 +6,61 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import TYPE_CHECKING, TypeVar, cast
 
-from sot_tui.base.clock import stamp
-from sot_tui.base.process_proof import Record
-from sot_tui.comm.lock_files import LockIs
-from sot_tui.comm.lock_look import Marker, Markers
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.process_proof import ProcessRecord
+from sot_tui.comm.lock_files import LockFileState
+from sot_tui.comm.lock_inspection import ReclaimMarker, ReclaimMarkers
 from sot_tui.engine.client import (
-    Broadcast,
-    BroadcastDone,
+    AllLockStates,
+    BroadcastResult,
     Command,
+    CommandOutcome,
     CreateRow,
-    Drafts,
-    DropDraft,
-    Events,
-    Folders,
-    Found,
-    Happening,
-    KeepDraft,
-    KeptDraft,
-    Kind,
-    Letter,
-    Line,
+    DeleteDraft,
+    EventLogEntry,
+    EventLogPage,
+    EventTopic,
+    FolderSuggestions,
+    GetResumeCommand,
+    InboxMessage,
+    InspectAllLocks,
+    InspectRegistryLock,
     ListFolders,
     LoadDrafts,
-    Locks,
-    LookAtLock,
-    LookAtLocks,
-    NotLive,
-    OpenMail,
-    Outcome,
-    Page,
+    LockRecoveryResult,
+    LockRecoveryStatus,
+    MailSearchResult,
+    MessageKind,
+    MessagePage,
     ReadDialog,
     ReadEvents,
+    ReadInbox,
     ReadWholeDialog,
-    Recover,
-    Recovered,
-    Recovery,
-    ResumeLine,
+    RecoverLock,
+    ResumeCommandLine,
     RowDialog,
-    RowDone,
-    Search,
-    Send,
-    Viewer,
-    What,
+    SavedDraft,
+    SavedDraftList,
+    SaveDraft,
+    SearchMail,
+    SendBroadcast,
+    SendMessage,
+    StartRowResult,
+    TerminalUnavailable,
+    TerminalViewer,
 )
-from sot_tui.fleet.proc_locks import Hold, InboxLocks, Process
-from sot_tui.fleet.registry_entry import agent
+from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLocks, LockProcess
+from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.values import (
     Agent,
     Fleet,
     LockPhase,
     LockState,
     Mail,
-    MailCount,
-    Reading,
+    MailCountStatus,
+    RegistryReadStatus,
     RegistryState,
-    RowSeen,
+    RowSnapshot,
     State,
 )
 
@@ -95,20 +95,20 @@ ALIEN = DEAD._replace(
 def entry(host: str = "box", seen: float = 8, at: float | None = 8, **facts: object) -> dict[str, object]:
     """Return a registry entry that was seen `seen` seconds ago and changed `at` seconds ago."""
     said: dict[str, object] = {"host": host, "workspace_id": "", "repo": "r", "status": "idle"}
-    said |= {"joined": stamp(NOW - 90_000), "last_seen": stamp(NOW - seen)}
+    said |= {"joined": format_timestamp(NOW - 90_000), "last_seen": format_timestamp(NOW - seen)}
     if at is not None:
-        said["status_at"] = stamp(NOW - at)
+        said["status_at"] = format_timestamp(NOW - at)
     return said | facts
 
 
 def agents(entries: dict[str, dict[str, object]]) -> MappingProxyType[str, Agent]:
     """Return the agents of entries."""
-    return MappingProxyType({handle: agent(handle, said) for handle, said in sorted(entries.items())})
+    return MappingProxyType({handle: parse_agent(handle, said) for handle, said in sorted(entries.items())})
 
 
 def counted(unread: int, oldest: float = 300) -> Mail:
     """Return a count of unread mail."""
-    return Mail(MailCount.COUNTED, unread, stamp(NOW - oldest) if unread else "")
+    return Mail(MailCountStatus.COUNTED, unread, format_timestamp(NOW - oldest) if unread else "")
 
 
 ENTRIES: dict[str, dict[str, object]] = {
@@ -159,7 +159,7 @@ def fleet(**changes: object) -> Fleet:
                 "operator-box": counted(2, 240),
             }
         ),
-        registry=RegistryState(Reading.PRESENT, NOW, version=1),
+        registry=RegistryState(RegistryReadStatus.PRESENT, NOW, version=1),
         lock=FREE,
     )
     return plain._replace(**changes)  # type: ignore[arg-type]  # a test names fields
@@ -168,10 +168,10 @@ def fleet(**changes: object) -> Fleet:
 ROWS = {
     row.id: row
     for row in (
-        RowSeen("ws-myrepo-9f31", "myrepo", "MyRepo", "/home/me/src/MyRepo", "claude", "ready", "MyRepo-box"),
-        RowSeen("ws-notes-41", "notes", "Notes", "/home/me/src/Notes", "none", "ready"),
-        RowSeen("ws-paper-52", "paper", "Paper", "/home/me/src/Paper", "codex", "ended_no_respawn", ended="exit 3"),
-        RowSeen("ws-fit-63", "fit", "fit", "/home/me/src/fit", "make", "starting"),
+        RowSnapshot("ws-myrepo-9f31", "myrepo", "MyRepo", "/home/me/src/MyRepo", "claude", "ready", "MyRepo-box"),
+        RowSnapshot("ws-notes-41", "notes", "Notes", "/home/me/src/Notes", "none", "ready"),
+        RowSnapshot("ws-paper-52", "paper", "Paper", "/home/me/src/Paper", "codex", "ended_no_respawn", ended="exit 3"),
+        RowSnapshot("ws-fit-63", "fit", "fit", "/home/me/src/fit", "make", "starting"),
     )
 }
 """A blocked one with a handle, a shell that nobody has joined from, one whose run is over, one that begins."""
@@ -197,7 +197,7 @@ def with_rows(**changes: object) -> Fleet:
     return fleet(rows=MappingProxyType(ROWS), **changes)
 
 
-def letters() -> tuple[Letter, ...]:
+def letters() -> tuple[InboxMessage, ...]:
     """Return the mail of the pictures."""
     schema = (
         "schema v3 is on main\n\nPlease look at the migration before noon: it drops the column `legacy_id`,\n"
@@ -205,9 +205,9 @@ def letters() -> tuple[Letter, ...]:
     )
     return (
         letter(1, "Docs-box", "numbers please", 5000, read=True, opened=True),
-        letter(2, "Backend-box", "going down for CI", 900, kind=Kind.BROADCAST, read=True, opened=True),
+        letter(2, "Backend-box", "going down for CI", 900, kind=MessageKind.BROADCAST, read=True, opened=True),
         letter(3, "Backend-box", schema, 240),
-        letter(4, "", "{not json", None, kind=Kind.UNPARSED),
+        letter(4, "", "{not json", None, kind=MessageKind.UNPARSED),
     )
 
 
@@ -218,25 +218,25 @@ def letter(
     age: float | None,
     *,
     inbox: str = "operator-box",
-    kind: Kind = Kind.DIRECTED,
+    kind: MessageKind = MessageKind.DIRECTED,
     read: bool = False,
     opened: bool = False,
-) -> Letter:
+) -> InboxMessage:
     """Return a letter that was sent `age` seconds ago."""
-    at = "" if age is None else stamp(NOW - age)
-    to = inbox if kind is Kind.DIRECTED else ""
+    at = "" if age is None else format_timestamp(NOW - age)
+    to = inbox if kind is MessageKind.DIRECTED else ""
     repo = sender.partition("-")[0]
     mark = f"{line}-{len(text)}"
-    return Letter(line, kind, sender, to, repo, text, at, read, inbox, mark, len(text), opened)
+    return InboxMessage(line, kind, sender, to, repo, text, at, read, inbox, mark, len(text), opened)
 
 
-MARKERS = Markers(
+MARKERS = ReclaimMarkers(
     (
-        Marker(
+        ReclaimMarker(
             "/home/me/.sot-comm/.registry.lock.reclaim.box.2f1c.5b1c.4026531836.4121.88231",
-            Record("box", "2f1c", "5b1c", "4026531836", "4121", "88231"),
-            LockIs.HELD,
-            Record("box", "2f1c", "5b1c", "4026531836", "4390", "90155"),
+            ProcessRecord("box", "2f1c", "5b1c", "4026531836", "4121", "88231"),
+            LockFileState.HELD,
+            ProcessRecord("box", "2f1c", "5b1c", "4026531836", "4390", "90155"),
             "dead: same boot, pid 4390 is gone",
         ),
     ),
@@ -245,11 +245,11 @@ MARKERS = Markers(
 """The reclaim of a dead holder's lock, which died too."""
 INBOXES = InboxLocks(
     (
-        Hold("Backend-box", (Process(812, writes=True, start="5512", name="python3"),), (), 97.0),
-        Hold(
+        InboxLockHolders("Backend-box", (LockProcess(812, writes=True, start="5512", name="python3"),), (), 97.0),
+        InboxLockHolders(
             "Docs-box",
-            (Process(4402, writes=False, start="90411", name="sot-tui"),),
-            (Process(4410, writes=True, start="90500", name="sot-tui"),),
+            (LockProcess(4402, writes=False, start="90411", name="sot-tui"),),
+            (LockProcess(4410, writes=True, start="90500", name="sot-tui"),),
             99.6,
         ),
     ),
@@ -258,21 +258,25 @@ INBOXES = InboxLocks(
 """One inbox that is written for three seconds, one that is read while a writer waits."""
 EVENTS_FILE = "/home/me/.local/state/sot/tui/events.log"
 HAPPENINGS = (
-    Happening(1, NOW - 90_000, What.ENGINE, "started, watching /home/me/.sot-comm"),
-    Happening(2, NOW - 3_600, What.OPERATOR, "joined as @operator-box"),
-    Happening(3, NOW - 1_800, What.MAIL, "filed -> @Docs-box"),
-    Happening(4, NOW - 1_200, What.MAIL, "FAILED -> @Old-laptop: no live session holds @Old-laptop", good=False),
-    Happening(5, NOW - 900, What.DONE, "marked @Docs-box as seen"),
-    Happening(6, NOW - 300, What.DUTY, "watch: No such file or directory; next try in 0.5 s", good=False),
-    Happening(7, NOW - 299, What.DUTY, "watch: it works again"),
-    Happening(
+    EventLogEntry(1, NOW - 90_000, EventTopic.ENGINE, "started, watching /home/me/.sot-comm"),
+    EventLogEntry(2, NOW - 3_600, EventTopic.OPERATOR, "joined as @operator-box"),
+    EventLogEntry(3, NOW - 1_800, EventTopic.MAIL, "filed -> @Docs-box"),
+    EventLogEntry(
+        4, NOW - 1_200, EventTopic.MAIL, "FAILED -> @Old-laptop: no live session holds @Old-laptop", good=False
+    ),
+    EventLogEntry(5, NOW - 900, EventTopic.DONE, "marked @Docs-box as seen"),
+    EventLogEntry(6, NOW - 300, EventTopic.DUTY, "watch: No such file or directory; next try in 0.5 s", good=False),
+    EventLogEntry(7, NOW - 299, EventTopic.DUTY, "watch: it works again"),
+    EventLogEntry(
         8,
         NOW - 60,
-        What.LOCK,
+        EventTopic.LOCK,
         "the registry lock is held for 2s by box pid 4121 start 88231: dead: same boot, pid 4121 is gone",
         good=False,
     ),
-    Happening(9, NOW - 40, What.LOCK, "cleared registry lock /home/me/.sot-comm/.registry.lock, held by box pid 4121"),
+    EventLogEntry(
+        9, NOW - 40, EventTopic.LOCK, "cleared registry lock /home/me/.sot-comm/.registry.lock, held by box pid 4121"
+    ),
 )
 
 
@@ -284,21 +288,23 @@ class FakeClient:
         self.moment = NOW
         self.asked: list[Command[object]] = []
         self.answers: dict[type, object] = {
-            OpenMail: Page("operator-box", letters(), 4),
-            Send: Outcome(good=True, sentence="filed -> @Docs-box"),
-            Recover: Recovered(Recovery.CLEARED, "cleared registry lock, held by box pid 4121"),
-            LoadDrafts: Drafts(),
-            Search: Found(tuple(reversed(letters()))),
-            ListFolders: Folders(RECENT, RECENT, ("default", "work")),
+            ReadInbox: MessagePage("operator-box", letters(), 4),
+            SendMessage: CommandOutcome(good=True, sentence="filed -> @Docs-box"),
+            RecoverLock: LockRecoveryResult(LockRecoveryStatus.CLEARED, "cleared registry lock, held by box pid 4121"),
+            LoadDrafts: SavedDraftList(),
+            SearchMail: MailSearchResult(tuple(reversed(letters()))),
+            ListFolders: FolderSuggestions(RECENT, RECENT, ("default", "work")),
             ReadDialog: DIALOG,
             ReadWholeDialog: DIALOG,
-            ResumeLine: Line("/home/me/.local/bin/claude --model opus --permission-mode plan --resume 1a2b3c4d"),
-            CreateRow: RowDone(good=True, sentence="started agent 'Api' in /home/me/src/Api", row="ws-api-77"),
-            Broadcast: BroadcastDone(good=True, sentence="Broadcast to 9 agent(s)."),
+            GetResumeCommand: ResumeCommandLine(
+                "/home/me/.local/bin/claude --model opus --permission-mode plan --resume 1a2b3c4d"
+            ),
+            CreateRow: StartRowResult(good=True, sentence="started agent 'Api' in /home/me/src/Api", row="ws-api-77"),
+            SendBroadcast: BroadcastResult(good=True, sentence="Broadcast to 9 agent(s)."),
         }
-        self.kept: dict[str, KeptDraft] = {}
-        self.viewers: dict[str, Viewer | NotLive] = {}
-        self.locks = Locks(shown.lock, MARKERS, INBOXES)
+        self.kept: dict[str, SavedDraft] = {}
+        self.viewers: dict[str, TerminalViewer | TerminalUnavailable] = {}
+        self.locks = AllLockStates(shown.lock, MARKERS, INBOXES)
         self._listeners: list[Callable[[], None]] = []
 
     def now(self) -> float:
@@ -308,31 +314,33 @@ class FakeClient:
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
-    async def do(self, command: Command[T]) -> T:
+    async def run_command(self, command: Command[T]) -> T:
         self.asked.append(cast("Command[object]", command))
-        if isinstance(command, LookAtLock):
+        if isinstance(command, InspectRegistryLock):
             return cast("T", self.fleet.lock)
-        if isinstance(command, LookAtLocks):
+        if isinstance(command, InspectAllLocks):
             return cast("T", replace(self.locks, registry=self.fleet.lock))
         if isinstance(command, ReadEvents):
-            return cast("T", Events(tuple(line for line in HAPPENINGS if line.number > command.after), EVENTS_FILE))
-        answer = self.answers.get(type(command), Outcome(good=True))
-        if isinstance(command, KeepDraft):
+            return cast(
+                "T", EventLogPage(tuple(line for line in HAPPENINGS if line.number > command.after), EVENTS_FILE)
+            )
+        answer = self.answers.get(type(command), CommandOutcome(good=True))
+        if isinstance(command, SaveDraft):
             self.kept[command.draft.slot] = command.draft
-        if isinstance(command, DropDraft):
+        if isinstance(command, DeleteDraft):
             self.kept.pop(command.slot, None)
-        if isinstance(command, LoadDrafts) and isinstance(answer, Drafts):
+        if isinstance(command, LoadDrafts) and isinstance(answer, SavedDraftList):
             return cast("T", replace(answer, drafts=(*answer.drafts, *self.kept.values())))
         if callable(answer):
             return cast("T", await answer(command))
-        if isinstance(command, OpenMail) and isinstance(answer, Page):
+        if isinstance(command, ReadInbox) and isinstance(answer, MessagePage):
             there = [one for one in answer.letters if not command.before or one.line < command.before]
             newest = tuple(replace(one, inbox=command.handle) for one in there[-command.newest :])
             return cast("T", replace(answer, handle=command.handle, letters=newest, batch=7 if command.poll else 0))
         return cast("T", answer)
 
-    async def viewer(self, row: str) -> Viewer | NotLive:
-        return self.viewers.get(row) or NotLive("it has never run")
+    async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
+        return self.viewers.get(row) or TerminalUnavailable("it has never run")
 
     def show(self, shown: Fleet) -> None:
         """Serve another fleet, and tell the listeners."""

@@ -7,18 +7,18 @@ from typing import TYPE_CHECKING
 
 from textual.widgets import TextArea
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
 from sot_tui.screens.messages.compose import ComposeScreen
-from sot_tui.screens.messages.letters import LettersScreen
-from sot_tui.screens.messages.mail import MailScreen
-from sot_tui.screens.widgets.lines import Lines
-from sot_tui.screens.widgets.reader import Reader
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.messages.message_list import MessageListScreen
+from sot_tui.screens.widgets.lines import LineList
+from sot_tui.screens.widgets.reader import TextViewer
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from tests.screens.real import Opened
 
 IDLE: dict[str, object] = {"state": "idle"}
@@ -27,18 +27,20 @@ ME = "operator-box"
 
 
 def mail_to(
-    home: Home, handle: str, *texts: str, sender: str = "anna", to: str | None = None, age: float = 0.0
+    home: CommHome, handle: str, *texts: str, sender: str = "anna", to: str | None = None, age: float = 0.0
 ) -> None:
     for text in texts:
-        line = frames.frame(sender, handle if to is None else to, "r", text, stamp(home.clock.now() - age))
-        assert isinstance(inbox.file_lines(home, handle, line), inbox.Filed)
+        line = frames.encode_frame(
+            sender, handle if to is None else to, "r", text, format_timestamp(home.clock.now() - age)
+        )
+        assert isinstance(inbox.append_lines(home, handle, line), inbox.Filed)
 
 
-def read_by(home: Home, handle: str) -> None:
+def read_by(home: CommHome, handle: str) -> None:
     """Show a handle all its mail, as its session's poll does."""
     batch = inbox.read_batch(home, handle)
-    assert isinstance(batch, inbox.Batch)
-    assert isinstance(inbox.write_cursor(home, handle, batch), inbox.CursorMoved)
+    assert isinstance(batch, inbox.UnreadBatch)
+    assert isinstance(inbox.write_cursor(home, handle, batch), inbox.CursorSaved)
 
 
 def lines_of(path: Path, handle: str) -> list[dict[str, object]]:
@@ -46,17 +48,17 @@ def lines_of(path: Path, handle: str) -> list[dict[str, object]]:
     return [json.loads(line) for line in inbox_file.read_text().splitlines()] if inbox_file.exists() else []
 
 
-async def open_mail(opened: Opened, handle: str) -> MailScreen:
+async def open_mail(opened: Opened, handle: str) -> InboxScreen:
     opened.nav.select(handle)
     await opened.pilot.press("enter")
-    await opened.until(lambda: isinstance(opened.app.screen, MailScreen), "the mail")
+    await opened.until(lambda: isinstance(opened.app.screen, InboxScreen), "the mail")
     screen = opened.app.screen
-    assert isinstance(screen, MailScreen)
+    assert isinstance(screen, InboxScreen)
     return screen
 
 
-def index(opened: Opened) -> Lines:
-    return opened.app.screen.query_one("#index", Lines)
+def index(opened: Opened) -> LineList:
+    return opened.app.screen.query_one("#index", LineList)
 
 
 def listed(opened: Opened) -> list[str]:
@@ -67,7 +69,7 @@ def listed(opened: Opened) -> list[str]:
 
 
 def body(opened: Opened) -> str:
-    return opened.app.screen.query_one("#letter-text", Reader).shown
+    return opened.app.screen.query_one("#letter-text", TextViewer).wrapped_text
 
 
 def writing(opened: Opened) -> TextArea:
@@ -83,8 +85,8 @@ __all__ = [
     "ME",
     "STALE",
     "ComposeScreen",
-    "LettersScreen",
-    "MailScreen",
+    "InboxScreen",
+    "MessageListScreen",
     "body",
     "index",
     "lines_of",

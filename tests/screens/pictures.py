@@ -9,9 +9,9 @@ import pytest
 from textual.widgets import Input, TextArea
 
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.glyphs import AsciiSigns
+from sot_tui.screens.glyphs import AsciiFilter
 from tests.screens.fleets import FakeClient
-from tests.screens.pilot import settle, strips
+from tests.screens.pilot import render_screen_lines, settle
 from tests.screens.real import Opened
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ async def opened(
     shown: Fleet,
     *keys: str,
     theme: str = "sot-dark",
-    signs: AsciiSigns | None = None,
+    signs: AsciiFilter | None = None,
     laid_out: Callable[[FakeClient], None] | None = None,
 ) -> AsyncIterator[Pilot[None]]:
     """Open the dashboard on a fleet and press keys; `laid_out` prepares what the client answers."""
@@ -60,7 +60,7 @@ def check(pilot: Pilot[None], svg: SnapshotAssertion, txt: SnapshotAssertion) ->
         blinking.cursor_blink = False
         if isinstance(blinking, TextArea):
             blinking._line_cache.clear()  # it takes a line that was painted without the cursor for one that needs none
-    lines = (strip.text.rstrip() for strip in strips(pilot.app))
+    lines = (strip.text.rstrip() for strip in render_screen_lines(pilot.app))
     assert "\n".join(lines) + "\n" == txt
     assert pilot.app.export_screenshot(simplify=True) == svg
 
@@ -74,7 +74,7 @@ def states(table):
     for name, (sizes, keys, *rest) in table.items():
         for size, usual in map(LOOKS.get, sizes):
             theme = {"light": "sot-light", "ansi": "sot-ansi"}.get(name.split("-")[-1], usual)
-            signs = AsciiSigns(every_sign=True) if name.endswith("ascii") else None
+            signs = AsciiFilter(all_characters=True) if name.endswith("ascii") else None
             look = {"theme": theme, "signs": signs}
             cases.append(pytest.param(size, look, keys.split(), rest, id=f"{name}-{size[0]}x{size[1]}"))
     return pytest.mark.parametrize(("size", "look", "keys", "state"), cases)
@@ -85,14 +85,14 @@ def _has_stray_amber(app):
     if app.screen is app.nav or app.screen.is_modal:
         return False
     amber = app.get_css_variables()["state-blocked"].lower()
-    return any(amber in str(part.style).lower() for row in strips(app)[1:] for part in row)
+    return any(amber in str(part.style).lower() for row in render_screen_lines(app)[1:] for part in row)
 
 
 async def check_when(fact, pilot, svg, txt):
     """Compare the screen once a fact holds of its text; a slow machine has seen the clock tick by then, so all do."""
-    seen = Opened(None, pilot.app.desk.client, pilot.app, pilot)
+    seen = Opened(None, pilot.app.window_state.client, pilot.app, pilot)
     await seen.until(lambda: fact(seen.screen_text()))
-    pilot.app._time_passed()
+    pilot.app._refresh_screens()
     await pilot.pause()
     assert not _has_stray_amber(pilot.app)
     check(pilot, svg, txt)

@@ -21,7 +21,7 @@ from textual.css.model import RuleSet
 from textual.css.stylesheet import Stylesheet
 from textual.widgets import Button
 
-from sot_tui.engine.executors import Executor, Pool
+from sot_tui.engine.executors import GrowingThreadPool, SingleThreadExecutor
 
 MOST_ROUNDS = 400
 """Loop iterations after which we stop waiting for an app that is never idle, such as one showing a flood."""
@@ -47,11 +47,11 @@ def patient_pilot(monkeypatch, request):
         for wait in ("_BUSY_COUNTDOWN", "_NO_MATCHES_COUNTDOWN", "_RESULT_BATCH_TIME"):
             monkeypatch.setattr(CommandPalette, wait, 600.0)  # the palette must look the same on a slow machine
     monkeypatch.setattr(Button, "_start_active_affect", lambda _: None)  # a button ignores clicks during this effect
-    for threads in (Executor, Pool):
+    for threads in (SingleThreadExecutor, GrowingThreadPool):
         monkeypatch.setattr(threads, "run", _watched(threads.run))
 
 
-def strips(app):
+def render_screen_lines(app):
     """Return the screen's lines. The background screens are set first, or Textual shows a stale one behind a dialog."""
     visible_screen_stack.set(app._background_screens)
     return app.screen._compositor.render_strips()

@@ -12,20 +12,20 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from textual.css.query import NoMatches
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import registry
-from sot_tui.comm.home import Home, ensure_home
-from sot_tui.comm.registry import NotWritten, Wait
+from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.registry import RegistryTimeout, RegistryWriteFailed
 from sot_tui.engine.rows.row import Row
-from sot_tui.engine.rows.store import Store
-from sot_tui.engine.service import STAMP_SECS, TICK_SECS, Engine
-from sot_tui.screens.actions import spoken
+from sot_tui.engine.rows.store import RowStore
+from sot_tui.engine.service import LAST_SEEN_SECS, TICK_SECS, Engine
+from sot_tui.screens.actions import format_key
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list.nav import NavScreen
-from sot_tui.screens.show import Words
+from sot_tui.screens.show import SafeText
 from sot_tui.screens.widgets import lines as the_lines
-from sot_tui.screens.widgets.lines import Lines
-from tests.screens.pilot import strips
+from sot_tui.screens.widgets.lines import LineList
+from tests.screens.pilot import render_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Mapping
@@ -39,8 +39,8 @@ HOST = "box"
 DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))
 """How long a fact is waited for; it comes in a fraction of that."""
 _HOLDER = (
-    "import sys, time; from sot_tui.comm import registry_lock; from sot_tui.comm.home import Home; "
-    "held = registry_lock.take(Home(sys.argv[1]), registry_lock.Wait.RULED); "
+    "import sys, time; from sot_tui.comm import registry_lock; from sot_tui.comm.home import CommHome; "
+    "held = registry_lock.acquire(CommHome(sys.argv[1]), registry_lock.RegistryTimeout.RULED); "
     "print(type(held).__name__, flush=True); time.sleep(600)"
 )
 
@@ -54,13 +54,13 @@ def _holds(fact: Callable[[], object]) -> object:
 
 def is_still(lines):
     """Tell whether a click is meant for the line that it hits."""
-    return not lines._stood or time.monotonic() - lines._stood[-1][0] >= the_lines.MOVED_SECS
+    return not lines._recent_layouts or time.monotonic() - lines._recent_layouts[-1][0] >= the_lines.CLICK_GRACE_SECS
 
 
 class Opened(NamedTuple):
     """A dashboard on a real comm home."""
 
-    home: Home
+    home: CommHome
     engine: Engine
     app: SotApp
     pilot: Pilot[None]
@@ -76,17 +76,17 @@ class Opened(NamedTuple):
         return screen
 
     @property
-    def lines(self) -> Lines:
-        return self.nav.query_one("#fleet", Lines)
+    def lines(self) -> LineList:
+        return self.nav.query_one("#fleet", LineList)
 
     def says(self, selector: str) -> str:
         """Return what a piece of the screen says; empty when it is not displayed."""
-        words = self.app.screen.query_one(selector, Words)
+        words = self.app.screen.query_one(selector, SafeText)
         return str(words.content) if words.display else ""
 
     def screen_text(self) -> str:
         """Return the whole screen as text."""
-        return "\n".join(line.text for line in strips(self.app))
+        return "\n".join(line.text for line in render_screen_lines(self.app))
 
     def line_of(self, handle: str) -> str:
         """Return the line of a handle as it is painted."""
@@ -107,14 +107,14 @@ class Opened(NamedTuple):
         """Click the line of a handle in the nav."""
         await self.click_in(self.lines, handle, times=times)
 
-    async def click_in(self, lines: Lines, key: str, x: int = 10, times: int = 1) -> None:
+    async def click_in(self, lines: LineList, key: str, x: int = 10, times: int = 1) -> None:
         """Click a line, once it has stood where it stands for as long as a hand needs."""
         await self.until(lambda: is_still(lines), "the lines rest")
         await self.pilot.click(lines, offset=(x, lines.row_of(key)), times=times)
 
     async def click_key(self, label: str) -> None:
         """Click a key of the key line, by its label."""
-        line = self.app.screen.query_one("#keys", Words)
+        line = self.app.screen.query_one("#keys", SafeText)
         at = f"{line.content}  ".index(f" {label}  ")
         await self.pilot.click(line, offset=(at + 2, 0))
 
@@ -132,7 +132,7 @@ class Opened(NamedTuple):
         else:
             await self.click_key("help")
             await self.until(lambda: self.says("#help-text"), "the help")
-            y = [line[:16].strip() for line in self.says("#help-text").split("\n")].index(spoken(key))
+            y = [line[:16].strip() for line in self.says("#help-text").split("\n")].index(format_key(key))
             self.app.screen.query_one("#help").scroll_to(y=y, animate=False)
             await self.pilot.pause()
             await self.pilot.click("#help-text", offset=(3, y))
@@ -140,10 +140,10 @@ class Opened(NamedTuple):
 
 @asynccontextmanager
 async def dashboard(
-    path: Path, size: tuple[int, int] = (100, 30), *, tick_s: float = TICK_SECS, stamp_s: float = STAMP_SECS
+    path: Path, size: tuple[int, int] = (100, 30), *, tick_s: float = TICK_SECS, stamp_s: float = LAST_SEEN_SECS
 ) -> AsyncIterator[Opened]:
     """Open a dashboard on the comm home at `path`."""
-    home = Home(str(path))
+    home = CommHome(str(path))
     async with Engine(home, {**os.environ, "SOT_SELF_HOST": HOST}, tick_s=tick_s, stamp_s=stamp_s) as engine:
         app = SotApp(engine)
         async with app.run_test(size=size, notifications=True) as pilot:
@@ -154,7 +154,7 @@ async def dashboard(
 
 @asynccontextmanager
 async def joined(
-    path: Path, size: tuple[int, int] = (100, 30), *, tick_s: float = TICK_SECS, stamp_s: float = STAMP_SECS
+    path: Path, size: tuple[int, int] = (100, 30), *, tick_s: float = TICK_SECS, stamp_s: float = LAST_SEEN_SECS
 ) -> AsyncIterator[Opened]:
     """Open a dashboard, and wait until its operator has joined and every inbox is counted."""
     async with dashboard(path, size, tick_s=tick_s, stamp_s=stamp_s) as opened:
@@ -166,14 +166,14 @@ async def joined(
 def put_row(path: Path, row_id: str, handle: str) -> None:
     """Write the file of a row that holds a handle although it has never run."""
     row = Row(row_id, "row", "row", str(path.parent), 1, agent_handle=handle)
-    Store(Home(str(path)), os.environ, HOST).save(row)
+    RowStore(CommHome(str(path)), os.environ, HOST).save(row)
 
 
-def put(path: Path, **entries: Mapping[str, object] | None) -> Home:
+def put(path: Path, **entries: Mapping[str, object] | None) -> CommHome:
     """Put live entries of this box into the registry; a `_` stands for `-`, and None takes an entry out."""
-    home = Home(str(path))
+    home = CommHome(str(path))
     ensure_home(home)
-    now = stamp(home.clock.now())
+    now = format_timestamp(home.clock.now())
 
     def change(book: registry.Registry) -> bool:
         for name, said in entries.items():
@@ -185,21 +185,21 @@ def put(path: Path, **entries: Mapping[str, object] | None) -> Home:
                 book.agents[handle] = plain | dict(said)
         return True
 
-    written = registry.replace(home, change, Wait.RULED)
-    assert not isinstance(written, NotWritten), written
+    written = registry.update(home, change, RegistryTimeout.RULED)
+    assert not isinstance(written, RegistryWriteFailed), written
     return home
 
 
-def entry(home: Home, handle: str) -> dict[str, object]:
+def entry(home: CommHome, handle: str) -> dict[str, object]:
     """Return an entry as it stands on the disk."""
     book = registry.read(home)
-    assert not isinstance(book, registry.Unread), book
+    assert not isinstance(book, registry.RegistryReadFailed), book
     found = book.entry(handle)
     assert found is not None, handle
     return found
 
 
-def hold_lock(home: Home) -> subprocess.Popen[str]:
+def hold_lock(home: CommHome) -> subprocess.Popen[str]:
     """Start a process that takes the registry lock and keeps it."""
     holder = subprocess.Popen([sys.executable, "-c", _HOLDER, home.path], stdout=subprocess.PIPE, text=True)
     assert holder.stdout is not None

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import Send
+from sot_tui.engine.client import SendMessage
 from sot_tui.screens.events import EventsScreen
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.widgets.lines import LineList
 from tests.screens.real import Opened, joined, put
 
 if TYPE_CHECKING:
@@ -15,15 +15,15 @@ if TYPE_CHECKING:
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 
 
-async def open_events(opened: Opened) -> Lines:
+async def open_events(opened: Opened) -> LineList:
     await opened.pilot.press("e")
     await opened.until(lambda: isinstance(opened.app.screen, EventsScreen), "the events")
-    lines = opened.app.screen.query_one("#events", Lines)
+    lines = opened.app.screen.query_one("#events", LineList)
     await opened.until(lambda: lines.keys, "its lines")
     return lines
 
 
-def painted(lines: Lines) -> list[str]:
+def painted(lines: LineList) -> list[str]:
     return [lines.render_line(y).text.rstrip() for y in range(len(lines.keys))]
 
 
@@ -53,13 +53,13 @@ async def test_events_when_something_happens_then_it_appears_and_who_reads_highe
     put(comm_home, anna=DONE)
     async with joined(comm_home) as opened:
         lines = await open_events(opened)
-        await opened.engine.do(Send("nobody", "x"))
+        await opened.engine.run_command(SendMessage("nobody", "x"))
         await opened.until(lambda: len(lines.keys) == 3, "it came by itself")
         assert "! " in painted(lines)[2]
         assert "FAILED -> @nobody" in painted(lines)[2]
         assert lines.selected == "3", "the newest line is followed"
         await opened.pilot.press("k")
-        await opened.engine.do(Send("nobody", "x"))
+        await opened.engine.run_command(SendMessage("nobody", "x"))
         await opened.until(lambda: len(lines.keys) == 4)
         assert lines.selected == "2"
 
@@ -82,7 +82,7 @@ async def test_duty_when_it_fails_then_each_try_and_the_mending_stand_in_the_eve
 async def test_events_when_filtered_then_show_what_fits_and_esc_steps_back_one_at_a_time(comm_home: Path) -> None:
     put(comm_home, anna=DONE)
     async with joined(comm_home) as opened:
-        await opened.engine.do(Send("nobody", "x"))
+        await opened.engine.run_command(SendMessage("nobody", "x"))
         lines = await open_events(opened)
         await opened.pilot.press("slash", *"kind:mail")
         await opened.until(lambda: list(lines.keys) == ["3"])

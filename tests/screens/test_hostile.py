@@ -12,40 +12,40 @@ import pytest
 from rich.cells import cell_len
 
 from sot_tui import screens
-from sot_tui.base.text import ACTING
+from sot_tui.base.text import UNSAFE_CODE_POINTS
 from sot_tui.engine.client import (
-    Body,
-    Drafts,
-    Found,
-    KeptDraft,
-    Kind,
-    Letter,
+    CommandOutcome,
+    InboxMessage,
     LoadDrafts,
-    OpenMail,
-    Outcome,
-    Page,
-    ReadLetter,
-    Search,
-    Send,
+    MailSearchResult,
+    MessageBody,
+    MessageKind,
+    MessagePage,
+    ReadInbox,
+    ReadMessage,
+    SavedDraft,
+    SavedDraftList,
+    SearchMail,
+    SendMessage,
 )
 from sot_tui.fleet.values import (
-    Fault,
     Fleet,
     LockCleared,
     LockPhase,
     LockState,
     Mail,
-    MailCount,
-    Reading,
+    MailCountStatus,
+    RegistryReadStatus,
     RegistryState,
+    ServiceFailure,
 )
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list.nav import NavScreen
-from sot_tui.screens.messages.mail_search import SearchScreen
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.messages.mail_search import MailSearchScreen
+from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import NOW, FakeClient, agents, entry, fleet
 from tests.screens.list.scenes import Scene, cockpit, press, terminal
-from tests.screens.pilot import strips
+from tests.screens.pilot import render_screen_lines
 from tests.unit.screens.test_show import HOSTILE
 
 if TYPE_CHECKING:
@@ -73,13 +73,13 @@ def hostile_fleet() -> Fleet:
         )
         entries[f"{at:02d}-plain"] = entry(at=8, state="working", summary=text, floor=text)
     entries["operator-box"] = entry(at=None)
-    mail = {handle: Mail(MailCount.FAULT, words=HOSTILE[3]) for handle in entries}
+    mail = {handle: Mail(MailCountStatus.FAULT, words=HOSTILE[3]) for handle in entries}
     return fleet(agents=agents(entries), mail=MappingProxyType(mail))
 
 
 def painted(pilot: Pilot[None]) -> list[str]:
     """Return the screen's lines as they go to the terminal, after checking that nothing in them acts on it."""
-    lines = [strip.text for strip in strips(pilot.app)]
+    lines = [strip.text for strip in render_screen_lines(pilot.app)]
     for line in lines:
         for char in line:
             assert unicodedata.category(char) not in {"Cc", "Cf", "Cs", "Cn", "Co", "Zl", "Zp"}, repr(line)
@@ -97,7 +97,7 @@ async def test_nav_when_everything_is_hostile_then_columns_stay_aligned(width: i
         for _ in HOSTILE:
             await pilot.press("j")
             painted(pilot)
-        listed = app.screen.query_one("#fleet", Lines)
+        listed = app.screen.query_one("#fleet", LineList)
         texts = [listed.render_line(y).text for y in range(listed.size.height)]
         ages = [text for text in texts if "8s" in text]
         assert len(ages) >= (20 if width > 50 else len(HOSTILE) // 2), "a narrow list gives the age of needs alone"
@@ -108,11 +108,11 @@ async def test_nav_when_everything_is_hostile_then_columns_stay_aligned(width: i
 @TEXTS
 async def test_mail_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
     letters = (
-        Letter(1, Kind.DIRECTED, text, text, text, text, text, read=False),
-        Letter(2, Kind.UNPARSED, "", "", "", text, "", read=True),
+        InboxMessage(1, MessageKind.DIRECTED, text, text, text, text, text, read=False),
+        InboxMessage(2, MessageKind.UNPARSED, "", "", "", text, "", read=True),
     )
     client = FakeClient(fleet())
-    client.answers[OpenMail] = Page("Docs-box", letters, 2, notes=(text,))
+    client.answers[ReadInbox] = MessagePage("Docs-box", letters, 2, notes=(text,))
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("enter")
@@ -127,13 +127,17 @@ async def test_mail_when_everything_is_hostile_then_nothing_acts(text: str) -> N
 @TEXTS
 async def test_search_sent_and_threads_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
     letters = (
-        Letter(1, Kind.DIRECTED, text, text, text, text, text, read=False, inbox=text, mark="1-1", chars=len(text)),
-        Letter(2, Kind.BROADCAST, text, "", text, text, text, read=True, inbox="operator-box", mark="2-2"),
-        Letter(3, Kind.DIRECTED, "operator-box", text, text, text, text, read=True, inbox=text, mark="3-3"),
+        InboxMessage(
+            1, MessageKind.DIRECTED, text, text, text, text, text, read=False, inbox=text, mark="1-1", chars=len(text)
+        ),
+        InboxMessage(2, MessageKind.BROADCAST, text, "", text, text, text, read=True, inbox="operator-box", mark="2-2"),
+        InboxMessage(
+            3, MessageKind.DIRECTED, "operator-box", text, text, text, text, read=True, inbox=text, mark="3-3"
+        ),
     )
     client = FakeClient(fleet())
-    client.answers[Search] = Found(letters, notes=(text,))
-    client.answers[ReadLetter] = Body(text, 10 * len(text) + 1, fault=text)
+    client.answers[SearchMail] = MailSearchResult(letters, notes=(text,))
+    client.answers[ReadMessage] = MessageBody(text, 10 * len(text) + 1, fault=text)
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("enter")
@@ -141,29 +145,29 @@ async def test_search_sent_and_threads_when_everything_is_hostile_then_nothing_a
             await pilot.press(*keys)
             await pilot.pause()
             painted(pilot)
-        while Search(("x",)) not in client.asked:
+        while SearchMail(("x",)) not in client.asked:
             await pilot.pause(0.05)
         await pilot.press("enter", "j", "y")
         await pilot.pause()
         painted(pilot)
-        assert isinstance(app.screen, SearchScreen)
-        assert app.screen.query_one("#index", Lines).keys
+        assert isinstance(app.screen, MailSearchScreen)
+        assert app.screen.query_one("#index", LineList).keys
 
 
 @TEXTS
 async def test_drafts_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
     client = FakeClient(fleet())
     kept = (
-        KeptDraft("a", text, f"x{text}", text, text, at=text),
-        KeptDraft("b", "", f"x{text}", to_all=True, left=(text,)),
+        SavedDraft("a", text, f"x{text}", text, text, at=text),
+        SavedDraft("b", "", f"x{text}", to_all=True, left=(text,)),
     )
-    client.answers[LoadDrafts] = Drafts(kept, (text,))
+    client.answers[LoadDrafts] = SavedDraftList(kept, (text,))
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("u")
         await pilot.pause()
         painted(pilot)
-        assert len(app.screen.query_one("#index", Lines).keys) == 2
+        assert len(app.screen.query_one("#index", LineList).keys) == 2
         for key in ("j", "delete"):
             await pilot.press(key)
             await pilot.pause()
@@ -172,8 +176,8 @@ async def test_drafts_when_everything_is_hostile_then_nothing_acts(text: str) ->
         for keys in (("escape", "enter"), ("escape", "k", "enter")):
             await pilot.press(*keys)
             await pilot.pause()
-            written = "".join(strip.text for strip in strips(app))
-            assert ACTING.isdisjoint(map(ord, written))
+            written = "".join(strip.text for strip in render_screen_lines(app))
+            assert UNSAFE_CODE_POINTS.isdisjoint(map(ord, written))
         assert app.is_running
 
 
@@ -196,16 +200,16 @@ async def test_sentences_when_everything_is_hostile_then_nothing_acts(text: str)
             lock=lock,
             home=text,
             host=text,
-            registry=RegistryState(Reading.UNREADABLE, NOW - 9, why=text, version=text),
-            faults=(Fault(text, text, NOW),),
+            registry=RegistryState(RegistryReadStatus.UNREADABLE, NOW - 9, why=text, version=text),
+            faults=(ServiceFailure(text, text, NOW),),
         )
     )
-    client.answers[Send] = Outcome(good=False, sentence=f"FAILED -> @x: {text}")
+    client.answers[SendMessage] = CommandOutcome(good=False, sentence=f"FAILED -> @x: {text}")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
         painted(pilot)
-        app.desk.say(Outcome(good=False, sentence=text))
+        app.window_state.show_outcome(CommandOutcome(good=False, sentence=text))
         await pilot.press("l")
         painted(pilot)
         await pilot.press("ctrl+r")
@@ -229,7 +233,7 @@ async def test_names_notes_and_wall_titles_when_hostile_then_nothing_acts(text):
     scene = Scene({"anna": f"* {said}", f"b{said}": "o"})
     scene.viewers = {row: terminal("$") for row in scene.viewers}  # a terminal may show a font's private signs
     async with cockpit(scene, (160, 30)) as opened:
-        opened.app.desk.mark("row:anna", name=f"[b]N{text}", note=f"[i]n{text}")
+        opened.app.window_state.mark("row:anna", name=f"[b]N{text}", note=f"[i]n{text}")
         opened.nav.select("anna-box")
         for keys in ("p", "w", "I", "N", "x", "v", ("ctrl+p", *"@anna")):
             await press(opened, *keys)

@@ -7,18 +7,18 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.lock_look import Markers
-from sot_tui.engine.client import Locks
+from sot_tui.comm.lock_inspection import ReclaimMarkers
+from sot_tui.engine.client import AllLockStates
 from sot_tui.fleet.proc_locks import InboxLocks
-from sot_tui.fleet.values import LockCleared, Stance
+from sot_tui.fleet.values import EngineRole, LockCleared
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.dialogs.recover import RecoverDialog
+from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.locks import LocksScreen
-from sot_tui.screens.widgets.lines import Lines
-from sot_tui.screens.widgets.status_lines import CLEARED_SECS
+from sot_tui.screens.widgets.lines import LineList
+from sot_tui.screens.widgets.status_lines import LOCK_CLEARED_NOTICE_SECS
 from tests.screens.fleets import ALIEN, DEAD, FREE, NOW, FakeClient, fleet
 from tests.screens.list.scenes import cockpit
-from tests.screens.pilot import strips
+from tests.screens.pilot import render_screen_lines
 from tests.screens.real import Opened, hold_lock, joined, kill, put
 from tests.unit.fleet.test_proc_locks import _READER, _WRITER, Locker
 
@@ -37,10 +37,10 @@ def lockers() -> Iterator[list[Locker]]:
         locker.close()
 
 
-async def open_locks(opened: Opened) -> Lines:
+async def open_locks(opened: Opened) -> LineList:
     await opened.pilot.press("l")
     await opened.until(lambda: isinstance(opened.app.screen, LocksScreen), "the locks")
-    lines = opened.app.screen.query_one("#locks", Lines)
+    lines = opened.app.screen.query_one("#locks", LineList)
     await opened.until(lambda: lines.keys, "the first look")
     return lines
 
@@ -78,7 +78,7 @@ async def test_inbox_lock_when_held_then_its_holder_and_waiter_are_named_while_i
         await opened.until(lambda: f"pid {waiter.pid}" in flat(opened), "the waiter")
         await opened.pilot.press("j")
         assert lines.selected == "inbox anna"
-        start = opened.home.procs.start_of(holder.pid)
+        start = opened.home.procs.start_time(holder.pid)
         for words in (
             f"start {start}, as a writer",
             "at least",
@@ -104,7 +104,7 @@ async def test_registry_lock_when_its_holder_is_dead_then_recover_is_reached_fro
         for words in ("! address book", "keeps no record of that", "Press ^r to clear it"):
             await opened.until(lambda words=words: words in flat(opened), words)  # type: ignore[misc]  # mypy/issues/15459
         await opened.pilot.press("ctrl+r")
-        await opened.until(lambda: isinstance(opened.app.screen, RecoverDialog), "the dialog")
+        await opened.until(lambda: isinstance(opened.app.screen, LockRecoveryDialog), "the dialog")
         await opened.pilot.press("ctrl+r")
         await opened.until(lambda: isinstance(opened.app.screen, LocksScreen), "it was cleared")
         await opened.until(lambda: "● address book nobody" in flat(opened))
@@ -140,7 +140,7 @@ async def test_line_when_double_clicked_then_opens_the_dialog_of_the_registry_lo
         lines = await open_locks(opened)
         await opened.until(lambda: opened.fleet.lock.dead)
         await opened.click_in(lines, lines.keys[0], times=2)
-        await opened.until(lambda: isinstance(opened.app.screen, RecoverDialog))
+        await opened.until(lambda: isinstance(opened.app.screen, LockRecoveryDialog))
 
 
 NOT_KNOWN = [
@@ -165,13 +165,13 @@ async def test_locks_when_something_is_not_known_then_that_is_said(
     inboxes: InboxLocks, others: int | None, words: str
 ) -> None:
     client = FakeClient(fleet())
-    client.locks = Locks(FREE, Markers((), others), inboxes)
+    client.locks = AllLockStates(FREE, ReclaimMarkers((), others), inboxes)
     app = SotApp(client)
     async with app.run_test(size=(140, 30)) as pilot:
         await pilot.press("l")
         await pilot.pause()
         await pilot.pause()
-        text = " ".join("\n".join(line.text for line in strips(app)).split())
+        text = " ".join("\n".join(line.text for line in render_screen_lines(app)).split())
         assert words in text
 
 
@@ -181,7 +181,7 @@ async def test_banner_when_a_lock_is_stuck_then_one_line_has_the_key_and_later_w
         plain = opened.fleet
         for changes, words in (
             ({"lock": DEAD}, "lost. ^r clears it"),
-            ({"lock": DEAD, "stance": Stance.READ_ONLY}, "lost. ^r details"),
+            ({"lock": DEAD, "stance": EngineRole.READ_ONLY}, "lost. ^r details"),
             ({"lock": ALIEN}, "on laptop. Nothing"),
             ({"lock": ALIEN._replace(holder="x" * 63 + " pid 9")}, "lost. ^r details"),
             ({"lock_cleared": LockCleared("", "another process (box pid 4390)", NOW)}, "(box pid 4390)"),
@@ -189,5 +189,5 @@ async def test_banner_when_a_lock_is_stuck_then_one_line_has_the_key_and_later_w
             opened.engine.show(plain._replace(**changes))
             await opened.until(lambda words=words: words in opened.screen_text().split("\n")[1], words)
             assert opened.nav.query_one("#lock-banner").size.height == 1
-        opened.engine.moment += CLEARED_SECS
+        opened.engine.moment += LOCK_CLEARED_NOTICE_SECS
         await opened.until(lambda: not opened.says("#lock-banner"))

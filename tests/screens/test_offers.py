@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 import pytest
 from textual.widgets import Input
 
-from sot_tui.engine.client import Drafts, KeptDraft, LoadDrafts
-from sot_tui.fleet.values import LockState, Stance
+from sot_tui.engine.client import LoadDrafts, SavedDraft, SavedDraftList
+from sot_tui.fleet.values import EngineRole, LockState
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.show import Words
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.show import SafeText
+from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import ALIEN, DEAD, FakeClient, fleet, with_rows
 
 if TYPE_CHECKING:
@@ -21,15 +21,15 @@ SIZE = (200, 40)
 
 
 def offered(pilot: Pilot[None]) -> str:
-    return str(pilot.app.screen.query_one("#keys", Words).content)
+    return str(pilot.app.screen.query_one("#keys", SafeText).content)
 
 
 def says(pilot: Pilot[None], selector: str) -> str:
-    return str(pilot.app.screen.query_one(selector, Words).content)
+    return str(pilot.app.screen.query_one(selector, SafeText).content)
 
 
-@pytest.mark.parametrize("stance", [Stance.READ_ONLY, Stance.VIEWER])
-async def test_keys_when_nothing_may_be_written_then_no_key_that_writes_is_shown(stance: Stance) -> None:
+@pytest.mark.parametrize("stance", [EngineRole.READ_ONLY, EngineRole.VIEWER])
+async def test_keys_when_nothing_may_be_written_then_no_key_that_writes_is_shown(stance: EngineRole) -> None:
     app = SotApp(FakeClient(fleet(stance=stance, stance_why="it only looks")))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
@@ -86,7 +86,7 @@ async def test_not_sent_when_it_was_never_tried_then_it_is_not_offered_to_be_sen
     refused: str, can: bool
 ) -> None:
     client = FakeClient(fleet())
-    client.answers[LoadDrafts] = Drafts((KeptDraft("to:anna", "anna", "hello", "", refused),))
+    client.answers[LoadDrafts] = SavedDraftList((SavedDraft("to:anna", "anna", "hello", "", refused),))
     app = SotApp(client)
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
@@ -109,7 +109,7 @@ async def test_filter_while_it_is_typed_then_only_the_keys_that_work_there_are_s
         else:
             await pilot.click("#keys", offset=(offered(pilot).index("keep") + 1, 0))
         await pilot.pause()
-        assert isinstance(app.focused, Lines)
+        assert isinstance(app.focused, LineList)
         assert "? help" in offered(pilot)
         await pilot.press("slash")
         await pilot.pause()
@@ -155,7 +155,7 @@ async def test_filter_when_it_fits_nobody_then_says_so_and_what_it_takes() -> No
         await pilot.pause()
         await pilot.press("slash", *"zzz")
         await pilot.pause()
-        empty = app.screen.query_one("#known", Words)
+        empty = app.screen.query_one("#known", SafeText)
         assert empty.display
         assert "Nothing matches" in str(empty.content)
         assert "state:idle" in str(empty.content)
@@ -181,5 +181,5 @@ async def test_key_line_when_a_screen_opens_then_its_first_frame_has_the_keys_th
         await pilot.pause()
         app.nav.action_wall()
         await pilot.pause()
-        app.screen.show_keys()
+        app.screen.update_key_line()
         assert first[0] == app.screen.query_one(KeyLine)._shown

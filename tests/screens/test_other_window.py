@@ -7,11 +7,11 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import CreateRow, EndRow
-from sot_tui.engine.window.connection import Connection
+from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.values import LockPhase, Stance
+from sot_tui.fleet.values import EngineRole, LockPhase
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.dialogs.recover import RecoverDialog
+from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.list import wording
 from tests.screens.real import Opened, entry, hold_lock, kill, put
 from tests.unit.engine.test_clients import DONE, engine_at, environ
@@ -29,7 +29,7 @@ async def other_window(path: Path) -> AsyncIterator[Opened]:
     home = put(path)
     async with engine_at(home, window=False) as engine:
         await engine.serving.wait()
-        async with Connection(home, environ(), no_person=lambda _home, _pid: "") as connection:
+        async with EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "") as connection:
             app = SotApp(connection)
             async with app.run_test(size=(120, 30)) as pilot:
                 opened = Opened(home, engine, app, pilot)
@@ -58,25 +58,25 @@ async def test_window_when_its_engine_is_elsewhere_then_clears_writes_reads_and_
         kill(hold_lock(home))
         await opened.until(lambda: "^r" in opened.says("#lock-banner"), "the banner")
         await opened.pilot.press("ctrl+r")
-        await opened.until(lambda: isinstance(opened.app.screen, RecoverDialog), "the proof")
+        await opened.until(lambda: isinstance(opened.app.screen, LockRecoveryDialog), "the proof")
 
 
 async def test_window_when_its_engine_ends_then_says_so_and_hosts_and_goes_on(comm_home: Path) -> None:
     home = put(comm_home, ready=DONE)
-    first = Connection(home, environ(), no_person=lambda _home, _pid: "")
+    first = EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")
     async with first:
-        second = Connection(home, environ(), no_person=lambda _home, _pid: "")
+        second = EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")
         async with second:
             app = SotApp(second)
             async with app.run_test(size=(120, 30)) as pilot:
                 opened = Opened(home, engine_at(home), app, pilot)
                 await opened.until(lambda: "ready" in opened.lines.keys, "the fleet")
                 banners = []  # the first one stands for a moment only
-                second.listen(lambda: banners.append(wording.stance(second.fleet).plain))
+                second.listen(lambda: banners.append(wording.format_role_banner(second.fleet).plain))
                 await first.close()
                 await opened.until(lambda: any("the engine is gone" in words for words in banners), "it says so")
                 await opened.until(lambda: not banners[-1] and not opened.says("#stance-banner"), "it hosts")
-                assert second.fleet.stance is Stance.HOST
+                assert second.fleet.stance is EngineRole.HOST
                 await opened.click_line("ready")
                 await opened.until(lambda: "done" not in entry(home, "ready"), "and writes")
 
@@ -84,13 +84,13 @@ async def test_window_when_its_engine_ends_then_says_so_and_hosts_and_goes_on(co
 async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(comm_home: Path) -> None:
     """A row that nobody has joined from was gone for a moment, and the next key went to another line."""
     home = put(comm_home, asks=BLOCKED)
-    first = Connection(home, environ(), no_person=lambda _home, _pid: "")
+    first = EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")
     async with first:
         wish = CreateRow("", str(comm_home), "none", command=("/bin/sh", "-c", "read x"))
-        while not (done := await first.do(wish)).good:
+        while not (done := await first.run_command(wish)).good:
             assert "not known yet" in done.sentence
             await asyncio.sleep(0.02)
-        second = Connection(home, environ(), no_person=lambda _home, _pid: "")
+        second = EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")
         async with second:
             app = SotApp(second)
             async with app.run_test(size=(120, 30)) as pilot:
@@ -101,8 +101,8 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
                 seen: list[tuple[bool, str]] = []
 
                 def look() -> None:
-                    there = key in rules.order(second.fleet, second.now())
-                    seen.append((there, rules.end_of(second.fleet.rows.get(done.row))))
+                    there = key in rules.sorted_agent_keys(second.fleet, second.now())
+                    seen.append((there, rules.describe_row_end(second.fleet.rows.get(done.row))))
 
                 unheard = second.listen(look)
                 await first.close()
@@ -110,8 +110,8 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
                 await opened.until(lambda: second._transport.rows.began, "it has looked at its rows")
                 await opened.until(lambda: second.fleet.lock.phase is LockPhase.FREE, "it has looked")
                 unheard()
-                assert (await second.do(EndRow(done.row, remove=False))).good
-                await opened.until(lambda: rules.end_of(second.fleet.rows[done.row]), "the row's end")
+                assert (await second.run_command(EndRow(done.row, remove=False))).good
+                await opened.until(lambda: rules.describe_row_end(second.fleet.rows[done.row]), "the row's end")
                 assert set(seen) == {(True, "")}
                 assert opened.lines.selected == key
-                assert app.desk.said is None
+                assert app.window_state.last_outcome is None

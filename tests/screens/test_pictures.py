@@ -2,23 +2,27 @@
 
 import pytest
 
-from sot_tui.comm.lock_look import Markers
-from sot_tui.engine.client import Locks
+from sot_tui.comm.lock_inspection import ReclaimMarkers
+from sot_tui.engine.client import AllLockStates
 from sot_tui.fleet.proc_locks import InboxLocks
-from sot_tui.fleet.state import aside_of
-from sot_tui.fleet.values import Fault, Fleet, LockCleared, Reading, RegistryState, Stance
+from sot_tui.fleet.state import make_snooze
+from sot_tui.fleet.values import EngineRole, Fleet, LockCleared, RegistryReadStatus, RegistryState, ServiceFailure
 from tests.screens.fleets import ALIEN, DEAD, ENTRIES, FREE, NOW, agents, counted, fleet
 from tests.screens.pictures import check_when, opened, states
-from tests.screens.pilot import strips
+from tests.screens.pilot import render_screen_lines
 
 pytestmark = pytest.mark.usefixtures("one_time_zone")
 
 ME = "operator-box"
 PLAIN, LOCKED, FAR = fleet(), fleet(lock=DEAD), fleet(lock=ALIEN)
 CLEARED = fleet(lock_cleared=LockCleared(DEAD.record, "another process (box pid 4390)", NOW))
-BROKEN = RegistryState(Reading.UNREADABLE, NOW - 14, why="it is not one JSON document with an object .agents")
-GONE = RegistryState(Reading.UNREADABLE, None, True, "there is no message folder at /home/me/.sot-comm", no_home=True)
-READ_ONLY = fleet(stance=Stance.READ_ONLY, stance_why="this dashboard was opened read-only (--readonly)")
+BROKEN = RegistryState(
+    RegistryReadStatus.UNREADABLE, NOW - 14, why="it is not one JSON document with an object .agents"
+)
+GONE = RegistryState(
+    RegistryReadStatus.UNREADABLE, None, True, "there is no message folder at /home/me/.sot-comm", no_home=True
+)
+READ_ONLY = fleet(stance=EngineRole.READ_ONLY, stance_why="this dashboard was opened read-only (--readonly)")
 
 STATES = {
     "list-ansi": ("M", "j", LOCKED),
@@ -26,10 +30,10 @@ STATES = {
     "loading": ("S", "", Fleet(home="/home/me/.sot-comm", host="box")),
     "empty": ("S", "", fleet(agents=agents({ME: ENTRIES[ME]}), mail={ME: counted(0)})),
     "filtered": ("M", "slash w o r k", PLAIN),
-    "snoozed": ("S", "", fleet(aside={"MyRepo-box": aside_of(PLAIN, PLAIN.agents["MyRepo-box"])})),
+    "snoozed": ("S", "", fleet(aside={"MyRepo-box": make_snooze(PLAIN, PLAIN.agents["MyRepo-box"])})),
     "unreadable": ("SM", "", fleet(registry=BROKEN)),
-    "other-version": ("S", "", fleet(registry=RegistryState(Reading.PRESENT, NOW, version=2))),
-    "fault": ("S", "", fleet(faults=(Fault("watch", "No such file or directory; next try in 0.5 s", NOW),))),
+    "other-version": ("S", "", fleet(registry=RegistryState(RegistryReadStatus.PRESENT, NOW, version=2))),
+    "fault": ("S", "", fleet(faults=(ServiceFailure("watch", "No such file or directory; next try in 0.5 s", NOW),))),
     "read-only": ("S", "c", READ_ONLY),
     "no-home": ("M", "", READ_ONLY._replace(agents={}, mail={}, registry=GONE)),
     "dead-lock": ("SL", "", LOCKED),
@@ -57,7 +61,7 @@ STATES = {
 def held(client):
     if client.fleet.lock is FREE:
         unseen = "this folder is on nfs4: a lock that another machine holds is not shown"
-        client.locks = Locks(FREE, Markers(), InboxLocks(unseen=unseen))
+        client.locks = AllLockStates(FREE, ReclaimMarkers(), InboxLocks(unseen=unseen))
 
 
 @states(STATES)
@@ -65,7 +69,7 @@ async def test_picture(size, look, keys, state, svg, txt):
     async with opened(size, state[0], *keys, laid_out=held, **look) as pilot:
         app = pilot.app
         for later in state[1:]:
-            app.desk.client.show(later)
+            app.window_state.client.show(later)
         await check_when(lambda _: not any(one.node is app.screen for one in app.workers), pilot, svg, txt)
 
 
@@ -73,7 +77,7 @@ async def test_picture_when_a_dialog_is_read_before_it_is_painted_then_the_right
     async with opened((50, 20), PLAIN, "b", "h", "i", "ctrl+s") as pilot:
         pilot.app.screen.refresh()
         await pilot.pause()
-        painted = [line.text for line in strips(pilot.app)]
+        painted = [line.text for line in render_screen_lines(pilot.app)]
         pilot.app.screen.refresh()
-        assert [line.text for line in strips(pilot.app)] == painted
+        assert [line.text for line in render_screen_lines(pilot.app)] == painted
         assert "Write to all agents" in painted[1]

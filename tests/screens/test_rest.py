@@ -2,40 +2,40 @@
 
 import pytest
 
-from sot_tui.fleet import glance
+from sot_tui.fleet import overview
 from sot_tui.fleet.values import Fleet
 from sot_tui.screens import themes
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.desk import Desk
+from sot_tui.screens.window_state import WindowState
 from tests.screens.fleets import NOW, FakeClient, fleet
 
 
 @pytest.fixture
 def worked_out(monkeypatch):
-    calls, at = [], glance.at
-    monkeypatch.setattr(glance, "at", lambda *given: calls.append(given) or at(*given))
+    calls, at = [], overview.build_overview
+    monkeypatch.setattr(overview, "build_overview", lambda *given: calls.append(given) or at(*given))
     return calls, at
 
 
 def test_list_when_only_time_passes_then_it_is_true_each_second_and_seldom_worked_out(worked_out):
     (calls, at), client = worked_out, FakeClient(fleet())
-    desk = Desk(client)
-    first = desk.glance
+    desk = WindowState(client)
+    first = desk.overview
     for second in (*range(700), 3, 4, 5, 6, 9000):
         client.moment = NOW + second
         client.fleet = client.fleet._replace(registry=client.fleet.registry._replace(read_at=client.moment))
-        assert desk.glance == at(client.fleet, desk.marks, client.moment), second
-    assert desk.glance != first
+        assert desk.overview == at(client.fleet, desk.marks, client.moment), second
+    assert desk.overview != first
     assert len(calls) < 200
 
 
 def test_list_when_any_field_of_the_fleet_changes_then_it_is_worked_out_again(monkeypatch):
-    monkeypatch.setattr(glance, "at", lambda *_: object())
-    desk = Desk(FakeClient(fleet()))
+    monkeypatch.setattr(overview, "build_overview", lambda *_: object())
+    desk = WindowState(FakeClient(fleet()))
     for field in set(Fleet._fields) - {"registry", "lock"}:
-        before = desk.glance
+        before = desk.overview
         desk.client.fleet = desk.fleet._replace(**{field: object()})
-        assert desk.glance is not before, field
+        assert desk.overview is not before, field
 
 
 async def test_screen_when_left_alone_then_ages_wait_but_states_keys_and_notices_do_not():
@@ -49,12 +49,12 @@ async def test_screen_when_left_alone_then_ages_wait_but_states_keys_and_notices
 
     app.set_interval = lambda *_, **__: None
     async with app.run_test(size=(120, 40)) as pilot:
-        app._time_passed = lambda: updates.append(1)
+        app._refresh_screens = lambda: updates.append(1)
         ticks(20)
         assert ticks(20) == 4
-        app.desk.client.moment += 9000
+        app.window_state.client.moment += 9000
         assert ticks(1) == 1
-        app.desk.tell("Done")
+        app.window_state.show_success("Done")
         assert ticks(10) == 10
         await pilot.press("j")
         assert ticks(10) == 10

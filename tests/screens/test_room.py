@@ -8,11 +8,11 @@ import pytest
 from textual._styles_cache import StylesCache
 from textual.strip import Strip
 
-from sot_tui.fleet.values import Reading, RegistryState
+from sot_tui.fleet.values import RegistryReadStatus, RegistryState
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list.nav import NavScreen
-from sot_tui.screens.messages.mail import MailScreen
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import ALIEN, DEAD, NOW, FakeClient, fleet, with_rows
 from tests.screens.pictures import opened
 from tests.screens.real import Opened
@@ -21,13 +21,15 @@ from tests.screens.real import Opened
 @pytest.mark.parametrize("size", [(45, 16), (60, 16), (80, 16), (99, 20), (140, 16)])
 async def test_nav_when_the_window_is_low_then_its_list_and_its_keys_are_in_sight(size: tuple[int, int]) -> None:
     """A handle at least, and no scrollbar that takes from the columns, whatever banners there are."""
-    unread = RegistryState(Reading.UNREADABLE, NOW - 40, why="it is not one JSON document with an object .agents")
+    unread = RegistryState(
+        RegistryReadStatus.UNREADABLE, NOW - 40, why="it is not one JSON document with an object .agents"
+    )
     app = SotApp(FakeClient(fleet(registry=unread, lock=ALIEN)))
     async with app.run_test(size=size) as pilot:
         await pilot.pause()
         nav = app.screen
         assert isinstance(nav, NavScreen)
-        lines = nav.query_one("#fleet", Lines)
+        lines = nav.query_one("#fleet", LineList)
         assert nav.size.width == size[0]
         assert lines.size.height >= 1
         assert lines.region.bottom <= size[1]
@@ -47,7 +49,7 @@ async def test_screen_when_closed_then_what_was_painted_for_it_is_given_back() -
         for _ in range(4):
             await pilot.press("enter")
             await pilot.pause()
-            assert isinstance(app.screen, MailScreen)
+            assert isinstance(app.screen, InboxScreen)
             await pilot.press("escape")
             await pilot.pause()
             assert isinstance(app.screen, NavScreen)
@@ -61,7 +63,9 @@ async def test_dialog_when_opened_at_any_size_then_is_centred_under_the_top_bar_
         screen = pilot.app.screen
         for width, height in ((120, 40), (80, 24), (50, 20)):
             await pilot.resize_terminal(width, height)
-            await Opened(None, pilot.app.desk.client, pilot.app, pilot).until(lambda w=width: screen.region.width == w)
+            await Opened(None, pilot.app.window_state.client, pilot.app, pilot).until(
+                lambda w=width: screen.region.width == w
+            )
             frame = screen.query("Vertical, VerticalScroll").first()
             left, top, right, bottom = frame.region.corners
             assert screen.get_widget_at(2, 0)[0].id == "top"

@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 
 from textual.widgets import Button
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.values import Stance
+from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.dialogs.recover import RecoverDialog
-from sot_tui.screens.messages.mail import MailScreen
+from sot_tui.screens.dialogs.recover import LockRecoveryDialog
+from sot_tui.screens.messages.mail import InboxScreen
 from tests.screens.real import HOST, Opened, entry, hold_lock, kill, put
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ BLOCKED: dict[str, object] = {"state": "blocked", "dialog": "Allow Bash?", "summ
 
 
 def engine(path: Path, only_look: str = "") -> Engine:
-    return Engine(Home(str(path)), {**os.environ, "SOT_SELF_HOST": HOST}, only_look=only_look)
+    return Engine(CommHome(str(path)), {**os.environ, "SOT_SELF_HOST": HOST}, read_only_reason=only_look)
 
 
 @asynccontextmanager
@@ -37,7 +37,7 @@ async def looking(path: Path, only_look: str = "", size: tuple[int, int] = (120,
     async with engine(path, only_look) as one:
         app = SotApp(one)
         async with app.run_test(size=size) as pilot:
-            opened = Opened(Home(str(path)), one, app, pilot)
+            opened = Opened(CommHome(str(path)), one, app, pilot)
             await opened.until(lambda: one.fleet.registry.reading.value != "not read yet", "a first look")
             yield opened
 
@@ -80,7 +80,7 @@ async def test_lock_of_a_dead_holder_when_read_only_then_is_shown_and_not_cleare
     async with looking(comm_home, WHY) as opened:
         await opened.until(lambda: opened.says("#lock-banner"))
         await opened.pilot.press("ctrl+r")
-        await opened.until(lambda: isinstance(opened.app.screen, RecoverDialog))
+        await opened.until(lambda: isinstance(opened.app.screen, LockRecoveryDialog))
         await opened.until(lambda: WHY in opened.says("#recover-what"))
         assert not opened.app.screen.query_one("#recover-go", Button).display
         await opened.pilot.press("ctrl+r")
@@ -118,7 +118,7 @@ async def test_second_dashboard_when_the_first_ends_then_takes_over_before_the_p
             await opened.until(lambda: opened.says("#message") == why)
             await first.__aexit__(None, None, None)
             ended = True
-            await opened.until(lambda: opened.fleet.stance is Stance.HOST, "it takes over")
+            await opened.until(lambda: opened.fleet.stance is EngineRole.HOST, "it takes over")
             await opened.until(lambda: not opened.says("#stance-banner"), "and says no more that it only looks")
             await opened.pilot.press("d")
             await opened.until(lambda: "done" not in entry(home, "ready"), "it writes")
@@ -132,11 +132,11 @@ async def test_mail_of_the_person_when_another_dashboard_hosts_then_is_peeked_at
     home = put(comm_home, ready=DONE)
     async with engine(comm_home), looking(comm_home) as opened:
         await opened.until(lambda: "operator-box" in opened.lines.keys)
-        line = frames.frame("ready", "operator-box", "r", "hello there", stamp(home.clock.now()))
-        assert isinstance(inbox.file_lines(home, "operator-box", line), inbox.Filed)
-        await opened.until(lambda: opened.fleet.mail_of("operator-box").unread == 1)
+        line = frames.encode_frame("ready", "operator-box", "r", "hello there", format_timestamp(home.clock.now()))
+        assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.Filed)
+        await opened.until(lambda: opened.fleet.get_mail("operator-box").unread == 1)
         await opened.click_top("message")
-        await opened.until(lambda: isinstance(opened.app.screen, MailScreen))
+        await opened.until(lambda: isinstance(opened.app.screen, InboxScreen))
         await opened.until(lambda: "hello there" in opened.screen_text())
         await opened.pilot.pause()
         assert not (comm_home / "read" / "operator-box.cursor").exists()

@@ -7,9 +7,9 @@ import subprocess
 import sys
 
 from bench.shared.pane import Pane
-from sot_tui.engine.window.connection import Connection
+from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.screens.app import SotApp
-from tests.screens.pilot import strips
+from tests.screens.pilot import render_screen_lines
 from tests.screens.real import put
 from tests.unit.engine.test_clients import until
 
@@ -45,7 +45,7 @@ def test_textual_when_loaded_lean_then_what_was_left_out_still_works() -> None:
     code = """
 import sys
 from sot_tui.base import lean_imports
-lean_imports.for_dashboard()
+lean_imports.import_dashboard_libraries()
 import sot_tui.screens.app
 assert not {"ssl", "uuid", "textual.command", "rich.table"} & sys.modules.keys()
 import ssl, textual.app, textual.command, textual.notifications
@@ -77,12 +77,12 @@ cli.main([])
 
 
 async def test_frame_when_the_engine_has_not_started_then_says_that_it_is_loading(comm_home) -> None:
-    connection = Connection(put(comm_home, early={"state": "idle"}), os.environ, readonly=True)
+    connection = EngineConnection(put(comm_home, early={"state": "idle"}), os.environ, readonly=True)
     app = SotApp(connection)
     async with app.run_test(size=(100, 30)) as pilot:
         await app.shown.wait()
-        assert "Loading …" in "".join(line.text for line in strips(app))
+        assert "Loading …" in "".join(line.text for line in render_screen_lines(app))
         connection.start()
-        await until(lambda: "early" in "".join(line.text for line in strips(app)), "the list")
+        await until(lambda: "early" in "".join(line.text for line in render_screen_lines(app)), "the list")
         await pilot.pause()
     await connection.close()

@@ -8,9 +8,9 @@ import pytest
 from textual.events import MouseScrollUp
 from textual.widgets import Input
 
-from sot_tui.engine.client import Send
+from sot_tui.engine.client import SendMessage
 from sot_tui.screens.events import EventsScreen
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.widgets.lines import LineList
 from tests.screens.mailing import IDLE, until_on
 from tests.screens.real import joined, put
 
@@ -23,12 +23,12 @@ WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 FAILED = "FAILED -> @nobody"
 
 
-async def open_events(opened: Opened) -> Lines:
+async def open_events(opened: Opened) -> LineList:
     """Open the events, of which the last one is a refused message."""
-    await opened.engine.do(Send("nobody", "x"))
+    await opened.engine.run_command(SendMessage("nobody", "x"))
     await opened.pilot.press("e")
     await until_on(opened, EventsScreen)
-    lines = opened.app.screen.query_one("#events", Lines)
+    lines = opened.app.screen.query_one("#events", LineList)
     await opened.until(lambda: list(lines.keys) == ["1", "2", "3"])
     return lines
 
@@ -83,10 +83,10 @@ async def test_wheel_when_turned_over_the_log_then_the_log_alone_scrolls(comm_ho
     put(comm_home, anna=IDLE)
     async with joined(comm_home, (80, 12)) as opened:
         for _ in range(20):
-            await opened.engine.do(Send("nobody", "x"))
+            await opened.engine.run_command(SendMessage("nobody", "x"))
         await opened.pilot.press("e")
         await until_on(opened, EventsScreen)
-        lines = opened.app.screen.query_one("#events", Lines)
+        lines = opened.app.screen.query_one("#events", LineList)
         await opened.until(lambda: len(lines.keys) == 22 and lines.scroll_offset.y > 0)
         selected, at = lines.selected, lines.scroll_offset.y
         await opened.pilot._post_mouse_events([MouseScrollUp], "#events", offset=(5, 2))

@@ -10,13 +10,13 @@ import pytest
 from textual.command import CommandPalette
 from textual.widgets import OptionList
 
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.service import Engine
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.help import HelpScreen
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.locks import LocksScreen
-from sot_tui.screens.messages.mail import MailScreen
+from sot_tui.screens.messages.mail import InboxScreen
 from tests.screens.mailing import STALE, index, mail_to, until_on
 from tests.screens.real import HOST, Opened, dashboard, entry, joined, put, put_row
 
@@ -31,7 +31,7 @@ ROOMY = (240, 60)
 WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 SCREENS = [
     pytest.param(None, None, "Keys in the list of agents", id="nav"),
-    pytest.param("m", MailScreen, "Keys in messages", id="mail"),
+    pytest.param("m", InboxScreen, "Keys in messages", id="mail"),
     pytest.param("l", LocksScreen, "Keys in the list of locks", id="locks"),
     pytest.param("e", EventsScreen, "Keys in the event log", id="events"),
 ]
@@ -125,10 +125,12 @@ async def test_end_when_asked_for_then_the_app_ends_well(comm_home: Path, way: s
 @asynccontextmanager
 async def looking(path: Path) -> AsyncIterator[Opened]:
     """Open a dashboard that was opened read-only."""
-    async with Engine(Home(str(path)), {**os.environ, "SOT_SELF_HOST": HOST}, only_look=ONLY_LOOKS) as engine:
+    async with Engine(
+        CommHome(str(path)), {**os.environ, "SOT_SELF_HOST": HOST}, read_only_reason=ONLY_LOOKS
+    ) as engine:
         app = SotApp(engine)
         async with app.run_test(size=ROOMY) as pilot:
-            opened = Opened(Home(str(path)), engine, app, pilot)
+            opened = Opened(CommHome(str(path)), engine, app, pilot)
             await opened.until(lambda: "ready" in opened.lines.keys, "a first look")
             yield opened
 
@@ -155,7 +157,7 @@ async def test_writing_when_only_looking_then_every_key_is_refused_with_its_reas
     async with looking(comm_home) as opened:
         for key, label in WRITING:
             opened.nav.select({"d": "ready", "x": "gone"}.get(key, "asks"))
-            opened.app.desk.said = None
+            opened.app.window_state.last_outcome = None
             await opened.pilot.pause()
             await refused(opened, key, label)
             await opened.until(lambda: opened.says("#message") == ONLY_LOOKS)
@@ -176,14 +178,14 @@ async def test_mail_when_only_looking_then_is_a_look_and_its_writing_keys_are_re
             await opened.pilot.press("enter")
         else:
             await opened.click_line("ready", times=2)
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
         await opened.until(lambda: len(index(opened).keys) == 1)
         assert "they stay unread" in opened.says("#mail-title")
         for key, label in (("r", "reply"), ("c", "new message"), ("b", "to all"), ("o", "editor")):
-            opened.app.desk.said = None
+            opened.app.window_state.last_outcome = None
             await refused(opened, key, label)
             await opened.until(lambda: opened.says("#message") == ONLY_LOOKS)
-            assert isinstance(opened.app.screen, MailScreen)
+            assert isinstance(opened.app.screen, InboxScreen)
         assert not list((comm_home / "read").iterdir())
         assert entry(home, "ready")["done"] is True
 
@@ -194,5 +196,5 @@ async def test_own_mail_when_the_person_has_no_handle_here_then_says_so(comm_hom
     async with dashboard(comm_home) as opened:
         await opened.until(lambda: "is held by a row" in opened.says("#message"))
         mail_to(opened.home, "operator-box", "for the agent of that name")
-        await opened.until(lambda: opened.fleet.mail_of("operator-box").unread)
+        await opened.until(lambda: opened.fleet.get_mail("operator-box").unread)
         assert "message" not in opened.says("#top")

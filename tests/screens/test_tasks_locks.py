@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 import pytest
 from textual.widgets import Button
 
-from sot_tui.engine.client import LookAtLocks, ReadEvents
+from sot_tui.engine.client import InspectAllLocks, ReadEvents
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.dialogs.recover import RecoverDialog
+from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.widgets import status_lines
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import FakeClient, fleet
 from tests.screens.mailing import IDLE, until_on
 from tests.screens.real import hold_lock, joined, kill, put
@@ -22,7 +22,7 @@ from tests.screens.real import hold_lock, joined, kill, put
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from tests.screens.real import Opened
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
@@ -33,10 +33,10 @@ WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 
 @pytest.fixture(autouse=True)
 def lasting_line(monkeypatch):
-    monkeypatch.setattr(status_lines, "CLEARED_SECS", float("inf"))
+    monkeypatch.setattr(status_lines, "LOCK_CLEARED_NOTICE_SECS", float("inf"))
 
 
-async def die_with_the_lock(opened: Opened, home: Home) -> int:
+async def die_with_the_lock(opened: Opened, home: CommHome) -> int:
     """Have a process die with the registry lock, and wait for the banner."""
     holder = await asyncio.to_thread(hold_lock, home)
     kill(holder)
@@ -44,11 +44,11 @@ async def die_with_the_lock(opened: Opened, home: Home) -> int:
     return holder.pid
 
 
-async def open_dialog(opened: Opened, way: str) -> RecoverDialog:
+async def open_dialog(opened: Opened, way: str) -> LockRecoveryDialog:
     await (opened.pilot.press("ctrl+r") if way == "keys" else opened.pilot.click("#lock-banner"))
-    await until_on(opened, RecoverDialog)
+    await until_on(opened, LockRecoveryDialog)
     dialog = opened.app.screen
-    assert isinstance(dialog, RecoverDialog)
+    assert isinstance(dialog, LockRecoveryDialog)
     await opened.until(lambda: dialog.query_one("#recover-go", Button).display, "there is something to recover")
     return dialog
 
@@ -87,7 +87,7 @@ async def test_lock_of_a_dead_holder_when_a_write_of_ours_clears_it_then_the_eve
         await opened.pilot.press("d")
         await opened.until(lambda: not (comm_home / ".registry.lock").exists(), "the write of the view clears it")
         await opened.until(lambda: "cleared by sot-tui" in opened.says("#lock-banner"))
-        events = await opened.engine.do(ReadEvents())
+        events = await opened.engine.run_command(ReadEvents())
         told = [line.text for line in events.lines if "was cleared by" in line.text]
         assert len(told) == 1
         assert re.fullmatch(rf"the registry lock of \S+ pid {pid} was cleared by our own write \(clear done\)", told[0])
@@ -114,13 +114,13 @@ async def test_lock_of_a_live_holder_when_all_of_the_dialog_is_clicked_then_stay
             record = (comm_home / ".registry.lock").read_bytes()
             await opened.until(lambda: "^r details" in opened.says("#lock-banner"), "the banner promises nothing")
             await opened.pilot.click("#lock-banner")
-            await until_on(opened, RecoverDialog)
+            await until_on(opened, LockRecoveryDialog)
             await opened.until(lambda: "It cannot be cleared from here" in opened.says("#recover-what"))
             assert not opened.app.screen.query_one("#recover-go", Button).display
             assert "clear lock" not in opened.says("#keys"), "what can do nothing is not offered"
             frame = opened.app.screen.query_one("#recover").region
             for y in range(frame.y + 1, frame.bottom - 1):
-                if isinstance(opened.app.screen, RecoverDialog):
+                if isinstance(opened.app.screen, LockRecoveryDialog):
                     await opened.pilot.click(offset=(frame.right - 4, y))
             assert (comm_home / ".registry.lock").read_bytes() == record
             assert not list(comm_home.glob(".registry.lock.reclaim.*"))
@@ -137,10 +137,10 @@ async def test_locks_when_the_dead_holders_is_chosen_then_recover_is_reached_and
         await die_with_the_lock(opened, home)
         await opened.act(way, "l")
         await until_on(opened, LocksScreen)
-        lines = opened.app.screen.query_one("#locks", Lines)
+        lines = opened.app.screen.query_one("#locks", LineList)
         await opened.until(lambda: "is gone" in opened.screen_text())
         await opened.act(way, "ctrl+r", "clear lock")
-        await until_on(opened, RecoverDialog)
+        await until_on(opened, LockRecoveryDialog)
         await (opened.pilot.press("ctrl+r") if way == "keys" else opened.pilot.click("#recover-go"))
         await until_on(opened, LocksScreen)
         await opened.until(lambda: "nobody" in opened.screen_text() and list(lines.keys) == ["registry"])
@@ -163,7 +163,7 @@ async def test_locks_when_looked_at_again_then_the_disk_is_asked(way: str) -> No
         await pilot.pause()
         app.screen.time_passed = lambda: None  # else it looks by itself, once a second
         await pilot.pause()
-        before = len(client.asked_for(LookAtLocks))
+        before = len(client.asked_for(InspectAllLocks))
         assert before
         if way == "keys":
             await pilot.press("R")
@@ -171,4 +171,4 @@ async def test_locks_when_looked_at_again_then_the_disk_is_asked(way: str) -> No
             line = app.screen.query_one("#keys")
             await pilot.click(line, offset=(str(line.render()).index(" refresh") + 2, 0))
         await pilot.pause()
-        assert len(client.asked_for(LookAtLocks)) == before + 1
+        assert len(client.asked_for(InspectAllLocks)) == before + 1

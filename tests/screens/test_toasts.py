@@ -19,7 +19,7 @@ async def test_toast_when_it_expires_just_as_it_is_drawn_then_the_dashboard_goes
     app = SotApp(scene := Scene({"a": "o"}))
     async with app.run_test(notifications=True) as pilot:
         opened = Opened(None, scene, app, pilot)
-        app.toast("pushed", good=True, secs=600)
+        app.show_toast("pushed", good=True, secs=600)
         await opened.until(lambda: made and made[0].is_mounted)
         await pilot.press("w")
         await opened.until(lambda: app.screen is not app.nav and not app._notifications)
@@ -30,7 +30,7 @@ async def test_toasts_when_they_expire_before_their_timers_then_their_holders_do
     app = SotApp(Scene({"a": "o"}))
     async with app.run_test(size=(100, 30), notifications=True) as pilot:
         for number in range(5):
-            app.toast(f"push {number}", good=True, secs=600)
+            app.show_toast(f"push {number}", good=True, secs=600)
             await pilot.pause()
             assert len(app.screen.query("ToastHolder")) == len(app.screen.query("Toast")) == 1
             app.clear_notifications()

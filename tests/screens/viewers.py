@@ -5,27 +5,27 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import History, Key, Snapshot
-from sot_tui.engine.rows.lane_client import LaneStatus
-from sot_tui.wake.terminal import Terminal
+from sot_tui.engine.client import KeyPress, ScrollbackPage, TerminalSnapshot
+from sot_tui.engine.rows.capsule_client import CapsuleStatus
+from sot_tui.wake.terminal import TerminalEmulator
 from tests.unit.wake.test_terminal_recordings import FOLDER
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from sot_tui.engine.client import Mouse
+    from sot_tui.engine.client import MouseInput
 
 
 class FakeViewer:
     """A viewer that nothing happens to but what is done to it."""
 
     has_ended = False
-    why_closed = ""
+    close_reason = ""
 
     def __init__(
         self, data: bytes, size: tuple[int, int] = (80, 24), *, lag: int = 0, sized_by: str = "", steady: bool = False
     ) -> None:
-        self.terminal = Terminal(*size)
+        self.terminal = TerminalEmulator(*size)
         self.terminal.feed(data, 0.0)
         self.size, self.lag, self.sized_by = size, lag, sized_by
         self._steady = steady
@@ -34,20 +34,20 @@ class FakeViewer:
         self._changed: list[Callable[[], None]] = []
         self.copy: Callable[[str], None] = lambda _: None
 
-    async def status(self) -> LaneStatus:
-        said: dict[str, object] = dict.fromkeys(LaneStatus.__slots__, "")
-        return LaneStatus(**{**said, "sized_by": self.sized_by})  # type: ignore[arg-type]  # no other part is read
+    async def status(self) -> CapsuleStatus:
+        said: dict[str, object] = dict.fromkeys(CapsuleStatus.__slots__, "")
+        return CapsuleStatus(**{**said, "sized_by": self.sized_by})  # type: ignore[arg-type]  # no other part is read
 
-    async def snapshot(self) -> Snapshot:
-        return Snapshot(self.terminal.snapshot(0.0), "ready", self.lag, False)
+    async def snapshot(self) -> TerminalSnapshot:
+        return TerminalSnapshot(self.terminal.snapshot(0.0), "ready", self.lag, False)
 
-    async def history(self, start: int, count: int) -> History:
+    async def history(self, start: int, count: int) -> ScrollbackPage:
         total = self.terminal.history_total
         first = total - self.terminal.history_length
         begin = max(0, start - first)
         end = min(begin + count, self.terminal.history_length)
-        rows, wrapped = self.terminal.history_rows(begin, end), self.terminal.history_wrapped(begin, end)
-        return History(first, total, max(start, first), tuple(rows), tuple(wrapped))
+        rows, wrapped = self.terminal.history_rows(begin, end), self.terminal.history_wrap_counts(begin, end)
+        return ScrollbackPage(first, total, max(start, first), tuple(rows), tuple(wrapped))
 
     def on_changed(self, changed: Callable[[], None]) -> None:
         self._changed.append(changed)
@@ -58,11 +58,11 @@ class FakeViewer:
     def on_closed(self, closed: Callable[[], None]) -> None:
         """Nothing closes it."""
 
-    async def keys(self, pressed: Iterable[Key]) -> str:
+    async def keys(self, pressed: Iterable[KeyPress]) -> str:
         self.typed += pressed
         return ""
 
-    async def mouse(self, mouse: Mouse) -> str:
+    async def mouse(self, mouse: MouseInput) -> str:
         self.typed.append(mouse)
         return ""
 

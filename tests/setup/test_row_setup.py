@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from sot_tui.agents import catalog, poll_command
-from sot_tui.agents.doors.server_companion import is_own_poll
-from sot_tui.comm.home import home_here
+from sot_tui.agents.doors.server_companion import is_mail_poll_request
+from sot_tui.comm.home import current_home
 from sot_tui.hooks import row_setup
 from sot_tui.setup.checks import start_checks
 from tests.e2e.box import COMMAND, Box
@@ -26,9 +26,9 @@ def box(comm_home):
 
 
 def arguments(box, agent="claude", *extra):
-    table = catalog.SHIPPED[agent]._replace(start=extra)
-    words = row_setup.arguments(home_here(), table, os.environ, str(box.work))
-    row_setup.prepare(home_here(), table, os.environ)
+    table = catalog.BUILT_IN[agent]._replace(start=extra)
+    words = row_setup.launch_arguments(current_home(), table, os.environ, str(box.work))
+    row_setup.write_launch_files(current_home(), table, os.environ)
     return words
 
 
@@ -129,7 +129,7 @@ def test_claude_when_it_is_old_then_it_gets_only_what_it_knows(box, monkeypatch,
         has_bell,
         True,
     )
-    (finding,) = start_checks.check_start(home_here(), catalog.DEFAULT, os.environ)
+    (finding,) = start_checks.check_start_options(current_home(), catalog.DEFAULT, os.environ)
     assert f"Claude Code {version} has no plugin modules" in finding.fact
 
 
@@ -150,13 +150,13 @@ def test_gemini_when_given_our_policy_then_it_keeps_the_users_and_only_the_poll_
 
 
 def test_opencode_when_the_user_names_a_config_file_then_it_stays(box):
-    table = catalog.SHIPPED["opencode"]
+    table = catalog.BUILT_IN["opencode"]
     arguments(box, "opencode")
-    (folder,) = json.loads(Path(row_setup.variables(home_here(), table, os.environ)["OPENCODE_CONFIG"]).read_text())[
-        "skills"
-    ]["paths"]
+    (folder,) = json.loads(
+        Path(row_setup.launch_variables(current_home(), table, os.environ)["OPENCODE_CONFIG"]).read_text()
+    )["skills"]["paths"]
     assert Path(folder, "sot-comm/SKILL.md").exists()
-    assert row_setup.variables(home_here(), table, {**os.environ, "OPENCODE_CONFIG": "mine"}) == {}
+    assert row_setup.launch_variables(current_home(), table, {**os.environ, "OPENCODE_CONFIG": "mine"}) == {}
 
 
 def before_command(box, command, *, row=True, **more):
@@ -190,8 +190,8 @@ def test_poll_when_outside_a_row_then_it_is_allowed_only_after_setup(box):
 @pytest.mark.parametrize("first", ["", ".", "node_modules/.bin", "/work/space/.venv/bin", "/tmp/x"])
 def test_name_when_the_agent_could_shadow_it_then_only_the_full_path_is_safe(first):
     environ = {**os.environ, "PATH": f"{first}:{os.environ['PATH']}"}
-    assert poll_command.safe_spellings(environ, "/work/space") == [f"{COMMAND} poll"]
-    assert poll_command.safe_spellings(os.environ, str(Path(COMMAND).parents[1])) == []
+    assert poll_command.safe_poll_commands(environ, "/work/space") == [f"{COMMAND} poll"]
+    assert poll_command.safe_poll_commands(os.environ, str(Path(COMMAND).parents[1])) == []
 
 
 @pytest.mark.parametrize(
@@ -208,4 +208,4 @@ def test_name_when_the_agent_could_shadow_it_then_only_the_full_path_is_safe(fir
 )
 def test_codex_request_when_it_is_the_bare_poll_then_only_that_is_approved(words, more, is_approved):
     params = {"command": shlex.join(words), "proposedExecpolicyAmendment": ["sot-tui", "poll"], **more}
-    assert is_own_poll(params, os.environ, "/work/space") is is_approved
+    assert is_mail_poll_request(params, os.environ, "/work/space") is is_approved

@@ -26,10 +26,10 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
-from sot_tui.base.race_points import listen
-from sot_tui.comm.home import Home
-from sot_tui.comm.registry import Registry, Wait, Written, replace_locked
-from sot_tui.comm.registry_lock import NotTaken, release, take
+from sot_tui.base.race_points import set_listener
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update_locked
+from sot_tui.comm.registry_lock import LockNotAcquired, acquire, release
 from tests.faults.disks import Counting, Step
 
 if TYPE_CHECKING:
@@ -89,26 +89,26 @@ def stamp(path: str, word: str, name: str) -> None:
     os.close(log)
 
 
-def write(path: str, name: str, wait: Wait, disk: Disk, last: Callable[[], None] | None = None) -> str:
+def write(path: str, name: str, wait: RegistryTimeout, disk: Disk, last: Callable[[], None] | None = None) -> str:
     """Add an entry to the registry, under watch; return why not, or "". `last` is what a holder does at the latest."""
-    home = Home(path, disk, JumpingWall())
+    home = CommHome(path, disk, JumpingWall())
 
     def adds(found: Registry) -> bool:
         found.agents[name] = {}
         return True
 
-    held = take(home, wait)
-    if isinstance(held, NotTaken):
-        return held.sentence
+    held = acquire(home, wait)
+    if isinstance(held, LockNotAcquired):
+        return held.message
     with open(f"{path}.inside", "w", encoding="ascii") as inside:
         fcntl.flock(inside, fcntl.LOCK_EX | fcntl.LOCK_NB)  # an error here: two are inside
         stamp(path, "in", name)
-        written = replace_locked(home, held, adds)
+        written = update_locked(home, held, adds)
         if last is not None:
             last()
         stamp(path, "out", name)
     release(home, held)
-    return "" if isinstance(written, Written) else written.sentence
+    return "" if isinstance(written, RegistryWritten) else written.message
 
 
 def holds(path: str, name: str, step: int, *, since: str = "lock.recorded", frozen: bool = False) -> None:
@@ -122,15 +122,15 @@ def holds(path: str, name: str, step: int, *, since: str = "lock.recorded", froz
 
     def at(point: str) -> None:
         if point == since:
-            listen(None)
+            set_listener(None)
             disk.left = step
 
     disk = Mortal(end)
-    listen(at)
-    write(path, name, Wait.RULED, disk, end)
+    set_listener(at)
+    write(path, name, RegistryTimeout.RULED, disk, end)
 
 
-def crowd(path: str, name: str, wait: Wait, reclaimers: list[int]) -> list[dict[str, Any]]:
+def crowd(path: str, name: str, wait: RegistryTimeout, reclaimers: list[int]) -> list[dict[str, Any]]:
     """Let processes write at once, and others die at a step of their reclaim; return what the living say."""
     reader, writer = os.pipe()
     began = time.monotonic()
@@ -204,7 +204,7 @@ def one_death(path: str, kind: str, name: str, chance: random.Random) -> dict[st
         with open(f"{path}/.registry.lock", "w", encoding="ascii") as file:
             file.write(":".join(record) + "\n")
     elif kind in {"frozen", "foreign"}:
-        refused = crowd(path, f"{name}.refused", chance.choice([Wait.HEARTBEAT, Wait.TOUCH]), [])
+        refused = crowd(path, f"{name}.refused", chance.choice([RegistryTimeout.HEARTBEAT, RegistryTimeout.TOUCH]), [])
         untouched = lock_of(path) == left
         if kind == "foreign":
             os.unlink(f"{path}/.registry.lock")  # by hand, as the sentence says
@@ -213,9 +213,9 @@ def one_death(path: str, kind: str, name: str, chance: random.Random) -> dict[st
             end(holder)
     reclaimers = [chance.choice(RECLAIMING) for _ in range(chance.randrange(1, 3))]
     reclaimers = reclaimers if kind == "reclaimer" else []
-    answers = crowd(path, name, Wait.RULED, reclaimers)
+    answers = crowd(path, name, RegistryTimeout.RULED, reclaimers)
     if reclaimers:  # the last of them may have died with the lock
-        answers += crowd(path, f"{name}.after", Wait.RULED, [])
+        answers += crowd(path, f"{name}.after", RegistryTimeout.RULED, [])
     if other:
         end(other)
     return {

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from sot_tui.base.disk import Disk
 from sot_tui.comm import frames, inbox, mounts
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.session import routes
 from tests.mailbox import Machine
 
@@ -41,7 +41,7 @@ class DyingInWrites(Disk):
 def writer(folder: str, journal: str, name: str, first: int, last: int) -> None:
     """File the messages `first` to before `last`; the journal says each try before it and each answer after it."""
     disk = DyingInWrites()
-    home = Home(folder, disk, procs=Machine())
+    home = CommHome(folder, disk, procs=Machine())
     notes = os.open(journal, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
     for number in range(first, last):
         payload = "".join(random.choices(SIGNS, k=random.randrange(300)))
@@ -53,32 +53,32 @@ def writer(folder: str, journal: str, name: str, first: int, last: int) -> None:
         os.write(notes, f"try {number}\n".encode())
         disk.armed = not random.randrange(DEATH_EVERY)
         sent = routes.send(home, name, "stress", handle, body)
-        answer = "filed" if isinstance(sent, routes.Filed) else "failed"
+        answer = "filed" if isinstance(sent, routes.SendSuccess) else "failed"
         os.write(notes, f"{answer} {key} {handle} {'cut' if sent.note else '-'}\n".encode())
-        if answer == "failed" and "was held for" not in sent.sentence:
-            sys.exit(sent.sentence)
+        if answer == "failed" and "was held for" not in sent.message:
+            sys.exit(sent.message)
 
 
 def poller(folder: str, shown: str, stop: str, handles: list[str]) -> None:
     """Show what is new in each inbox, then move its cursor, until `stop` exists and a whole round was empty."""
-    home = Home(folder, procs=Machine())
+    home = CommHome(folder, procs=Machine())
     out = {handle: os.open(f"{shown}.{handle}", os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600) for handle in handles}
     while True:
         stopping, quiet = Path(stop).exists(), True
         for handle in handles:
             batch = inbox.read_batch(home, handle)
-            if not isinstance(batch, inbox.Batch):
+            if not isinstance(batch, inbox.UnreadBatch):
                 quiet = False
                 continue
             if batch.note or batch.warning:
                 sys.exit(batch.note or batch.warning)
             for line in batch.lines:
-                text = frames.shown(line)
+                text = frames.format_for_poll(line)
                 os.write(out[handle], text if text is not None else b"(skipped)\n")
                 quiet = False
             moved = inbox.write_cursor(home, handle, batch)
-            if isinstance(moved, inbox.CursorStays):
-                sys.exit(moved.sentence)
+            if isinstance(moved, inbox.CursorNotSaved):
+                sys.exit(moved.message)
         if stopping and quiet:
             return
         if quiet:
@@ -92,7 +92,7 @@ if __name__ == "__main__":
     elif kind == "poller":
         poller(words[0], words[1], words[2], words[3:])
     elif kind == "record":
-        mounts.record_lock_manager(Home(words[0], procs=Machine()), named_hub=True)
+        mounts.record_lock_manager(CommHome(words[0], procs=Machine()), named_hub=True)
     else:
-        outcome = routes.send(Home(words[0], procs=Machine()), "w99", "stress", words[1], words[2])
-        sys.stdout.write(f"{outcome.sentence}|{outcome.note}")
+        outcome = routes.send(CommHome(words[0], procs=Machine()), "w99", "stress", words[1], words[2])
+        sys.stdout.write(f"{outcome.message}|{outcome.note}")

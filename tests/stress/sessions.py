@@ -12,7 +12,7 @@ import subprocess
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sot_tui.comm import inbox
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.e2e.box import COMMAND
 from tests.screens.real import put
@@ -55,7 +55,7 @@ class Sessions:
 
     def __init__(self, comm: Path, folder: Path, environ: Mapping[str, str]) -> None:
         self.comm, self.folder, self.environ = comm, folder, environ
-        self.home = Home(str(comm))
+        self.home = CommHome(str(comm))
 
     def start(self, ask: Callable[[str, dict[str, str]], dict[str, Any] | None], handle: str) -> str:
         """Make a row whose session has joined; return the row's id."""
@@ -96,8 +96,8 @@ class Sessions:
 
     def unread(self, handle: str) -> int:
         """Return how much mail is unread; one that cannot be counted just now has some."""
-        count = inbox.unread(self.home, handle)
-        return count.unread if isinstance(count, inbox.Count) else 1
+        count = inbox.count_unread(self.home, handle)
+        return count.unread if isinstance(count, inbox.UnreadCount) else 1
 
     def inbox(self, handle: str) -> list[str]:
         """Return what each message of an inbox says; every line must be whole."""

@@ -15,8 +15,8 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base.clock import stamp
-from sot_tui.comm.home import Home, ensure_home
+from sot_tui.base.clock import format_timestamp
+from sot_tui.comm.home import CommHome, ensure_home
 from tests.caller import hello, request
 
 pytestmark = [pytest.mark.mail, pytest.mark.stress]
@@ -81,9 +81,9 @@ def start(environ: dict[str, str]) -> subprocess.Popen[bytes]:
 
 
 def test_filed_when_the_daemon_is_killed_at_any_moment_then_every_ok_is_kept_once(comm_home: Path) -> None:
-    home = Home(str(comm_home))
+    home = CommHome(str(comm_home))
     ensure_home(home)
-    seen = stamp(time.time() + 3600)
+    seen = format_timestamp(time.time() + 3600)
     agents = {f"h{number}": {"host": "box", "last_seen": seen} for number in range(HANDLES)}
     Path(home.registry).write_text(json.dumps({"protocol_version": 1, "agents": agents}))
     environ = {**os.environ, "SOT_SELF_HOST": "box"}

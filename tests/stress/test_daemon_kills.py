@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
-from sot_tui.comm.home import Home, ensure_home
+from sot_tui.comm.home import CommHome, ensure_home
 from tests.caller import hello, request
 from tests.e2e.box import COMMAND
 from tests.e2e.test_many_windows import asked
@@ -108,7 +108,7 @@ class Box:
         self.peer.mkdir()
         words = [COMMAND, "join", "--name", "peer-box"]
         subprocess.run(words, cwd=self.peer, env=self.sessions.environ, capture_output=True, check=True)
-        self.home = Home(str(comm))
+        self.home = CommHome(str(comm))
         self.rows: dict[str, str] = {}
         """The row of each handle."""
         self.alive: dict[str, Living] = {}
@@ -458,7 +458,7 @@ def _died(one: subprocess.Popen[bytes], blow: Blow | None) -> bool:
 
 @pytest.fixture
 def box(comm_home: Path, tmp_path: Path) -> Iterator[Box]:
-    ensure_home(Home(str(comm_home)))
+    ensure_home(CommHome(str(comm_home)))
     put(comm_home, peer_box={"state": "idle"})
     with serving() as topic:
         found = Box(comm_home, tmp_path, topic)

@@ -26,7 +26,7 @@ from tests.daemons import daemon
 from tests.unit.engine.test_link import Kept, kept, put_in_the_place_of_ssh
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 pytestmark = [pytest.mark.mail, pytest.mark.stress]
 
@@ -46,7 +46,7 @@ async def test_offers_when_the_link_is_cut_again_and_again_then_each_answer_agre
 ) -> None:
     boxes(LAB)
     put_in_the_place_of_ssh(comm_home.parent / "bin", monkeypatch)
-    monkeypatch.setattr("sot_tui.wire.links.LASTED_SECS", 0.0)
+    monkeypatch.setattr("sot_tui.wire.links.STABLE_CONNECTION_SECS", 0.0)
     agents: Any = {"far-lab": live(host="lab")}
     hub, lab = home_at(comm_home / "hub"), home_at(comm_home / "lab", **agents)
     answers: dict[str, str] = {}
@@ -67,21 +67,21 @@ async def test_offers_when_the_link_is_cut_again_and_again_then_each_answer_agre
     async def cut(link: Kept) -> None:
         dice, pids = random.Random(7), Path(f"{os.environ['SAID']}.pids")
         for number in range(CUTS):
-            goes_on = partial(lambda before: link.link.standing().up and filed() > before, number)
+            goes_on = partial(lambda before: link.link.status().up and filed() > before, number)
             await link.until(goes_on)
             await asyncio.sleep(dice.uniform(0.0, 0.06))
             for pid in pids.read_text().splitlines()[-1].split():
                 with suppress(ProcessLookupError):
                     os.kill(int(pid), signal.SIGKILL)
-            await link.until(lambda: not link.link.standing().up)
+            await link.until(lambda: not link.link.status().up)
         over.set()
 
     async with daemon(hub) as one:
         monkeypatch.setenv("PEER", one.path)
         async with kept(lab, "lab") as link:
-            await link.until(lambda: link.link.standing().up)
+            await link.until(lambda: link.link.status().up)
             await asyncio.gather(cut(link), *(send(one.path) for _ in range(AT_ONCE)))
-            await link.until(lambda: link.link.standing().up)
+            await link.until(lambda: link.link.status().up)
             last = {"from": "a", "to": "far-lab", "text": "last", "broadcast": False}
             assert await burst(one.path, "comm.file", last) == {"ok": True}
             await link.until(lambda: not link.link._filing)
@@ -113,5 +113,5 @@ def _kind(said: str) -> str:
     return "refused"
 
 
-def _texts(home: Home, handle: str) -> list[str]:
+def _texts(home: CommHome, handle: str) -> list[str]:
     return [json.loads(line)["msg"] for line in Path(home.inbox(handle)).read_bytes().splitlines()]

@@ -19,14 +19,14 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.base.process_proof import Record, SystemProcs, own_record
-from sot_tui.comm.lock_files import LockIs
-from sot_tui.comm.lock_look import look
-from tests.actors import NAMESPACE, Actor, proving_home
+from sot_tui.base.process_proof import ProcessRecord, SystemProcessInfo, current_process_record
+from sot_tui.comm.lock_files import LockFileState
+from sot_tui.comm.lock_inspection import inspect_lock
+from tests.actors import NAMESPACE, Actor, make_reclaimable_home
 from tests.stress.deaths import CROWD
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 pytestmark = [pytest.mark.lock, pytest.mark.stress]
 
@@ -59,7 +59,7 @@ def test_deaths_when_holders_die_in_every_way_then_each_proved_one_is_reclaimed_
     namespace = [*NAMESPACE, "--kill-child"]
     refusal = refused(*namespace, *namespace, "sh", "-c", "echo 99 > /proc/sys/kernel/ns_last_pid")
     kinds = [kind for kind in (*PROVED, *UNPROVED) if not refusal or kind not in {"reused", "foreign"}]
-    paths = [proving_home(tmp_path / str(number)).path for number in range(homes)]
+    paths = [make_reclaimable_home(tmp_path / str(number)).path for number in range(homes)]
     with ExitStack() as stack:
         arenas = []
         for number, path in enumerate(paths):
@@ -121,7 +121,7 @@ def check_stamps(path: str) -> None:
 # -- what is never touched --------------------------------------------------------------------------------------------
 
 
-def check_untouched(home: Home, why: str, before: tuple[str, ...] = ()) -> None:
+def check_untouched(home: CommHome, why: str, before: tuple[str, ...] = ()) -> None:
     """Nobody takes or clears the lock, whoever asks and however long; the lock is the same file afterwards."""
     stood = os.stat(home.lock), home.disk.read(home.lock)
     with Actor(home, before, SOT_LOCK_WAIT_SECS="1") as writer:
@@ -130,14 +130,14 @@ def check_untouched(home: Home, why: str, before: tuple[str, ...] = ()) -> None:
             assert not answer["written"]
             assert f": {why}" in answer["said"]
         refused = writer.asks(do="clear")
-        assert refused["cleared"] == "NotCleared"
+        assert refused["cleared"] == "LockNotCleared"
         assert why in refused["said"]
     assert (os.stat(home.lock), home.disk.read(home.lock)) == stood
     assert "x" not in json.loads(home.disk.read(home.registry))["agents"]
 
 
 def test_holder_when_it_is_frozen_then_it_is_never_forced_and_goes_on(tmp_path: Path) -> None:
-    home = proving_home(tmp_path)
+    home = make_reclaimable_home(tmp_path)
     with Actor(home) as holder, Actor(home) as writer:
         assert holder.asks(do="write", wait="HEARTBEAT", name="frozen", stop="registry.flushed") == {
             "at": "registry.flushed"
@@ -151,7 +151,7 @@ def test_holder_when_it_is_frozen_then_it_is_never_forced_and_goes_on(tmp_path: 
 
 
 def test_holder_when_its_reclaimer_is_frozen_then_nobody_else_acts_for_it(tmp_path: Path) -> None:
-    home = proving_home(tmp_path)
+    home = make_reclaimable_home(tmp_path)
     with Actor(home) as holder, Actor(home) as reclaimer:
         assert holder.asks(do="take", wait="HEARTBEAT")["taken"]
         holder.kill()
@@ -165,12 +165,12 @@ def test_holder_when_its_reclaimer_is_frozen_then_nobody_else_acts_for_it(tmp_pa
 def test_holder_when_it_is_in_another_pid_namespace_then_it_is_never_forced_alive_or_dead(tmp_path: Path) -> None:
     if refusal := refused(*NAMESPACE, "true"):
         pytest.skip(refusal)
-    home = proving_home(tmp_path)
+    home = make_reclaimable_home(tmp_path)
     with Actor(home, NAMESPACE) as holder:
         assert holder.asks(do="take", wait="HEARTBEAT")["taken"]
-        record = look(home).record
+        record = inspect_lock(home).record
         assert record is not None
-        assert record.namespace != SystemProcs().pid_namespace()
+        assert record.namespace != SystemProcessInfo().pid_namespace()
         check_untouched(home, "it is in another pid namespace")
         holder.kill()
         check_untouched(home, "it is in another pid namespace")
@@ -183,35 +183,37 @@ def test_holder_when_one_of_two_counts_from_another_boot_then_it_is_never_forced
     """In a time namespace each start is read an hour off, and a living holder was taken for another process."""
     if refusal := refused(*BOOT_CLOCK, "true"):
         pytest.skip(refusal)
-    home = proving_home(tmp_path)
+    home = make_reclaimable_home(tmp_path)
     with Actor(home, of_holder) as holder:
         assert holder.asks(do="take", wait="HEARTBEAT")["taken"]
         check_untouched(home, "it is running", of_writer)
 
 
-MINE = own_record(SystemProcs(), fresh_reads=True)
+MINE = current_process_record(SystemProcessInfo(), fresh_reads=True)
 
 
 @pytest.mark.parametrize(
     ("record", "why"),
     [
         pytest.param(
-            Record("otherbox", "f" * 32, "00000000-1111-4222-8333-444444444444", MINE.namespace, "4242", "77"),
+            ProcessRecord("otherbox", "f" * 32, "00000000-1111-4222-8333-444444444444", MINE.namespace, "4242", "77"),
             "it is on another machine",
             id="another machine",
         ),
         pytest.param(MINE._replace(machine="e" * 32), "it is on another machine", id="this boot, another machine"),
-        pytest.param(Record(MINE.name, "-", "-", "-", "4242", "-"), "it is on another machine", id="no proof fields"),
+        pytest.param(
+            ProcessRecord(MINE.name, "-", "-", "-", "4242", "-"), "it is on another machine", id="no proof fields"
+        ),
         pytest.param(MINE._replace(start="-"), "it is running", id="no start, and its pid runs"),
     ],
 )
 def test_holder_when_it_cannot_be_proved_dead_from_here_then_it_is_never_forced(
-    tmp_path: Path, record: Record, why: str
+    tmp_path: Path, record: ProcessRecord, why: str
 ) -> None:
     if record.start == "-" and record.machine != "-":
         record = record._replace(pid=str(os.getpid()))  # this process, wherever the test runs
-    home = proving_home(tmp_path)
+    home = make_reclaimable_home(tmp_path)
     with open(home.lock, "w", encoding="ascii") as file:
         file.write(record.line)
     check_untouched(home, why)
-    assert look(home).state is LockIs.HELD
+    assert inspect_lock(home).state is LockFileState.HELD

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm.home import Home, ensure_home
-from tests.actors import proving_home
+from sot_tui.comm.home import CommHome, ensure_home
+from tests.actors import make_reclaimable_home
 
 pytestmark = [pytest.mark.lock, pytest.mark.stress]
 
@@ -22,13 +22,13 @@ PROGRAM = Path(__file__).with_name("writers.py")
 PATIENT = {"SOT_LOCK_WAIT_SECS": "60"}
 
 
-def book(home: Home) -> dict[str, dict[str, int]]:
+def book(home: CommHome) -> dict[str, dict[str, int]]:
     agents: dict[str, dict[str, int]] = json.loads(Path(home.registry).read_text(encoding="utf-8"))["agents"]
     return agents
 
 
 def test_writers_when_forty_add_an_entry_at_once_then_forty_entries_stand(tmp_path: Path) -> None:
-    home = Home(str(tmp_path / "comm"))
+    home = CommHome(str(tmp_path / "comm"))
     ensure_home(home)
     with ExitStack() as stack:
         commands = [[sys.executable, "-P", str(PROGRAM), home.path, f"p{number}", "1"] for number in range(40)]
@@ -42,7 +42,7 @@ def test_writers_when_forty_add_an_entry_at_once_then_forty_entries_stand(tmp_pa
 
 
 def test_writers_when_some_are_killed_at_any_moment_then_no_write_is_lost_and_no_two_are_inside(tmp_path: Path) -> None:
-    home = proving_home(tmp_path)
+    home = make_reclaimable_home(tmp_path)
     chance = random.Random(7)
     writes, killed_after = 60, [chance.randrange(1, 50) if number < 6 else 0 for number in range(14)]
     writers = [

@@ -20,16 +20,16 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.base.clock import stamp
-from sot_tui.base.race_points import listen
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.race_points import set_listener
 from sot_tui.comm import frames, inbox, mounts
-from sot_tui.comm.registry import Registry, Wait, Written, replace
-from tests.actors import proving_home
+from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update
+from tests.actors import make_reclaimable_home
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 SCRIPT = Path(__file__).with_name("second_writer.sh")
 TOOLS = ("bash", "jq", "perl", "flock", "link")
@@ -48,11 +48,11 @@ pytestmark = [
 class Our:
     """Our side: the same steps with the product."""
 
-    def __init__(self, home: Home, others: list[str], logs: Path, seed: int) -> None:
+    def __init__(self, home: CommHome, others: list[str], logs: Path, seed: int) -> None:
         self.home, self.others, self.logs = home, others, logs
         self.chance = random.Random(seed)
         self.written = self.filed = self.steps = self.cut = 0
-        manager = mounts.appends_here(home, daemon=True)
+        manager = mounts.lock_manager_for_append(home, daemon=True)
         assert manager is not None
         self.manager = manager
 
@@ -71,8 +71,8 @@ class Our:
         elif chosen < 18:
             self.poll()
         else:
-            counted = inbox.unread(self.home, handle, self.manager, 60)
-            assert isinstance(counted, inbox.Count), counted
+            counted = inbox.count_unread(self.home, handle, self.manager, 60)
+            assert isinstance(counted, inbox.UnreadCount), counted
 
     def write(self) -> None:
         def change(found: Registry) -> bool:
@@ -80,16 +80,16 @@ class Our:
                 found.agents.setdefault(key, {"n": 0})["n"] += 1
             return True
 
-        outcome = replace(self.home, change, Wait.RULED)
-        assert isinstance(outcome, Written), outcome
+        outcome = update(self.home, change, RegistryTimeout.RULED)
+        assert isinstance(outcome, RegistryWritten), outcome
         self.written += 1
 
     def file(self, to: str) -> None:
         self.filed += 1
-        line = frames.frame(OURS, to, "r", f'{OURS}-{self.filed} ü "q"', stamp(self.home.clock.now()))
-        outcome = inbox.file_lines(self.home, to, line, self.manager, 60)
+        line = frames.encode_frame(OURS, to, "r", f'{OURS}-{self.filed} ü "q"', format_timestamp(self.home.clock.now()))
+        outcome = inbox.append_lines(self.home, to, line, self.manager, 60)
         assert isinstance(outcome, inbox.Filed), outcome
-        self.cut += bool(inbox.cut_note(to, outcome))
+        self.cut += bool(inbox.format_truncation_note(to, outcome))
         with self.logs.joinpath(f"filed.{OURS}.{to}").open("ab") as file:
             file.write(line)
 
@@ -106,14 +106,14 @@ class Our:
 
     def poll(self) -> None:
         batch = inbox.read_batch(self.home, OURS, self.manager, 60)
-        assert isinstance(batch, inbox.Batch), batch
+        assert isinstance(batch, inbox.UnreadBatch), batch
         assert not batch.note, batch.note
         assert not batch.warning, batch.warning
         if batch.lines:
             with self.logs.joinpath(f"read.{OURS}").open("ab") as file:
                 file.write(b"".join(line.removesuffix(b"\n") + b"\n" for line in batch.lines))
             moved = inbox.write_cursor(self.home, OURS, batch)
-            assert isinstance(moved, inbox.CursorMoved), moved
+            assert isinstance(moved, inbox.CursorSaved), moved
 
     def watch(self, point: str) -> None:
         """Say who is inside, and look whether somebody was: nobody who lives."""
@@ -136,21 +136,21 @@ def _state(pid: int) -> str:
 
 
 @pytest.fixture
-def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Home]:
+def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[CommHome]:
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "60")
-    found = proving_home(tmp_path)
+    found = make_reclaimable_home(tmp_path)
     assert mounts.record_lock_manager(found, named_hub=True).manager
     yield found
-    listen(None)
+    set_listener(None)
     if not found.path.startswith(str(tmp_path)):
         shutil.rmtree(Path(found.path).parent)
 
 
-def interleave(home: Home, logs: Path, others: list[str], steps: int, seed: int) -> Our:
+def interleave(home: CommHome, logs: Path, others: list[str], steps: int, seed: int) -> Our:
     """Let the others take half of the steps and ours at least the other half, all at once, and then a last look."""
     logs.mkdir()
     ours = Our(home, others, logs, seed)
-    listen(ours.watch)
+    set_listener(ours.watch)
     each = steps // (2 * len(others))
     processes = []
     for number, name in enumerate(others):
@@ -185,7 +185,7 @@ def cksum(data: bytes) -> str:
     return f"{crc.decode()}-{length.decode()}"
 
 
-def judge(home: Home, logs: Path, others: list[str], ours: Our) -> None:
+def judge(home: CommHome, logs: Path, others: list[str], ours: Our) -> None:
     folder = Path(home.path)
     book: dict[str, Any] = json.loads((folder / "registry.json").read_bytes())
     counts = {name: entry["n"] for name, entry in book["agents"].items()}
@@ -215,7 +215,9 @@ def judge(home: Home, logs: Path, others: list[str], ours: Our) -> None:
 
 
 @pytest.mark.stress
-def test_second_writer_when_both_take_a_hundred_steps_at_once_then_both_stay_right(home: Home, tmp_path: Path) -> None:
+def test_second_writer_when_both_take_a_hundred_steps_at_once_then_both_stay_right(
+    home: CommHome, tmp_path: Path
+) -> None:
     ours = interleave(home, tmp_path / "logs", ["second"], 100, 5)
     judge(home, tmp_path / "logs", ["second"], ours)
     assert ours.cut, "no partial of a dead writer was ever met"
@@ -226,7 +228,7 @@ def test_second_writer_when_both_take_a_hundred_steps_at_once_then_both_stay_rig
 @pytest.mark.timeout(3000)
 @pytest.mark.parametrize("others", [["second"], ["second", "third", "fourth"]], ids=len)
 def test_second_writer_when_all_take_ten_thousand_steps_at_once_then_all_stay_right(
-    home: Home, tmp_path: Path, others: list[str]
+    home: CommHome, tmp_path: Path, others: list[str]
 ) -> None:
     ours = interleave(home, tmp_path / "logs", others, 10_000, 11)
     judge(home, tmp_path / "logs", others, ours)

@@ -13,9 +13,9 @@ import os
 import sys
 from contextlib import suppress
 
-from sot_tui.base.race_points import listen
-from sot_tui.comm.home import Home
-from sot_tui.comm.registry import Registry, Wait, Written, replace
+from sot_tui.base.race_points import set_listener
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update
 
 
 def is_alive(pid: int) -> bool:
@@ -26,7 +26,7 @@ def is_alive(pid: int) -> bool:
 
 
 def main() -> None:
-    home, name, writes = Home(sys.argv[1]), sys.argv[2], int(sys.argv[3])
+    home, name, writes = CommHome(sys.argv[1]), sys.argv[2], int(sys.argv[3])
     inside = f"{home.path}/inside"
 
     def at(point: str) -> None:
@@ -46,11 +46,11 @@ def main() -> None:
             entry["n"] += 1
         return True
 
-    listen(at)
+    set_listener(at)
     for number in range(1, writes + 1):
-        written = replace(home, change, Wait.RULED)
-        if not isinstance(written, Written):
-            sys.exit(written.sentence)
+        written = update(home, change, RegistryTimeout.RULED)
+        if not isinstance(written, RegistryWritten):
+            sys.exit(written.message)
         sys.stdout.write(f"{number}\n")
         sys.stdout.flush()
 

@@ -11,14 +11,14 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.comm.home import Home
-from sot_tui.engine.client import KeptDraft
-from sot_tui.engine.desk_store import DeskStore
+from sot_tui.comm.home import CommHome
+from sot_tui.engine.client import SavedDraft
 from sot_tui.engine.rows.row import Row
-from sot_tui.engine.rows.store import Store
+from sot_tui.engine.rows.store import RowStore
 from sot_tui.engine.service import Engine
-from sot_tui.fleet import set_aside, unopened_mail
-from sot_tui.fleet.values import Aside
+from sot_tui.engine.window_state_store import WindowStateStore
+from sot_tui.fleet import snoozes, unopened_mail
+from sot_tui.fleet.values import Snooze
 from sot_tui.notify import settings
 from tests.capsule.process import CapsuleRow
 from tests.screens.real import dashboard, put
@@ -28,7 +28,7 @@ from tests.who.test_sockets import findings
 def test_files_when_the_umask_is_open_then_their_writer_closes_them(tmp_path: Path) -> None:
     person = Path(os.environ["HOME"])
     (person / ".claude").mkdir(mode=0o700)
-    code = f"from sot_tui.engine import record_verb; record_verb.write('{tmp_path}/a.cast', 80, 24, [])"
+    code = f"from sot_tui.engine import record_verb; record_verb.write_recording('{tmp_path}/a.cast', 80, 24, [])"
     for words in (["sot-tui", "hooks", "install"], ["python", "-c", code]):
         subprocess.run(words, umask=0, capture_output=True, check=True)
     assert list(person.rglob("SKILL.md"))
@@ -37,7 +37,7 @@ def test_files_when_the_umask_is_open_then_their_writer_closes_them(tmp_path: Pa
 
 
 def test_decision_log_when_there_is_no_home_variable_then_it_is_in_the_accounts_home() -> None:
-    assert settings.state_base({}) == f"{pwd.getpwuid(os.getuid()).pw_dir}/.local/state/steward/notify"
+    assert settings.notify_state_dir({}) == f"{pwd.getpwuid(os.getuid()).pw_dir}/.local/state/steward/notify"
 
 
 @pytest.mark.parametrize("in_worker", [False, True])
@@ -79,7 +79,7 @@ def test_row_when_recordings_are_off_or_may_be_then_nothing_it_shows_is_on_disk(
     assert sum(b"private" in path.read_bytes() for path in row.folder.rglob("*") if path.is_file()) == files
 
 
-async def told_at_start(home: Home) -> str:
+async def told_at_start(home: CommHome) -> str:
     async with Engine(home, os.environ) as engine:
         return "\n".join(fault.sentence for fault in engine.fleet.faults)
 
@@ -87,7 +87,7 @@ async def told_at_start(home: Home) -> str:
 async def test_rows_when_the_host_has_another_name_then_the_way_back_is_said(comm_home: Path) -> None:
     home = put(comm_home)
     for host in ("before", "neighbour"):  # the neighbour shares the settings, and its rows have never run here
-        Store(home, os.environ, host).save(Row(f"ws-{host}", "web", "web", "/", 1))
+        RowStore(home, os.environ, host).save(Row(f"ws-{host}", "web", "web", "/", 1))
     paths.make_folder(home.disk, paths.row_folder(os.environ, "ws-before"))
     assert "SOT_SELF_HOST=before" in await told_at_start(home)
     assert [one["step"] for one in findings("left behind")] == ["export SOT_SELF_HOST=before"]
@@ -96,12 +96,12 @@ async def test_rows_when_the_host_has_another_name_then_the_way_back_is_said(com
 
 @pytest.mark.parametrize("linked", [False, True])
 async def test_drafts_and_marks_when_the_comm_home_has_moved_then_they_follow(comm_home: Path, linked: bool) -> None:
-    old, new, state = put(comm_home.with_name("old one")), Home(str(comm_home)), paths.own_state(os.environ)
-    aside, waits = {"a": Aside("done", "", 0, "")}, {"me": (unopened_mail.Waits(2, "1-1", ""),)}
+    old, new, state = put(comm_home.with_name("old one")), CommHome(str(comm_home)), paths.tui_state_folder(os.environ)
+    aside, waits = {"a": Snooze("done", "", 0, "")}, {"me": (unopened_mail.UnopenedMessage(2, "1-1", ""),)}
     for home, text in ((old, "before"), (new, "since")):
-        DeskStore(home, state).keep(KeptDraft("a", "a", text))
-    Path(DeskStore(old, state).folder, "opened").write_text("me 1 1-1\n")
-    set_aside.write(old, os.environ, aside)
+        WindowStateStore(home, state).save_draft(SavedDraft("a", "a", text))
+    Path(WindowStateStore(old, state).folder, "opened").write_text("me 1 1-1\n")
+    snoozes.write(old, os.environ, aside)
     unopened_mail.write(old, state, waits)
     assert findings("left behind") == [], "a second comm home keeps what is its own"
     os.rename(old.path, new.path)
@@ -112,11 +112,11 @@ async def test_drafts_and_marks_when_the_comm_home_has_moved_then_they_follow(co
         assert said["step"] in await told_at_start(new)
         await (await asyncio.create_subprocess_shell(said["step"])).wait()
     assert await told_at_start(new) == ""
-    store = DeskStore(new, state)
-    assert sorted(draft.text for draft in store.drafts().drafts) == ["before", "since"]
+    store = WindowStateStore(new, state)
+    assert sorted(draft.text for draft in store.load_drafts().drafts) == ["before", "since"]
     assert store.is_opened("me", 1, "1-1")
-    assert (set_aside.read(new, os.environ).by_handle, unopened_mail.read(new, state)) == (aside, waits)
-    for draft in store.drafts().drafts:
-        store.drop(draft.slot)
+    assert (snoozes.read(new, os.environ).by_handle, unopened_mail.read(new, state)) == (aside, waits)
+    for draft in store.load_drafts().drafts:
+        store.delete_draft(draft.slot)
     await told_at_start(new)
-    assert store.drafts().drafts == ()
+    assert store.load_drafts().drafts == ()

@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager
 import pytest
 
 from sot_tui.comm import registry_lock
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.session import greeting
 from tests.doors.scripted import Claude
 from tests.e2e.box import COMMAND, Box
@@ -52,12 +52,12 @@ def terminal(box, name):
 
 @contextmanager
 def lock_held():
-    held = registry_lock.take(home_here(), registry_lock.Wait.RULED)
-    assert isinstance(held, registry_lock.Held)
+    held = registry_lock.acquire(current_home(), registry_lock.RegistryTimeout.RULED)
+    assert isinstance(held, registry_lock.HeldRegistryLock)
     try:
         yield
     finally:
-        registry_lock.release(home_here(), held)
+        registry_lock.release(current_home(), held)
 
 
 def test_rows_when_their_names_are_alike_then_each_has_its_own_handle_and_slug(machine, box):
@@ -208,7 +208,9 @@ def test_start_when_the_lock_is_held_for_sixteen_seconds_then_it_joins_after_the
 
     home = session.home._replace(clock=Clock(NOW))
     began = home.clock.monotonic()
-    assert "You are @alpha-" in greeting.greet(home, session.who_am_i(), session.environ, str(session.cwd), "startup")
+    assert "You are @alpha-" in greeting.join_and_greet(
+        home, session.who_am_i(), session.environ, str(session.cwd), "startup"
+    )
 
 
 def test_row_when_its_start_could_not_join_then_later_hooks_try_until_it_joins_or_leaves(machine):

@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import paths, text
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.engine import operator
 from sot_tui.engine.control.server import CONNECTIONS_LIMIT
-from sot_tui.engine.rows.lane_server import VIEWERS_LIMIT
+from sot_tui.engine.rows.capsule_server import VIEWERS_LIMIT
 from sot_tui.fleet import unopened_mail
 from sot_tui.session import ancestry
 from sot_tui.wire import endpoints
@@ -23,7 +23,7 @@ from tests.caller import hello, request
 from tests.doors.scripted import Scripted, written
 from tests.doors.test_answers import DIALOG
 from tests.e2e.box import COMMAND
-from tests.machine import InRow, machine, until
+from tests.machine import AgentInRow, machine, until
 
 __all__ = ["machine"]
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(sys.platform != "linux", reason="it needs /proc")]
@@ -37,9 +37,9 @@ answers = (one for one in line.makefile() if '"evt"' not in one)
 print([next(answers) for _ in sys.argv[2].splitlines()][-1])
 """
 STANCE = """
-from sot_tui.comm.home import home_here
-from sot_tui.engine.hosting import why_only_look
-print(why_only_look(home_here(), asked=False))
+from sot_tui.comm.home import current_home
+from sot_tui.engine.hosting import get_read_only_reason
+print(get_read_only_reason(current_home(), asked=False))
 """
 LANE_HELLO = b'{"id":1,"op":"hello","lane":1}\n'
 
@@ -52,11 +52,11 @@ def agent(machine):
 
 
 def control():
-    return endpoints.own_socket(home_here(), os.environ)
+    return endpoints.local_socket_path(current_home(), os.environ)
 
 
 def lane(row):
-    return paths.lane_socket(paths.row_folder(os.environ, row))
+    return paths.capsule_socket_path(paths.row_folder(os.environ, row))
 
 
 def asks(agent, path, lines):
@@ -72,7 +72,7 @@ def logs(words):
 
 
 def test_process_when_it_leaves_its_parent_then_it_is_neither_person_nor_session_and_is_reaped(machine, agent):
-    home, told = home_here(), machine.folder / "pid"
+    home, told = current_home(), machine.folder / "pid"
     stays = ["sh", "-c", f"echo $$ >{told}; kill -STOP $$; read -r _"]
     for way, is_left in (
         (["setsid", "-f", *stays], True),
@@ -82,12 +82,18 @@ def test_process_when_it_leaves_its_parent_then_it_is_neither_person_nor_session
         job = agent.start("env", "-u", "SOT_WORKSPACE_ID", *way, given=f"{shlex.join(stays)}\n:\n")
         assert not is_left or job.result()[0] == 0
         pid = int(written(told))
-        assert ancestry.not_a_person(home, pid) == "it runs inside a row", way
-        assert ancestry.judge(ancestry.walk_from(home, pid), agent.row).verdict is ancestry.Verdict.TOP
+        assert ancestry.non_user_reason(home, pid) == "it runs inside a row", way
+        assert (
+            ancestry.analyze_ancestry(ancestry.read_ancestors(home, pid), agent.row).verdict
+            is ancestry.CapsuleCheckResult.TOP
+        )
         os.kill(pid, 9)
         until(lambda pid=pid: not os.path.exists(f"/proc/{pid}"))
         told.unlink()
-    assert ancestry.judge(ancestry.walk_from(home, agent.pid), agent.row).verdict is ancestry.Verdict.OK
+    assert (
+        ancestry.analyze_ancestry(ancestry.read_ancestors(home, agent.pid), agent.row).verdict
+        is ancestry.CapsuleCheckResult.OK
+    )
     assert "read-only: it runs inside a row" in agent.start(sys.executable, "-c", STANCE).result()[1]
 
 
@@ -97,7 +103,7 @@ def test_dashboard_when_only_its_variable_tells_of_a_row_then_it_only_looks():
 
 def test_row_when_it_acts_on_another_then_only_through_the_engine_which_names_it(machine, agent):
     other = machine.do("create_row", label="", root=str(machine.home), agent="none", command=["sh"])["row"]
-    InRow(machine, other).type(" ")
+    AgentInRow(machine, other).type(" ")
     for op in (b"type", b"keys", b"paste", b"mouse", b"resize", b"end"):
         said = asks(agent, lane(other), LANE_HELLO + b'{"id":2,"op":"%s","data_b64":"MQ=="}\n' % op)
         assert said.get("code") == "not_a_person"
@@ -111,7 +117,7 @@ def test_dialog_when_it_is_on_the_screen_and_not_in_the_list_then_no_row_types_i
     made = machine.do(
         "create_row", label="", root=str(machine.home), agent="none", command=[sys.executable, str(program)]
     )
-    InRow(machine, made["row"]).becomes("working")
+    AgentInRow(machine, made["row"]).becomes("working")
     said = asks(agent, control(), hello() + request("pty.input", {"workspace_id": made["row"], "data_b64": "MQ=="}))
     assert said.get("code") == "not_a_person"
     logs("tried to type into agent 'home'")
@@ -120,15 +126,15 @@ def test_dialog_when_it_is_on_the_screen_and_not_in_the_list_then_no_row_types_i
 def test_engine_when_it_was_started_in_a_row_then_it_still_types(machine, agent):
     machine.stop()
     agent.start("setsid", "-f", Path(sys.executable).with_name("sotd"), "run")
-    row = InRow(machine, agent.row)
+    row = AgentInRow(machine, agent.row)
     row.type("still here")
     row.shows("still here")
 
 
 def test_mail_when_it_is_the_persons_then_no_row_reads_or_sends_it_and_a_poll_leaves_it_new(machine, agent):
-    home = home_here()
-    person = operator.operator_of(home, os.environ, "")
-    machine.mail(operator.join(home, os.environ, person))
+    home = current_home()
+    person = operator.get_operator(home, os.environ, "")
+    machine.mail(operator.join_as_operator(home, os.environ, person))
     named = ["env", "-C", home.path, f"SOT_COMM_SELF_FILE={person.pin.self_file}", COMMAND]
     for words in (["poll"], ["join", "--name", person.handle], ["send", f"@{person.handle}", "hi"]):
         code, out, err = agent.start(*named, *words).result()
@@ -143,7 +149,7 @@ def test_mail_when_it_is_the_persons_then_no_row_reads_or_sends_it_and_a_poll_le
         assert asks(agent, control(), hello() + request(op, payload)).get("code") == "not_a_person", op
     assert "a person's handle" in "".join(agent.start(COMMAND, "leave", "--name", person.handle).result()[1:])
     assert b"numbers please" in subprocess.check_output([*named, "poll"])
-    assert [one.line for one in unopened_mail.read(home, paths.own_state(os.environ))[person.handle]] == [1]
+    assert [one.line for one in unopened_mail.read(home, paths.tui_state_folder(os.environ))[person.handle]] == [1]
 
 
 def test_link_when_it_comes_from_a_row_then_it_is_refused_and_logged(agent):

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.notify import settings
 from sot_tui.wire import daemon_lock, endpoints
 from tests.notify import ntfy
@@ -39,7 +39,7 @@ def findings(what: str, **more: str) -> list[dict[str, str]]:
 @contextmanager
 def listening(path: str, account: int) -> Iterator[socket.socket]:
     """Yield a socket of an account: the kernel names whoever called listen(2)."""
-    paths.make_folder(home_here().disk, os.path.dirname(path))
+    paths.make_folder(current_home().disk, os.path.dirname(path))
     with socket.socket(socket.AF_UNIX) as one:
         one.bind(path)
         os.chown(path, account, -1)
@@ -71,10 +71,10 @@ def test_hook_when_another_account_has_the_notifiers_socket_then_it_pushes_by_it
 
 @needs_root
 def test_doctor_when_another_account_has_the_control_socket_then_nobody_is_to_be_killed() -> None:
-    home = home_here()
-    held = daemon_lock.take(home, os.environ)
-    assert isinstance(held, daemon_lock.Held)
-    with listening(endpoints.own_socket(home, os.environ), NOBODY) as other:
+    home = current_home()
+    held = daemon_lock.try_acquire(home, os.environ)
+    assert isinstance(held, daemon_lock.HeldDaemonLock)
+    with listening(endpoints.local_socket_path(home, os.environ), NOBODY) as other:
         (said,) = findings("daemon")
         daemon_lock.release(home, held)
         assert heard(other) == b""
@@ -83,10 +83,10 @@ def test_doctor_when_another_account_has_the_control_socket_then_nobody_is_to_be
 
 
 def test_doctor_when_the_last_holders_number_is_another_process_now_then_it_is_not_named() -> None:
-    home = home_here()
+    home = current_home()
     paths.make_state_root(home.disk, os.environ)
     Path(paths.daemon_lock(os.environ)).write_text(f"{os.getpid()}\n{home.path}\ndaemon\n")
-    with listening(endpoints.own_socket(home, os.environ), os.geteuid()):
+    with listening(endpoints.local_socket_path(home, os.environ), os.geteuid()):
         (said,) = findings("daemon")
     assert "kill" not in said["step"]
     assert "nobody does the duties" in ran("service", "status")

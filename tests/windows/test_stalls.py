@@ -57,7 +57,7 @@ def test_host_when_told_to_end_while_blocked_then_it_ends_and_leaves_a_daemon(wi
         keep_drawing(host)
         os.kill(pid, number)
         windows.served_by(pid)
-        assert holder().what == "daemon"
+        assert holder().process_kind == "daemon"
         host.until_gone(pid)
 
 
@@ -68,7 +68,7 @@ def test_host_when_away_and_its_terminal_hangs_up_then_it_leaves_a_daemon(window
     host.shows("You are away")
     host.tmux("kill-server")
     windows.served_by(pid)
-    assert holder().what == "daemon"
+    assert holder().process_kind == "daemon"
 
 
 def test_client_when_its_terminal_is_blocked_then_it_still_takes_over(windows):
@@ -91,7 +91,7 @@ def test_client_when_stopped_then_a_daemon_takes_over_and_the_client_rejoins(win
         wakes(session)
         host.press("q")
         windows.served_by(pid)
-        assert holder().what == "daemon"
+        assert holder().process_kind == "daemon"
         put(windows.comm, latecomer=DONE)
     finally:
         os.kill(client.dashboard(), signal.SIGCONT)
@@ -216,7 +216,7 @@ CRASHES = {
     "engine thread": "from sot_tui.engine.service import Engine; Engine.__aenter__ = fail_later",
     "input thread": "from sot_tui.screens.terminal_driver import TerminalDriver as T; T.run_input_thread = fail",
     "start": "SotApp.__init__ = fail",
-    "late import": "from sot_tui.screens.dialogs import set_up; set_up.offer = fail",
+    "late import": "from sot_tui.screens.dialogs import set_up; set_up.offer_missing_setup = fail",
 }
 
 
@@ -234,8 +234,8 @@ async def fail_later(*_):
     terminal = open_with(windows, plant)
     terminal.shows("ended with 1")
     shown = terminal.tmux("capture-pane", "-p", "-J")
-    assert f"LookupError. The traceback is in {crash_log.path(os.environ)}" in shown
-    with open(crash_log.path(os.environ), encoding="utf-8") as file:
+    assert f"LookupError. The traceback is in {crash_log.crash_log_path(os.environ)}" in shown
+    with open(crash_log.crash_log_path(os.environ), encoding="utf-8") as file:
         logged = file.read()
     assert re.search(r"planted.py.*in fail\n", logged)
     assert "hunter2" not in logged + shown

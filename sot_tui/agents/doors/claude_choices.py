@@ -9,9 +9,9 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, CHANGE_MODE, DENY, effect_of_label
-from sot_tui.agents.doors.request_form import NO, YES, as_text, listed
-from sot_tui.agents.sessions.session import at
+from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, CHANGE_MODE, DENY, classify_label
+from sot_tui.agents.doors.request_form import NO, YES, as_list, as_text
+from sot_tui.agents.sessions.session import get_nested
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ _LASTING_LABEL = re.compile(r"Yes, (?:and )?(?:don.t ask again|(?:always )?allow
 _PREFIX_LABEL = re.compile(r"Yes, and don.t ask again for: (.+) \*")
 
 
-class Choice(NamedTuple):
+class PermissionChoice(NamedTuple):
     """One option of a permission dialog, with the hook decision that selects it."""
 
     label: str
@@ -52,7 +52,7 @@ class Choice(NamedTuple):
     decision: Mapping[str, object]
 
 
-class Dialog(NamedTuple):
+class DialogContext(NamedTuple):
     """Information about a permission dialog that is not in the hook's input."""
 
     labels: tuple[str, ...] = ()
@@ -63,7 +63,7 @@ class Dialog(NamedTuple):
     """Only administrator-managed rules are allowed, so the dialog may lack "don't ask again"."""
 
 
-def refusal(event: Mapping[str, Any]) -> dict[str, object]:
+def deny_decision(event: Mapping[str, Any]) -> dict[str, object]:
     """Build the hook decision for "No", which ends the main agent's turn but lets a sub-agent continue."""
     return {"behavior": "deny", "message": REFUSED, **({} if event.get("agent_id") else {"interrupt": True})}
 
@@ -73,79 +73,81 @@ def ends_with_refusal(labels: Sequence[str]) -> bool:
     return bool(labels and _REFUSING_LABEL.match(labels[-1]))
 
 
-def choices(event: Mapping[str, Any], dialog: Dialog) -> list[Choice]:
+def build_choices(event: Mapping[str, Any], dialog: DialogContext) -> list[PermissionChoice]:
     """Return the options for a permission request, or [] if any of them cannot be expressed as a hook decision."""
-    labels = dialog.labels or _predicted_labels(event, dialog)
-    options = [choice for label in labels if (choice := _choice(label, event, dialog))]
+    labels = dialog.labels or _predict_labels(event, dialog)
+    options = [choice for label in labels if (choice := _choice_for_label(label, event, dialog))]
     is_exact = len({choice.label for choice in options}) == len(labels)
     return options if is_exact else []
 
 
-def _predicted_labels(event: Mapping[str, Any], dialog: Dialog) -> tuple[str, ...]:
+def _predict_labels(event: Mapping[str, Any], dialog: DialogContext) -> tuple[str, ...]:
     tool = as_text(event.get("tool_name"))
     if tool == PLAN_TOOL:
-        has_plan = as_text(at(event, "tool_input", "plan")).strip()
+        has_plan = as_text(get_nested(event, "tool_input", "plan")).strip()
         yeses = ("Yes, auto-accept edits", "Yes, manually approve edits")
         return (*yeses, NO) if has_plan else ("Yes, and switch to default", NO)
     is_predictable = (tool in _PREDICTABLE_TOOLS or tool.startswith("mcp__")) and event.get("permission_mode") != "auto"
-    if is_predictable and not dialog.rules_are_managed and _lasting_changes(event, dialog):
+    if is_predictable and not dialog.rules_are_managed and _lasting_permission_changes(event, dialog):
         return YES, "Yes, and don't ask again", NO
     return YES, NO
 
 
-def _choice(label: str, event: Mapping[str, Any], dialog: Dialog) -> Choice | None:
+def _choice_for_label(label: str, event: Mapping[str, Any], dialog: DialogContext) -> PermissionChoice | None:
     is_plan = event.get("tool_name") == PLAN_TOOL
     allow = {"behavior": "allow", **({"updatedInput": event["tool_input"]} if is_plan else {})}  # required for plans
     if _REFUSING_LABEL.match(label):
-        return Choice("No, keep planning" if is_plan else NO, DENY, refusal(event))
+        return PermissionChoice("No, keep planning" if is_plan else NO, DENY, deny_decision(event))
     for pattern, mode, our_label in _MODE_LABELS:
         if re.fullmatch(pattern, label):
             change = {"type": "setMode", "mode": mode, "destination": "session"}
-            return Choice(our_label, CHANGE_MODE, {**allow, "updatedPermissions": [change]})
+            return PermissionChoice(our_label, CHANGE_MODE, {**allow, "updatedPermissions": [change]})
     if is_plan:
         return None
-    if effect_of_label(label) == ALLOW_ONCE:
-        return Choice(YES, ALLOW_ONCE, allow)
-    changes = _prefix_rule(label, event) or _lasting_changes(event, dialog)
+    if classify_label(label) == ALLOW_ONCE:
+        return PermissionChoice(YES, ALLOW_ONCE, allow)
+    changes = _prefix_rule(label, event) or _lasting_permission_changes(event, dialog)
     if not changes or not _LASTING_LABEL.match(label):
         return None
-    effect = CHANGE_MODE if any(at(change, "type") == "setMode" for change in changes) else ALLOW_LASTING
-    return Choice(
-        f"Yes, and {', and '.join(map(_describe, changes))}", effect, {**allow, "updatedPermissions": changes}
+    effect = CHANGE_MODE if any(get_nested(change, "type") == "setMode" for change in changes) else ALLOW_LASTING
+    return PermissionChoice(
+        f"Yes, and {', and '.join(map(_describe_permission_change, changes))}",
+        effect,
+        {**allow, "updatedPermissions": changes},
     )
 
 
 def _prefix_rule(label: str, event: Mapping[str, Any]) -> list[Any]:
     """Return the command prefix rule in an option's label (`python3 *`), which may be broader than suggested."""
     match = _PREFIX_LABEL.fullmatch(label)
-    if not match or not f"{as_text(at(event, 'tool_input', 'command'))} ".startswith(f"{match[1]} "):
+    if not match or not f"{as_text(get_nested(event, 'tool_input', 'command'))} ".startswith(f"{match[1]} "):
         return []
-    return [_allow_rule(as_text(event.get("tool_name")), f"{match[1]} *", "localSettings")]
+    return [_build_allow_rule(as_text(event.get("tool_name")), f"{match[1]} *", "localSettings")]
 
 
-def _lasting_changes(event: Mapping[str, Any], dialog: Dialog) -> list[Any]:
+def _lasting_permission_changes(event: Mapping[str, Any], dialog: DialogContext) -> list[Any]:
     """Return the permission changes that "don't ask again" applies. They can differ from the request's suggestions."""
-    tool, suggestions = as_text(event.get("tool_name")), listed(event.get("permission_suggestions"))
+    tool, suggestions = as_text(event.get("tool_name")), as_list(event.get("permission_suggestions"))
     if tool not in EDIT_TOOLS:
-        return [change for change in suggestions if at(change, "type") != "setMode"]
-    if rules := [change for change in suggestions if at(change, "type") == "addRules"]:
+        return [change for change in suggestions if get_nested(change, "type") != "setMode"]
+    if rules := [change for change in suggestions if get_nested(change, "type") == "addRules"]:
         return rules
-    path = as_text(at(event, "tool_input", "file_path") or at(event, "tool_input", "notebook_path"))
+    path = as_text(get_nested(event, "tool_input", "file_path") or get_nested(event, "tool_input", "notebook_path"))
     folders = ((dialog.config_folder, "~/.claude/**"), (f"{as_text(event.get('cwd'))}/.claude", "/.claude/**"))
     for folder, pattern in folders if suggestions else ():
         if os.path.basename(folder) == ".claude" and os.path.normpath(path).startswith(f"{folder}/"):
-            return [_allow_rule("Edit", pattern, "session")]
+            return [_build_allow_rule("Edit", pattern, "session")]
     return suggestions
 
 
-def _allow_rule(tool: str, content: str, destination: str) -> dict[str, object]:
+def _build_allow_rule(tool: str, content: str, destination: str) -> dict[str, object]:
     rules = [{"toolName": tool, "ruleContent": content}]
     return {"type": "addRules", "rules": rules, "behavior": "allow", "destination": destination}
 
 
-def _describe(change: object) -> str:
+def _describe_permission_change(change: object) -> str:
     """Describe a permission change and its scope, for use in an option's label."""
-    scope = _SCOPES.get(as_text(at(change, "destination")))
+    scope = _SCOPES.get(as_text(get_nested(change, "destination")))
     match change:
         case {"type": "addRules", "behavior": "allow", "rules": list(rules)} if scope:
             return f"don't ask again for {', '.join(map(_describe_rule, rules))} {scope}"
@@ -158,5 +160,5 @@ def _describe(change: object) -> str:
 
 
 def _describe_rule(rule: object) -> str:
-    tool, content = as_text(at(rule, "toolName")), as_text(at(rule, "ruleContent"))
+    tool, content = as_text(get_nested(rule, "toolName")), as_text(get_nested(rule, "ruleContent"))
     return f"{tool}({content})" if content else f"any use of {tool}"

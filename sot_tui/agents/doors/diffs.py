@@ -12,58 +12,58 @@ if TYPE_CHECKING:
 
 NO_FILE = "/dev/null"
 _CONTEXT = 3
-_MOST_COMPARED_LINES = 5000
+_MAX_COMPARED_LINES = 5000
 """Matching is quadratic at worst, so a longer changed region is shown as entirely removed and added."""
 
 
-def header(old_path: str, new_path: str) -> tuple[str, str]:
+def diff_header(old_path: str, new_path: str) -> tuple[str, str]:
     """Return a diff's `---` and `+++` lines. Unprintable paths are quoted, so that they cannot inject lines."""
     old, new = (path if path.isprintable() else json.dumps(path) for path in (old_path, new_path))
     return f"--- {old}", f"+++ {new}"
 
 
-def unified(old_path: str, old: str, new_path: str, new: str) -> list[str]:
+def unified_diff(old_path: str, old: str, new_path: str, new: str) -> list[str]:
     """Return a unified diff as a list of lines without line endings."""
-    return [*header(old_path, new_path), *_hunks(_split(old), _split(new))]
+    return [*diff_header(old_path, new_path), *_format_hunks(_split_lines(old), _split_lines(new))]
 
 
-def _split(text: str) -> list[str]:
+def _split_lines(text: str) -> list[str]:
     """Split on line feeds only and keep them, so that a changed final newline shows in the diff."""
     *lines, rest = text.split("\n")
     return [f"{line}\n" for line in lines] + ([rest] if rest else [])
 
 
-def _hunks(old: list[str], new: list[str]) -> Iterator[str]:
+def _format_hunks(old: list[str], new: list[str]) -> Iterator[str]:
     if old == new:
         return
-    head = _common_start(old, new)
-    tail = _common_start(old[head:][::-1], new[head:][::-1])
-    if max(len(old), len(new)) - head - tail > _MOST_COMPARED_LINES:
-        yield f"@@ -{_range(head, len(old) - tail)} +{_range(head, len(new) - tail)} @@"
-        yield from _marked("-", old[head : len(old) - tail])
-        yield from _marked("+", new[head : len(new) - tail])
+    head = _common_prefix_length(old, new)
+    tail = _common_prefix_length(old[head:][::-1], new[head:][::-1])
+    if max(len(old), len(new)) - head - tail > _MAX_COMPARED_LINES:
+        yield f"@@ -{_format_range(head, len(old) - tail)} +{_format_range(head, len(new) - tail)} @@"
+        yield from _prefix_lines("-", old[head : len(old) - tail])
+        yield from _prefix_lines("+", new[head : len(new) - tail])
         return
     start, skipped = max(0, head - _CONTEXT), max(0, tail - _CONTEXT)
     old, new = old[start : len(old) - skipped], new[start : len(new) - skipped]
     for group in SequenceMatcher(None, old, new).get_grouped_opcodes(_CONTEXT):
         first, last = group[0], group[-1]
-        yield f"@@ -{_range(start + first[1], start + last[2])} +{_range(start + first[3], start + last[4])} @@"
+        yield f"@@ -{_format_range(start + first[1], start + last[2])} +{_format_range(start + first[3], start + last[4])} @@"
         for tag, old_from, old_to, new_from, new_to in group:
-            yield from _marked(" " if tag == "equal" else "-", old[old_from:old_to])
+            yield from _prefix_lines(" " if tag == "equal" else "-", old[old_from:old_to])
             if tag != "equal":
-                yield from _marked("+", new[new_from:new_to])
+                yield from _prefix_lines("+", new[new_from:new_to])
 
 
-def _common_start(old: Sequence[str], new: Sequence[str]) -> int:
+def _common_prefix_length(old: Sequence[str], new: Sequence[str]) -> int:
     differing = (index for index, (left, right) in enumerate(zip(old, new, strict=False)) if left != right)
     return next(differing, min(len(old), len(new)))
 
 
-def _range(start: int, stop: int) -> str:
+def _format_range(start: int, stop: int) -> str:
     return str(stop) if stop - start == 1 else f"{start + (stop > start)},{stop - start}"
 
 
-def _marked(prefix: str, lines: Sequence[str]) -> Iterator[str]:
+def _prefix_lines(prefix: str, lines: Sequence[str]) -> Iterator[str]:
     for line in lines:
         yield prefix + line.removesuffix("\n")
         if not line.endswith("\n"):

@@ -24,7 +24,7 @@ _ONCE = re.compile(
 """A plain Yes, perhaps followed by its shortcut or by a column with its description."""
 
 
-def effect_of_label(label: str) -> str:
+def classify_label(label: str) -> str:
     """Classify an option by its label alone. A Yes with unrecognised conditions counts as a lasting permission."""
     if _DENY.match(label):
         return DENY
@@ -37,9 +37,9 @@ def effect_of_label(label: str) -> str:
     return CHOICE
 
 
-def effect_in_dialog(kind: str, label: str) -> str:
+def classify_dialog_option(kind: str, label: str) -> str:
     """Classify an option by its label and the kind of dialog. In some dialogs even a plain Yes has a lasting effect."""
-    effect = effect_of_label(label)
+    effect = classify_label(label)
     if kind == "question":
         return CHOICE
     if kind == "plan" and effect not in {DENY, CHOICE}:

@@ -8,9 +8,9 @@ import os
 from hashlib import sha256
 
 from sot_tui.agents.doors import diffs
-from sot_tui.agents.doors.request_form import as_text, listed
-from sot_tui.agents.sessions.session import at
-from sot_tui.base.disk import NotRegular
+from sot_tui.agents.doors.request_form import as_list, as_text
+from sot_tui.agents.sessions.session import get_nested
+from sot_tui.base.disk import NotRegularFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -19,12 +19,12 @@ if TYPE_CHECKING:
 
     from sot_tui.base.disk import Disk
 
-MOST_BYTES = 2 << 20
+MAX_BYTES = 2 << 20
 DIFFED_FIELDS = frozenset({"content", "old_string", "new_string", "edits", "new_source"})
 """The fields of a tool's input that the diff replaces."""
 
 
-class CurrentFile(NamedTuple):
+class FileSnapshot(NamedTuple):
     """A snapshot of a file to be edited. Two snapshots are equal only if the preview would be the same."""
 
     path: str
@@ -39,23 +39,23 @@ class NoDiffError(Exception):
     """Raised when an edit cannot be shown as a diff. The message gives the reason."""
 
 
-def path_in(tool_input: Mapping[str, Any]) -> str:
+def path_from_tool_input(tool_input: Mapping[str, Any]) -> str:
     """Return the file or notebook path in a tool's input."""
     return as_text(tool_input.get("file_path") or tool_input.get("notebook_path"))
 
 
-def read(disk: Disk, path: str, folder: str) -> CurrentFile:
+def read_snapshot(disk: Disk, path: str, folder: str) -> FileSnapshot:
     """Read a file of up to `MAX_BYTES` for a preview. Blocks on disk I/O, but never waits on a pipe."""
-    file = CurrentFile(path, path)
+    file = FileSnapshot(path, path)
     if path.startswith("~") or "\0" in path or not os.path.isabs(full_path := os.path.join(folder, path)):
         return file._replace(problem="its path cannot be resolved")
     file = file._replace(real_path=os.path.realpath(full_path))
     try:
-        data = disk.read_up_to(full_path, MOST_BYTES)
+        data = disk.read_up_to(full_path, MAX_BYTES)
     except FileNotFoundError:
         return file
     except OSError as error:
-        return file._replace(problem=_describe(error), version=_stamp(disk, full_path))
+        return file._replace(problem=_describe_read_error(error), version=_file_version(disk, full_path))
     file = file._replace(version=sha256(data).hexdigest())
     try:
         text = data.decode()
@@ -64,15 +64,15 @@ def read(disk: Disk, path: str, folder: str) -> CurrentFile:
     return file._replace(problem="it exists, and is binary or not UTF-8") if "\0" in text else file._replace(text=text)
 
 
-def _describe(error: OSError) -> str:
-    if isinstance(error, NotRegular | IsADirectoryError):
+def _describe_read_error(error: OSError) -> str:
+    if isinstance(error, NotRegularFile | IsADirectoryError):
         return "it exists, and is not a regular file"
     if error.errno == errno.EFBIG:
-        return f"it exists, and is larger than {MOST_BYTES >> 20} MiB"
+        return f"it exists, and is larger than {MAX_BYTES >> 20} MiB"
     return f"it could not be read ({error.strerror})"
 
 
-def _stamp(disk: Disk, path: str) -> str:
+def _file_version(disk: Disk, path: str) -> str:
     try:
         status = disk.target_stat(path)
     except OSError:
@@ -80,39 +80,43 @@ def _stamp(disk: Disk, path: str) -> str:
     return f"{status.st_ino} {status.st_size} {status.st_mtime_ns}"
 
 
-def diff(tool: str, tool_input: Mapping[str, Any], file: CurrentFile) -> list[str]:
+def preview_diff(tool: str, tool_input: Mapping[str, Any], file: FileSnapshot) -> list[str]:
     """Return a tool's change as a unified diff. Raises NoDiffError."""
     if file.problem:
         raise NoDiffError(file.problem)
     old, name = file.text or "", file.path
     if tool == "Write":
-        new = _string(tool_input, "content")
+        new = _require_string(tool_input, "content")
     elif tool == "NotebookEdit":
         old, new = _cell_sources(tool_input, old)
     else:
         new = old = old.replace("\r\n", "\n")  # Claude Code ignores carriage returns when matching
-        for edit in listed(tool_input.get("edits")) if tool == "MultiEdit" else [tool_input]:
-            new = _apply(edit, new)
+        for edit in as_list(tool_input.get("edits")) if tool == "MultiEdit" else [tool_input]:
+            new = _apply_edit(edit, new)
     if old == new and file.text is not None:
         raise NoDiffError("its text would stay the same")
-    return diffs.unified(diffs.NO_FILE if file.text is None else name, old, name, new)
+    return diffs.unified_diff(diffs.NO_FILE if file.text is None else name, old, name, new)
 
 
-def _string(fields: object, key: str) -> str:
-    if not isinstance(value := at(fields, key), str):
+def _require_string(fields: object, key: str) -> str:
+    if not isinstance(value := get_nested(fields, key), str):
         raise NoDiffError(f"the request has no {key}")
     return as_text(value)
 
 
-def _apply(edit: object, text: str) -> str:
-    old, new, replaces_all = _string(edit, "old_string"), _string(edit, "new_string"), at(edit, "replace_all") is True
+def _apply_edit(edit: object, text: str) -> str:
+    old, new, replaces_all = (
+        _require_string(edit, "old_string"),
+        _require_string(edit, "new_string"),
+        get_nested(edit, "replace_all") is True,
+    )
     if not old and not text.strip():
         return new
     if not old or old not in text:
         raise NoDiffError("the text to replace is not in it")
     if text.count(old) > 1 and not replaces_all:
         raise NoDiffError("the text to replace is in it more than once")
-    if len(text) + text.count(old) * len(new) > 2 * MOST_BYTES:
+    if len(text) + text.count(old) * len(new) > 2 * MAX_BYTES:
         raise NoDiffError("it would become too large")
     if not new and not old.endswith("\n") and f"{old}\n" in text:
         old += "\n"  # Claude Code removes the line end too
@@ -123,19 +127,19 @@ def _cell_sources(tool_input: Mapping[str, Any], notebook: str) -> tuple[str, st
     """Return the source of a notebook cell before and after the edit."""
     mode, cell_id = tool_input.get("edit_mode") or "replace", as_text(tool_input.get("cell_id"))
     try:
-        cells = listed(at(json.loads(notebook), "cells"))
+        cells = as_list(get_nested(json.loads(notebook), "cells"))
     except (ValueError, RecursionError):
         raise NoDiffError("it is not a notebook") from None
-    new = "" if mode == "delete" else _as_lines(_string(tool_input, "new_source"))
+    new = "" if mode == "delete" else _ensure_final_newline(_require_string(tool_input, "new_source"))
     if mode == "insert":
         return "", new
-    matches = [cell for cell in cells if at(cell, "id") == cell_id]
+    matches = [cell for cell in cells if get_nested(cell, "id") == cell_id]
     matches += [cell for index, cell in enumerate(cells) if cell_id == f"cell-{index}"]
     if not matches:
         raise NoDiffError("it has no such cell")
-    source = at(matches[0], "source")
-    return _as_lines("".join(map(as_text, source)) if isinstance(source, list) else as_text(source)), new
+    source = get_nested(matches[0], "source")
+    return _ensure_final_newline("".join(map(as_text, source)) if isinstance(source, list) else as_text(source)), new
 
 
-def _as_lines(source: str) -> str:
+def _ensure_final_newline(source: str) -> str:
     return source.removesuffix("\n") + "\n" if source else ""

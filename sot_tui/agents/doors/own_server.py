@@ -19,8 +19,8 @@ import time
 from sot_tui.agents import catalog, codex
 from sot_tui.agents.doors import server_companion
 
-START_SECS, LEAVE_SECS = 10.0, 3.0
-_KEEPER = """
+START_SECS, SHUTDOWN_SECS = 10.0, 3.0
+_WATCHDOG_SCRIPT = """
 trap 'kill -KILL ${row:+$row -$row} 0' USR1
 ("$@" </dev/null; kill -USR1 $$) &
 read -r row && read -r _
@@ -28,7 +28,7 @@ trap '' TERM USR1; kill 0; sleep 0.2; kill 0; sleep 1; kill -KILL 0
 """
 
 
-def launcher(agent: str, path: str) -> tuple[str, ...]:
+def launcher_prefix(agent: str, path: str) -> tuple[str, ...]:
     """Return the command prefix that runs an agent with a private server on the socket `path`."""
     return (sys.executable, "-P", "-m", __name__, agent, path)
 
@@ -37,23 +37,23 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
     """Start the server, then replace this process with the agent's client. Never returns."""
     import subprocess  # noqa: PLC0415  (callers of `launcher_prefix` do not need it)
 
-    table = catalog.SHIPPED[agent]
-    deadline = time.monotonic() + LEAVE_SECS
-    while _listens(path) and time.monotonic() < deadline:  # the server of the row's previous run
+    table = catalog.BUILT_IN[agent]
+    deadline = time.monotonic() + SHUTDOWN_SECS
+    while _is_listening(path) and time.monotonic() < deadline:  # the server of the row's previous run
         time.sleep(0.05)
     read_end, write_end = os.pipe()
-    server = [program, *(arg.format(socket=path) for arg in table.server), *_settings(arguments)]
-    argv = ["/bin/sh", "-c", _KEEPER, "sh", *server]
+    server = [program, *(arg.format(socket=path) for arg in table.server), *_extract_setting_overrides(arguments)]
+    argv = ["/bin/sh", "-c", _WATCHDOG_SCRIPT, "sh", *server]
     watchdog = subprocess.Popen(
         argv, stdin=read_end, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True
     )
     deadline = time.monotonic() + START_SECS
-    while not (is_up := _listens(path)) and watchdog.poll() is None and time.monotonic() < deadline:
+    while not (is_up := _is_listening(path)) and watchdog.poll() is None and time.monotonic() < deadline:
         time.sleep(0.05)
     if is_up:
         os.write(write_end, b"%d\n" % os.getpid())
         os.set_inheritable(write_end, True)
-        server_companion.start(path, write_end)
+        server_companion.start_companion(path, write_end)
     client_args = [arg.format(socket=path, root=os.getcwd()) for arg in (table.client if is_up else table.serverless)]
     if is_up and any(arg.startswith(("-C", "--cd")) for arg in arguments):  # Codex rejects a second -C
         del client_args[client_args.index("-C") :]
@@ -62,7 +62,7 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
     os.execvp(program, [program, *client_args, *arguments])  # noqa: S606  (the row's own program)
 
 
-def _settings(arguments: tuple[str, ...]) -> list[str]:
+def _extract_setting_overrides(arguments: tuple[str, ...]) -> list[str]:
     """Extract the options that override settings. The server needs them too, since it loads hooks and providers."""
     overrides: list[str] = []
     remaining = iter(arguments)
@@ -76,7 +76,7 @@ def _settings(arguments: tuple[str, ...]) -> list[str]:
     return overrides
 
 
-def _listens(path: str) -> bool:
+def _is_listening(path: str) -> bool:
     with socket.socket(socket.AF_UNIX) as probe:
         probe.settimeout(1.0)
         return probe.connect_ex(path) == 0

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import json
 
-from sot_tui.agents.doors.effects import CHOICE, effect_of_label
-from sot_tui.agents.sessions.session import at
+from sot_tui.agents.doors.effects import CHOICE, classify_label
+from sot_tui.agents.sessions.session import get_nested
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -20,13 +20,13 @@ YES, NO, STOP = "Yes", "No", "No, and stop the turn"
 WHY_NOT, OWN_WORDS = "No, and say what to do instead", "Answer in your own words"
 DECLINED = "The user declined to answer."
 
-MOST_OPTIONS = 8
+MAX_OPTIONS = 8
 """One number key is reserved for a free-text answer."""
-MOST_CHARS = 100_000
+MAX_CHARS = 100_000
 """A longer request is truncated and must be answered in its terminal, so nothing is approved unseen."""
 
 
-class Reply(NamedTuple):
+class FormReply(NamedTuple):
     """The response that is sent to an agent when the user answers its request."""
 
     data: Mapping[str, object]
@@ -34,7 +34,7 @@ class Reply(NamedTuple):
     """The user's free text, if `data` has no field for it."""
 
 
-class Form(NamedTuple):
+class RequestForm(NamedTuple):
     """A permission request or question to show to the user, with its possible answers."""
 
     kind: str
@@ -43,7 +43,7 @@ class Form(NamedTuple):
     options: tuple[str, ...]
     words: str
     """The label of the free-text answer."""
-    after: Callable[[Sequence[int], str], Form | Reply]
+    submit: Callable[[Sequence[int], str], RequestForm | FormReply]
     """Takes the chosen options (0-based) or free text, and returns the reply or the next question."""
     several: bool = False
     effects: tuple[str, ...] = ()
@@ -55,93 +55,97 @@ class Form(NamedTuple):
     paths: tuple[str, ...] = ()
     folder: str = ""
     escalates: bool = False
-    refusal: Reply | None = None
+    refusal: FormReply | None = None
     """The reply for answer 0. None only if the form cannot be answered from the dashboard."""
 
     @property
-    def is_whole(self) -> bool:
+    def fits_limits(self) -> bool:
         """Whether the form is small enough to be shown in full, with all of its options."""
-        return len(self.options) <= MOST_OPTIONS and sum(map(len, ("\n".join(self.lines), *self.options))) <= MOST_CHARS
+        return len(self.options) <= MAX_OPTIONS and sum(map(len, ("\n".join(self.lines), *self.options))) <= MAX_CHARS
 
     @property
     def has_answers(self) -> bool:
         """Whether the form accepts a numbered option or free text."""
         return bool(self.options or self.words)
 
-    def without_answers(self) -> Form:
+    def without_answers(self) -> RequestForm:
         """Return a read-only copy of the form, with its options as text, truncated to `MAX_CHARS`."""
         options = (f"- {option}" for option in self.options if self.kind == QUESTION)
         lines = (*self.lines, *options)
         form = self._replace(lines=lines, options=(), effects=(), words="", several=False)
-        if form.is_whole:
+        if form.fits_limits:
             return form
         note = "This request is too long to show here in full."
-        lines = (note, *"\n".join(lines)[: MOST_CHARS - len(note) - 1].split("\n"))
+        lines = (note, *"\n".join(lines)[: MAX_CHARS - len(note) - 1].split("\n"))
         return form._replace(lines=lines, body_format="", body_start=0, action="", command="")
 
 
-def permission(
+def build_permission_form(
     subject: str,
     fields: Mapping[str, Any],
     options: Mapping[str, Mapping[str, object]],
-    refusal: Callable[[str], Reply],
-) -> Form:
+    refusal: Callable[[str], FormReply],
+) -> RequestForm:
     """Build a permission form. `options` maps each label to its reply data, and answer 0 sends `refusal("")`."""
     replies = list(options.values())
     first = next((value for value in fields.values() if isinstance(value, str) and value), "")
-    return Form(
+    return RequestForm(
         PERMISSION,
         f"approve {subject}: {first}".removesuffix(": "),
-        (f"Allow {subject}?", *spelled(fields)),
+        (f"Allow {subject}?", *format_fields(fields)),
         tuple(options),
         WHY_NOT,
-        lambda chosen, free_text: Reply(replies[chosen[0]]) if chosen else refusal(free_text),
-        effects=tuple(map(effect_of_label, options)),
+        lambda chosen, free_text: FormReply(replies[chosen[0]]) if chosen else refusal(free_text),
+        effects=tuple(map(classify_label, options)),
         refusal=refusal(""),
     )
 
 
-def questions(
+def build_question_form(
     all_questions: Sequence[Any],
-    finish: Callable[[Sequence[list[str]]], Reply],
+    finish: Callable[[Sequence[list[str]]], FormReply],
     answers: Sequence[list[str]] = (),
-    refusal: Reply | None = None,
-) -> Form:
+    refusal: FormReply | None = None,
+) -> RequestForm:
     """Build the form for the next unanswered question. The agent gets one reply, after the last question.
 
     Without a `refusal`, answer 0 tells the agent that the remaining questions were declined.
     """
     current = all_questions[len(answers)]
-    offered, question = listed(at(current, "options")), as_text(at(current, "question"))
-    labels = [as_text(at(option, "label")) for option in offered]
+    offered, question = as_list(get_nested(current, "options")), as_text(get_nested(current, "question"))
+    labels = [as_text(get_nested(option, "label")) for option in offered]
     position = f" ({len(answers) + 1} of {len(all_questions)})" if len(all_questions) > 1 else ""
 
-    def after(chosen: Sequence[int], free_text: str) -> Form | Reply:
+    def after(chosen: Sequence[int], free_text: str) -> RequestForm | FormReply:
         so_far = [*answers, [labels[number] for number in chosen] or [free_text]]
         return (
-            finish(so_far) if len(so_far) == len(all_questions) else questions(all_questions, finish, so_far, refusal)
+            finish(so_far)
+            if len(so_far) == len(all_questions)
+            else build_question_form(all_questions, finish, so_far, refusal)
         )
 
-    previews = spelled({as_text(at(option, "label")): at(option, "preview") for option in offered})
+    previews = format_fields(
+        {as_text(get_nested(option, "label")): get_nested(option, "preview") for option in offered}
+    )
     options = (
-        ": ".join(filter(None, (as_text(at(option, "label")), as_text(at(option, "description")))))
+        ": ".join(filter(None, (as_text(get_nested(option, "label")), as_text(get_nested(option, "description")))))
         for option in offered
     )
     lines = (*f"{question}{position}".split("\n"), *previews)
-    return Form(
+    return RequestForm(
         QUESTION,
         question + position,
         lines,
         tuple(options),
         OWN_WORDS,
         after,
-        several=at(current, "multiSelect") is True,
+        several=get_nested(current, "multiSelect") is True,
         effects=(CHOICE,) * len(offered),
         refusal=refusal or finish([*answers, *([DECLINED] for _ in all_questions[len(answers) :])]),
     )
 
 
-def spelled(fields: Mapping[str, Any]) -> list[str]:
+def format_fields(fields: Mapping[str, Any]) -> list[str]:
     """Format fields as `name: value` lines.
 
     The lines of a multi-line value are prefixed with a bar, so that they cannot imitate a field.
@@ -162,6 +166,6 @@ def as_text(value: object) -> str:
     return string.encode("utf-8", "replace").decode()
 
 
-def listed(value: object) -> list[Any]:
+def as_list(value: object) -> list[Any]:
     """Return `value` if it is a list, otherwise an empty list."""
     return value if isinstance(value, list) else []

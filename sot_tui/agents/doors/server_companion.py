@@ -18,9 +18,9 @@ import time
 from contextlib import suppress
 
 from sot_tui.agents import codex, poll_command, start_options
-from sot_tui.agents.doors.request_form import listed
+from sot_tui.agents.doors.request_form import as_list
 from sot_tui.agents.doors.server_forms import COMMAND
-from sot_tui.agents.sessions.session import at, text
+from sot_tui.agents.sessions.session import get_nested, get_text
 from sot_tui.agents.sessions.websocket import WebSocket
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -33,7 +33,7 @@ _SHELLS = frozenset(f"{folder}/{name}" for folder in ("/bin", "/usr/bin") for na
 _YEAR_SECS = 365 * 86400.0
 
 
-def start(socket: str, pipe: int) -> None:
+def start_companion(socket: str, pipe: int) -> None:
     """Run this module in the background for the server at `socket`, holding `pipe` open while this process lives."""
     import subprocess  # noqa: PLC0415  (the helper process does not need it)
 
@@ -41,16 +41,16 @@ def start(socket: str, pipe: int) -> None:
     subprocess.Popen(argv, stdin=devnull, stdout=devnull, stderr=devnull, start_new_session=True, pass_fds=[pipe])
 
 
-def is_own_poll(params: Mapping[str, Any], environ: Mapping[str, str], workspace: str) -> bool:
+def is_mail_poll_request(params: Mapping[str, Any], environ: Mapping[str, str], workspace: str) -> bool:
     """Return whether an approval request is for exactly our poll command, in the user's shell, with no extra rights."""
     try:
-        shell, option, line = shlex.split(text(params, "command"))
+        shell, option, line = shlex.split(get_text(params, "command"))
     except ValueError:
         return False
     return (
         (shell in _SHELLS or (shell.startswith("/") and shell == environ.get("SHELL")))
         and option in {"-c", "-lc"}
-        and line.strip(" \n") in poll_command.safe_spellings(environ, workspace)
+        and line.strip(" \n") in poll_command.safe_poll_commands(environ, workspace)
         and params.get("kind") in (None, "command")
         and params.get("environmentId") in (None, "local")
         and not params.get("additionalPermissions")
@@ -60,14 +60,14 @@ def is_own_poll(params: Mapping[str, Any], environ: Mapping[str, str], workspace
     )
 
 
-class _Companion:
+class _CompanionClient:
     """The helper's connection to the Codex server. Methods raise OSError if the server is gone."""
 
     def __init__(self, socket: str) -> None:
         self._server, self._last_id = WebSocket(SystemClock()), 0
-        self._followed: set[str] = set()
+        self._subscribed: set[str] = set()
         self._workspace = os.getcwd()
-        self._server.allow(_YEAR_SECS)
+        self._server.set_deadline(_YEAR_SECS)
         self._server.connect(socket)
 
     def run(self) -> None:
@@ -75,24 +75,30 @@ class _Companion:
         self._call("initialize", clientInfo=client, capabilities={"experimentalApi": True})
         self._server.receive()
         self._server.send(method="initialized")
-        if not os.path.exists(f"{codex.TABLE.folder_in(os.environ)}/skills/sot-comm"):
+        if not os.path.exists(f"{codex.TABLE.config_folder(os.environ)}/skills/sot-comm"):
             self._call("skills/extraRoots/set", extraRoots=[start_options.skills_folder(os.environ)])
         while True:
             message = self._server.receive()
-            method, params = text(message, "method"), message.get("params")
+            method, params = get_text(message, "method"), message.get("params")
             if method == "thread/status/changed":
-                self._follow(text(params, "threadId"), listed(at(params, "status", "activeFlags")))
-            elif method == COMMAND and isinstance(params, dict) and is_own_poll(params, os.environ, self._workspace):
+                self._update_subscription(
+                    get_text(params, "threadId"), as_list(get_nested(params, "status", "activeFlags"))
+                )
+            elif (
+                method == COMMAND
+                and isinstance(params, dict)
+                and is_mail_poll_request(params, os.environ, self._workspace)
+            ):
                 self._server.send(id=message.get("id"), result={"decision": "accept"})
 
-    def _follow(self, thread: str, flags: list[Any]) -> None:
+    def _update_subscription(self, thread: str, flags: list[Any]) -> None:
         """Subscribe to a thread only while it awaits approval, because a thread with a subscriber is never closed."""
         waits = "waitingOnApproval" in flags
-        if waits and thread not in self._followed:
-            self._followed.add(thread)
+        if waits and thread not in self._subscribed:
+            self._subscribed.add(thread)
             self._call("thread/resume", threadId=thread, excludeTurns=True)
-        elif not waits and thread in self._followed:
-            self._followed.remove(thread)
+        elif not waits and thread in self._subscribed:
+            self._subscribed.remove(thread)
             self._call("thread/unsubscribe", threadId=thread)
 
     def _call(self, method: str, **params: object) -> None:
@@ -100,9 +106,9 @@ class _Companion:
         self._server.send(id=self._last_id, method=method, params=params)
 
 
-def _serve(socket: str) -> None:
+def _run_companion(socket: str) -> None:
     with suppress(OSError):
-        _Companion(socket).run()
+        _CompanionClient(socket).run()
 
 
 def _wait_for_exit(parent: int) -> None:
@@ -115,5 +121,5 @@ def _wait_for_exit(parent: int) -> None:
 
 
 if __name__ == "__main__":
-    threading.Thread(target=_serve, args=[sys.argv[1]], daemon=True).start()
+    threading.Thread(target=_run_companion, args=[sys.argv[1]], daemon=True).start()
     _wait_for_exit(int(sys.argv[2]))

@@ -10,8 +10,8 @@ import shlex
 
 from sot_tui.agents.doors import diffs, request_form
 from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, DENY
-from sot_tui.agents.doors.request_form import NO, PERMISSION, STOP, YES, Form, Reply, as_text, listed
-from sot_tui.agents.sessions.session import at
+from sot_tui.agents.doors.request_form import NO, PERMISSION, STOP, YES, FormReply, RequestForm, as_list, as_text
+from sot_tui.agents.sessions.session import get_nested
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -25,25 +25,27 @@ TOOL = "mcpServer/elicitation/request"
 
 NONE_OF_THE_ABOVE = "None of the above"
 
-_PLUMBING = frozenset({"threadId", "turnId", "itemId", "approvalId", "startedAtMs", "commandActions"})
+_INTERNAL_FIELDS = frozenset({"threadId", "turnId", "itemId", "approvalId", "startedAtMs", "commandActions"})
 _PROPOSALS = frozenset({"availableDecisions", "proposedExecpolicyAmendment", "proposedNetworkPolicyAmendments"})
 _DEFAULTS = (("kind", "command"), ("environmentId", "local"), ("mode", "form"))
 _ORDINARY_FIELDS = frozenset({"command", "cwd", "reason"})
 """Any other field of a command or an edit, known or not, counts as a request for further rights."""
 
 
-class _Option(NamedTuple):
+class _CodexOption(NamedTuple):
     label: str
     effect: str
     result: Mapping[str, object]
 
 
-_ACCEPT = _Option(YES, ALLOW_ONCE, {"decision": "accept"})
-_DECLINE = _Option(NO, DENY, {"decision": "decline"})
-_CANCEL = _Option(STOP, DENY, {"decision": "cancel"})
+_ACCEPT = _CodexOption(YES, ALLOW_ONCE, {"decision": "accept"})
+_DECLINE = _CodexOption(NO, DENY, {"decision": "decline"})
+_CANCEL = _CodexOption(STOP, DENY, {"decision": "cancel"})
 
 
-def form_of(method: str, params: Mapping[str, Any], changes: Sequence[Any] = (), folder: str = "") -> Form | None:
+def build_server_form(
+    method: str, params: Mapping[str, Any], changes: Sequence[Any] = (), folder: str = ""
+) -> RequestForm | None:
     """Build the form for a server request, or return None if the request is not meant for the user.
 
     An edit needs its item's `changes` and its thread's `folder`. A change may hold the text that it would overwrite
@@ -52,39 +54,45 @@ def form_of(method: str, params: Mapping[str, Any], changes: Sequence[Any] = (),
     fields = {
         name: value
         for name, value in params.items()
-        if name not in _PLUMBING | _PROPOSALS and (name, value) not in _DEFAULTS and value is not None
+        if name not in _INTERNAL_FIELDS | _PROPOSALS and (name, value) not in _DEFAULTS and value is not None
     }
     if method == COMMAND:
-        return _command_form(fields, listed(params.get("availableDecisions")))
+        return _build_command_form(fields, as_list(params.get("availableDecisions")))
     if method == EDIT:
-        return _edit_form(fields, changes, folder)
+        return _build_edit_form(fields, changes, folder)
     if method == RIGHTS:
-        return _rights_form(fields)
+        return _build_extra_permissions_form(fields)
     if method == TOOL:
-        return _mcp_form(fields)
-    return _question_form(listed(params.get("questions"))) if method == QUESTION else None
+        return _build_mcp_form(fields)
+    return _build_question_form(as_list(params.get("questions"))) if method == QUESTION else None
 
 
-def _permission(subject: str, fields: Mapping[str, Any], options: Sequence[_Option], refusal: _Option) -> Form:
+def _build_permission_form(
+    subject: str, fields: Mapping[str, Any], options: Sequence[_CodexOption], refusal: _CodexOption
+) -> RequestForm:
     unique = {option.label: option for option in (*options, refusal)}
     results = {label: option.result for label, option in unique.items()}
-    form = request_form.permission(subject, fields, results, lambda reason: Reply(refusal.result, reason))
+    form = request_form.build_permission_form(
+        subject, fields, results, lambda reason: FormReply(refusal.result, reason)
+    )
     return form._replace(effects=tuple(option.effect for option in unique.values()))
 
 
-def _terminal_only(kind: str, title: str, details: Sequence[str], refusal: Reply) -> Form:
+def _build_terminal_only_form(kind: str, title: str, details: Sequence[str], refusal: FormReply) -> RequestForm:
     """Build a form that can only be refused from the dashboard. Any other answer must be given in the terminal."""
-    return Form(kind, title, (*title.split("\n"), *details), (), "", lambda *_: refusal, refusal=refusal)
+    return RequestForm(kind, title, (*title.split("\n"), *details), (), "", lambda *_: refusal, refusal=refusal)
 
 
-def _command_form(fields: Mapping[str, Any], decisions: Sequence[object]) -> Form:
-    command, folder = wording.without_shell(as_text(fields.get("command"))), as_text(fields.get("cwd"))
-    options = [_command_option(decision) for decision in decisions or ["accept"] if not _is_hidden(decision)]
+def _build_command_form(fields: Mapping[str, Any], decisions: Sequence[object]) -> RequestForm:
+    command, folder = wording.strip_shell_wrapper(as_text(fields.get("command"))), as_text(fields.get("cwd"))
+    options = [
+        _option_for_decision(decision) for decision in decisions or ["accept"] if not _is_hidden_decision(decision)
+    ]
     known = [option for option in options if option]
     if len(known) < len(options):  # Codex's dialog may or may not number a decision that we do not know
-        details = request_form.spelled(fields)
-        return _terminal_only(PERMISSION, f"approve: {command}", details, Reply(_DECLINE.result))
-    form = _permission("this command", {"command": None, **fields}, [*known, _CANCEL], _DECLINE)
+        details = request_form.format_fields(fields)
+        return _build_terminal_only_form(PERMISSION, f"approve: {command}", details, FormReply(_DECLINE.result))
+    form = _build_permission_form("this command", {"command": None, **fields}, [*known, _CANCEL], _DECLINE)
     is_command = bool(command) and "kind" not in fields  # another kind is, for example, input for a running command
     return form._replace(
         title=f"approve: {command}" if command else form.title,
@@ -95,38 +103,42 @@ def _command_form(fields: Mapping[str, Any], decisions: Sequence[object]) -> For
     )
 
 
-def _is_hidden(decision: object) -> bool:
+def _is_hidden_decision(decision: object) -> bool:
     """Return whether Codex's dialog hides a decision that the server offers, namely a rule with a line break."""
-    argv = listed(at(decision, "acceptWithExecpolicyAmendment", "execpolicy_amendment"))
+    argv = as_list(get_nested(decision, "acceptWithExecpolicyAmendment", "execpolicy_amendment"))
     return any(char in as_text(arg) for arg in argv for char in "\r\n")
 
 
-def _command_option(decision: object) -> _Option | None:
+def _option_for_decision(decision: object) -> _CodexOption | None:
     result = {"decision": decision}
     match decision:
         case "acceptForSession":
-            return _Option("Yes, and don't ask again for the same in this session", ALLOW_LASTING, result)
+            return _CodexOption("Yes, and don't ask again for the same in this session", ALLOW_LASTING, result)
         case {"acceptWithExecpolicyAmendment": {"execpolicy_amendment": list(argv)}}:
             start = shlex.join(map(as_text, argv))
             label = f"Yes, and don't ask again, in any project, for commands that start with {start}"
-            return _Option(label, ALLOW_LASTING, result)
+            return _CodexOption(label, ALLOW_LASTING, result)
         case {"applyNetworkPolicyAmendment": {"network_policy_amendment": {"action": "allow", "host": str(host)}}}:
-            return _Option(f"Yes, and always allow connections to {host}", ALLOW_LASTING, result)
+            return _CodexOption(f"Yes, and always allow connections to {host}", ALLOW_LASTING, result)
         case {"applyNetworkPolicyAmendment": {"network_policy_amendment": {"action": "deny", "host": str(host)}}}:
-            return _Option(f"No, and always block connections to {host}", DENY, result)
+            return _CodexOption(f"No, and always block connections to {host}", DENY, result)
         case _:
             return next((option for option in (_ACCEPT, _DECLINE, _CANCEL) if option.result == result), None)
 
 
-def _edit_form(fields: Mapping[str, Any], changes: Sequence[Any], folder: str) -> Form:
-    if not changes or any(at(change, "kind", "type") not in ("add", "delete", "update") for change in changes):
+def _build_edit_form(fields: Mapping[str, Any], changes: Sequence[Any], folder: str) -> RequestForm:
+    if not changes or any(get_nested(change, "kind", "type") not in ("add", "delete", "update") for change in changes):
         title = "approve edits that only its terminal shows"
-        return _terminal_only(PERMISSION, title, request_form.spelled(fields), Reply(_DECLINE.result))
-    names = (name for change in changes for name in (at(change, "path"), at(change, "kind", "move_path")))
+        return _build_terminal_only_form(
+            PERMISSION, title, request_form.format_fields(fields), FormReply(_DECLINE.result)
+        )
+    names = (
+        name for change in changes for name in (get_nested(change, "path"), get_nested(change, "kind", "move_path"))
+    )
     paths = tuple(as_text(name) for name in names if name)
     label = "Yes, and don't ask again for these files in this session"
-    options = [_ACCEPT, _Option(label, ALLOW_LASTING, {"decision": "acceptForSession"}), _CANCEL]
-    form = _permission("these edits", {"files": ", ".join(paths), **fields}, options, _DECLINE)
+    options = [_ACCEPT, _CodexOption(label, ALLOW_LASTING, {"decision": "acceptForSession"}), _CANCEL]
+    form = _build_permission_form("these edits", {"files": ", ".join(paths), **fields}, options, _DECLINE)
     return form._replace(
         lines=(*form.lines, *(line for change in changes for line in _unified_diff(change))),
         body_format="diff",
@@ -140,72 +152,86 @@ def _edit_form(fields: Mapping[str, Any], changes: Sequence[Any], folder: str) -
 
 def written_path(change: object) -> str:
     """Return the file that a change creates or overwrites, or "" for an in-place edit."""
-    return as_text(at(change, "path") if at(change, "kind", "type") == "add" else at(change, "kind", "move_path"))
+    return as_text(
+        get_nested(change, "path")
+        if get_nested(change, "kind", "type") == "add"
+        else get_nested(change, "kind", "move_path")
+    )
 
 
 def _unified_diff(change: object) -> Iterator[str]:
     """Yield one change as diff lines. Codex sends hunks for an update, but full text for an add or delete."""
-    path, text, replaces = as_text(at(change, "path")), as_text(at(change, "diff")), at(change, "replaces")
-    kind, target = at(change, "kind", "type"), written_path(change)
+    path, text, replaces = (
+        as_text(get_nested(change, "path")),
+        as_text(get_nested(change, "diff")),
+        get_nested(change, "replaces"),
+    )
+    kind, target = get_nested(change, "kind", "type"), written_path(change)
     if kind == "add":
-        yield from diffs.unified(diffs.NO_FILE if replaces is None else path, as_text(replaces), path, text)
+        yield from diffs.unified_diff(diffs.NO_FILE if replaces is None else path, as_text(replaces), path, text)
     elif kind == "delete":
-        yield from diffs.unified(path, text, diffs.NO_FILE, "")
+        yield from diffs.unified_diff(path, text, diffs.NO_FILE, "")
     else:
         if replaces is not None:
-            yield from diffs.unified(target, as_text(replaces), diffs.NO_FILE, "")
-        yield from diffs.header(path, target or path)
+            yield from diffs.unified_diff(target, as_text(replaces), diffs.NO_FILE, "")
+        yield from diffs.diff_header(path, target or path)
         hunks = (text.removesuffix(f"\n\nMoved to: {target}") if target else text).removesuffix("\n")
         yield from hunks.split("\n") if hunks else ()
 
 
-def _rights_form(fields: Mapping[str, Any]) -> Form:
+def _build_extra_permissions_form(fields: Mapping[str, Any]) -> RequestForm:
     turn = {"permissions": fields.get("permissions"), "scope": "turn"}
     options = [
-        _Option("Yes, for this turn", ALLOW_LASTING, turn),
-        _Option("Yes, for this turn, with strict auto review", ALLOW_LASTING, {**turn, "strictAutoReview": True}),
-        _Option("Yes, for this session", ALLOW_LASTING, {**turn, "scope": "session"}),
+        _CodexOption("Yes, for this turn", ALLOW_LASTING, turn),
+        _CodexOption("Yes, for this turn, with strict auto review", ALLOW_LASTING, {**turn, "strictAutoReview": True}),
+        _CodexOption("Yes, for this session", ALLOW_LASTING, {**turn, "scope": "session"}),
     ]
-    form = _permission("more rights", fields, options, _Option(NO, DENY, {"permissions": {}}))
+    form = _build_permission_form("more rights", fields, options, _CodexOption(NO, DENY, {"permissions": {}}))
     return form._replace(folder=as_text(fields.get("cwd")), escalates=True)
 
 
-def _mcp_form(fields: Mapping[str, Any]) -> Form:
+def _build_mcp_form(fields: Mapping[str, Any]) -> RequestForm:
     """Build the form for an MCP server's input request, or for approving one of its tools."""
-    decline, cancel = _Option(NO, DENY, {"action": "decline"}), _Option("Cancel", DENY, {"action": "cancel"})
+    decline, cancel = _CodexOption(NO, DENY, {"action": "decline"}), _CodexOption("Cancel", DENY, {"action": "cancel"})
     meta, shown = fields.get("_meta"), {"message": None, **fields, "requestedSchema": None}
-    approval_kind, inputs = at(meta, "codex_approval_kind"), at(fields, "requestedSchema", "properties")
+    approval_kind, inputs = get_nested(meta, "codex_approval_kind"), get_nested(fields, "requestedSchema", "properties")
     if inputs != {} or "mode" in fields or approval_kind not in (None, "mcp_tool_call"):
         title = as_text(fields.get("message") or fields.get("title")) or "an MCP server asks for input"
         names = ", ".join(inputs) if isinstance(inputs, dict) and inputs else None
-        details = request_form.spelled({**shown, "message": None, "fields": names})
-        return _terminal_only(request_form.QUESTION, title, details, Reply(decline.result))
+        details = request_form.format_fields({**shown, "message": None, "fields": names})
+        return _build_terminal_only_form(request_form.QUESTION, title, details, FormReply(decline.result))
     accept = {"action": "accept", "content": {}}
-    persist = at(meta, "persist")
+    persist = get_nested(meta, "persist")
     lasting = [
-        _Option(label, ALLOW_LASTING, {**accept, "_meta": {"persist": scope}})
+        _CodexOption(label, ALLOW_LASTING, {**accept, "_meta": {"persist": scope}})
         for scope, label in (("session", "Yes, for this session"), ("always", "Yes, always"))
-        if scope == persist or scope in listed(persist)
+        if scope == persist or scope in as_list(persist)
     ]
     refusals = [cancel] if approval_kind else [decline, cancel]
-    return _permission("this tool", shown, [_Option(YES, ALLOW_ONCE, accept), *lasting, *refusals], decline)
+    return _build_permission_form(
+        "this tool", shown, [_CodexOption(YES, ALLOW_ONCE, accept), *lasting, *refusals], decline
+    )
 
 
-def _question_form(questions: Sequence[Any]) -> Form | None:
+def _build_question_form(questions: Sequence[Any]) -> RequestForm | None:
     if not questions:
         return None
-    if any(at(question, "isSecret") for question in questions):
-        title = "\n".join(as_text(at(question, "question")) for question in questions)
-        return _terminal_only(request_form.QUESTION, title, ["The answer is a secret."], Reply({"answers": {}}))
+    if any(get_nested(question, "isSecret") for question in questions):
+        title = "\n".join(as_text(get_nested(question, "question")) for question in questions)
+        return _build_terminal_only_form(
+            request_form.QUESTION, title, ["The answer is a secret."], FormReply({"answers": {}})
+        )
 
-    def finish(answers: Sequence[list[str]]) -> Reply:
+    def finish(answers: Sequence[list[str]]) -> FormReply:
         pairs = zip(questions, answers, strict=True)
-        return Reply({"answers": {as_text(at(question, "id")): {"answers": labels} for question, labels in pairs}})
+        return FormReply(
+            {"answers": {as_text(get_nested(question, "id")): {"answers": labels} for question, labels in pairs}}
+        )
 
-    return request_form.questions(list(map(_with_other_option, questions)), finish)
+    return request_form.build_question_form(list(map(_add_none_of_the_above, questions)), finish)
 
 
-def _with_other_option(question: Any) -> Any:
-    options = listed(at(question, "options"))
-    has_other = options and at(question, "isOther")
+def _add_none_of_the_above(question: Any) -> Any:
+    options = as_list(get_nested(question, "options"))
+    has_other = options and get_nested(question, "isOther")
     return {**question, "options": [*options, {"label": NONE_OF_THE_ABOVE}]} if has_other else question

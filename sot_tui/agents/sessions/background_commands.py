@@ -7,7 +7,7 @@ import re
 from contextlib import suppress
 from itertools import islice
 
-from sot_tui.agents.report import WORKING, Part
+from sot_tui.agents.report import WORKING, BackgroundTask
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -17,33 +17,40 @@ if TYPE_CHECKING:
 
 _SOON_SECS, _LATER_SECS = 1.5, 60.0
 """Seconds between two inspections while a command may still open a port, and afterwards."""
-_MOST_PROCESSES = 64
+_MAX_PROCESSES = 64
 _LISTENING = "0A"
 _EVALUATED = r"(?s).*&& eval ('(?:[^']|'\"'\"')*'|\S+)"
 """Claude Code wraps each command in a shell script that ends like this. Its hooks and MCP servers look different."""
 
 
-class BackgroundCommands:
+class BackgroundCommandFinder:
     """Finds the background commands of Claude Code sessions, caching the result between inspections."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._current: dict[int, tuple[float, float, tuple[Part, ...]]] = {}
+        self._current: dict[int, tuple[float, float, tuple[BackgroundTask, ...]]] = {}
         """By pid: when the turn ended, when the next inspection is due, and the commands found."""
 
     def keep_only(self, pids: set[int]) -> None:
         """Drop the cached results of all sessions except those in `pids`."""
         self._current = {pid: cached for pid, cached in self._current.items() if pid in pids}
 
-    def of(self, pid: int, turn_ended: float) -> tuple[Part, ...]:
+    def find_commands(self, pid: int, turn_ended: float) -> tuple[BackgroundTask, ...]:
         """Return a session's background commands. Each is dated from the first turn end at which it was running."""
         ended, due, parts = self._current.get(pid, (0.0, 0.0, ()))
         if ended != turn_ended or self._clock.monotonic() >= due:
             first_seen = {part.id: part.since for part in parts}
             parts = tuple(
-                Part(str(child), WORKING, command, first_seen.get(str(child), turn_ended), True, _port(child))
-                for child in _children(pid)
-                if (command := _command(child))
+                BackgroundTask(
+                    str(child),
+                    WORKING,
+                    command,
+                    first_seen.get(str(child), turn_ended),
+                    True,
+                    _find_listening_port(child),
+                )
+                for child in _child_pids(pid)
+                if (command := _read_shell_command(child))
             )
             is_starting = any(not part.port and self._clock.now() - part.since < 5 * _LATER_SECS for part in parts)
             due = self._clock.monotonic() + (_SOON_SECS if is_starting else _LATER_SECS)
@@ -51,12 +58,12 @@ class BackgroundCommands:
         return parts
 
 
-def _command(pid: int) -> str:
-    match = re.match(_EVALUATED, " ".join(processes.words_of(pid)[1:]))
-    return wording.one_line(match[1].strip("'").replace("'\"'\"'", "'"), wording.TITLE_CHARS) if match else ""
+def _read_shell_command(pid: int) -> str:
+    match = re.match(_EVALUATED, " ".join(processes.read_cmdline(pid)[1:]))
+    return wording.to_one_line(match[1].strip("'").replace("'\"'\"'", "'"), wording.TITLE_CHARS) if match else ""
 
 
-def _children(pid: int) -> list[int]:
+def _child_pids(pid: int) -> list[int]:
     children: list[int] = []
     with suppress(OSError):
         for task in os.listdir(f"/proc/{pid}/task"):
@@ -65,11 +72,11 @@ def _children(pid: int) -> list[int]:
     return children
 
 
-def _port(pid: int) -> int:
+def _find_listening_port(pid: int) -> int:
     """Return the lowest TCP port on which a process or one of its descendants listens; 0 for none."""
     family, sockets = [pid], set[str]()
-    for member in islice(family, _MOST_PROCESSES):
-        family.extend(_children(member))
+    for member in islice(family, _MAX_PROCESSES):
+        family.extend(_child_pids(member))
         with suppress(OSError):
             for descriptor in os.listdir(f"/proc/{member}/fd"):
                 with suppress(OSError):

@@ -17,32 +17,32 @@ from collections import Counter
 from functools import cache, partial
 from itertools import islice
 
-from sot_tui.agents import claude, conversations, limit_words
-from sot_tui.agents.report import BLOCKED, ERROR, FILE, IDLE, WORKING, Part, Report
+from sot_tui.agents import claude, conversations, limit_messages
+from sot_tui.agents.report import BLOCKED, ERROR, FILE, IDLE, WORKING, BackgroundTask, StatusReport
 from sot_tui.agents.sessions.session import (
     MENU,
     Session,
-    at,
-    moment,
-    newest_first,
-    object_in,
-    pid_in,
-    text,
+    get_nested,
+    get_text,
+    parse_json_object,
+    parse_pid,
+    parse_timestamp,
+    records_newest_first,
 )
-from sot_tui.agents.sessions.usage import FIVE_HOURS, NO_USAGE, WEEK, Usage, Window, percent
+from sot_tui.agents.sessions.usage import FIVE_HOURS, NO_USAGE, WEEK, RateLimitWindow, SessionUsage, to_percent
 from sot_tui.agents.transcripts.summaries import claude_log, wording
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.process_proof import UNREAD
+from sot_tui.base.process_proof import UNREADABLE_FIELD
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
     from typing import Any
 
-    from sot_tui.agents.sessions.session import Files
-    from sot_tui.agents.transcripts.summaries.follower import Follower
-    from sot_tui.agents.transcripts.summaries.summary import Summary
-    from sot_tui.base.process_proof import Procs
+    from sot_tui.agents.sessions.session import CachedFileReader
+    from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
+    from sot_tui.agents.transcripts.summaries.summary import ConversationSummary
+    from sot_tui.base.process_proof import ProcessInfo
 
 FOLDER = "sessions"
 
@@ -58,7 +58,7 @@ _LONGEST_PROJECT = 200
 """Claude Code shortens a longer folder name and adds a hash."""
 
 
-class _SessionFile(NamedTuple):
+class _ClaudeSessionFile(NamedTuple):
     session: Session
     pid_domain: str
     process_start: str
@@ -67,71 +67,81 @@ class _SessionFile(NamedTuple):
 
 def usage_folder(environ: Mapping[str, str]) -> str:
     """Return the folder in which our status line command stores its latest input, one file per session id."""
-    return f"{paths.own_state(environ)}/usage"
+    return f"{paths.tui_state_folder(environ)}/usage"
 
 
-def sessions(files: Files, logs: Follower, procs: Procs, folder: str, usage_dir: str = "") -> Iterator[Session]:
+def read_sessions(
+    files: CachedFileReader, logs: TranscriptFollower, procs: ProcessInfo, folder: str, usage_dir: str = ""
+) -> Iterator[Session]:
     """Yield the sessions in a Claude Code config folder, except those whose process is known to have exited."""
-    running = list(_running(files, procs, folder))
+    running = list(_read_running_sessions(files, procs, folder))
     copies = Counter(session.id for session, _ in running)
     for stored, started_at in running:
         session = stored
-        if conversations.is_id(session.id):
-            session = _with_usage(files, session, usage_dir, started_at) if usage_dir and session.pid else session
-            path = _transcript(files, folder, session)
-            summary = logs.summary(path, claude_log.FORMAT)
+        if conversations.is_valid_id(session.id):
+            session = _add_usage(files, session, usage_dir, started_at) if usage_dir and session.pid else session
+            path = _find_transcript(files, folder, session)
+            summary = logs.read_summary(path, claude_log.FORMAT)
             if summary and copies[session.id] > 1:  # a tool call in a shared transcript may be the other terminal's
                 summary = summary._replace(calls=())
-            session = _with_summary(session._replace(transcript=path), summary, started_at) if summary else session
-            if session.report.says == claude.TABLE.vague and _is_own_menu(files, folder, session, summary, started_at):
+            session = (
+                _apply_transcript_summary(session._replace(transcript=path), summary, started_at)
+                if summary
+                else session
+            )
+            if session.report.says == claude.TABLE.vague and _is_user_opened_menu(
+                files, folder, session, summary, started_at
+            ):
                 is_working = summary is not None and summary.turn == WORKING and summary.since >= int(started_at)
                 menu = session.report._replace(state=WORKING if is_working else IDLE, says="", kind=MENU)
                 session = session._replace(report=menu)
         yield session
 
 
-def _running(files: Files, procs: Procs, folder: str) -> Iterator[tuple[Session, float]]:
+def _read_running_sessions(files: CachedFileReader, procs: ProcessInfo, folder: str) -> Iterator[tuple[Session, float]]:
     """Yield each running session as its file describes it, with its process's start time."""
-    is_ours = cache(partial(_is_ours, procs=procs))
-    for name in files.names(f"{folder}/{FOLDER}"):
-        pid = pid_in(name.removesuffix(".json"))
-        written = files.read(f"{folder}/{FOLDER}/{name}", _written) if pid else None
+    is_ours = cache(partial(_is_local_pid_domain, procs=procs))
+    for name in files.list_folder(f"{folder}/{FOLDER}"):
+        pid = parse_pid(name.removesuffix(".json"))
+        written = files.read(f"{folder}/{FOLDER}/{name}", _parse_session_file) if pid else None
         if written is None:
             continue
         session, domain, start, started_at = written
         if not is_ours(domain):
             yield session._replace(elsewhere=True, attach="", place=""), started_at
-        elif _lives(procs.start_of(pid), start):
+        elif _is_same_process(procs.start_time(pid), start):
             yield session._replace(pid=pid), started_at
 
 
-def _transcript(files: Files, folder: str, session: Session) -> str:
+def _find_transcript(files: CachedFileReader, folder: str, session: Session) -> str:
     project = re.sub("[^A-Za-z0-9]", "-", session.folder)
     if len(project) > _LONGEST_PROJECT:
         start = project[:_LONGEST_PROJECT]
-        paths = (f"{folder}/projects/{name}" for name in files.names(f"{folder}/projects") if name.startswith(start))
+        paths = (
+            f"{folder}/projects/{name}" for name in files.list_folder(f"{folder}/projects") if name.startswith(start)
+        )
         return next(filter(os.path.exists, (f"{path}/{session.id}.jsonl" for path in paths)), "")
     return f"{folder}/projects/{project}/{session.id}.jsonl"
 
 
-def _with_usage(files: Files, session: Session, usage_dir: str, started_at: float) -> Session:
+def _add_usage(files: CachedFileReader, session: Session, usage_dir: str, started_at: float) -> Session:
     """Add the stored usage figures to a session, unless they predate its process."""
-    session_id, usage = files.read(f"{usage_dir}/{session.id}", _figures) or ("", NO_USAGE)
-    written = files.written_at(f"{usage_dir}/{session.id}")
+    session_id, usage = files.read(f"{usage_dir}/{session.id}", _parse_usage) or ("", NO_USAGE)
+    written = files.modified_at(f"{usage_dir}/{session.id}")
     if session_id != session.id or written < int(started_at):
         return session
     windows = tuple(window._replace(at=written) for window in usage.windows)
     return session._replace(usage=usage._replace(at=written, windows=windows))
 
 
-def _with_summary(session: Session, summary: Summary, started_at: float) -> Session:
-    session, report = summary.describe(session, started_at), session.report
+def _apply_transcript_summary(session: Session, summary: ConversationSummary, started_at: float) -> Session:
+    session, report = summary.apply_to_session(session, started_at), session.report
     if summary.since < int(started_at):
         return session
-    is_limit = limit_words.is_limit(summary.error)
+    is_limit = limit_messages.is_limit_message(summary.error)
     if summary.turn == ERROR and (report.state == IDLE or (is_limit and report.says == claude.TABLE.vague)):
         usage = session.usage._replace(refused_until=summary.limit_resets * is_limit)  # a limit may open a dialog
-        return session._replace(report=Report(ERROR, summary.error, FILE, summary.since), usage=usage)
+        return session._replace(report=StatusReport(ERROR, summary.error, FILE, summary.since), usage=usage)
     if (
         report.state == BLOCKED and report.kind and len(summary.calls) == 1
     ):  # with several calls, any one could be the blocked one
@@ -141,25 +151,28 @@ def _with_summary(session: Session, summary: Summary, started_at: float) -> Sess
     return session
 
 
-def _is_own_menu(files: Files, folder: str, session: Session, summary: Summary | None, started_at: float) -> bool:
+def _is_user_opened_menu(
+    files: CachedFileReader, folder: str, session: Session, summary: ConversationSummary | None, started_at: float
+) -> bool:
     """Return whether the user opened the current dialog, by a slash command or by a key while idle."""
     opened = session.report.since
-    typed = files.read(f"{folder}/history.jsonl", _slash_commands, end=True).get(session.id, 0.0)
+    typed = files.read(f"{folder}/history.jsonl", _parse_slash_command_times, end=True).get(session.id, 0.0)
     if abs(opened - typed) < _MENU_SECS and typed and not (summary and summary.since > typed):
         return True
     return bool(summary and summary.turn != WORKING and opened - max(started_at, summary.since) > _MENU_SECS)
 
 
-def _slash_commands(data: bytes) -> dict[str, float]:
+def _parse_slash_command_times(data: bytes) -> dict[str, float]:
     """Map each session id to the time of its latest input if that was a slash command, otherwise to 0."""
-    entries = reversed(list(islice(newest_first(data), 200)))
+    entries = reversed(list(islice(records_newest_first(data), 200)))
     return {
-        text(entry, "sessionId"): moment(entry.get("timestamp"), 1000) * text(entry, "display").startswith("/")
+        get_text(entry, "sessionId"): parse_timestamp(entry.get("timestamp"), 1000)
+        * get_text(entry, "display").startswith("/")
         for entry in entries
     }
 
 
-def _figures(data: bytes) -> tuple[str, Usage] | None:
+def _parse_usage(data: bytes) -> tuple[str, SessionUsage] | None:
     if not data:
         return None
     try:  # the tail of a longer, older input may follow the JSON
@@ -167,64 +180,68 @@ def _figures(data: bytes) -> tuple[str, Usage] | None:
     except (ValueError, RecursionError):
         return None
     windows = tuple(
-        Window(minutes, used, moment(at(fields, "rate_limits", key, "resets_at")), 0.0)
+        RateLimitWindow(minutes, used, parse_timestamp(get_nested(fields, "rate_limits", key, "resets_at")), 0.0)
         for key, minutes in (("five_hour", FIVE_HOURS), ("seven_day", WEEK))
-        if (used := percent(at(fields, "rate_limits", key, "used_percentage"))) is not None
+        if (used := to_percent(get_nested(fields, "rate_limits", key, "used_percentage"))) is not None
     )
-    model = text(fields, "model", "display_name") or text(fields, "model", "id")
-    context = percent(at(fields, "context_window", "used_percentage"))
-    return (text(fields, "session_id"), Usage(model, context, 0.0, windows)) if fields else None
+    model = get_text(fields, "model", "display_name") or get_text(fields, "model", "id")
+    context = to_percent(get_nested(fields, "context_window", "used_percentage"))
+    return (get_text(fields, "session_id"), SessionUsage(model, context, 0.0, windows)) if fields else None
 
 
-def with_command_on_screen(report: Report, screen: str) -> Report:
+def with_command_on_screen(report: StatusReport, screen: str) -> StatusReport:
     """If the screen shows a command approval dialog, put that command into the report's text."""
     match = _COMMAND_DIALOG.search(screen)
     if match is None:
         return report
     command = " ".join(line.strip().removeprefix("│ ") for line in match["command"].split("\n"))
-    return report._replace(says=wording.one_line(f"approve{match['asker'] or ''}: {command}"))
+    return report._replace(says=wording.to_one_line(f"approve{match['asker'] or ''}: {command}"))
 
 
-def report_of(files: Files, folder: str, pid: int) -> Report:
+def read_status(files: CachedFileReader, folder: str, pid: int) -> StatusReport:
     """Read the current status of the Claude Code session with this pid."""
-    files.next_look()
-    written = files.read(f"{folder}/{FOLDER}/{pid}.json", _written)
-    return written.session.report if written else Report()
+    files.start_scan()
+    written = files.read(f"{folder}/{FOLDER}/{pid}.json", _parse_session_file)
+    return written.session.report if written else StatusReport()
 
 
-def _written(data: bytes) -> _SessionFile | None:
-    fields = object_in(data)
-    name, job = text(fields, "name"), text(fields, "jobId")
-    session = Session(claude.TABLE.key, text(fields, "sessionId"), text(fields, "cwd"), name, _report(fields))
-    if text(fields, "nameSource") in {"user", "auto"}:  # a `derived` name is the folder's, with a random suffix
-        session = session._replace(title=wording.one_line(name, wording.TITLE_CHARS))
-    if text(fields, "kind") == "bg":
-        command = f"attach {job}" if conversations.is_id(job) else "agents"
+def _parse_session_file(data: bytes) -> _ClaudeSessionFile | None:
+    fields = parse_json_object(data)
+    name, job = get_text(fields, "name"), get_text(fields, "jobId")
+    session = Session(
+        claude.TABLE.key, get_text(fields, "sessionId"), get_text(fields, "cwd"), name, _parse_status(fields)
+    )
+    if get_text(fields, "nameSource") in {"user", "auto"}:  # a `derived` name is the folder's, with a random suffix
+        session = session._replace(title=wording.to_one_line(name, wording.TITLE_CHARS))
+    if get_text(fields, "kind") == "bg":
+        command = f"attach {job}" if conversations.is_valid_id(job) else "agents"
         session = session._replace(place="the background", attach=f"{claude.TABLE.program} {command}")
-    started_at = moment(fields.get("startedAt"), 1000)
+    started_at = parse_timestamp(fields.get("startedAt"), 1000)
     return (
-        _SessionFile(session, text(fields, "pidDomain"), str(fields.get("procStart", "")), started_at)
+        _ClaudeSessionFile(session, get_text(fields, "pidDomain"), str(fields.get("procStart", "")), started_at)
         if session.id
         else None
     )
 
 
-def _report(fields: dict[str, Any]) -> Report:
-    status, since = text(fields, "status"), moment(fields.get("statusUpdatedAt"), 1000)
-    message = text(fields, "waitingFor") if status == "waiting" else ""
-    parts = (Part(status, WORKING, "a background command", since, command=True),) if status == "shell" else ()
-    return Report(_STATES.get(status, ""), message, FILE, since, DIALOGS.get(message, ""), parts=parts, vague=True)
+def _parse_status(fields: dict[str, Any]) -> StatusReport:
+    status, since = get_text(fields, "status"), parse_timestamp(fields.get("statusUpdatedAt"), 1000)
+    message = get_text(fields, "waitingFor") if status == "waiting" else ""
+    parts = (BackgroundTask(status, WORKING, "a background command", since, command=True),) if status == "shell" else ()
+    return StatusReport(
+        _STATES.get(status, ""), message, FILE, since, DIALOGS.get(message, ""), parts=parts, vague=True
+    )
 
 
-def _is_ours(domain: str, procs: Procs) -> bool:
+def _is_local_pid_domain(domain: str, procs: ProcessInfo) -> bool:
     """Tell whether a pid means the same here; a domain is the system, on Linux with machine and pid namespace."""
     system, _, rest = domain.partition(":")
     if system != "linux":
         return system in {"", sys.platform}
     machine, _, namespace = rest.partition(":")
-    same_machine = machine == procs.machine_id() or (not machine and procs.machine_id() == UNREAD)
+    same_machine = machine == procs.machine_id() or (not machine and procs.machine_id() == UNREADABLE_FIELD)
     return same_machine and namespace == f"pid:[{procs.pid_namespace()}]"
 
 
-def _lives(start: str | None, written: str) -> bool:
+def _is_same_process(start: str | None, written: str) -> bool:
     return start is not None and not (start.isdecimal() and written.isdecimal() and start != written)

@@ -10,8 +10,15 @@ import os
 from contextlib import suppress
 
 from sot_tui.agents import codex, conversations
-from sot_tui.agents.report import FILE, IDLE, NOTHING, Report
-from sot_tui.agents.sessions.session import BY_QUEUE, Session, at, newest_first, object_in, text
+from sot_tui.agents.report import FILE, IDLE, NO_REPORT, StatusReport
+from sot_tui.agents.sessions.session import (
+    BY_QUEUE,
+    Session,
+    get_nested,
+    get_text,
+    parse_json_object,
+    records_newest_first,
+)
 from sot_tui.agents.transcripts.summaries import codex_log, wording
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
 from sot_tui.base import lock_table, processes
@@ -20,64 +27,68 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from sot_tui.agents.sessions.session import Files
-    from sot_tui.agents.transcripts.summaries.follower import Follower
+    from sot_tui.agents.sessions.session import CachedFileReader
+    from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
     from sot_tui.base.disk import Disk
 
 FOLDER = codex.LOCKS
 
 
-class Threads:
+class CodexThreadReader:
     """Reads the open threads in one Codex config folder."""
 
-    def __init__(self, files: Files, follower: Follower, disk: Disk, folder: str) -> None:
+    def __init__(self, files: CachedFileReader, follower: TranscriptFollower, disk: Disk, folder: str) -> None:
         self._files, self._follower, self._disk, self._folder = files, follower, disk, folder
         self._headers: dict[str, tuple[str, bool]] = {}
         self.logs: dict[str, str] = {}
         """Log paths by thread id. Cached, because finding one means searching all logs."""
 
-    def sessions(self) -> Iterator[Session]:
+    def read_sessions(self) -> Iterator[Session]:
         """Yield a session for each open thread, except sub-agent threads."""
         previous_logs, self.logs = self.logs, {}
         headers, self._headers = self._headers, {}
-        held = list(self._held())
-        names = self._files.read(f"{self._folder}/session_index.jsonl", names_in, end=True) if held else {}
+        held = list(self._find_locked_threads())
+        names = self._files.read(f"{self._folder}/session_index.jsonl", parse_thread_names, end=True) if held else {}
         for thread, pid, opened in held:
-            log = previous_logs.get(thread) or next(iter(conversations.files_of(codex.TABLE, self._folder, thread)), "")
+            log = previous_logs.get(thread) or next(
+                iter(conversations.find_transcript_files(codex.TABLE, self._folder, thread)), ""
+            )
             if log:
                 self.logs[thread] = log
-            folder, is_subagent = header = headers.get(log) or self._files.read(log, _about)
+            folder, is_subagent = header = headers.get(log) or self._files.read(log, _parse_log_header)
             if folder:
                 self._headers[log] = header
             if is_subagent:
                 continue
-            summary = self._follower.summary(log, codex_log.FORMAT)
-            report = summary.report(hides_approvals=True) if summary else NOTHING
+            summary = self._follower.read_summary(log, codex_log.FORMAT)
+            report = summary.to_status_report(hides_approvals=True) if summary else NO_REPORT
             if not log or 0 < report.since < int(opened) - 1:  # the log's last state is from an earlier process
-                report = Report(IDLE, "", FILE, opened)
+                report = StatusReport(IDLE, "", FILE, opened)
             name, summary = names.get(thread, ""), summary or EMPTY
             session = Session(
                 codex.TABLE.key,
                 thread,
-                folder or processes.folder_of(pid),
+                folder or processes.read_cwd(pid),
                 name,
                 report,
                 pid,
                 door=BY_QUEUE,
                 usage=summary.usage,
                 transcript=log,
-                title=wording.one_line(name, wording.TITLE_CHARS),
+                title=wording.to_one_line(name, wording.TITLE_CHARS),
             )
-            yield summary.describe(session, opened - 1)
+            yield summary.apply_to_session(session, opened - 1)
 
-    def _held(self) -> Iterator[tuple[str, int, float]]:
+    def _find_locked_threads(self) -> Iterator[tuple[str, int, float]]:
         """Yield the id, holder pid and lock creation time of each locked thread."""
-        threads = [name.removesuffix(".lock") for name in self._files.names(f"{self._folder}/{FOLDER}")]
-        threads = list(filter(conversations.is_id, threads))
+        threads = [name.removesuffix(".lock") for name in self._files.list_folder(f"{self._folder}/{FOLDER}")]
+        threads = list(filter(conversations.is_valid_id, threads))
         if not threads or not os.path.exists("/proc/locks"):
             return
         holders = {
-            entry.inode: entry.pid for entry in lock_table.parse(self._disk.read("/proc/locks")) if not entry.waits
+            entry.inode: entry.pid
+            for entry in lock_table.parse_proc_locks(self._disk.read("/proc/locks"))
+            if not entry.waiting
         }
         for thread in threads:
             with suppress(FileNotFoundError):
@@ -86,12 +97,14 @@ class Threads:
                     yield thread, max(0, holders[lock.st_ino]), lock.st_mtime
 
 
-def names_in(data: bytes) -> dict[str, str]:
+def parse_thread_names(data: bytes) -> dict[str, str]:
     """Parse Codex's session index into each thread's latest name, by thread id."""
-    return {text(entry, "id"): text(entry, "thread_name") for entry in reversed(list(newest_first(data)))}
+    return {
+        get_text(entry, "id"): get_text(entry, "thread_name") for entry in reversed(list(records_newest_first(data)))
+    }
 
 
-def _about(data: bytes) -> tuple[str, bool]:
+def _parse_log_header(data: bytes) -> tuple[str, bool]:
     """Return a thread's working directory, and whether it belongs to a sub-agent, from its log's first line."""
-    payload = object_in(data.partition(b"\n")[0]).get("payload")
-    return text(payload, "cwd"), at(payload, "source", "subagent") is not None
+    payload = parse_json_object(data.partition(b"\n")[0]).get("payload")
+    return get_text(payload, "cwd"), get_nested(payload, "source", "subagent") is not None

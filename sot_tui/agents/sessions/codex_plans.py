@@ -8,7 +8,7 @@ from __future__ import annotations
 from sot_tui.agents import codex
 from sot_tui.agents.doors.request_form import as_text
 from sot_tui.agents.sessions import tmux_panes
-from sot_tui.agents.sessions.session import Files, at, newest_first
+from sot_tui.agents.sessions.session import CachedFileReader, get_nested, records_newest_first
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
 
 
-class Plan(NamedTuple):
+class ProposedPlan(NamedTuple):
     """A plan that Codex proposed at the end of a session's last turn."""
 
     session: str
@@ -31,34 +31,36 @@ class PlanFinder:
     """Finds Codex plans that await approval. A log is only reread when it has changed."""
 
     def __init__(self, disk: Disk, environ: Mapping[str, str]) -> None:
-        self._files, self._environ = Files(disk), environ
+        self._files, self._environ = CachedFileReader(disk), environ
 
-    def find(self, sessions: Iterable[Session]) -> list[Plan]:
+    def find_plans(self, sessions: Iterable[Session]) -> list[ProposedPlan]:
         """Return the plans whose menu may be open. For one of our terminals, the caller has to check its screen."""
-        self._files.next_look()
+        self._files.start_scan()
         plans = []
         for session in sessions:
             if session.agent != codex.TABLE.key or not session.finished or (session.maybe_left and not session.pid):
                 continue
-            (markdown,) = self._files.read(session.transcript, last_plan, end=True)
+            (markdown,) = self._files.read(session.transcript, parse_last_plan, end=True)
             if markdown and not self._is_menu_closed(session):
-                plans.append(Plan(session.id, session.row, session.finished, markdown))
+                plans.append(ProposedPlan(session.id, session.row, session.finished, markdown))
         return plans
 
     def _is_menu_closed(self, session: Session) -> bool:
-        screen = tmux_panes.screen(session.tmux_socket, session.pane, self._environ) if session.tmux_socket else ""
+        screen = (
+            tmux_panes.capture_text(session.tmux_socket, session.pane, self._environ) if session.tmux_socket else ""
+        )
         return bool(screen) and codex.PLAN_QUESTION not in screen
 
 
-def last_plan(log: bytes) -> tuple[str]:
+def parse_last_plan(log: bytes) -> tuple[str]:
     """Return the plan in a log's last turn, or "".
 
     It is wrapped in a tuple because `CachedFileReader` treats an empty result as a torn read.
     """
-    for record in newest_first(log):
+    for record in records_newest_first(log):
         payload = record.get("payload")
-        if at(payload, "type") == "task_started":
+        if get_nested(payload, "type") == "task_started":
             break
-        if at(payload, "type") == "item_completed" and at(payload, "item", "type") == "Plan":
-            return (as_text(at(payload, "item", "text")),)
+        if get_nested(payload, "type") == "item_completed" and get_nested(payload, "item", "type") == "Plan":
+            return (as_text(get_nested(payload, "item", "text")),)
     return ("",)

@@ -14,20 +14,20 @@ from sot_tui.agents import catalog, codex, conversations
 from sot_tui.base import paths, processes
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.process_proof import UNREAD
+from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.comm import names
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 _LIMIT = 1 << 16
 QUESTION_CHARS = 200
 """The length of the prefix by which a question is recognised."""
 
 
-class Link(NamedTuple):
+class HandleLink(NamedTuple):
     """The session and process that use a handle."""
 
     session: str = ""
@@ -39,12 +39,12 @@ class Link(NamedTuple):
     """The agent's pid; 0 if unknown."""
 
 
-def folder(environ: Mapping[str, str]) -> str:
-    return f"{paths.own_state(environ)}/sessions"
+def links_folder(environ: Mapping[str, str]) -> str:
+    return f"{paths.tui_state_folder(environ)}/sessions"
 
 
-def note(
-    home: Home,
+def record_link(
+    home: CommHome,
     environ: Mapping[str, str],
     handle: str,
     session: str = "",
@@ -56,11 +56,11 @@ def note(
 
     Terminals outside rows share one self file, so only a join may take a handle from an agent that is still running.
     """
-    if not joins and is_anothers(home, environ, handle):
+    if not joins and is_used_by_other_agent(home, environ, handle):
         return
-    pid, variable = agent_above(home.procs.pid())
-    path = f"{folder(environ)}/{handle}.json"
-    previous = _read(home, path)
+    pid, variable = find_ancestor_agent(home.procs.pid())
+    path = f"{links_folder(environ)}/{handle}.json"
+    previous = _read_link_file(home, path)
     session = (
         session or environ.get(variable, "") or str(previous.get("session", "") if previous.get("pid") == pid else "")
     )
@@ -69,75 +69,75 @@ def note(
         "session": session[:QUESTION_CHARS],
         "asked": previous.get("asked", "") if asked is None else asked[:QUESTION_CHARS],
         "pid": pid,
-        "start": home.procs.start_of(pid) if pid else None,
-        "domain": _domain(home),
+        "start": home.procs.start_time(pid) if pid else None,
+        "domain": _pid_domain(home),
     }
     if link != previous and (previous or pid or link["session"] or asked):
         with suppress(OSError, UnicodeError):
             JsonFile(home.disk, path).write(link)
 
 
-def is_anothers(home: Home, environ: Mapping[str, str], handle: str) -> bool:
+def is_used_by_other_agent(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
     """Return whether a handle is used by a running agent that is not this process's ancestor. Always False in a row."""
-    stored = {} if environ.get("SOT_WORKSPACE_ID") else _read(home, f"{folder(environ)}/{handle}.json")
+    stored = {} if environ.get("SOT_WORKSPACE_ID") else _read_link_file(home, f"{links_folder(environ)}/{handle}.json")
     pid = stored.get("pid")
     if (
         not isinstance(pid, int)
         or not pid
-        or pid in processes.above(home.procs.pid())
+        or pid in processes.iter_ancestors(home.procs.pid())
         or stored.get("home") != home.path
     ):
         return False
-    if stored.get("domain") != _domain(home) or _is_gone(home, stored):
+    if stored.get("domain") != _pid_domain(home) or _has_process_exited(home, stored):
         return False
-    return codex.SHARED not in processes.words_of(pid) or _is_thread_open(pid, stored.get("session"))
+    return codex.SHARED not in processes.read_cmdline(pid) or _is_thread_open(pid, stored.get("session"))
 
 
-def is_own(home: Home, environ: Mapping[str, str], handle: str) -> bool:
+def is_used_by_this_session(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
     """Return whether a handle is already linked to the session in which this process runs."""
-    pid = agent_above(home.procs.pid())[0]
-    link = _read(home, f"{folder(environ)}/{handle}.json")
-    return bool(pid) and link.get("pid") == pid and not is_other_threads(home, environ, handle)
+    pid = find_ancestor_agent(home.procs.pid())[0]
+    link = _read_link_file(home, f"{links_folder(environ)}/{handle}.json")
+    return bool(pid) and link.get("pid") == pid and not is_used_by_other_thread(home, environ, handle)
 
 
-def is_other_threads(home: Home, environ: Mapping[str, str], handle: str) -> bool:
+def is_used_by_other_thread(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
     """Return whether a handle belongs to another open thread of the shared Codex server that runs this process."""
-    pid, variable = agent_above(home.procs.pid())
-    link = _read(home, f"{folder(environ)}/{handle}.json")
-    if not pid or link.get("pid") != pid or codex.SHARED not in processes.words_of(pid):
+    pid, variable = find_ancestor_agent(home.procs.pid())
+    link = _read_link_file(home, f"{links_folder(environ)}/{handle}.json")
+    if not pid or link.get("pid") != pid or codex.SHARED not in processes.read_cmdline(pid):
         return False
     return link.get("session") != environ.get(variable) and _is_thread_open(pid, link.get("session"))
 
 
 def _is_thread_open(server: int, thread: object) -> bool:
     """Read the links of the given handles. In a container no hook runs, so the row's conversation id is used."""
-    config_folder = codex.TABLE.folder_in(processes.variables_of(server, ("HOME", codex.TABLE.folder_variable)))
+    config_folder = codex.TABLE.config_folder(processes.read_env_vars(server, ("HOME", codex.TABLE.folder_variable)))
     return os.path.exists(f"{config_folder}/{codex.LOCKS}/{thread}.lock")
 
 
-def read(home: Home, environ: Mapping[str, str], handles: Mapping[str, object]) -> dict[str, Link]:
+def read_links(home: CommHome, environ: Mapping[str, str], handles: Mapping[str, object]) -> dict[str, HandleLink]:
     """Read the links of the given handles. No hook runs in a container, so there the row's conversation id is used."""
-    links, directory, domain = {}, folder(environ), ""
+    links, directory, domain = {}, links_folder(environ), ""
     with suppress(OSError):
         for name in home.disk.listdir(directory):
             handle, ending = os.path.splitext(name)
-            stored = _read(home, f"{directory}/{name}") if ending == ".json" and handle in handles else {}
+            stored = _read_link_file(home, f"{directory}/{name}") if ending == ".json" and handle in handles else {}
             if stored.get("home") == home.path:
-                domain = domain or _domain(home)
-                gone = stored.get("domain") == domain and _is_gone(home, stored)
+                domain = domain or _pid_domain(home)
+                gone = stored.get("domain") == domain and _has_process_exited(home, stored)
                 pid = stored.get("pid")
                 pid = pid if isinstance(pid, int) and stored.get("domain") == domain else 0
-                links[handle] = Link(str(stored.get("session", "")), str(stored.get("asked", "")), gone, pid)
+                links[handle] = HandleLink(str(stored.get("session", "")), str(stored.get("asked", "")), gone, pid)
     for handle, entry in handles.items():
-        link = links.get(handle, Link())
+        link = links.get(handle, HandleLink())
         if (link.gone or not link.session) and (
-            session := _row_conversation(home, environ, getattr(entry, "workspace_id", ""))
+            session := _read_row_conversation(home, environ, getattr(entry, "workspace_id", ""))
         ):
             links[handle] = link._replace(session=session)
     return links
 
 
-def _row_conversation(home: Home, environ: Mapping[str, str], row: object) -> str:
+def _read_row_conversation(home: CommHome, environ: Mapping[str, str], row: object) -> str:
     """Return the id of a row's current conversation, or "" if it has none."""
     if isinstance(row, str) and names.is_file_safe(row):
         with suppress(OSError):
@@ -145,32 +145,32 @@ def _row_conversation(home: Home, environ: Mapping[str, str], row: object) -> st
             for name in home.disk.listdir(row_folder):
                 stem, _, agent = name.partition(".")
                 if stem == conversations.FILE:
-                    return conversations.of_row(home, row_folder, agent) or ""
+                    return conversations.read_conversation_id(home, row_folder, agent) or ""
     return ""
 
 
-def _read(home: Home, path: str) -> dict[str, object]:
+def _read_link_file(home: CommHome, path: str) -> dict[str, object]:
     return JsonFile(home.disk, path, _LIMIT).fields_or_empty()
 
 
-def agent_above(pid: int) -> tuple[int, str]:
+def find_ancestor_agent(pid: int) -> tuple[int, str]:
     """Return the pid of the nearest ancestor that is an agent (0 if none), and its session id variable's name."""
-    for other in processes.above(pid):
-        program = catalog.program_in(processes.words_of(other))
+    for other in processes.iter_ancestors(pid):
+        program = catalog.program_name_from_argv(processes.read_cmdline(other))
         if program == "sot-capsule":
             break
-        if table := catalog.running(program):
+        if table := catalog.find_by_program(program):
             return other, table.session_variable
     return 0, catalog.DEFAULT.session_variable
 
 
-def _is_gone(home: Home, stored: Mapping[str, object]) -> bool:
+def _has_process_exited(home: CommHome, stored: Mapping[str, object]) -> bool:
     pid, start = stored.get("pid"), stored.get("start")
     if not isinstance(pid, int) or not 0 < pid < 1 << 31:
         return False
-    current_start = home.procs.start_of(pid)
-    return current_start is None or (UNREAD not in (current_start, start) and current_start != start)
+    current_start = home.procs.start_time(pid)
+    return current_start is None or (UNREADABLE_FIELD not in (current_start, start) and current_start != start)
 
 
-def _domain(home: Home) -> str:
+def _pid_domain(home: CommHome) -> str:
     return f"{home.procs.machine_id()} {home.procs.pid_namespace()}"

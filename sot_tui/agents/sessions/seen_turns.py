@@ -10,15 +10,15 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 FIRST_START_SECS = 600.0
 """On the very first start, turns that ended longer ago than this count as seen."""
 
-_MOST_MARKS = 1000
+_MAX_SESSIONS = 1000
 
 
-class Seen(NamedTuple):
+class SeenTurns(NamedTuple):
     """The times up to which the user has seen finished turns, overall and per session."""
 
     before: float
@@ -27,30 +27,32 @@ class Seen(NamedTuple):
     """The same cutoff for individual sessions."""
     is_stored: bool = True
 
-    def is_news(self, session: Session) -> bool:
+    def has_unseen_turn(self, session: Session) -> bool:
         """Return whether a session has finished a turn that the user has not seen."""
-        return session.finished > max(self.before, self.sessions.get(_key(session), 0.0))
+        return session.finished > max(self.before, self.sessions.get(_session_key(session), 0.0))
 
 
-def read(home: Home, environ: Mapping[str, str]) -> Seen:
+def read(home: CommHome, environ: Mapping[str, str]) -> SeenTurns:
     """Read which turns the user has seen. A missing or damaged file is treated as a first start."""
-    return _file(home, environ).read_or(
-        lambda fields: Seen(float(fields["before"]), {key: float(time) for key, time in fields["sessions"].items()}),
-        Seen(home.clock.now() - FIRST_START_SECS, {}, is_stored=False),
+    return _seen_file(home, environ).read_or(
+        lambda fields: SeenTurns(
+            float(fields["before"]), {key: float(time) for key, time in fields["sessions"].items()}
+        ),
+        SeenTurns(home.clock.now() - FIRST_START_SECS, {}, is_stored=False),
     )
 
 
-def mark(home: Home, environ: Mapping[str, str], sessions: list[Session]) -> None:
+def mark_seen(home: CommHome, environ: Mapping[str, str], sessions: list[Session]) -> None:
     """Store that the user has seen the last turn of these sessions; raises OSError."""
     seen = read(home, environ)
-    marks = {**seen.sessions, **{_key(session): session.finished or home.clock.now() for session in sessions}}
-    newest = dict(sorted(marks.items(), key=lambda pair: pair[1])[-_MOST_MARKS:])
-    _file(home, environ).write({"before": seen.before, "sessions": newest})
+    marks = {**seen.sessions, **{_session_key(session): session.finished or home.clock.now() for session in sessions}}
+    newest = dict(sorted(marks.items(), key=lambda pair: pair[1])[-_MAX_SESSIONS:])
+    _seen_file(home, environ).write({"before": seen.before, "sessions": newest})
 
 
-def _key(session: Session) -> str:
+def _session_key(session: Session) -> str:
     return f"{session.agent}:{session.id}"
 
 
-def _file(home: Home, environ: Mapping[str, str]) -> JsonFile:
-    return JsonFile(home.disk, f"{paths.own_state(environ)}/seen.json")
+def _seen_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
+    return JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/seen.json")

@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 import os
 
-from sot_tui.agents.report import NOTHING, WORDS_LIMIT, Report
-from sot_tui.agents.sessions.usage import NO_USAGE, Usage
-from sot_tui.base.clock import seconds_of
+from sot_tui.agents.report import NO_REPORT, TEXT_LIMIT, StatusReport
+from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
+from sot_tui.base import clock
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -21,14 +21,14 @@ if TYPE_CHECKING:
 READ_BYTES = 1 << 20
 """The maximum number of bytes read from the start or end of a file."""
 
-BY_BELL, BY_SERVER, BY_QUEUE = "bell", "server", "queue"
+BY_SIGNAL_FILE, BY_SERVER, BY_QUEUE = "bell", "server", "queue"
 INTERRUPTED = "interrupted"
 """The `kind` of an `idle` report after the user interrupted a turn."""
 MENU = "menu"
 """The `kind` of a report while the user has a menu open."""
 
-_LAST_MOMENT = 1 << 35
-_LAST_PID = 1 << 22
+_MAX_TIMESTAMP = 1 << 35
+_MAX_PID = 1 << 22
 
 
 class Session(NamedTuple):
@@ -38,7 +38,7 @@ class Session(NamedTuple):
     id: str
     folder: str = ""
     name: str = ""
-    report: Report = NOTHING
+    report: StatusReport = NO_REPORT
     pid: int = 0
     """0 if unknown or not on this machine."""
     elsewhere: bool = False
@@ -52,7 +52,7 @@ class Session(NamedTuple):
     """The channel for notifying the session while it is idle; empty if there is none."""
     maybe_left: bool = False
     """The session's terminal may have switched to another thread, or closed."""
-    usage: Usage = NO_USAGE
+    usage: SessionUsage = NO_USAGE
     account: str = ""
     """The agent's config folder, which holds the login; empty for the default folder."""
     transcript: str = ""
@@ -76,19 +76,19 @@ class Session(NamedTuple):
     """The user has not seen the last answer."""
 
 
-class Files:
+class CachedFileReader:
     """Reads and parses agents' files, caching each result until the file changes."""
 
     def __init__(self, disk: Disk) -> None:
         self._disk = disk
-        self._known: dict[tuple[str, bool], tuple[tuple[int, int, int], Any]] = {}
-        self._before: dict[tuple[str, bool], tuple[tuple[int, int, int], Any]] = {}
+        self._current: dict[tuple[str, bool], tuple[tuple[int, int, int], Any]] = {}
+        self._previous: dict[tuple[str, bool], tuple[tuple[int, int, int], Any]] = {}
 
-    def next_look(self) -> None:
+    def start_scan(self) -> None:
         """Start a new scan, evicting the cached files that the previous scan did not read."""
-        self._before, self._known = self._known, {}
+        self._previous, self._current = self._current, {}
 
-    def names(self, folder: str) -> list[str]:
+    def list_folder(self, folder: str) -> list[str]:
         """Return a folder's sorted entries, or [] if it does not exist. Raises OSError if it is unreadable."""
         try:
             return sorted(self._disk.listdir(folder))
@@ -100,25 +100,25 @@ class Files:
 
         If the result is empty, as when the file is being rewritten, the previous result is returned.
         """
-        cached = self._before.get((path, end))
+        cached = self._previous.get((path, end))
         try:
             status = self._disk.target_stat(path)
             version = (status.st_ino, status.st_size, status.st_mtime_ns)
             if cached is None or cached[0] != version:
-                parsed = parse(self._bytes(path, max(0, status.st_size - READ_BYTES) if end else 0))
+                parsed = parse(self._read_bytes(path, max(0, status.st_size - READ_BYTES) if end else 0))
                 cached = (version, parsed if parsed or cached is None else cached[1])
         except (OSError, ValueError):
             return parse(b"")
-        self._known[path, end] = cached
+        self._current[path, end] = cached
         value: T = cached[1]
         return value
 
-    def written_at(self, path: str) -> float:
+    def modified_at(self, path: str) -> float:
         """Return the modification time of a file whose start was read in this scan, or 0 for any other file."""
-        cached = self._known.get((path, False))
-        return moment(cached[0][2], 10**9) if cached else 0.0
+        cached = self._current.get((path, False))
+        return parse_timestamp(cached[0][2], 10**9) if cached else 0.0
 
-    def _bytes(self, path: str, offset: int) -> bytes:
+    def _read_bytes(self, path: str, offset: int) -> bytes:
         descriptor = self._disk.open(path, os.O_RDONLY)
         try:
             return self._disk.read_at(descriptor, READ_BYTES, offset)
@@ -126,7 +126,7 @@ class Files:
             self._disk.close(descriptor)
 
 
-def object_in(data: bytes) -> dict[str, Any]:
+def parse_json_object(data: bytes) -> dict[str, Any]:
     """Parse a JSON object. Returns {} if the data is invalid or not an object."""
     try:
         value = json.loads(data)
@@ -135,39 +135,39 @@ def object_in(data: bytes) -> dict[str, Any]:
     return value if isinstance(value, dict) else {}
 
 
-def newest_first(data: bytes) -> Iterator[dict[str, Any]]:
+def records_newest_first(data: bytes) -> Iterator[dict[str, Any]]:
     """Yield the records of a JSON Lines log, last line first."""
-    return filter(None, map(object_in, reversed(data.split(b"\n"))))
+    return filter(None, map(parse_json_object, reversed(data.split(b"\n"))))
 
 
-def newest_with(data: bytes, marker: bytes) -> Iterator[dict[str, Any]]:
+def records_containing(data: bytes, marker: bytes) -> Iterator[dict[str, Any]]:
     """Yield the records of a JSON Lines log whose line contains a marker, last first. Other lines are not parsed."""
     start = len(data)
     while (index := data.rfind(marker, 0, start)) >= 0:
         start, end = data.rfind(b"\n", 0, index) + 1, data.find(b"\n", index)
-        yield object_in(data[start : end if end >= 0 else None])
+        yield parse_json_object(data[start : end if end >= 0 else None])
 
 
-def at(data: object, *keys: str) -> Any:
+def get_nested(data: object, *keys: str) -> Any:
     """Return the value at a path of keys in nested dicts, or None if it is missing."""
     for key in keys:
         data = data.get(key) if isinstance(data, dict) else None
     return data
 
 
-def text(data: object, *keys: str) -> str:
+def get_text(data: object, *keys: str) -> str:
     """Return the string at a path of keys, truncated to `TEXT_LIMIT`, or "" if it is missing or not a string."""
-    value = at(data, *keys)
-    return value[:WORDS_LIMIT].encode("utf-8", "replace").decode() if isinstance(value, str) else ""
+    value = get_nested(data, *keys)
+    return value[:TEXT_LIMIT].encode("utf-8", "replace").decode() if isinstance(value, str) else ""
 
 
-def moment(value: object, per_second: int = 1) -> float:
+def parse_timestamp(value: object, per_second: int = 1) -> float:
     """Convert a number or an ISO 8601 UTC string to seconds since the epoch. Returns 0 if it is neither."""
     if isinstance(value, str):
-        return seconds_of(f"{value[:19]}Z") or 0.0
-    return value / per_second if isinstance(value, int | float) and 0 < value < _LAST_MOMENT * per_second else 0.0
+        return clock.parse_timestamp(f"{value[:19]}Z") or 0.0
+    return value / per_second if isinstance(value, int | float) and 0 < value < _MAX_TIMESTAMP * per_second else 0.0
 
 
-def pid_in(digits: str) -> int:
+def parse_pid(digits: str) -> int:
     """Parse a pid from part of a file name. Returns 0 if it is not a valid pid."""
-    return int(digits) if digits.isascii() and digits.isdecimal() and int(digits) <= _LAST_PID else 0
+    return int(digits) if digits.isascii() and digits.isdecimal() and int(digits) <= _MAX_PID else 0

@@ -8,7 +8,7 @@ FIVE_HOURS, WEEK = 300, 10080
 """The usual lengths of rate-limit windows, in minutes."""
 
 
-class Window(NamedTuple):
+class RateLimitWindow(NamedTuple):
     """The usage within one rate-limit window of a plan, such as five hours or a week."""
 
     minutes: int
@@ -20,27 +20,27 @@ class Window(NamedTuple):
     at: float
     """When the agent reported this figure."""
 
-    def holds_at(self, now: float) -> bool:
+    def is_current(self, now: float) -> bool:
         """Return whether the figure still applies, that is, the window has not reset since it was reported."""
         return now < (self.resets or self.at + 60 * (self.minutes or FIVE_HOURS))
 
 
-class Usage(NamedTuple):
+class SessionUsage(NamedTuple):
     """A session's latest model, context usage and plan usage."""
 
     model: str = ""
     context: float | None = None
     """Percent of the context window."""
     at: float = 0.0
-    windows: tuple[Window, ...] = ()
+    windows: tuple[RateLimitWindow, ...] = ()
     refused_until: float = 0.0
     """The reset time reported when a usage limit rejected the last turn."""
 
 
-NO_USAGE = Usage()
+NO_USAGE = SessionUsage()
 
 
-def percent(part: object, total: object = 100) -> float | None:
+def to_percent(part: object, total: object = 100) -> float | None:
     """Return `part` as a percentage of `total`, capped at 100, or None if either is not a valid number."""
     if isinstance(part, bool) or not isinstance(part, int | float) or not isinstance(total, int):
         return None

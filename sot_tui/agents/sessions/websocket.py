@@ -8,7 +8,7 @@ import os
 import select
 import socket
 
-from sot_tui.agents.sessions.session import object_in
+from sot_tui.agents.sessions.session import parse_json_object
 from sot_tui.base import peers
 from sot_tui.base.light_typing import TYPE_CHECKING
 
@@ -28,7 +28,7 @@ class WebSocket:
         self._clock, self._deadline = clock, 0.0
         self.socket = socket.socket(socket.AF_UNIX)
 
-    def allow(self, seconds: float) -> None:
+    def set_deadline(self, seconds: float) -> None:
         """Set one shared deadline, `seconds` from now, for the following operations."""
         self._deadline = self._clock.monotonic() + seconds
         self.socket.settimeout(seconds)
@@ -36,18 +36,18 @@ class WebSocket:
     def connect(self, path: str) -> None:
         """Connect to a Unix socket and perform the handshake. The server must run as the current user."""
         self.socket.connect(os.path.realpath(path))
-        peers.require_own(self.socket)
+        peers.require_same_user(self.socket)
         self.socket.sendall(
             b"GET / HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
             b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\n\r\n" % base64.b64encode(os.urandom(16))
         )
         head = bytearray()
         while not head.endswith(b"\r\n\r\n"):
-            head += self._take(1)
+            head += self._read_exactly(1)
         if not head.startswith(b"HTTP/1.1 101"):
             raise ConnectionError("it is no WebSocket")
 
-    def has_news(self) -> bool:
+    def is_readable(self) -> bool:
         """Return whether data can be received without blocking."""
         poll = select.poll()
         poll.register(self.socket, select.POLLIN)
@@ -55,35 +55,35 @@ class WebSocket:
 
     def send(self, **message: object) -> None:
         """Send the keyword arguments as one JSON message."""
-        self._send(_TEXT, json.dumps(message).encode())
+        self._send_frame(_TEXT, json.dumps(message).encode())
 
     def receive(self) -> dict[str, Any]:
         """Receive the next message as a JSON object. Returns {} for any other message."""
         data = b""
         while True:
-            first, length = self._take(2)
+            first, length = self._read_exactly(2)
             if length >= 126:
-                length = int.from_bytes(self._take(2 if length == 126 else 8))
+                length = int.from_bytes(self._read_exactly(2 if length == 126 else 8))
             kind = first & 0x0F
             if kind == _CLOSE or len(data) + length > _MESSAGE_BYTES:
                 raise ConnectionError("it has closed the connection, or says too much")
-            part = self._take(length)
+            part = self._read_exactly(length)
             if kind == _PING:
-                self._send(_PONG, part[:125])
+                self._send_frame(_PONG, part[:125])
             if kind < _CLOSE:
                 data += part
             if first & _LAST and (kind < _CLOSE or not data):
                 break
-        return object_in(data)
+        return parse_json_object(data)
 
-    def _send(self, kind: int, data: bytes) -> None:
+    def _send_frame(self, kind: int, data: bytes) -> None:
         size = len(data)
         longer = b"\xfe" + size.to_bytes(2) if size < 1 << 16 else b"\xff" + size.to_bytes(8)
         length = bytes([0x80 | size]) if size < 126 else longer
         # Clients must mask their frames. There is no proxy in between, so a zero mask is enough.
         self.socket.sendall(bytes([_LAST | kind]) + length + bytes(4) + data)
 
-    def _take(self, count: int) -> bytes:
+    def _read_exactly(self, count: int) -> bytes:
         data = bytearray()
         while len(data) < count:
             remaining = self._deadline - self._clock.monotonic()

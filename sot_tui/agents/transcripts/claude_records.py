@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 
 from sot_tui.agents import claude
-from sot_tui.agents.sessions.session import at
+from sot_tui.agents.sessions.session import get_nested
 from sot_tui.agents.transcripts import events
-from sot_tui.agents.transcripts.events import texts
-from sot_tui.base.jsonline import text_at
+from sot_tui.agents.transcripts.events import extract_texts
+from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -18,51 +18,55 @@ if TYPE_CHECKING:
 _COMMAND = re.compile(r"<command-name>([^<]*)")
 
 
-def _events(record: dict[str, Any]) -> Iterator[events.Event]:
-    kind, content = record.get("type"), at(record, "message", "content")
+def _parse_events(record: dict[str, Any]) -> Iterator[events.Event]:
+    kind, content = record.get("type"), get_nested(record, "message", "content")
     if record.get("isSidechain") or record.get("isCompactSummary") or record.get("isApiErrorMessage"):
         return
-    if folder := text_at(record, "cwd"):
+    if folder := get_str(record, "cwd"):
         yield events.FOLDER, folder
-        yield events.BRANCH, text_at(record, "gitBranch")
+        yield events.BRANCH, get_str(record, "gitBranch")
     if kind == "user":
-        yield from _of_user(record, content)
-    elif kind == "assistant" and at(record, "message", "model") != "<synthetic>" and (parts := texts(content)):
+        yield from _parse_user_events(record, content)
+    elif (
+        kind == "assistant"
+        and get_nested(record, "message", "model") != "<synthetic>"
+        and (parts := extract_texts(content))
+    ):
         yield events.ASSISTANT, "\n".join(parts)
         if record.get("requestSessionId") not in (None, record.get("sessionId")):
             yield events.COPIED, ""
-        if at(record, "message", "stop_reason") == "end_turn":
+        if get_nested(record, "message", "stop_reason") == "end_turn":
             yield events.ENDED, ""
     elif record.get("subtype") == "turn_duration":
         yield events.ENDED, ""
     elif record.get("subtype") == "local_command":
         yield events.LOCAL, ""
     elif kind == "custom-title":
-        yield events.NAME, text_at(record, "customTitle")
-    elif at(record, "attachment", "type") == "queued_command":  # typed while the agent worked
-        yield events.prompt(texts(at(record, "attachment", "prompt")))
+        yield events.NAME, get_str(record, "customTitle")
+    elif get_nested(record, "attachment", "type") == "queued_command":  # typed while the agent worked
+        yield events.prompt_event(extract_texts(get_nested(record, "attachment", "prompt")))
 
 
-def _of_user(record: dict[str, Any], content: object) -> Iterator[events.Event]:
-    if parts := texts(content):
+def _parse_user_events(record: dict[str, Any], content: object) -> Iterator[events.Event]:
+    if parts := extract_texts(content):
         if parts[0].startswith(("<local-command-std", "<bash-std")):
             yield events.LOCAL, ""
-        yield events.prompt([] if record.get("isMeta") else list(map(_as_typed, parts)))
+        yield events.prompt_event([] if record.get("isMeta") else list(map(_strip_command_tags, parts)))
     elif isinstance(content, list) and content:
-        yield from events.mail("\n".join(texts(at(content[0], "content"))))
+        yield from events.mail_events("\n".join(extract_texts(get_nested(content[0], "content"))))
         result = record.get("toolUseResult")
         if isinstance(result, dict) and ("structuredPatch" in result or "new_source" in result):
-            yield events.CHANGED, text_at(result, "filePath") or text_at(result, "notebook_path")
+            yield events.CHANGED, get_str(result, "filePath") or get_str(result, "notebook_path")
 
 
-def _as_typed(part: str) -> str:
+def _strip_command_tags(part: str) -> str:
     """Convert a slash command's XML tags back to the text that the user typed."""
     if part.startswith("<command-") and (name := _COMMAND.search(part)):
         return f"{name[1]} {part.partition('<command-args>')[2].partition('</command-args>')[0]}".strip()
     return part
 
 
-FORMAT = events.Format(
+FORMAT = events.TranscriptFormat(
     claude.TABLE,
     (("projects", 1),),
     r"([^.]+)\.jsonl",
@@ -70,6 +74,6 @@ FORMAT = events.Format(
     rb'|\{"parentUuid":[^,]*+, ?"isSidechain": ?false, ?(?:"attachment": ?\{"type": ?"(?!queued_command)'
     rb'|[^{]{0,200}+\{"role": ?"user", ?"content": ?\[\{"(?:tool_use_id|type": ?"tool_result)"' + events.NO_MAIL + b")",
     (b'"structuredPatch"', b'"new_source"'),
-    _events,
+    _parse_events,
     rb'"entrypoint": ?"(sdk-)?',
 )

@@ -6,10 +6,10 @@ Each message is logged twice, for the model and for the screen. The first copy i
 from __future__ import annotations
 
 from sot_tui.agents import codex
-from sot_tui.agents.sessions.session import at, text
+from sot_tui.agents.sessions.session import get_nested, get_text
 from sot_tui.agents.transcripts import events
-from sot_tui.agents.transcripts.events import texts
-from sot_tui.base.jsonline import text_at
+from sot_tui.agents.transcripts.events import extract_texts
+from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -19,29 +19,32 @@ if TYPE_CHECKING:
 ARCHIVE = "archived_sessions"
 
 
-def _events(record: dict[str, Any]) -> Iterator[events.Event]:
+def _parse_events(record: dict[str, Any]) -> Iterator[events.Event]:
     payload = record.get("payload")
     if not isinstance(payload, dict):
         return
     kind, role = payload.get("type"), payload.get("role")
     if record.get("type") == "session_meta":
-        yield events.FOLDER if at(payload, "source", "subagent") is None else events.SUBAGENT, text_at(payload, "cwd")
-        yield events.BRANCH, text(payload, "git", "branch")
+        yield (
+            events.FOLDER if get_nested(payload, "source", "subagent") is None else events.SUBAGENT,
+            get_str(payload, "cwd"),
+        )
+        yield events.BRANCH, get_text(payload, "git", "branch")
     elif role == "user":
-        yield events.prompt(texts(payload.get("content")))
+        yield events.prompt_event(extract_texts(payload.get("content")))
     elif role == "assistant":
-        yield events.ASSISTANT, "\n".join(texts(payload.get("content")))
+        yield events.ASSISTANT, "\n".join(extract_texts(payload.get("content")))
     elif kind == "function_call_output":
-        yield from events.mail(text_at(payload, "output").partition("Output:\n")[2].strip())
+        yield from events.mail_events(get_str(payload, "output").partition("Output:\n")[2].strip())
     elif kind == "task_complete" and not payload.get("error"):
         yield events.ENDED, ""
-    elif isinstance(changes := at(item := payload.get("item", payload), "changes"), dict) and (
+    elif isinstance(changes := get_nested(item := payload.get("item", payload), "changes"), dict) and (
         item.get("status") == "completed" or item.get("success")
     ):
         yield from ((events.CHANGED, path) for path in changes)
 
 
-FORMAT = events.Format(
+FORMAT = events.TranscriptFormat(
     codex.TABLE,
     (("sessions", 3), (ARCHIVE, 0)),
     r"rollout-(?:[\dT-]{19}|[^-]*)-([^._]+)[^.]*\.jsonl",
@@ -49,7 +52,7 @@ FORMAT = events.Format(
     rb'|response_item", ?"payload": ?\{"type": ?"(?:(?!message"|function_call_output")'
     rb'|message", ?(?:"id":[^,]*+, ?)?"role": ?"developer"|function_call_output"' + events.NO_MAIL + b"))",
     (b'"task_complete"', b'"changes"'),
-    _events,
+    _parse_events,
     rb'\A[^\n]*?"source": ?"(exec")?',
     "session_index.jsonl",
     b'"session_meta"',

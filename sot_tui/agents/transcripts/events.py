@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.agents.sessions.session import at
+from sot_tui.agents.sessions.session import get_nested
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from typing import Any
 
-    from sot_tui.agents.table import Table
+    from sot_tui.agents.definition import AgentDefinition
 
-USER, ASSISTANT, MAIL, NAME = SAID = ("user", "assistant", "message", "name")
+USER, ASSISTANT, MAIL, NAME = SEARCHABLE_KINDS = ("user", "assistant", "message", "name")
 """The searchable kinds. Mail is included because tasks from other agents arrive as mail."""
 WOKEN, CHANGED, ENDED = "woken", "changed", "ended"
 """A turn started without a user prompt; a file was edited; a turn ended with an answer."""
@@ -34,10 +34,10 @@ _NOT_TYPED = re.compile(
 )
 
 
-class Format(NamedTuple):
+class TranscriptFormat(NamedTuple):
     """Describes where one agent stores its transcripts and how to parse them."""
 
-    table: Table
+    table: AgentDefinition
     trees: tuple[tuple[str, int], ...]
     """Subfolders of the config folder, each with the depth at which transcripts are stored."""
     file_name: str
@@ -55,18 +55,18 @@ class Format(NamedTuple):
     """A substring near the start of a long first line that contains no messages."""
 
 
-def texts(content: object) -> list[str]:
+def extract_texts(content: object) -> list[str]:
     """Return the non-blank strings in a message's content, which may be a string or a list of blocks."""
-    values = [at(block, "text") for block in content] if isinstance(content, list) else [content]
+    values = [get_nested(block, "text") for block in content] if isinstance(content, list) else [content]
     return [text.strip() for text in values if isinstance(text, str) and text and not text.isspace()]
 
 
-def prompt(parts: list[str]) -> Event:
+def prompt_event(parts: list[str]) -> Event:
     """Return a USER event with the text that the user typed, or a WOKEN event if all of it was injected."""
     typed = "\n".join([part for part in parts if not _NOT_TYPED.match(part)])
     return (USER if typed else WOKEN), typed
 
 
-def mail(output: str) -> list[Event]:
+def mail_events(output: str) -> list[Event]:
     """Return a MAIL event if a tool's output is that of a mail poll, otherwise no events."""
     return [(MAIL, _MAIL.sub("", output))] if _MAIL.match(output) else []

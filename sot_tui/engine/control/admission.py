@@ -14,16 +14,16 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.comm import frames
 from sot_tui.wire import versions
-from sot_tui.wire.client import PROTOCOL, shown
+from sot_tui.wire.client import PROTOCOL, format_payload
 
 if TYPE_CHECKING:
-    from sot_tui.wire.client import Frame
+    from sot_tui.wire.client import DaemonFrame
 
 TEXT_LIMIT = 1024
 """The maximum length of any string in a hello."""
 
 
-class Role(StrEnum):
+class ClientRole(StrEnum):
     """The kind of client at the other end of a connection (docs/reference/socket.md)."""
 
     CLI = "cli"
@@ -35,12 +35,12 @@ class Role(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Hello:
+class ClientHello:
     """How a client identifies itself in its first frame. All strings are untrusted."""
 
     client_id: str
     protocol: int
-    role: Role
+    role: ClientRole
     host: str = ""
     os_user: str = ""
     name: str = ""
@@ -55,36 +55,42 @@ class Hello:
 
 
 @dataclass(frozen=True, slots=True)
-class Denied:
+class HandshakeRejection:
     """The error with which a connection is rejected."""
 
     code: str
-    sentence: str
+    message: str
     extra: tuple[tuple[str, object], ...] = ()
 
-    def payload(self) -> dict[str, object]:
-        return {"error": self.sentence, "code": self.code, **dict(self.extra)}
+    def to_payload(self) -> dict[str, object]:
+        return {"error": self.message, "code": self.code, **dict(self.extra)}
 
 
-class Admission:
+class HandshakeValidator:
     """Checks each client's hello against this daemon's protocol version, host and comm home."""
 
     def __init__(self, version: str, host: str, comm_home: str) -> None:
         self._version, self._host = version, host
-        self._comm_home = frames.utf8(comm_home).decode()  # a path may hold bytes that no frame can carry
+        self._comm_home = frames.encode_utf8(comm_home).decode()  # a path may hold bytes that no frame can carry
 
-    def judge(self, frame: Frame) -> Hello | Denied:
+    def validate(self, frame: DaemonFrame) -> ClientHello | HandshakeRejection:
         """Return the parsed hello, or the first reason to reject the connection."""
-        hello = parsed(frame)
-        if isinstance(hello, Denied):
+        hello = parse_hello(frame)
+        if isinstance(hello, HandshakeRejection):
             return hello
-        return self._other_protocol(hello) or _nameless(hello) or self._other_home(hello) or _outdated(hello) or hello
+        return (
+            self._check_protocol(hello)
+            or _check_identity(hello)
+            or self._check_comm_home(hello)
+            or _check_dashboard_version(hello)
+            or hello
+        )
 
-    def _other_protocol(self, hello: Hello) -> Denied | None:
+    def _check_protocol(self, hello: ClientHello) -> HandshakeRejection | None:
         if hello.protocol == PROTOCOL:
             return None
         client_version = hello.app_version or "<pre-versioning>"
-        return Denied(
+        return HandshakeRejection(
             "protocol_mismatch",
             f"protocol mismatch: backend {self._version} (protocol {PROTOCOL}) vs frontend {client_version} (protocol "
             f"{hello.protocol}) — update the older side",
@@ -96,11 +102,11 @@ class Admission:
             ),
         )
 
-    def _other_home(self, hello: Hello) -> Denied | None:
+    def _check_comm_home(self, hello: ClientHello) -> HandshakeRejection | None:
         """Reject a client on this machine that uses another comm home. Other machines have their own."""
         if not hello.comm_home or hello.comm_home == self._comm_home or hello.host.lower() != self._host.lower():
             return None
-        return Denied(
+        return HandshakeRejection(
             "comm_home_mismatch",
             f"this daemon serves the comm home {self._comm_home}, and you are on {hello.comm_home}: set SOT_COMM_HOME "
             "to the same folder on both sides, or give the other one a daemon of its own (its own XDG_STATE_HOME and "
@@ -109,75 +115,75 @@ class Admission:
         )
 
 
-def _outdated(hello: Hello) -> Denied | None:
+def _check_dashboard_version(hello: ClientHello) -> HandshakeRejection | None:
     """Reject an old sot-tui dashboard that would fail on the first unknown field. It shows this message instead."""
     if hello.lenient or hello.client_id != "sot-tui" or not hello.name.startswith("dashboard-"):
         return None
-    return Denied("outdated_window", f"sot-tui was upgraded: {versions.REOPEN}")
+    return HandshakeRejection("outdated_window", f"sot-tui was upgraded: {versions.REOPEN}")
 
 
-def parsed(frame: Frame) -> Hello | Denied:
+def parse_hello(frame: DaemonFrame) -> ClientHello | HandshakeRejection:
     """Parse a hello frame. Any other frame, or a hello with a blob, is rejected as unauthenticated."""
     if frame.kind != "req" or frame.op != "hello":
-        return _unauthenticated("the first frame has to be a hello")
+        return _reject_unauthenticated("the first frame has to be a hello")
     if not isinstance(frame.payload, dict):
-        return _unauthenticated("hello payload: it is no object")
+        return _reject_unauthenticated("hello payload: it is no object")
     if "blob" in frame.payload:
-        return _unauthenticated("a hello carries no blob")
+        return _reject_unauthenticated("a hello carries no blob")
     payload = frame.payload
     try:
-        return Hello(
-            client_id=_text(payload, "client_id", needed=True),
-            protocol=_number(payload, "protocol"),
-            role=_role(payload),
-            host=_text(payload, "host"),
-            os_user=_text(payload, "os_user"),
-            name=_text(payload, "name"),
-            app_version=_text(payload, "app_version"),
-            instance=_text(payload, "instance"),
-            session_id=_text(payload, "session_id"),
-            last_seen_revision=_number(payload, "last_seen_revision"),
-            comm_home=_text(payload, "comm_home"),
+        return ClientHello(
+            client_id=_get_string(payload, "client_id", required=True),
+            protocol=_get_integer(payload, "protocol"),
+            role=_get_role(payload),
+            host=_get_string(payload, "host"),
+            os_user=_get_string(payload, "os_user"),
+            name=_get_string(payload, "name"),
+            app_version=_get_string(payload, "app_version"),
+            instance=_get_string(payload, "instance"),
+            session_id=_get_string(payload, "session_id"),
+            last_seen_revision=_get_integer(payload, "last_seen_revision"),
+            comm_home=_get_string(payload, "comm_home"),
             lenient=payload.get("lenient") is True,
         )
-    except _BadError as error:
-        return _unauthenticated(f"hello payload: {error}")
+    except _InvalidHelloField as error:
+        return _reject_unauthenticated(f"hello payload: {error}")
 
 
-class _BadError(Exception):
+class _InvalidHelloField(Exception):
     """A field of a hello has the wrong type or size."""
 
 
-def _nameless(hello: Hello) -> Denied | None:
+def _check_identity(hello: ClientHello) -> HandshakeRejection | None:
     missing = " and ".join(name for name in ("host", "os_user") if not getattr(hello, name))
-    return Denied("identity_missing", f"this hello does not say its {missing}") if missing else None
+    return HandshakeRejection("identity_missing", f"this hello does not say its {missing}") if missing else None
 
 
-def _unauthenticated(message: str) -> Denied:
-    return Denied("unauthenticated", message)
+def _reject_unauthenticated(message: str) -> HandshakeRejection:
+    return HandshakeRejection("unauthenticated", message)
 
 
-def _text(payload: dict[str, Any], key: str, *, needed: bool = False) -> str:
+def _get_string(payload: dict[str, Any], key: str, *, required: bool = False) -> str:
     value = payload.get(key)
-    if value is None and not needed:
+    if value is None and not required:
         return ""
     if not isinstance(value, str) or len(value) > TEXT_LIMIT:
-        raise _BadError(f"{key} is no text of up to {TEXT_LIMIT} characters")
+        raise _InvalidHelloField(f"{key} is no text of up to {TEXT_LIMIT} characters")
     return value
 
 
-def _number(payload: dict[str, Any], key: str) -> int:
+def _get_integer(payload: dict[str, Any], key: str) -> int:
     value = payload.get(key)
     if value is None:
         return 0
     if not isinstance(value, int) or isinstance(value, bool) or not 0 <= value < 1 << 63:
-        raise _BadError(f"{key} is no whole number")
+        raise _InvalidHelloField(f"{key} is no whole number")
     return value
 
 
-def _role(payload: dict[str, Any]) -> Role:
-    value = payload.get("role", Role.CLI)
+def _get_role(payload: dict[str, Any]) -> ClientRole:
+    value = payload.get("role", ClientRole.CLI)
     try:
-        return Role(value)
+        return ClientRole(value)
     except ValueError:
-        raise _BadError(f"there is no role {shown(value)}") from None
+        raise _InvalidHelloField(f"there is no role {format_payload(value)}") from None

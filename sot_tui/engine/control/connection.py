@@ -13,14 +13,14 @@ from collections import deque
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.engine.control.admission import Hello, Role
+from sot_tui.engine.control.admission import ClientHello, ClientRole
 from sot_tui.fleet.values import Fleet
 from sot_tui.wire import client as wire
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from sot_tui.wire.client import Frame
+    from sot_tui.wire.client import DaemonFrame
 
 WRITE_SECS = 10.0
 """How long a peer may take to read one frame (docs/reference/socket.md)."""
@@ -29,16 +29,16 @@ EVENTS_BYTES = 4 << 20
 PENDING_LIMIT = 64
 """The most concurrent requests per connection. At the limit, no further request is read."""
 _CHUNK = 1 << 16
-_NOBODY = Hello(client_id="", protocol=0, role=Role.CLI)
+_ANONYMOUS_HELLO = ClientHello(client_id="", protocol=0, role=ClientRole.CLI)
 
 
-class Dropped(Exception):
+class ConnectionDropped(Exception):
     """The connection has ended. The message gives the reason, and is empty if the peer simply disconnected."""
 
 
-class _Out(NamedTuple):
+class _QueuedFrame(NamedTuple):
     data: bytes
-    taken: asyncio.Future[bool] | None
+    sent: asyncio.Future[bool] | None
     """Resolves, once the frame is written or the peer is gone, to whether any of it was sent. None for an event."""
 
 
@@ -47,66 +47,66 @@ class PeerConnection:
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, pid: int) -> None:
         self.pid = pid
-        self.hello = _NOBODY
+        self.hello = _ANONYMOUS_HELLO
         """The client's identity; set once the handshake has succeeded."""
-        self.under_way: set[asyncio.Task[None]] = set()
+        self.in_flight: set[asyncio.Task[None]] = set()
         """The requests that are not answered yet."""
         self.active = False
         self.sessions: Sequence[Mapping[str, str]] = ()
         self.wants_changes = False
         self.window = False
-        self.given = Fleet()
+        self.last_sent_fleet = Fleet()
         self.parts: dict[int, str] = {}
-        self.rests = 0
+        self.write_pauses = 0
         self.pending = asyncio.Semaphore(PENDING_LIMIT)
-        self.why = ""
+        self.drop_reason = ""
         self._reader, self._writer = reader, writer
-        self._out: deque[_Out] = deque()
+        self._outgoing: deque[_QueuedFrame] = deque()
         self._waiting_bytes = 0
-        self._more = asyncio.Event()
+        self._has_outgoing = asyncio.Event()
         self._closed = False
         # A frame counts as delivered once the kernel has all of it.
         writer.transport.set_write_buffer_limits(high=0)
 
     # -- reading -------------------------------------------------------------------------------------------------------
 
-    async def frame(self, *, greeting: bool = False) -> Frame | None:
+    async def read_frame(self, *, skip_banner: bool = False) -> DaemonFrame | None:
         """Return the next frame, or None at EOF. Raises ConnectionDropped for a line that is not a frame.
 
         With `skip_banner`, such lines are skipped instead, since a login may print text before the first frame.
         """
         while True:
-            line = await self._next()
+            line = await self._read_line()
             if line is None:
                 return None
             frame = wire.decode(line)
             if frame is not None and frame.number >= 0 and frame.kind in {"req", "res", "evt"}:
                 return frame
-            if not greeting:
-                raise Dropped("a line is no envelope")
+            if not skip_banner:
+                raise ConnectionDropped("a line is no envelope")
 
-    async def _next(self) -> bytes | None:
+    async def _read_line(self) -> bytes | None:
         """Return the next line without its newline, or None at EOF."""
         try:
             return (await self._reader.readuntil(b"\n"))[:-1]
         except asyncio.IncompleteReadError as error:
             if error.partial:
-                raise Dropped("it ended within a frame") from error
+                raise ConnectionDropped("it ended within a frame") from error
             return None
         except asyncio.LimitOverrunError as error:
-            raise Dropped(f"a line is longer than {wire.FRAME_LIMIT} bytes") from error
+            raise ConnectionDropped(f"a line is longer than {wire.FRAME_LIMIT} bytes") from error
         except OSError as error:
-            raise Dropped("") from error
+            raise ConnectionDropped("") from error
 
-    async def skip(self, count: int) -> None:
+    async def skip_blob(self, count: int) -> None:
         """Read and discard the raw bytes that follow a frame."""
         while count:
             try:
                 part = await self._reader.read(min(count, _CHUNK))
             except OSError as error:
-                raise Dropped("") from error
+                raise ConnectionDropped("") from error
             if not part:
-                raise Dropped("it ended within a blob")
+                raise ConnectionDropped("it ended within a blob")
             count -= len(part)
 
     # -- writing -------------------------------------------------------------------------------------------------------
@@ -117,18 +117,18 @@ class PeerConnection:
         if self._closed:
             sent.set_result(False)
         else:
-            self._out.append(_Out(data, sent))
-            self._more.set()
+            self._outgoing.append(_QueuedFrame(data, sent))
+            self._has_outgoing.set()
         return sent
 
-    def withdraw(self, sent: asyncio.Future[bool]) -> bool:
+    def cancel_send(self, sent: asyncio.Future[bool]) -> bool:
         """Remove a frame from the outgoing queue. Return False if it is already being sent."""
-        remaining = deque(out for out in self._out if out.taken is not sent)
-        withdrawn, self._out = len(remaining) < len(self._out), remaining
+        remaining = deque(out for out in self._outgoing if out.sent is not sent)
+        withdrawn, self._outgoing = len(remaining) < len(self._outgoing), remaining
         sent.cancel()
         return withdrawn
 
-    def tell(self, data: bytes) -> None:
+    def send_event(self, data: bytes) -> None:
         """Queue an event. A peer with too many unread events is dropped."""
         if self._closed:
             return
@@ -136,18 +136,18 @@ class PeerConnection:
             self.drop("it does not take its events")
             return
         self._waiting_bytes += len(data)
-        self._out.append(_Out(data, None))
-        self._more.set()
+        self._outgoing.append(_QueuedFrame(data, None))
+        self._has_outgoing.set()
 
-    async def write(self) -> None:
+    async def run_write_loop(self) -> None:
         """Write queued frames, one at a time, until the connection ends."""
         while not self._closed:
-            await self._more.wait()
-            self._more.clear()
-            while self._out and not self._closed:
-                await self._write_one(self._out.popleft())
+            await self._has_outgoing.wait()
+            self._has_outgoing.clear()
+            while self._outgoing and not self._closed:
+                await self._write_frame(self._outgoing.popleft())
 
-    async def _write_one(self, out: _Out) -> None:
+    async def _write_frame(self, out: _QueuedFrame) -> None:
         try:
             self._writer.write(out.data)
             async with asyncio.timeout(WRITE_SECS):
@@ -157,12 +157,12 @@ class PeerConnection:
         except OSError:
             self.drop("")
         finally:
-            if out.taken is None:
+            if out.sent is None:
                 self._waiting_bytes -= len(out.data)
-            elif not out.taken.done():
-                out.taken.set_result(True)
+            elif not out.sent.done():
+                out.sent.set_result(True)
 
-    async def flushed(self) -> None:
+    async def flush(self) -> None:
         """Wait until all queued frames have been written."""
         await self.send(b"")
 
@@ -170,24 +170,24 @@ class PeerConnection:
         """Abort the connection at once, and release everything that waits for a frame to be written."""
         if self._closed:
             return
-        self.why = reason
+        self.drop_reason = reason
         if not self._writer.transport.is_closing():  # a pipe that has already closed cannot be aborted
             self._writer.transport.abort()
-        self._let_go()
+        self._discard_queue()
 
-    def _let_go(self) -> None:
+    def _discard_queue(self) -> None:
         """Stop sending, and resolve the futures of all queued frames to False."""
         self._closed = True
-        while self._out:
-            out = self._out.popleft()
-            if out.taken is not None and not out.taken.done():
-                out.taken.set_result(False)
-        self._more.set()
+        while self._outgoing:
+            out = self._outgoing.popleft()
+            if out.sent is not None and not out.sent.done():
+                out.sent.set_result(False)
+        self._has_outgoing.set()
 
     async def close(self) -> None:
         """Close the connection once the data already written has been flushed."""
         if not self._closed:
-            self._let_go()
+            self._discard_queue()
             self._writer.close()
         with suppress(OSError, TimeoutError):
             async with asyncio.timeout(1):

@@ -19,19 +19,19 @@ from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.disk import FILE_MODE
-from sot_tui.base.errors import Refused, SotError
+from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 BACKLOG = 1024
 """The listen backlog. Beyond it, many clients believe that their connection is open when it is not."""
 
 
-class Found(Enum):
+class ControlSocketState(Enum):
     """Whether the socket path is unused, stale, or served by a live daemon."""
 
     NOTHING = "nothing"
@@ -39,50 +39,50 @@ class Found(Enum):
     LIVE = "a daemon"
 
 
-class Listener(NamedTuple):
+class ControlSocketListener(NamedTuple):
     """A listening socket, with its path and the device and inode of its file."""
 
     socket: socket.socket
     path: str
-    file: tuple[int, int]
+    file_id: tuple[int, int]
 
 
-def look(home: Home, path: str) -> Found:
+def probe_socket(home: CommHome, path: str) -> ControlSocketState:
     """Check whether a daemon listens at a path. Raises Refused if the file is not a socket or cannot be probed."""
     try:
         is_socket = stat.S_ISSOCK(home.disk.stat(path).st_mode)
     except FileNotFoundError:
-        return Found.NOTHING
+        return ControlSocketState.NOTHING
     except OSError as error:
-        raise Refused(f"{path} could not be looked at: {error.strerror}") from error
+        raise RefusedError(f"{path} could not be looked at: {error.strerror}") from error
     if not is_socket:
-        raise Refused(f"there is something at {path} that is no socket; refusing to start on it")
+        raise RefusedError(f"there is something at {path} that is no socket; refusing to start on it")
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as probe:
         probe.setblocking(False)
         try:
             probe.connect(path)
         except BlockingIOError:
-            return Found.LIVE  # its backlog is full
+            return ControlSocketState.LIVE  # its backlog is full
         except ConnectionRefusedError:
-            return Found.STALE
+            return ControlSocketState.STALE
         except FileNotFoundError:
-            return Found.NOTHING
+            return ControlSocketState.NOTHING
         except OSError as error:
-            raise Refused(f"{path} could not be looked at: {error.strerror}") from error
-    return Found.LIVE
+            raise RefusedError(f"{path} could not be looked at: {error.strerror}") from error
+    return ControlSocketState.LIVE
 
 
-def listen(home: Home, path: str) -> Listener:
+def listen(home: CommHome, path: str) -> ControlSocketListener:
     """Bind and listen at a path; raises Refused on failure. The caller must hold the state root's lock."""
     folder = os.path.dirname(path)
-    for parent in (os.path.dirname(folder), folder) if _is_usual(path) else (folder,):
-        _make_private(home, parent)
-    state = look(home, path)
-    if state is Found.LIVE:
-        raise Refused(taken(path))
+    for parent in (os.path.dirname(folder), folder) if _is_default_location(path) else (folder,):
+        _make_private_folder(home, parent)
+    state = probe_socket(home, path)
+    if state is ControlSocketState.LIVE:
+        raise RefusedError(format_in_use_error(path))
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
-        if state is Found.STALE:
+        if state is ControlSocketState.STALE:
             home.disk.unlink(path)
         # Do not use the umask: it is process-wide, and other threads may be creating folders.
         if sys.platform == "linux":
@@ -94,11 +94,11 @@ def listen(home: Home, path: str) -> Listener:
         file_stat = home.disk.stat(path)
     except OSError as error:
         listener.close()
-        raise Refused(f"{path}: could not listen there: {error.strerror or error}") from error
-    return Listener(listener, path, (file_stat.st_dev, file_stat.st_ino))
+        raise RefusedError(f"{path}: could not listen there: {error.strerror or error}") from error
+    return ControlSocketListener(listener, path, (file_stat.st_dev, file_stat.st_ino))
 
 
-async def opened(home: Home, in_thread: Awaitable[Listener]) -> Listener:
+async def wait_for_listener(home: CommHome, in_thread: Awaitable[ControlSocketListener]) -> ControlSocketListener:
     """Wait for a thread that opens a listener. If cancelled, close the listener so that it does not leak."""
     listening = asyncio.ensure_future(in_thread)
     try:
@@ -123,7 +123,7 @@ async def accept(listener: socket.socket) -> socket.socket:
             loop.remove_reader(listener)
 
 
-def taken(path: str) -> str:
+def format_in_use_error(path: str) -> str:
     """Return the error message for a socket that another daemon is listening on (docs/reference/socket.md)."""
     return (
         f"another daemon is already listening on {path}; refusing to start on its socket (stop that daemon first, or "
@@ -131,35 +131,35 @@ def taken(path: str) -> str:
     )
 
 
-def is_there(home: Home, listener: Listener) -> bool:
+def owns_socket_file(home: CommHome, listener: ControlSocketListener) -> bool:
     """Return whether the file at the socket's path is still the one that this listener bound."""
     try:
         file_stat = home.disk.stat(listener.path)
     except OSError:
         return False
-    return (file_stat.st_dev, file_stat.st_ino) == listener.file
+    return (file_stat.st_dev, file_stat.st_ino) == listener.file_id
 
 
-def close(home: Home, listener: Listener) -> None:
+def close(home: CommHome, listener: ControlSocketListener) -> None:
     """Close the socket, and remove its file unless another socket has replaced it."""
     listener.socket.close()
-    if is_there(home, listener):
+    if owns_socket_file(home, listener):
         with suppress(OSError):  # the next daemon will find the socket stale
             home.disk.unlink(listener.path)
 
 
-def _is_usual(path: str) -> bool:
+def _is_default_location(path: str) -> bool:
     """Return whether the path is in the default `sessions` folder, whose parent must be created too."""
     return os.path.basename(os.path.dirname(path)) == "sessions"
 
 
-def _make_private(home: Home, folder: str) -> None:
+def _make_private_folder(home: CommHome, folder: str) -> None:
     try:
         home.disk.mkdir(folder)
     except FileExistsError:
         pass
     except OSError as error:
         reason = "there is no such folder" if error.errno == errno.ENOENT else error.strerror
-        raise Refused(f"{folder} could not be made: {reason}") from error
-    if not endpoints.is_private(home, folder):
-        raise Refused(f"{folder} is not a folder that only this account can open; refusing to listen there")
+        raise RefusedError(f"{folder} could not be made: {reason}") from error
+    if not endpoints.is_private_dir(home, folder):
+        raise RefusedError(f"{folder} is not a folder that only this account can open; refusing to listen there")

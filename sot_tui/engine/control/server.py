@@ -20,34 +20,34 @@ from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
 from sot_tui.base import paths, peers, processes
-from sot_tui.base.errors import SotError, Unreadable
-from sot_tui.base.text import visible
+from sot_tui.base.errors import SotError, UnreadableError
+from sot_tui.base.text import sanitize
 from sot_tui.comm import registry
-from sot_tui.engine.client import RestWrites
+from sot_tui.engine.client import PauseRegistryWrites
 from sot_tui.engine.control import listener as listeners
-from sot_tui.engine.control.admission import Admission, Denied, Hello, Role
-from sot_tui.engine.control.connection import Dropped, PeerConnection
-from sot_tui.engine.executors import Pool
-from sot_tui.engine.mail.filer import Filer
-from sot_tui.engine.mail.hub import Hub
+from sot_tui.engine.control.admission import ClientHello, ClientRole, HandshakeRejection, HandshakeValidator
+from sot_tui.engine.control.connection import ConnectionDropped, PeerConnection
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.mail.filer import MessageFiler
+from sot_tui.engine.mail.hub import MailHub
 from sot_tui.engine.ops import rows as row_ops
-from sot_tui.engine.ops.about import topology_hash
-from sot_tui.engine.ops.request import Asked, BadPayload, Control, Reply
-from sot_tui.engine.ops.table import ops
+from sot_tui.engine.ops.about import hash_hosts_file
+from sot_tui.engine.ops.request import BadPayload, OpContext, OpReply, OpRequest
+from sot_tui.engine.ops.table import build_op_table
 from sot_tui.session import ancestry
 from sot_tui.wire import client as wire, endpoints, links
-from sot_tui.wire.links import LinkStanding
+from sot_tui.wire.links import LinkStatus
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import LocalEngine
-    from sot_tui.engine.control.listener import Listener
-    from sot_tui.engine.mail.filer import Offers
-    from sot_tui.engine.ops.request import Peer, Rows
+    from sot_tui.engine.control.listener import ControlSocketListener
+    from sot_tui.engine.mail.filer import OfferToLinks
+    from sot_tui.engine.ops.request import ConnectedClient, RowOperations
     from sot_tui.engine.rows.row import Row
-    from sot_tui.wire.client import Frame
+    from sot_tui.wire.client import DaemonFrame
 
 HELLO_SECS = 10.0
 """How long a new connection has to send its hello (docs/reference/socket.md)."""
@@ -55,41 +55,41 @@ SILENCE_SECS = 90.0
 """A frontend or link that has sent pings is dropped after this much silence (docs/reference/socket.md)."""
 POLL_SECS = 1.5
 """How often the registry is polled for changes to broadcast to clients (docs/reference/socket.md)."""
-PATH_SECS = 5.0
+SOCKET_CHECK_SECS = 5.0
 """How often the server checks that its socket file still exists."""
 CONNECTIONS_LIMIT = 512
 """The most concurrent connections. A further one is closed at once, unless another process holds too many."""
-OF_A_PROCESS = 128
+REQUESTS_PER_PROCESS = 128
 """The most concurrent requests of one process, over all its connections: half of the threads."""
 THREADS_LIMIT = 256
 """Threads for blocking work. Message delivery continues until this many wait for inbox locks."""
-RING = 256
+REPLAY_EVENTS = 256
 """How many recent events are kept to replay to a client that reconnects."""
-RING_BYTES = 2 << 20
+REPLAY_BYTES = 2 << 20
 """The maximum total size of the events kept for replay."""
-GONE_LIMIT = 32
+DISCONNECTED_LIMIT = 32
 """How many closed connections `version.query` still lists."""
 DRAIN_SECS = 5.0
 """How long running requests get to finish at shutdown. Filing a message takes no longer than its lock wait."""
 ACCEPT_PAUSE_SECS = 0.1
 """The pause before accepting again after running out of file descriptors."""
 
-TELL_AGAIN_SECS = 60.0
+LOG_REPEAT_SECS = 60.0
 """The minimum interval between two identical log lines about a rejected client."""
 
-_HANDED_OFF = frozenset({"proxy.connect", "lane.connect", "fe.lease"})
+_HANDOFF_OPS = frozenset({"proxy.connect", "lane.connect", "fe.lease"})
 """The ops that a `handoff` connection may request (docs/reference/socket.md). None of them is implemented here."""
-_STAYING = frozenset({Role.FE, Role.BRIDGE, Role.LINK})
+_LONG_LIVED_ROLES = frozenset({ClientRole.FE, ClientRole.BRIDGE, ClientRole.LINK})
 """Roles with long-lived connections, whose disconnection is recorded. Scripts connect only briefly."""
 _WIRE_ACTIONS = frozenset({"created", "destroyed", "agent_joined", "run_ended"})
 """The row changes that are broadcast to clients (docs/reference/socket.md)."""
 
 
 @dataclass(frozen=True, slots=True)
-class Site:
+class ControlServerConfig:
     """A daemon's comm home, host name, socket path and version."""
 
-    home: Home
+    home: CommHome
     environ: Mapping[str, str]
     host: str
     path: str
@@ -98,22 +98,22 @@ class Site:
     label: str = endpoints.DEFAULT_LABEL
 
 
-class Server:
+class ControlServer:
     """Serves one daemon's control socket. Implements the `ConnectionRoster` protocol for the ops."""
 
     def __init__(  # noqa: PLR0913  (dependencies, and overrides for tests)
         self,
-        site: Site,
-        rows: Rows,
+        site: ControlServerConfig,
+        rows: RowOperations,
         client: LocalEngine,
-        told: Callable[[str, bool], None],
+        log: Callable[[str, bool], None],
         *,
-        offers: Offers | None = None,
-        no_person: Callable[[Home, int], str] = ancestry.not_a_person,
-        windows: Callable[[int], None] = lambda _count: None,
-        link: Callable[[], LinkStanding] = LinkStanding,
+        offers: OfferToLinks | None = None,
+        why_not_user: Callable[[CommHome, int], str] = ancestry.non_user_reason,
+        on_window_count: Callable[[int], None] = lambda _count: None,
+        link: Callable[[], LinkStatus] = LinkStatus,
         own_window: str = "",
-        noticed: Callable[[str], None] = lambda _words: None,
+        show_notice: Callable[[str], None] = lambda _words: None,
     ) -> None:
         """Set up the server without listening yet.
 
@@ -122,84 +122,86 @@ class Server:
         `own_window` is the name of the dashboard that this daemon runs in, and `show_notice` shows a notice in all
         windows. Tests can pass `offers` to replace delivery over links.
         """
-        self.site = site
+        self.config = site
         self.ready = asyncio.Event()
         """Set while the server is listening."""
         self.revision = 0
-        self._home, self._told, self._windows, self._link = site.home, told, windows, link
+        self._home, self._log, self._on_window_count, self._link = site.home, log, on_window_count, link
         self._rows, self._client = rows, client
         self._session = secrets.token_hex(16)
-        self._pool = Pool("wire", THREADS_LIMIT)
-        self._admission = Admission(site.version, site.host, site.home.path)
-        self._hub = Hub(site.home, site.environ, site.host, self._pool.run, told)
-        self._ops = ops()
+        self._pool = GrowingThreadPool("wire", THREADS_LIMIT)
+        self._admission = HandshakeValidator(site.version, site.host, site.home.path)
+        self._hub = MailHub(site.home, site.environ, site.host, self._pool.run, log)
+        self._ops = build_op_table()
         self._connections: dict[PeerConnection, None] = {}
-        self._kept_by: dict[asyncio.Task[None], tuple[int, socket.socket]] = {}
+        self._connection_tasks: dict[asyncio.Task[None], tuple[int, socket.socket]] = {}
         """One task per connection, recorded on accept so that a burst cannot exceed the limit."""
-        self._not_begun: set[socket.socket] = set()
+        self._unstarted_sockets: set[socket.socket] = set()
         """Sockets whose task has not started. A task that is cancelled before it starts does not close its socket."""
         self._admitted: dict[PeerConnection, None] = {}
-        self._somebody = asyncio.Event()
-        self._gone: deque[tuple[str, float]] = deque(maxlen=GONE_LIMIT)
-        self._ring: deque[tuple[int, bytes]] = deque()
-        self._ring_bytes = 0
-        self._under_way: set[asyncio.Task[None]] = set()
-        self._shares: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
+        self._has_clients = asyncio.Event()
+        self._disconnected: deque[tuple[str, float]] = deque(maxlen=DISCONNECTED_LIMIT)
+        self._replay_buffer: deque[tuple[int, bytes]] = deque()
+        self._replay_bytes = 0
+        self._in_flight: set[asyncio.Task[None]] = set()
+        self._process_slots: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
         self._draining = False
-        self._last_told: dict[str, float] = {}
-        self._listener: Listener | None = None
+        self._last_logged: dict[str, float] = {}
+        self._listener: ControlSocketListener | None = None
         self._accepting: asyncio.Task[None] | None = None
         self._group: asyncio.TaskGroup | None = None
-        self._unhear_rows: Callable[[], None] = lambda: None
-        self._control = Control(
+        self._unsubscribe_rows: Callable[[], None] = lambda: None
+        self._op_context = OpContext(
             home=site.home,
             environ=site.environ,
             host=site.host,
             version=site.version,
             rows=rows,
-            filer=Filer(site.home, site.environ, site.host, self._pool.run, told, offers or self._hub),
+            filer=MessageFiler(site.home, site.environ, site.host, self._pool.run, log, offers or self._hub),
             client=client,
             in_thread=self._pool.run,
             roster=self,
-            begun=site.home.clock.monotonic(),
-            no_person=no_person,
+            started_at=site.home.clock.monotonic(),
+            why_not_user=why_not_user,
             own_window=own_window,
-            noticed=noticed,
-            told=told,
+            show_notice=show_notice,
+            log=log,
         )
 
     # -- lifecycle -----------------------------------------------------------------------------------------------------
 
     async def serve(self, mark_healthy: Callable[[], None]) -> None:
         """Listen and serve until cancelled or until the socket file is gone. Raises Refused if it cannot listen."""
-        self._listener = await listeners.opened(
-            self._home, self._pool.run(lambda: listeners.listen(self._home, self.site.path))
+        self._listener = await listeners.wait_for_listener(
+            self._home, self._pool.run(lambda: listeners.listen(self._home, self.config.path))
         )
-        self._unhear_rows = self._rows.listen(self._row_changed)
-        unsubscribe_fleet = self._client.listen(self.fleet_changed)
+        self._unsubscribe_rows = self._rows.listen(self._publish_row_change)
+        unsubscribe_fleet = self._client.listen(self.notify_fleet_changed)
         try:
             async with asyncio.TaskGroup() as self._group:
-                accepting = self._accept(self._listener.socket)
+                accepting = self._accept_connections(self._listener.socket)
                 self._accepting = self._group.create_task(accepting, name="sot-accept")
-                self._group.create_task(self._poll(await self._pool.run(self._first_look)), name="sot-poll")
+                self._group.create_task(
+                    self._poll_for_changes(await self._pool.run(self._read_poll_baseline)), name="sot-poll"
+                )
                 self.ready.set()
                 mark_healthy()
-                while await self._pool.run(self._is_there):  # noqa: ASYNC110  (there is no event for this file)
-                    await asyncio.sleep(PATH_SECS)
-                raise Unreadable(f"{self.site.path} is not this daemon's socket any more")
+                while await self._pool.run(self._owns_socket_file):  # noqa: ASYNC110  (there is no event for this file)
+                    await asyncio.sleep(SOCKET_CHECK_SECS)
+                raise UnreadableError(f"{self.config.path} is not this daemon's socket any more")
         except BaseExceptionGroup as errors:
             expected, others = errors.split(SotError)
             if others is not None or expected is None:
                 raise
-            raise _first(expected) from None
+            raise _find_first_exception(expected) from None
         finally:
             self.ready.clear()
-            self._unhear_rows()
+            self._unsubscribe_rows()
             unsubscribe_fleet()
             for connection in tuple(self._connections):
                 connection.drop("")
-            while self._not_begun:
-                self._not_begun.pop().close()
+            while self._unstarted_sockets:
+                self._unstarted_sockets.pop().close()
             self._group = None
             if self._listener is not None:
                 listeners.close(self._home, self._listener)
@@ -209,22 +211,22 @@ class Server:
         """Stop accepting connections and requests, and let running requests finish."""
         self._draining = True
         await self._stop_listening()
-        if self._under_way:
-            await asyncio.wait(self._under_way, timeout=seconds)
+        if self._in_flight:
+            await asyncio.wait(self._in_flight, timeout=seconds)
         await asyncio.gather(*(connection.close() for connection in tuple(self._connections)), return_exceptions=True)
 
-    def use(self, rows: Rows) -> None:
+    def replace_rows(self, rows: RowOperations) -> None:
         """Switch to a new row supervisor after the rows service has restarted."""
-        self._unhear_rows()
-        self._rows, self._control = rows, replace(self._control, rows=rows)
-        self._unhear_rows = rows.listen(self._row_changed)
+        self._unsubscribe_rows()
+        self._rows, self._op_context = rows, replace(self._op_context, rows=rows)
+        self._unsubscribe_rows = rows.listen(self._publish_row_change)
 
     def close(self) -> None:
         """Let the worker threads exit once their current work is done."""
         self._pool.close()
 
-    def _is_there(self) -> bool:
-        return self._listener is None or listeners.is_there(self._home, self._listener)
+    def _owns_socket_file(self) -> bool:
+        return self._listener is None or listeners.owns_socket_file(self._home, self._listener)
 
     async def _stop_listening(self) -> None:
         """Close the listener. Accepting stops first, so that the loop never watches a reused file descriptor."""
@@ -236,59 +238,59 @@ class Server:
             await asyncio.wait([self._accepting])
         await self._pool.run(lambda: listeners.close(self._home, listener))
 
-    async def _accept(self, listener: socket.socket) -> None:
+    async def _accept_connections(self, listener: socket.socket) -> None:
         while True:
             try:
                 accepted = await listeners.accept(listener)
             except OSError as error:
-                self._turned_away(f"a connection could not be accepted: {error.strerror}")
+                self._log_rejection(f"a connection could not be accepted: {error.strerror}")
                 await asyncio.sleep(ACCEPT_PAUSE_SECS)
                 continue
-            self._take(accepted)
+            self._start_connection(accepted)
             await asyncio.sleep(0)  # yield to the loop: accept does not suspend while connections are waiting
 
-    def _take(self, accepted: socket.socket) -> None:
+    def _start_connection(self, accepted: socket.socket) -> None:
         """Start serving an accepted socket, unless its peer is another account or there are too many connections."""
         try:
-            is_own_account, pid = peers.is_own(accepted), peers.process_of(accepted)
+            is_own_account, pid = peers.is_same_user(accepted), peers.get_peer_pid(accepted)
         except OSError:
             accepted.close()
             return
         if not is_own_account:
-            self._turned_away("a process of another account was turned away from the control socket")
-        elif len(self._kept_by) >= CONNECTIONS_LIMIT and not self._makes_room(pid):
-            self._turned_away(f"there are {CONNECTIONS_LIMIT} connections; one more was turned away")
+            self._log_rejection("a process of another account was turned away from the control socket")
+        elif len(self._connection_tasks) >= CONNECTIONS_LIMIT and not self._evict_connection(pid):
+            self._log_rejection(f"there are {CONNECTIONS_LIMIT} connections; one more was turned away")
         elif self._group is not None and not self._draining:
-            task = self._group.create_task(self._kept(accepted, pid), name="sot-connection")
-            self._kept_by[task] = (pid, accepted)
-            self._not_begun.add(accepted)
-            task.add_done_callback(lambda done: self._kept_by.pop(done, None))
+            task = self._group.create_task(self._run_connection(accepted, pid), name="sot-connection")
+            self._connection_tasks[task] = (pid, accepted)
+            self._unstarted_sockets.add(accepted)
+            task.add_done_callback(lambda done: self._connection_tasks.pop(done, None))
             return
         accepted.close()
 
-    def _makes_room(self, pid: int) -> bool:
+    def _evict_connection(self, pid: int) -> bool:
         """Close one connection of a process, other than `pid`, that holds too many. Return whether one was closed."""
-        index = processes.crowding([holder for holder, _ in self._kept_by.values()], pid)
+        index = processes.choose_connection_to_evict([holder for holder, _ in self._connection_tasks.values()], pid)
         if index is None:
             return False
-        holder, victim = self._kept_by.pop(list(self._kept_by)[index])
+        holder, victim = self._connection_tasks.pop(list(self._connection_tasks)[index])
         with suppress(OSError):
             victim.shutdown(socket.SHUT_RDWR)
-        self._turned_away("a connection was closed to make room", f": process {holder} holds too many")
+        self._log_rejection("a connection was closed to make room", f": process {holder} holds too many")
         return True
 
-    def _turned_away(self, message: str, details: str = "") -> None:
+    def _log_rejection(self, message: str, details: str = "") -> None:
         """Log why a client was rejected. The same message is logged at most once a minute."""
         now = self._home.clock.monotonic()
-        if now - self._last_told.get(message, -math.inf) >= TELL_AGAIN_SECS:
-            self._last_told[message] = now
-            self._told(message + details, False)
+        if now - self._last_logged.get(message, -math.inf) >= LOG_REPEAT_SECS:
+            self._last_logged[message] = now
+            self._log(message + details, False)
 
     # -- connections ---------------------------------------------------------------------------------------------------
 
-    async def _kept(self, accepted: socket.socket, pid: int) -> None:
+    async def _run_connection(self, accepted: socket.socket, pid: int) -> None:
         """Serve a connection until it ends. An error ends only this connection."""
-        self._not_begun.discard(accepted)
+        self._unstarted_sockets.discard(accepted)
         loop = asyncio.get_running_loop()
         reader = asyncio.StreamReader(limit=wire.FRAME_LIMIT)
         protocol = asyncio.StreamReaderProtocol(reader)
@@ -299,147 +301,153 @@ class Server:
             return
         connection = PeerConnection(reader, asyncio.StreamWriter(transport, protocol, reader, loop), pid)
         self._connections[connection] = None
-        writing = asyncio.create_task(connection.write(), name="sot-connection-out")
+        writing = asyncio.create_task(connection.run_write_loop(), name="sot-connection-out")
         try:
-            await self._served(connection)
-        except Dropped as dropped:
+            await self._serve_requests(connection)
+        except ConnectionDropped as dropped:
             connection.drop(str(dropped))
         except TimeoutError:
             connection.drop("it was silent")
         except Exception as error:  # noqa: BLE001  (an error must end only this connection)
-            self._told(f"a connection ended by a fault: {type(error).__name__}: {error}", False)
+            self._log(f"a connection ended by a fault: {type(error).__name__}: {error}", False)
         finally:
-            self._leave(connection)
-            while connection.rests:  # the window's recovery dialogs closed with it, so end their write pauses
-                connection.rests -= 1
-                await self._client.do(RestWrites(rest=False))
+            self._remove_connection(connection)
+            while connection.write_pauses:  # the window's recovery dialogs closed with it, so end their write pauses
+                connection.write_pauses -= 1
+                await self._client.run_command(PauseRegistryWrites(rest=False))
             writing.cancel()
             with suppress(asyncio.CancelledError):
                 await writing
             await connection.close()
 
-    async def _served(self, connection: PeerConnection) -> None:
+    async def _serve_requests(self, connection: PeerConnection) -> None:
         async with asyncio.timeout(HELLO_SECS):
-            first = await connection.frame()
+            first = await connection.read_frame()
         if first is None:
             return
-        hello = self._admission.judge(first)
-        if isinstance(hello, Hello) and hello.role is Role.LINK and connection.pid:
-            reason = await self._pool.run(lambda: self._control.no_person(self._home, connection.pid))
-            hello = Denied("not_a_person", f"this process is no link of another machine: {reason}") if reason else hello
-        if isinstance(hello, Denied):
-            self._turned_away(f"a hello was refused ({hello.code})", f", of process {connection.pid}: {hello.sentence}")
-            await connection.send(wire.encode(first.number, "res", "hello", hello.payload()))
+        hello = self._admission.validate(first)
+        if isinstance(hello, ClientHello) and hello.role is ClientRole.LINK and connection.pid:
+            reason = await self._pool.run(lambda: self._op_context.why_not_user(self._home, connection.pid))
+            hello = (
+                HandshakeRejection("not_a_person", f"this process is no link of another machine: {reason}")
+                if reason
+                else hello
+            )
+        if isinstance(hello, HandshakeRejection):
+            self._log_rejection(
+                f"a hello was refused ({hello.code})", f", of process {connection.pid}: {hello.message}"
+            )
+            await connection.send(wire.encode(first.number, "res", "hello", hello.to_payload()))
             return
-        if hello.role is Role.HANDOFF:
-            await self._handed_off(connection, first)
+        if hello.role is ClientRole.HANDOFF:
+            await self._reject_handoff(connection, first)
             return
-        self._admit(connection, hello, first)
+        self._admit_client(connection, hello, first)
         pings = False
         while True:
-            must_speak = pings and hello.role in _STAYING
+            must_speak = pings and hello.role in _LONG_LIVED_ROLES
             async with asyncio.timeout(SILENCE_SECS if must_speak else None):
-                frame = await connection.frame()
+                frame = await connection.read_frame()
                 if frame is None:
                     break
-                await connection.skip(frame.blob_bytes)
-            if frame.kind == "res" and hello.role is Role.LINK:
-                self._hub.heard(connection, frame)
+                await connection.skip_blob(frame.blob_bytes)
+            if frame.kind == "res" and hello.role is ClientRole.LINK:
+                self._hub.handle_response(connection, frame)
             if frame.kind != "req":
                 continue
             if frame.op == "hello":
-                raise Dropped("it said hello twice")
+                raise ConnectionDropped("it said hello twice")
             pings = pings or frame.op == "ping"
             await connection.pending.acquire()
-            self._begin(connection, frame)
+            self._start_request(connection, frame)
         # A client that has finished sending may still be reading.
-        if connection.under_way:
-            await asyncio.wait(connection.under_way)
-        await connection.flushed()
+        if connection.in_flight:
+            await asyncio.wait(connection.in_flight)
+        await connection.flush()
 
-    def _admit(self, connection: PeerConnection, hello: Hello, first: Frame) -> None:
+    def _admit_client(self, connection: PeerConnection, hello: ClientHello, first: DaemonFrame) -> None:
         """Answer the hello, replay the events that the peer missed, and subscribe it to new ones."""
         connection.hello = hello
         self._admitted[connection] = None
-        self._somebody.set()
-        missed = self._missed(hello)
-        connection.tell(self._welcome(first, pending=missed is None))
+        self._has_clients.set()
+        missed = self._find_missed_events(hello)
+        connection.send_event(self._build_hello_response(first, pending=missed is None))
         for data in missed or ():
-            connection.tell(data)
-        if hello.role is Role.LINK:
-            self._hub.joined(connection)
+            connection.send_event(data)
+        if hello.role is ClientRole.LINK:
+            self._hub.add_link(connection)
 
-    def _welcome(self, first: Frame, *, pending: bool) -> bytes:
+    def _build_hello_response(self, first: DaemonFrame, *, pending: bool) -> bytes:
         """Return the response to a hello. `pending` means that some missed events cannot be replayed."""
         payload = {
             "session_id": self._session,
             "revision": self.revision,
             "snapshot_pending": pending,
-            "host": self.site.host,
-            "project_root": paths.home_folder(self.site.environ),
-            "label": self.site.label,
+            "host": self.config.host,
+            "project_root": paths.home_folder(self.config.environ),
+            "label": self.config.label,
             "clients_connected": len(self._admitted),
             "protocol": wire.PROTOCOL,
-            "app_version": self.site.version,
+            "app_version": self.config.version,
             "proxy": False,
             "comm_home": self._home.path,
         }
         return wire.encode(first.number, "res", "hello", payload, self.revision)
 
-    def _missed(self, hello: Hello) -> list[bytes] | None:
+    def _find_missed_events(self, hello: ClientHello) -> list[bytes] | None:
         """Return the events that a reconnecting peer has missed, or None if some are no longer available."""
         if not hello.session_id:
             return []
         if hello.session_id != self._session:
             return None
-        missed = [data for revision, data in self._ring if revision > hello.last_seen_revision]
+        missed = [data for revision, data in self._replay_buffer if revision > hello.last_seen_revision]
         return missed if len(missed) == self.revision - hello.last_seen_revision else None
 
-    async def _handed_off(self, connection: PeerConnection, first: Frame) -> None:
+    async def _reject_handoff(self, connection: PeerConnection, first: DaemonFrame) -> None:
         """Answer a `handoff` connection's request with an error, since none of its ops is implemented here."""
-        await connection.send(self._welcome(first, pending=False))
+        await connection.send(self._build_hello_response(first, pending=False))
         async with asyncio.timeout(HELLO_SECS):
-            frame = await connection.frame()
+            frame = await connection.read_frame()
         if frame is None or frame.kind != "req":
             return
         payload: dict[str, object] = {"error": f"unknown op: {frame.op}"}
-        if frame.op not in _HANDED_OFF:
+        if frame.op not in _HANDOFF_OPS:
             payload = {"error": f"a handoff connection cannot ask for {frame.op}", "code": "bad_request"}
         await connection.send(wire.encode(frame.number, "res", frame.op, payload))
 
-    def _leave(self, connection: PeerConnection) -> None:
+    def _remove_connection(self, connection: PeerConnection) -> None:
         self._connections.pop(connection, None)
         if connection not in self._admitted:
             return
         del self._admitted[connection]
         if not self._admitted:
-            self._somebody.clear()
+            self._has_clients.clear()
         if connection.window:
-            self.windows_changed()
+            self.report_window_count()
         hello = connection.hello
-        if hello.role is Role.LINK:
-            self._hub.left(connection)
-        if hello.role in _STAYING:
+        if hello.role is ClientRole.LINK:
+            self._hub.remove_link(connection)
+        if hello.role in _LONG_LIVED_ROLES:
             name = hello.name or hello.client_id
-            self._gone.append((name, self._home.clock.monotonic()))
-            if connection.why:
-                self._told(f"the connection of {name} was dropped: {connection.why}", False)
+            self._disconnected.append((name, self._home.clock.monotonic()))
+            if connection.drop_reason:
+                self._log(f"the connection of {name} was dropped: {connection.drop_reason}", False)
 
     # -- requests ------------------------------------------------------------------------------------------------------
 
-    def _begin(self, connection: PeerConnection, frame: Frame) -> None:
+    def _start_request(self, connection: PeerConnection, frame: DaemonFrame) -> None:
         if self._group is None or self._draining:
             connection.pending.release()
             return
-        task = self._group.create_task(self._request(connection, frame), name=f"sot-op-{frame.op[:40]}")
-        for tasks in (self._under_way, connection.under_way):
+        task = self._group.create_task(self._handle_request(connection, frame), name=f"sot-op-{frame.op[:40]}")
+        for tasks in (self._in_flight, connection.in_flight):
             tasks.add(task)
             task.add_done_callback(tasks.discard)
 
-    async def _request(self, connection: PeerConnection, frame: Frame) -> None:
+    async def _handle_request(self, connection: PeerConnection, frame: DaemonFrame) -> None:
         try:
-            async with self._shares.setdefault(connection.pid, asyncio.Semaphore(OF_A_PROCESS)):
-                reply = await self._reply(connection, frame)
+            async with self._process_slots.setdefault(connection.pid, asyncio.Semaphore(REQUESTS_PER_PROCESS)):
+                reply = await self._run_op(connection, frame)
             data = wire.encode(frame.number, "res", frame.op, reply.payload, reply.rev)
             if len(data) - 1 > wire.FRAME_LIMIT:
                 message = f"frame envelope is {len(data) - 1} bytes; cap is {wire.FRAME_LIMIT}"
@@ -448,72 +456,72 @@ class Server:
         finally:
             connection.pending.release()
 
-    async def _reply(self, peer: Peer, frame: Frame) -> Reply:
+    async def _run_op(self, peer: ConnectedClient, frame: DaemonFrame) -> OpReply:
         op = self._ops.get(frame.op)
         if op is None:
-            return Reply({"error": f"unknown op: {frame.op}"})
+            return OpReply({"error": f"unknown op: {frame.op}"})
         try:
-            return await op(self._control, Asked(frame.op, frame.payload, peer))
+            return await op(self._op_context, OpRequest(frame.op, frame.payload, peer))
         except BadPayload as error:
             message = str(error)
         except SotError as exception:
-            message = exception.sentence
-            self._told(f"{frame.op} failed: {message}", False)
+            message = exception.message
+            self._log(f"{frame.op} failed: {message}", False)
         except Exception as exception:  # noqa: BLE001  (any error is reported to the caller)
             message = f"{type(exception).__name__}: {exception}"
-            self._told(f"{frame.op} failed: {message}", False)
-        return Reply({"error": f"{frame.op} payload: {message}", "code": "handler_error"})
+            self._log(f"{frame.op} failed: {message}", False)
+        return OpReply({"error": f"{frame.op} payload: {message}", "code": "handler_error"})
 
     # -- broadcasts ----------------------------------------------------------------------------------------------------
 
-    def peers(self) -> Sequence[Peer]:
+    def list_clients(self) -> Sequence[ConnectedClient]:
         """Return every admitted connection, oldest first."""
         return tuple(self._admitted)
 
-    def gone(self) -> Sequence[tuple[str, float]]:
+    def list_disconnected(self) -> Sequence[tuple[str, float]]:
         """Return the names of recently disconnected clients, each with the seconds since it left."""
         now = self._home.clock.monotonic()
-        return [(name, now - at) for name, at in self._gone]
+        return [(name, now - at) for name, at in self._disconnected]
 
     def publish(self, op: str, payload: Mapping[str, object]) -> None:
         """Send an event to every connection, and keep it for clients that reconnect."""
         self.revision += 1
         data = wire.encode(0, "evt", op, payload, self.revision)
-        self._ring.append((self.revision, data))
-        self._ring_bytes += len(data)
-        while self._ring and (len(self._ring) > RING or self._ring_bytes > RING_BYTES):
-            self._ring_bytes -= len(self._ring.popleft()[1])
+        self._replay_buffer.append((self.revision, data))
+        self._replay_bytes += len(data)
+        while self._replay_buffer and (len(self._replay_buffer) > REPLAY_EVENTS or self._replay_bytes > REPLAY_BYTES):
+            self._replay_bytes -= len(self._replay_buffer.popleft()[1])
         for connection in tuple(self._admitted):
-            connection.tell(data)
+            connection.send_event(data)
 
-    def _row_changed(self, action: str, row: Row) -> None:
+    def _publish_row_change(self, action: str, row: Row) -> None:
         if action in _WIRE_ACTIONS:
-            self.publish("workspace.changed", row_ops.changed(action, row))
+            self.publish("workspace.changed", row_ops.build_change_event(action, row))
 
-    async def links(self) -> LinkStanding:
+    async def get_link_status(self) -> LinkStatus:
         """Return the status of this machine's link to its hub, and which machines are linked to this one."""
-        linked = self._hub.linked()
-        shown = tuple(visible(host, links.WHY_LIMIT) for host in linked)
-        return self._link()._replace(linked=shown, missing=await self._hub.missing(linked))
+        linked = self._hub.linked_hosts()
+        shown = tuple(sanitize(host, links.MAX_REASON_CHARS) for host in linked)
+        return self._link()._replace(linked=shown, missing=await self._hub.missing_hosts(linked))
 
-    def windows_changed(self) -> None:
+    def report_window_count(self) -> None:
         """Report the current number of connected windows to the engine."""
-        self._windows(sum(connection.window for connection in self._admitted))
+        self._on_window_count(sum(connection.window for connection in self._admitted))
 
-    def fleet_changed(self) -> None:
+    def notify_fleet_changed(self) -> None:
         """Notify subscribed clients that the fleet has changed. Each is notified once, until it fetches again."""
         for connection in tuple(self._admitted):
             if connection.wants_changes:
                 connection.wants_changes = False
-                connection.tell(wire.encode(0, "evt", "tui.changed", {}))
+                connection.send_event(wire.encode(0, "evt", "tui.changed", {}))
 
-    def _first_look(self) -> tuple[_RegistryLook, str]:
+    def _read_poll_baseline(self) -> tuple[_RegistryChangeDetector, str]:
         """Read the registry and hosts.toml before any client connects, so that only changes are broadcast."""
-        detector = _RegistryLook(self._home)
-        detector.changed()
-        return detector, topology_hash(self._home, self.site.environ)
+        detector = _RegistryChangeDetector(self._home)
+        detector.check_for_change()
+        return detector, hash_hosts_file(self._home, self.config.environ)
 
-    async def _poll(self, baseline: tuple[_RegistryLook, str]) -> None:
+    async def _poll_for_changes(self, baseline: tuple[_RegistryChangeDetector, str]) -> None:
         """Poll the registry and hosts.toml, and broadcast an event when either changes (docs/reference/socket.md).
 
         Polling pauses while no client is connected. The next client learns of any change within one interval.
@@ -521,27 +529,27 @@ class Server:
         detector, hosts_hash = baseline
         while True:
             await asyncio.sleep(POLL_SECS)
-            await self._somebody.wait()
-            if await self._pool.run(detector.changed):
+            await self._has_clients.wait()
+            if await self._pool.run(detector.check_for_change):
                 self.publish("workspace.changed", {"action": "agent_state", "slug": "", "workspace_id": ""})
-            new_hash = await self._pool.run(lambda: topology_hash(self._home, self.site.environ))
+            new_hash = await self._pool.run(lambda: hash_hosts_file(self._home, self.config.environ))
             if new_hash != hosts_hash:
                 self.publish("topology.changed", {"hash": new_hash})
             hosts_hash = new_hash
 
 
-class _RegistryLook:
+class _RegistryChangeDetector:
     """Detects changes in the registry fields that other clients display. A failed read is ignored."""
 
-    def __init__(self, home: Home) -> None:
+    def __init__(self, home: CommHome) -> None:
         self._home = home
         self._data = b""
         self._seen: dict[str, tuple[object, ...]] | None = None
 
-    def changed(self) -> bool:
+    def check_for_change(self) -> bool:
         """Read the registry and return whether it has changed. The first call only records it."""
         try:
-            data = self._home.disk.read_up_to(self._home.registry, registry.REGISTRY_LIMIT)
+            data = self._home.disk.read_up_to(self._home.registry, registry.MAX_REGISTRY_BYTES)
         except OSError:
             return False
         if data == self._data:
@@ -551,15 +559,15 @@ class _RegistryLook:
             return False
         previous, self._data = self._seen, data
         entries = {handle: parsed.entry(handle) or {} for handle in parsed.agents}
-        self._seen = {handle: tuple(entry.get(key) for key in _SHOWN) for handle, entry in entries.items()}
+        self._seen = {handle: tuple(entry.get(key) for key in _DISPLAYED_KEYS) for handle, entry in entries.items()}
         return previous is not None and previous != self._seen
 
 
-_SHOWN = ("state", "summary", "status_at", "host")
+_DISPLAYED_KEYS = ("state", "summary", "status_at", "host")
 """The keys of a registry entry that other clients display (docs/reference/socket.md)."""
 
 
-def _first(group: BaseExceptionGroup[SotError]) -> BaseException:
+def _find_first_exception(group: BaseExceptionGroup[SotError]) -> BaseException:
     error: BaseException = group
     while isinstance(error, BaseExceptionGroup):
         error = error.exceptions[0]

@@ -14,31 +14,31 @@ from sot_tui.engine.rows import launch
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.engine.rows.row import Row
 
 
-def refusal(row: Row, account: str, environ: Mapping[str, str]) -> str:
+def check_account_change(row: Row, account: str, environ: Mapping[str, str]) -> str:
     """Return why a row cannot switch to an account, or "" if it can."""
-    if not catalog.table_of(row.agent).accounts:
+    if not catalog.get_definition(row.agent).accounts:
         return f"Only {catalog.DEFAULT.name} can change its account here"
-    if account not in dict(launch.accounts(environ)):
+    if account not in dict(launch.list_accounts(environ)):
         return f"There is no account '{account}'"
     return f"{row.label} already uses the account {account}" * (account == (row.account or launch.DEFAULT_ACCOUNT))
 
 
-def take_along(home: Home, row: Row, account: str, environ: Mapping[str, str]) -> None:
+def copy_conversation(home: CommHome, row: Row, account: str, environ: Mapping[str, str]) -> None:
     """Copy a stopped row's conversation, with its sub-agents and checkpoints, to another account. Raises OSError."""
-    table, row_folder = catalog.table_of(row.agent), paths.row_folder(environ, row.id)
-    folders = dict(launch.accounts(environ))
+    table, row_folder = catalog.get_definition(row.agent), paths.row_folder(environ, row.id)
+    folders = dict(launch.list_accounts(environ))
     if account not in folders:
         raise FileNotFoundError(errno.ENOENT, "that account is gone")
-    default_folder = launch.account_folder(environ, row.account) if row.account else table.folder_in(environ)
-    source, target = conversations.folder_of_row(home, row_folder, row.agent) or default_folder, folders[account]
-    conversation_id = conversations.of_row(home, row_folder, row.agent)
+    default_folder = launch.account_folder(environ, row.account) if row.account else table.config_folder(environ)
+    source, target = conversations.read_config_folder(home, row_folder, row.agent) or default_folder, folders[account]
+    conversation_id = conversations.read_conversation_id(home, row_folder, row.agent)
     if conversation_id is None:
-        conversation_id = conversations.of_older_row(table, source, row.root, row.created)
-    files = conversations.files_of(table, source, conversation_id) if conversation_id else []
+        conversation_id = conversations.find_legacy_conversation(table, source, row.root, row.created)
+    files = conversations.find_transcript_files(table, source, conversation_id) if conversation_id else []
     if not files and conversations.can_resume(table, source, conversation_id):
         raise PermissionError(errno.EACCES, f"{source} cannot be read")
     related_folders = [
@@ -48,20 +48,20 @@ def take_along(home: Home, row: Row, account: str, environ: Mapping[str, str]) -
         f"{folder}/{name}" for related in related_folders for folder, _, names in os.walk(related) for name in names
     ]
     for file in (*filter(os.path.isfile, related_files), *files):
-        _copy(home, file, os.path.join(target, os.path.relpath(file, source)))
-    conversations.follow(home, row_folder, row.agent, conversation_id, target)
+        _copy_with_backup(home, file, os.path.join(target, os.path.relpath(file, source)))
+    conversations.record_reported_conversation(home, row_folder, row.agent, conversation_id, target)
 
 
-def _copy(home: Home, source: str, target: str) -> None:
+def _copy_with_backup(home: CommHome, source: str, target: str) -> None:
     if os.path.exists(target) and os.path.samefile(source, target):  # accounts may share a folder through a symlink
         return
     paths.make_folder(home.disk, os.path.dirname(target))
     shutil.copy2(source, temp_path := f"{target}.sot-tui.tmp")
-    if os.path.exists(target) and not _begins_with(source, target):
+    if os.path.exists(target) and not _file_starts_with(source, target):
         home.disk.rename(target, f"{target}.{home.clock.now():.6f}.bak")
     home.disk.rename(temp_path, target)
 
 
-def _begins_with(path: str, prefix_path: str) -> bool:
+def _file_starts_with(path: str, prefix_path: str) -> bool:
     with open(path, "rb") as file, open(prefix_path, "rb") as prefix_file:
         return all(file.read(len(chunk)) == chunk for chunk in iter(lambda: prefix_file.read(1 << 20), b""))

@@ -4,25 +4,25 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.base.errors import Refused
-from sot_tui.engine.client import ChangeAccount, ContinueLimited, Outcome, What
-from sot_tui.engine.commands import Context, handles
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.client import ChangeAccount, CommandOutcome, ContinueStoppedAgents, EventTopic
+from sot_tui.engine.commands import CommandContext, handles
 
 if TYPE_CHECKING:
-    from sot_tui.engine.rows.supervisor import Rows
+    from sot_tui.engine.rows.row_manager import RowManager
 
 
-@handles(ContinueLimited, log=What.ROW)
-async def _continue(context: Context, command: ContinueLimited) -> Outcome:
-    return await context.limits.continue_stopped(_rows(context), command)
+@handles(ContinueStoppedAgents, log=EventTopic.ROW)
+async def _continue_stopped_agents(context: CommandContext, command: ContinueStoppedAgents) -> CommandOutcome:
+    return await context.limits.continue_stopped(_require_rows(context), command)
 
 
-@handles(ChangeAccount, log=What.ROW)
-async def _change_account(context: Context, command: ChangeAccount) -> Outcome:
-    return await context.limits.change_account(_rows(context), command)
+@handles(ChangeAccount, log=EventTopic.ROW)
+async def _change_account(context: CommandContext, command: ChangeAccount) -> CommandOutcome:
+    return await context.limits.change_account(_require_rows(context), command)
 
 
-def _rows(context: Context) -> Rows:
+def _require_rows(context: CommandContext) -> RowManager:
     if (rows := context.running.rows()) is None:
-        raise Refused("The agents are not known yet; try again in a moment")
+        raise RefusedError("The agents are not known yet; try again in a moment")
     return rows

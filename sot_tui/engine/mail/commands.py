@@ -5,106 +5,116 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.asks import mail
-from sot_tui.engine.client import Outcome, What
-from sot_tui.engine.commands import Context, handles
-from sot_tui.engine.doors import mail_door
+from sot_tui.engine.answers import mail_questions
+from sot_tui.engine.client import CommandOutcome, EventTopic
+from sot_tui.engine.command_types import mail
+from sot_tui.engine.commands import CommandContext, handles
 from sot_tui.engine.mail import search
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.values import Stance
+from sot_tui.fleet.values import EngineRole
 from sot_tui.session import announced_mail, scratch
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
 
-@handles(mail.Send, log=What.MAIL)
-async def _send(context: Context, command: mail.Send) -> Outcome:
+@handles(mail.SendMessage, log=EventTopic.MAIL)
+async def _send(context: CommandContext, command: mail.SendMessage) -> CommandOutcome:
     await context.core.wait_for_join()
-    if answer := mail_door.answer_in(context.core.fleet, command):
-        return await context.do(answer)
-    return await context.core.run("send", lambda: context.mailroom.send(command.to, command.text))
+    if answer := mail_questions.parse_quoted_answer(context.core.fleet, command):
+        return await context.run_command(answer)
+    return await context.core.run_in_thread("send", lambda: context.mailroom.send(command.to, command.text))
 
 
-@handles(mail.Broadcast, log=What.MAIL)
-async def _broadcast(context: Context, command: mail.Broadcast) -> mail.BroadcastDone:
+@handles(mail.SendBroadcast, log=EventTopic.MAIL)
+async def _broadcast(context: CommandContext, command: mail.SendBroadcast) -> mail.BroadcastResult:
     await context.core.wait_for_join()
-    return await context.core.run("send", lambda: context.mailroom.broadcast(command))
+    return await context.core.run_in_thread("send", lambda: context.mailroom.broadcast(command))
 
 
-@handles(mail.OpenMail, rescan=False)
-async def _open_mail(context: Context, command: mail.OpenMail) -> mail.Page:
+@handles(mail.ReadInbox, rescan=False)
+async def _open_mail(context: CommandContext, command: mail.ReadInbox) -> mail.MessagePage:
     if command.poll:
         await context.core.wait_for_join()
-    if context.core.fleet.stance is not Stance.HOST:  # only the engine that hosts may move a cursor
+    if context.core.fleet.stance is not EngineRole.HOST:  # only the engine that hosts may move a cursor
         command = replace(command, poll=False)
-    page = await context.core.run("inbox", lambda: context.mailroom.opened(command))
+    page = await context.core.run_in_thread("inbox", lambda: context.mailroom.open_inbox(command))
     if (wakes := context.running.wakes()) is not None:
-        page = replace(page, letters=tuple(replace(message, rung=wakes.rung(message)) for message in page.letters))
+        page = replace(
+            page, letters=tuple(replace(message, rung=wakes.was_woken_for(message)) for message in page.letters)
+        )
     return await _mark_announced(context, page)
 
 
-async def _mark_announced(context: Context, page: mail.Page) -> mail.Page:
+async def _mark_announced(context: CommandContext, page: mail.MessagePage) -> mail.MessagePage:
     """Mark the messages that were announced to the agent through an answer channel or a hook, rather than a wake."""
     agent = context.core.fleet.agents.get(page.handle)
-    if agent is None or (session := rules.session_of(context.core.fleet, agent)) is None:
+    if agent is None or (session := rules.find_session(context.core.fleet, agent)) is None:
         return page
-    mark = await context.core.run("inbox", lambda: scratch.read(context.home, announced_mail.mark_of(session.id))[:18])
+    mark = await context.core.run_in_thread(
+        "inbox", lambda: scratch.read(context.home, announced_mail.notice_file_name(session.id))[:18]
+    )
     last = int(mark) if mark.isdecimal() and int(mark) <= page.total else 0
     messages = (
-        replace(message, rung=mail.Known.YES) if message.line <= last and not message.read and message.to else message
+        replace(message, rung=mail.YesNoUnknown.YES)
+        if message.line <= last and not message.read and message.to
+        else message
         for message in page.letters
     )
     return replace(page, letters=tuple(messages))
 
 
-@handles(mail.ReadLetter, rescan=False)
-async def _read_letter(context: Context, command: mail.ReadLetter) -> mail.Body:
-    return await context.core.run("inbox", lambda: context.mailroom.body(command.letter))
+@handles(mail.ReadMessage, rescan=False)
+async def _read_message(context: CommandContext, command: mail.ReadMessage) -> mail.MessageBody:
+    return await context.core.run_in_thread("inbox", lambda: context.mailroom.read_body(command.letter))
 
 
-@handles(mail.Search, rescan=False)
-async def _search(context: Context, command: mail.Search) -> mail.Found:
-    return await context.core.run("search", lambda: search.look(context.home, context.store, command))
+@handles(mail.SearchMail, rescan=False)
+async def _search(context: CommandContext, command: mail.SearchMail) -> mail.MailSearchResult:
+    return await context.core.run_in_thread(
+        "search", lambda: search.search_next_chunk(context.home, context.store, command)
+    )
 
 
-@handles(mail.Listed, log=What.MAIL)
-async def _advance_cursor(context: Context, command: mail.Listed) -> Outcome:
-    return await context.core.run("inbox", lambda: context.mailroom.listed(command.batch))
+@handles(mail.AdvanceCursor, log=EventTopic.MAIL)
+async def _advance_cursor(context: CommandContext, command: mail.AdvanceCursor) -> CommandOutcome:
+    return await context.core.run_in_thread("inbox", lambda: context.mailroom.advance_cursor(command.batch))
 
 
-@handles(mail.MarkOpened)
-async def _mark_opened(context: Context, command: mail.MarkOpened) -> Outcome:
+@handles(mail.MarkMessageOpened)
+async def _mark_opened(context: CommandContext, command: mail.MarkMessageOpened) -> CommandOutcome:
     return await _write_store(context, lambda: context.store.mark_opened(command.letter))
 
 
 @handles(mail.LoadDrafts, rescan=False)
-async def _load_drafts(context: Context, _command: mail.LoadDrafts) -> mail.Drafts:
-    return await context.core.run("desk", context.store.drafts)
+async def _load_drafts(context: CommandContext, _command: mail.LoadDrafts) -> mail.SavedDraftList:
+    return await context.core.run_in_thread("desk", context.store.load_drafts)
 
 
-@handles(mail.KeepDraft, rescan=False)
-async def _keep_draft(context: Context, command: mail.KeepDraft) -> Outcome:
-    return await _write_store(context, lambda: context.store.keep(command.draft))
+@handles(mail.SaveDraft, rescan=False)
+async def _keep_draft(context: CommandContext, command: mail.SaveDraft) -> CommandOutcome:
+    return await _write_store(context, lambda: context.store.save_draft(command.draft))
 
 
-@handles(mail.DropDraft, rescan=False)
-async def _drop_draft(context: Context, command: mail.DropDraft) -> Outcome:
-    return await _write_store(context, lambda: context.store.drop(command.slot))
+@handles(mail.DeleteDraft, rescan=False)
+async def _drop_draft(context: CommandContext, command: mail.DeleteDraft) -> CommandOutcome:
+    return await _write_store(context, lambda: context.store.delete_draft(command.slot))
 
 
-@handles(mail.LayOut, rescan=False)
-async def _write_editor_file(context: Context, command: mail.LayOut) -> mail.Sheet:
+@handles(mail.CreateEditorFile, rescan=False)
+async def _write_editor_file(context: CommandContext, command: mail.CreateEditorFile) -> mail.EditorFile:
     if (message := command.letter) is not None:
-        return await context.core.run("desk", lambda: context.mailroom.sheet(message))
-    return await context.core.run("desk", lambda: context.store.lay_out(command.text.encode("utf-8", "replace")))
+        return await context.core.run_in_thread("desk", lambda: context.mailroom.write_editor_file(message))
+    return await context.core.run_in_thread(
+        "desk", lambda: context.store.create_editor_file(command.text.encode("utf-8", "replace"))
+    )
 
 
-@handles(mail.TakeUp, rescan=False)
-async def _read_editor_file(context: Context, command: mail.TakeUp) -> mail.Body:
-    return await context.core.run("desk", lambda: context.store.take_up(command.sheet))
+@handles(mail.CollectEditorFile, rescan=False)
+async def _read_editor_file(context: CommandContext, command: mail.CollectEditorFile) -> mail.MessageBody:
+    return await context.core.run_in_thread("desk", lambda: context.store.collect_editor_file(command.sheet))
 
 
-async def _write_store(context: Context, write: Callable[[], str]) -> Outcome:
-    error = await context.core.run("desk", write)
-    return Outcome(not error, error)
+async def _write_store(context: CommandContext, write: Callable[[], str]) -> CommandOutcome:
+    error = await context.core.run_in_thread("desk", write)
+    return CommandOutcome(not error, error)

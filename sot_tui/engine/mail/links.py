@@ -14,113 +14,113 @@ import signal
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.base.text import visible
-from sot_tui.engine.control.connection import PENDING_LIMIT, Dropped, PeerConnection
-from sot_tui.engine.duties import give_up
-from sot_tui.engine.executors import Pool
-from sot_tui.engine.mail.filer import Filer
+from sot_tui.base.text import sanitize
+from sot_tui.engine.control.connection import PENDING_LIMIT, ConnectionDropped, PeerConnection
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.mail.filer import MessageFiler
 from sot_tui.engine.ops import mail
 from sot_tui.engine.ops.request import BadPayload
+from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.wire import client as wire, links, topology
-from sot_tui.wire.links import LinkStanding
+from sot_tui.wire.links import LinkStatus
 
 if TYPE_CHECKING:
     from asyncio.subprocess import Process
     from collections.abc import Callable, Mapping
 
-    from sot_tui.comm.home import Home
-    from sot_tui.wire.client import Frame
-    from sot_tui.wire.endpoints import Remote
+    from sot_tui.comm.home import CommHome
+    from sot_tui.wire.client import DaemonFrame
+    from sot_tui.wire.endpoints import SshEndpoint
 
 GREETING_SECS = 30.0
 """Timeout for ssh to connect and for the hub to answer the hello."""
 PING_SECS = 30.0
 """Ping interval. The link is closed if a ping is unanswered when the next is due. The hub allows three intervals."""
-LAST_WORDS_SECS = 1.0
+STDERR_WAIT_SECS = 1.0
 """How long to keep reading ssh's stderr after the connection has ended."""
-LEAVE_SECS = 3.0
+SHUTDOWN_GRACE_SECS = 3.0
 """Grace period for offers in progress at shutdown. A filing takes no longer than its lock wait."""
-END_SECS = 1.0
+EXIT_WAIT_SECS = 1.0
 """How long to wait for ssh to exit: on its own, after SIGTERM, and after SIGKILL."""
-WORDS_BYTES = 4096
+STDERR_BYTES = 4096
 """How many trailing bytes of ssh's stderr are kept."""
-_HELLO = 1
+_HELLO_ID = 1
 """The request id of the hello. Pings use the following ids."""
 
 
-class Link:
+class HubLink:
     """Maintains this daemon's ssh link to its hub. It stays idle if this machine needs no link."""
 
     def __init__(
         self,
-        home: Home,
+        home: CommHome,
         environ: Mapping[str, str],
         host: str,
-        told: Callable[[str, bool], None],
+        log: Callable[[str, bool], None],
         on_failure: Callable[[str], None],
     ) -> None:
         """`log` takes a message and whether it is good news. `on_failure` gets the reason whenever the link is lost."""
         self._home, self._environ, self._host = home, environ, host
-        self._told, self._failed = told, on_failure
-        self._pool = Pool("link", PENDING_LIMIT)
-        self._filer = Filer(home, environ, host, self._pool.run, told)
-        self._where: Remote | None = None
+        self._log, self._on_failure = log, on_failure
+        self._pool = GrowingThreadPool("link", PENDING_LIMIT)
+        self._filer = MessageFiler(home, environ, host, self._pool.run, log)
+        self._hub: SshEndpoint | None = None
         self._decided = False
-        self._up, self._why = False, ""
+        self._up, self._failure_reason = False, ""
         self._since = self._next_try = home.clock.monotonic()
         self._filing: set[asyncio.Task[None]] = set()
-        self._turns = asyncio.Semaphore(PENDING_LIMIT)
+        self._request_slots = asyncio.Semaphore(PENDING_LIMIT)
 
-    def standing(self) -> LinkStanding:
-        if self._where is None:
-            return LinkStanding()
+    def status(self) -> LinkStatus:
+        if self._hub is None:
+            return LinkStatus()
         now = self._home.clock.monotonic()
         retry_in = 0 if self._up else max(0, round(self._next_try - now))
-        return LinkStanding(self._where.target, self._up, int(now - self._since), self._why, retry_in)
+        return LinkStatus(self._hub.target, self._up, int(now - self._since), self._failure_reason, retry_in)
 
-    async def keep(self, mark_healthy: Callable[[], None]) -> None:
+    async def maintain_link(self, mark_healthy: Callable[[], None]) -> None:
         """Keep the link connected until cancelled. `mark_healthy` is called after each successful connection."""
         if not self._decided:
             hosts_config = await self._pool.run(lambda: topology.read(self._environ, self._home.disk))
-            self._where, self._decided = links.to_hub(hosts_config, self._host), True
-        if self._where is None:
+            self._hub, self._decided = links.hub_link_endpoint(hosts_config, self._host), True
+        if self._hub is None:
             await asyncio.Event().wait()
         pause = 0.0
         while True:
-            reason = await self._held(mark_healthy)
+            reason = await self._connect_and_serve(mark_healthy)
             lasted = self._home.clock.monotonic() - self._since if self._up else 0.0
-            pause = links.next_pause(pause, lasted)
-            self._lost(reason, pause)
+            pause = links.next_reconnect_delay(pause, lasted)
+            self._record_disconnect(reason, pause)
             await asyncio.sleep(pause)
 
     def close(self) -> None:
         """Shut down the thread pool once its current work is done."""
         self._pool.close()
 
-    def _lost(self, reason: str, pause: float) -> None:
+    def _record_disconnect(self, reason: str, pause: float) -> None:
         now = self._home.clock.monotonic()
-        if self._up or not self._why:
+        if self._up or not self._failure_reason:
             self._since = now
-        self._up, self._why = False, visible(reason, links.WHY_LIMIT)
+        self._up, self._failure_reason = False, sanitize(reason, links.MAX_REASON_CHARS)
         self._next_try = now + pause
-        hub = self._where.target if self._where is not None else ""
-        self._failed(f"the link to {hub} failed: {self._why}")
+        hub = self._hub.target if self._hub is not None else ""
+        self._on_failure(f"the link to {hub} failed: {self._failure_reason}")
 
-    def _stands(self, mark_healthy: Callable[[], None]) -> None:
-        self._up, self._why = True, ""
+    def _record_connect(self, mark_healthy: Callable[[], None]) -> None:
+        self._up, self._failure_reason = True, ""
         self._since = self._home.clock.monotonic()
-        hub = self._where.target if self._where is not None else ""
+        hub = self._hub.target if self._hub is not None else ""
         mark_healthy()
-        self._told(f"the link to {hub} stands", True)
+        self._log(f"the link to {hub} stands", True)
 
     # -- one connection ----------------------------------------------------------------------------------------------
 
-    async def _held(self, mark_healthy: Callable[[], None]) -> str:
+    async def _connect_and_serve(self, mark_healthy: Callable[[], None]) -> str:
         """Start ssh and serve the link until it is lost. Return the reason."""
-        assert self._where is not None  # noqa: S101  (for the type checker: only called when there is a hub)
+        assert self._hub is not None  # noqa: S101  (for the type checker: only called when there is a hub)
         try:
             process = await asyncio.create_subprocess_exec(
-                *wire.bridge_command(self._where, shared=wire.OWN_CONNECTION),
+                *wire.bridge_command(self._hub, shared=wire.NO_CONNECTION_SHARING),
                 stdin=asyncio.subprocess.PIPE,
                 stdout=asyncio.subprocess.PIPE,
                 stderr=asyncio.subprocess.PIPE,
@@ -131,14 +131,14 @@ class Link:
             )
         except OSError as error:
             return f"ssh could not be started: {error.strerror or error}"
-        stderr_tail = _LastWords(process.stderr)
+        stderr_tail = _StderrTail(process.stderr)
         try:
-            reason = await self._spoken(process, mark_healthy)
-            return reason or await stderr_tail.heard() or "it ended without a word"
+            reason = await self._exchange_frames(process, mark_healthy)
+            return reason or await stderr_tail.last_line() or "it ended without a word"
         finally:
             stderr_tail.stop()
             try:
-                await _ended(process)
+                await _stop_ssh(process)
             finally:
                 if process.returncode is None:  # the engine is shutting down while we wait for ssh to exit
                     with suppress(ProcessLookupError):
@@ -147,162 +147,164 @@ class Link:
                 # and a transport that outlives the event loop prints a traceback.
                 process._transport.close()  # type: ignore[attr-defined]  # noqa: SLF001
                 with suppress(TimeoutError):  # reap the process while the event loop still runs
-                    async with asyncio.timeout(END_SECS):
+                    async with asyncio.timeout(EXIT_WAIT_SECS):
                         await process.wait()
 
-    async def _spoken(self, process: Process, mark_healthy: Callable[[], None]) -> str:
+    async def _exchange_frames(self, process: Process, mark_healthy: Callable[[], None]) -> str:
         """Exchange frames with the hub until either side closes. Return the reason, or "" if ssh simply exited."""
         if process.stdin is None or process.stdout is None:
             return "ssh has no pipes"
         connection = PeerConnection(process.stdout, process.stdin, process.pid)
-        pings = _Pings(connection)
-        serving = asyncio.create_task(self._serve(connection, pings, mark_healthy), name="sot-link")
-        pinging = asyncio.create_task(pings.send(), name="sot-link-pings")
-        writing = asyncio.create_task(connection.write(), name="sot-link-out")
+        pings = _LinkPinger(connection)
+        serving = asyncio.create_task(self._serve_requests(connection, pings, mark_healthy), name="sot-link")
+        pinging = asyncio.create_task(pings.ping_until_timeout(), name="sot-link-pings")
+        writing = asyncio.create_task(connection.run_write_loop(), name="sot-link-out")
         try:
             await asyncio.wait([serving, pinging, writing], return_when=asyncio.FIRST_COMPLETED)
             if serving.done():
                 return serving.result()
-            return pinging.result() if pinging.done() else connection.why
+            return pinging.result() if pinging.done() else connection.drop_reason
         except asyncio.CancelledError:
             serving.cancel()
-            await self._answered(connection)
+            await self._drain_offers(connection)
             raise
         finally:
-            await give_up(serving, pinging, writing)
+            await cancel_and_wait(serving, pinging, writing)
             connection.drop("")
 
-    async def _answered(self, connection: PeerConnection) -> None:
+    async def _drain_offers(self, connection: PeerConnection) -> None:
         """At shutdown, wait briefly for offers in progress to be filed and answered."""
         if self._filing:
-            await asyncio.wait(self._filing, timeout=LEAVE_SECS)
+            await asyncio.wait(self._filing, timeout=SHUTDOWN_GRACE_SECS)
         with suppress(TimeoutError):
-            async with asyncio.timeout(END_SECS):
-                await connection.flushed()
+            async with asyncio.timeout(EXIT_WAIT_SECS):
+                await connection.flush()
 
-    async def _serve(self, connection: PeerConnection, pings: _Pings, mark_healthy: Callable[[], None]) -> str:
+    async def _serve_requests(
+        self, connection: PeerConnection, pings: _LinkPinger, mark_healthy: Callable[[], None]
+    ) -> str:
         """Send the hello, then serve the hub's requests until the connection ends. Return the reason, or "" at EOF."""
-        hello = wire.hello(
-            wire.Caller(self._host, f"sotd-{self._host}", "link"), f"sotd-hub-link-{self._home.procs.pid()}"
+        hello = wire.encode_hello(
+            wire.ClientIdentity(self._host, f"sotd-{self._host}", "link"), f"sotd-hub-link-{self._home.procs.pid()}"
         )
-        connection.tell(hello)
+        connection.send_event(hello)
         try:
             async with asyncio.timeout(GREETING_SECS):
-                refused = await _greeted(connection)
+                refused = await _await_hello_response(connection)
             if refused is not None:
                 return refused
-            self._stands(mark_healthy)
-            pings.begin()
-            while (frame := await connection.frame()) is not None:
-                await connection.skip(frame.blob_bytes)
+            self._record_connect(mark_healthy)
+            pings.start()
+            while (frame := await connection.read_frame()) is not None:
+                await connection.skip_blob(frame.blob_bytes)
                 if frame.kind == "res":
-                    pings.heard(frame)
+                    pings.handle_response(frame)
                 elif frame.kind == "req":
-                    await self._begin(connection, frame)
+                    await self._start_request_task(connection, frame)
         except TimeoutError:
             return f"the hub did not answer within {GREETING_SECS:g} s"
-        except Dropped as dropped:
+        except ConnectionDropped as dropped:
             return str(dropped)
         return ""
 
-    async def _begin(self, connection: PeerConnection, frame: Frame) -> None:
+    async def _start_request_task(self, connection: PeerConnection, frame: DaemonFrame) -> None:
         """Start a task that handles a request. This blocks further reads while too many are in progress."""
-        await self._turns.acquire()
-        task = asyncio.create_task(self._answer(connection, frame), name="sot-link-offer")
+        await self._request_slots.acquire()
+        task = asyncio.create_task(self._respond_to_request(connection, frame), name="sot-link-offer")
         self._filing.add(task)
         task.add_done_callback(self._filing.discard)
 
-    async def _answer(self, connection: PeerConnection, frame: Frame) -> None:
+    async def _respond_to_request(self, connection: PeerConnection, frame: DaemonFrame) -> None:
         try:
-            payload = await self._reply(frame)
+            payload = await self._build_response(frame)
             await connection.send(wire.encode(frame.number, "res", frame.op, payload))
         finally:
-            self._turns.release()
+            self._request_slots.release()
 
-    async def _reply(self, frame: Frame) -> Mapping[str, object]:
+    async def _build_response(self, frame: DaemonFrame) -> Mapping[str, object]:
         if frame.op == "ping":
             return {"ok": True}
         if frame.op != "comm.file":
             return {"error": f"unknown op: {frame.op}"}
         try:
-            request = mail.request_in(frame.payload)
+            request = mail.parse_file_request(frame.payload)
             # Whatever its flags, a message that arrives over the link is never forwarded.
             outcome = await self._filer.file(request._replace(forwarded=True, offered=True))
         except BadPayload as error:
             message = str(error)
         except Exception as unexpected:  # noqa: BLE001  (top level of a request: report any error to the hub)
             message = f"{type(unexpected).__name__}: {unexpected}"
-            self._told(f"an offer of the hub failed: {message}", False)
+            self._log(f"an offer of the hub failed: {message}", False)
         else:
-            return mail.replied(outcome).payload
+            return mail.build_filing_reply(outcome).payload
         return {"error": f"{frame.op} payload: {message}", "code": "handler_error"}
 
 
-async def _greeted(connection: PeerConnection) -> str | None:
+async def _await_hello_response(connection: PeerConnection) -> str | None:
     """Wait for the hub's response to the hello. Return None if it accepted, else the reason ("" at EOF)."""
     while True:
-        frame = await connection.frame(greeting=True)
+        frame = await connection.read_frame(skip_banner=True)
         if frame is None:
             return ""
-        await connection.skip(frame.blob_bytes)
-        if (frame.kind, frame.op, frame.number) != ("res", "hello", _HELLO):
+        await connection.skip_blob(frame.blob_bytes)
+        if (frame.kind, frame.op, frame.number) != ("res", "hello", _HELLO_ID):
             continue
         if not isinstance(frame.payload, dict):
             return "the hub's answer to the hello is no object"
-        error = wire.Answer(frame.payload).error
+        error = wire.DaemonResponse(frame.payload).error
         return f"hello refused: {error}" if error else None
 
 
-class _Pings:
+class _LinkPinger:
     """Sends periodic pings to the hub, so that both sides can detect a dead connection."""
 
     def __init__(self, connection: PeerConnection) -> None:
         self._connection = connection
         self._began = asyncio.Event()
-        self._sent = self._answered = _HELLO
+        self._sent = self._answered = _HELLO_ID
 
-    def begin(self) -> None:
+    def start(self) -> None:
         """Start pinging. Called once the hub has accepted the hello."""
         self._began.set()
 
-    def heard(self, frame: Frame) -> None:
+    def handle_response(self, frame: DaemonFrame) -> None:
         """Record the response to the latest ping, and ignore any other frame."""
         if frame.op == "ping" and frame.number == self._sent:
             self._answered = self._sent
 
-    async def send(self) -> str:
+    async def ping_until_timeout(self) -> str:
         """Send pings until one goes unanswered, then return an error message."""
         await self._began.wait()
         while True:
             self._sent += 1
-            self._connection.tell(wire.encode(self._sent, "req", "ping", {}))
+            self._connection.send_event(wire.encode(self._sent, "req", "ping", {}))
             await asyncio.sleep(PING_SECS)
             if self._answered != self._sent:
                 return f"the hub answered no ping within {PING_SECS:g} s"
 
 
-class _LastWords:
+class _StderrTail:
     """Collects the last few kilobytes of a process's stderr."""
 
     def __init__(self, stream: asyncio.StreamReader | None) -> None:
-        self._kept = b""
+        self._tail = b""
         self._reading = asyncio.create_task(self._read(stream), name="sot-link-words")
 
     async def _read(self, stream: asyncio.StreamReader | None) -> None:
-        while stream is not None and (part := await stream.read(WORDS_BYTES)):
-            self._kept = (self._kept + part)[-WORDS_BYTES:]
+        while stream is not None and (part := await stream.read(STDERR_BYTES)):
+            self._tail = (self._tail + part)[-STDERR_BYTES:]
 
-    async def heard(self) -> str:
+    async def last_line(self) -> str:
         """Return the last non-empty line of stderr, after waiting briefly for EOF."""
-        await asyncio.wait([self._reading], timeout=LAST_WORDS_SECS)
-        lines = self._kept.decode("utf-8", "replace").splitlines()
+        await asyncio.wait([self._reading], timeout=STDERR_WAIT_SECS)
+        lines = self._tail.decode("utf-8", "replace").splitlines()
         return next((line.strip() for line in reversed(lines) if line.strip()), "")
 
     def stop(self) -> None:
         self._reading.cancel()
 
 
-async def _ended(process: Process) -> None:
+async def _stop_ssh(process: Process) -> None:
     """Stop ssh and its process group, escalating from waiting to SIGTERM to SIGKILL.
 
     Its stdin is already closed, so it normally exits by itself once it has sent the remaining data.
@@ -314,5 +316,5 @@ async def _ended(process: Process) -> None:
             with suppress(ProcessLookupError):
                 os.killpg(process.pid, signum)
         with suppress(TimeoutError):
-            async with asyncio.timeout(END_SECS):
+            async with asyncio.timeout(EXIT_WAIT_SECS):
                 await process.wait()

@@ -10,70 +10,79 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.comm import frames, inbox_pages, names
-from sot_tui.comm.inbox import Failed
-from sot_tui.engine.client import Found, Search, Spot
-from sot_tui.engine.mail.letters import letter_of
+from sot_tui.comm.inbox import InboxReadFailed
+from sot_tui.engine.client import MailSearchPosition, MailSearchResult, SearchMail
+from sot_tui.engine.mail.messages import parse_message
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.comm.home import Home
-    from sot_tui.engine.client import Letter
-    from sot_tui.engine.desk_store import DeskStore
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.client import InboxMessage
+    from sot_tui.engine.window_state_store import WindowStateStore
 
 PART_BYTES = 1 << 20
 """Approximate bytes scanned per call: a few milliseconds of CPU, or tens if every line is a hit."""
 PART_INBOXES = 64
 """Maximum inboxes scanned per call."""
-HITS_OF_ONE = 500
+MAX_HITS_PER_INBOX = 500
 """Maximum hits shown per inbox."""
-_ENDING = ".jsonl"
+_INBOX_SUFFIX = ".jsonl"
 
 
-def look(home: Home, store: DeskStore, command: Search) -> Found:
+def search_next_chunk(home: CommHome, store: WindowStateStore, command: SearchMail) -> MailSearchResult:
     """Scan the next chunk of the inboxes, and return its hits and the position at which to continue."""
     position = command.spot
     if position is None:
         try:
-            position = Spot(tuple(inboxes(home, command.owner)))
+            position = MailSearchPosition(tuple(list_inboxes(home, command.owner)))
         except OSError as error:
-            return Found(notes=(f"the folder of the inboxes could not be read: {error.strerror}",))
-    hits: list[Letter] = []
+            return MailSearchResult(notes=(f"the folder of the inboxes could not be read: {error.strerror}",))
+    hits: list[InboxMessage] = []
     notes: list[str] = []
     bytes_left, inboxes_left = PART_BYTES, PART_INBOXES
     while position.left and bytes_left > 0 and inboxes_left:
-        handle, rest = position.left[0], Spot(position.left[1:], seen=position.seen + 1)
-        scanned = inbox_pages.look_back(home, handle, position.end, bytes_left, _wanted(command, handle))
-        if isinstance(scanned, Failed):
+        handle, rest = position.left[0], MailSearchPosition(position.left[1:], seen=position.seen + 1)
+        scanned = inbox_pages.search_backwards(
+            home, handle, position.end, bytes_left, _build_line_filter(command, handle)
+        )
+        if isinstance(scanned, InboxReadFailed):
             notes.append(f"the inbox of @{handle} could not be read: {scanned.why}")
             position, inboxes_left = rest, inboxes_left - 1
             continue
-        lines = scanned.lines[max(0, len(scanned.lines) - (HITS_OF_ONE - position.hits)) :]
-        hits += [letter_of(store, handle, line.number, line.line, read=line.read) for line in reversed(lines)]
-        if position.hits + len(scanned.lines) >= HITS_OF_ONE and (scanned.start or len(lines) < len(scanned.lines)):
-            notes.append(f"@{handle}: only the newest {HITS_OF_ONE} are shown")
+        lines = scanned.lines[max(0, len(scanned.lines) - (MAX_HITS_PER_INBOX - position.hits)) :]
+        hits += [parse_message(store, handle, line.number, line.line, read=line.read) for line in reversed(lines)]
+        if position.hits + len(scanned.lines) >= MAX_HITS_PER_INBOX and (
+            scanned.start or len(lines) < len(scanned.lines)
+        ):
+            notes.append(f"@{handle}: only the newest {MAX_HITS_PER_INBOX} are shown")
             position, inboxes_left = rest, inboxes_left - 1
         elif scanned.start:
-            position, bytes_left = Spot(position.left, scanned.start, position.seen, position.hits + len(lines)), 0
+            position, bytes_left = (
+                MailSearchPosition(position.left, scanned.start, position.seen, position.hits + len(lines)),
+                0,
+            )
         else:
             position, inboxes_left = rest, inboxes_left - 1
-            bytes_left -= _size(home, handle) if position.left else 0
-    return Found(tuple(hits), position if position.left else None, tuple(notes))
+            bytes_left -= _inbox_size(home, handle) if position.left else 0
+    return MailSearchResult(tuple(hits), position if position.left else None, tuple(notes))
 
 
-def inboxes(home: Home, first: str) -> list[str]:
+def list_inboxes(home: CommHome, first: str) -> list[str]:
     """Return the handles that have an inbox: `first`, then the others by most recent modification."""
-    handles = [name.removesuffix(_ENDING) for name in home.disk.listdir(home.inboxes) if name.endswith(_ENDING)]
+    handles = [
+        name.removesuffix(_INBOX_SUFFIX) for name in home.disk.listdir(home.inboxes) if name.endswith(_INBOX_SUFFIX)
+    ]
     return sorted(
-        filter(names.is_file_safe, handles), key=lambda handle: (handle != first, -_moment(home, handle), handle)
+        filter(names.is_file_safe, handles), key=lambda handle: (handle != first, -_inbox_mtime(home, handle), handle)
     )
 
 
-def _wanted(command: Search, inbox: str) -> Callable[[bytes], bool]:
+def _build_line_filter(command: SearchMail, inbox: str) -> Callable[[bytes], bool]:
     """Return a predicate that tests whether an inbox line matches the search."""
     words = [word.lower() for word in command.words]
     sender = command.sender or (command.owner if command.owner != inbox else "")
-    needles = [word.encode() for word in words if _stands_as_it_is(word)]
+    needles = [word.encode() for word in words if _is_never_escaped(word)]
 
     def wanted(line: bytes) -> bool:
         # Reject most lines without parsing them. Lines with a \u escape or a NUL byte may match only after parsing, so
@@ -88,12 +97,12 @@ def _wanted(command: Search, inbox: str) -> Callable[[bytes], bool]:
         if sender and frame.sender != sender:
             return False
         text = "\n".join((frame.sender, frame.to or inbox, frame.repo, frame.msg)).lower()
-        return all(_matches(word, frame, inbox, text) for word in words)
+        return all(_matches_term(word, frame, inbox, text) for word in words)
 
     return wanted
 
 
-def _matches(word: str, frame: frames.Frame, inbox: str, text: str) -> bool:
+def _matches_term(word: str, frame: frames.MessageFrame, inbox: str, text: str) -> bool:
     if word.startswith("from:"):
         return word[5:].removeprefix("@") in frame.sender.lower()
     if word.startswith("to:"):
@@ -101,19 +110,19 @@ def _matches(word: str, frame: frames.Frame, inbox: str, text: str) -> bool:
     return word in text
 
 
-def _stands_as_it_is(word: str) -> bool:
+def _is_never_escaped(word: str) -> bool:
     """Return whether a word always appears literally in a JSON line, because no encoder escapes its characters."""
     return word.isalnum() and word.isascii()
 
 
-def _moment(home: Home, handle: str) -> float:
+def _inbox_mtime(home: CommHome, handle: str) -> float:
     try:
         return home.disk.stat(home.inbox(handle)).st_mtime
     except OSError:
         return 0.0  # sorts last; the read error is reported later
 
 
-def _size(home: Home, handle: str) -> int:
+def _inbox_size(home: CommHome, handle: str) -> int:
     try:
         return home.disk.stat(home.inbox(handle)).st_size
     except OSError:

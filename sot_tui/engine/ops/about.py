@@ -7,58 +7,60 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
-from sot_tui.engine.control.admission import Role
-from sot_tui.engine.ops.request import Asked, BadPayload, Control, Reply
+from sot_tui.engine.control.admission import ClientRole
+from sot_tui.engine.ops.request import BadPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.rows import launch
-from sot_tui.engine.rows.lane_wire import LANE
+from sot_tui.engine.rows.capsule_protocol import PROTOCOL_VERSION
 from sot_tui.wire.client import PROTOCOL
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from sot_tui.comm.home import Home
-    from sot_tui.engine.ops.request import Peer
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.ops.request import ConnectedClient
 
 TOPOLOGY_BYTES = 1 << 20
 """How many bytes of hosts.toml are hashed."""
 SESSIONS_LIMIT = 1000
 """The most sessions that a frontend may report."""
-_LOGIN = ".credentials.json"
+_CREDENTIALS_FILE = ".credentials.json"
 """The file that holds Claude Code's login credentials."""
 _SESSION_KEYS = ("handle", "state", "summary", "status_at")
 
 
-async def ping(_context: Control, _request: Asked) -> Reply:
-    return Reply({"ok": True})
+async def handle_ping(_context: OpContext, _request: OpRequest) -> OpReply:
+    return OpReply({"ok": True})
 
 
-async def version(context: Control, _request: Asked) -> Reply:
+async def query_version(context: OpContext, _request: OpRequest) -> OpReply:
     """Return the daemon's version and uptime, its connected clients, and its links to other machines."""
     now = context.home.clock.monotonic()
     about = {
         "app_version": context.version,
         "protocol": PROTOCOL,
         "lane_build": context.version,
-        "lane_proto": LANE,
+        "lane_proto": PROTOCOL_VERSION,
         "host": context.host,
-        "hosts_toml_hash": await context.in_thread(lambda: topology_hash(context.home, context.environ)),
-        "uptime_s": int(now - context.begun),
+        "hosts_toml_hash": await context.in_thread(lambda: hash_hosts_file(context.home, context.environ)),
+        "uptime_s": int(now - context.started_at),
         "comm_home": context.home.path,
         "program": "sot-tui",
         "row_arguments": True,
     }
-    disconnected = [{"identity": identity, "since_s": int(seconds)} for identity, seconds in context.roster.gone()]
-    return Reply(
+    disconnected = [
+        {"identity": identity, "since_s": int(seconds)} for identity, seconds in context.roster.list_disconnected()
+    ]
+    return OpReply(
         {
             "daemon": about,
-            "clients": [_client(peer) for peer in context.roster.peers()],
+            "clients": [_describe_client(peer) for peer in context.roster.list_clients()],
             "disconnected": disconnected,
-            "links": (await context.roster.links())._asdict(),
+            "links": (await context.roster.get_link_status())._asdict(),
         }
     )
 
 
-def _client(peer: Peer) -> dict[str, object]:
+def _describe_client(peer: ConnectedClient) -> dict[str, object]:
     hello = peer.hello
     return {
         "client_id": hello.client_id,
@@ -73,7 +75,7 @@ def _client(peer: Peer) -> dict[str, object]:
     }
 
 
-def topology_hash(home: Home, environ: Mapping[str, str]) -> str:
+def hash_hosts_file(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return the SHA-256 of hosts.toml, or "" if it is missing or unreadable."""
     try:
         return hashlib.sha256(home.disk.read_up_to(paths.topology_file(environ), TOPOLOGY_BYTES)).hexdigest()
@@ -81,45 +83,45 @@ def topology_hash(home: Home, environ: Mapping[str, str]) -> str:
         return ""
 
 
-async def accounts(context: Control, _request: Asked) -> Reply:
+async def list_accounts(context: OpContext, _request: OpRequest) -> OpReply:
     """List the Claude Code accounts on this machine, the default one first."""
-    return Reply({"accounts": await context.in_thread(lambda: _accounts(context.environ))})
+    return OpReply({"accounts": await context.in_thread(lambda: _describe_accounts(context.environ))})
 
 
-def _accounts(environ: Mapping[str, str]) -> list[dict[str, object]]:
+def _describe_accounts(environ: Mapping[str, str]) -> list[dict[str, object]]:
     return [
-        {"name": name, "kinds": ["claude"], "logged_in": {"claude": os.path.isfile(f"{folder}/{_LOGIN}")}}
-        for name, folder in launch.accounts(environ)
+        {"name": name, "kinds": ["claude"], "logged_in": {"claude": os.path.isfile(f"{folder}/{_CREDENTIALS_FILE}")}}
+        for name, folder in launch.list_accounts(environ)
     ]
 
 
-async def command(context: Control, request: Asked) -> Reply:
+async def send_frontend_command(context: OpContext, request: OpRequest) -> OpReply:
     """Broadcast a command to the frontends, and reply with how many of them it targets."""
-    payload = request.record()
-    target = request.text("target", "")
-    frontends = [peer for peer in context.roster.peers() if peer.hello.role is Role.FE]
+    payload = request.as_dict()
+    target = request.get_string("target", "")
+    frontends = [peer for peer in context.roster.list_clients() if peer.hello.role is ClientRole.FE]
     targeted = [peer for peer in frontends if target in {"", peer.hello.name, peer.hello.instance}]
     target_field = {"target": target} if target else {}
     context.roster.publish(
-        "fe.command", {"v": 1, "cmd": request.text("cmd"), "args": payload.get("args"), **target_field}
+        "fe.command", {"v": 1, "cmd": request.get_string("cmd"), "args": payload.get("args"), **target_field}
     )
     resolved = {"resolved_target": targeted[0].hello.name} if target and targeted else {}
-    return Reply({"ok": True, **resolved, "delivered_to": len(targeted)})
+    return OpReply({"ok": True, **resolved, "delivered_to": len(targeted)})
 
 
-async def presence(_context: Control, request: Asked) -> Reply:
+async def record_presence(_context: OpContext, request: OpRequest) -> OpReply:
     """Record that the user is active at this frontend."""
     request.peer.active = True
-    return Reply({"ok": True})
+    return OpReply({"ok": True})
 
 
-async def sessions(_context: Control, request: Asked) -> Reply:
+async def record_sessions(_context: OpContext, request: OpRequest) -> OpReply:
     """Record which sessions this frontend shows."""
-    request.peer.sessions = _sessions(request.record().get("sessions"))
-    return Reply({"ok": True})
+    request.peer.sessions = _parse_sessions(request.as_dict().get("sessions"))
+    return OpReply({"ok": True})
 
 
-def _sessions(value: object) -> Sequence[Mapping[str, str]]:
+def _parse_sessions(value: object) -> Sequence[Mapping[str, str]]:
     if not isinstance(value, list) or len(value) > SESSIONS_LIMIT:
         raise BadPayload(f"`sessions` is no list of up to {SESSIONS_LIMIT}")
     parsed = []

@@ -12,30 +12,30 @@ from collections.abc import Mapping
 from typing import Any
 
 from sot_tui.engine.ops import json_values
-from sot_tui.engine.ops.json_values import BadValue
+from sot_tui.engine.ops.json_values import JsonDecodingError
 from sot_tui.fleet.values import Fleet
 
 
-def changes(old: Fleet, newer: Fleet) -> dict[str, Any]:
+def compute_delta(old: Fleet, newer: Fleet) -> dict[str, Any]:
     """Return the delta from one fleet to a newer one; empty if they are equal."""
     result: dict[str, Any] = {}
     for name, before, after in zip(Fleet._fields, old, newer, strict=True):
         if isinstance(before, Mapping) and isinstance(after, Mapping):
-            if change := _mapping_changes(before, after):
+            if change := _compute_mapping_delta(before, after):
                 result[name] = change
         elif before is not after and before != after:
-            result[name] = json_values.encoded(after)
+            result[name] = json_values.encode_value(after)
     return result
 
 
-def _mapping_changes(before: Mapping[str, Any], after: Mapping[str, Any]) -> dict[str, Any]:
+def _compute_mapping_delta(before: Mapping[str, Any], after: Mapping[str, Any]) -> dict[str, Any]:
     if before is after:
         return {}
-    put = {key: value for key, value in after.items() if key not in before or _differs(before[key], value)}
+    put = {key: value for key, value in after.items() if key not in before or _values_differ(before[key], value)}
     gone = [key for key in before if key not in after]
     delta: dict[str, Any] = {}
     if put:
-        delta["put"] = {key: json_values.encoded(value) for key, value in put.items()}
+        delta["put"] = {key: json_values.encode_value(value) for key, value in put.items()}
     if gone:
         delta["gone"] = gone
     order = list(after)
@@ -44,36 +44,36 @@ def _mapping_changes(before: Mapping[str, Any], after: Mapping[str, Any]) -> dic
     return delta
 
 
-def _differs(value: object, other: object) -> bool:
+def _values_differ(value: object, other: object) -> bool:
     return value is not other and value != other
 
 
-def applied(old: Fleet, delta: Any) -> Fleet:
+def apply_delta(old: Fleet, delta: Any) -> Fleet:
     """Return the fleet with a delta applied. Raises JsonDecodingError if the delta is malformed."""
     if not isinstance(delta, dict):
-        raise BadValue("it is no change of a fleet")
-    field_types = json_values.hints(Fleet)
+        raise JsonDecodingError("it is no change of a fleet")
+    field_types = json_values.get_field_types(Fleet)
     new: dict[str, Any] = {}
     for name, change in delta.items():
         if name not in field_types:
             continue
         before = getattr(old, name)
         if isinstance(before, Mapping):
-            new[name] = _mapping_applied(field_types[name], before, change)
+            new[name] = _apply_mapping_delta(field_types[name], before, change)
         else:
-            new[name] = json_values.decoded(field_types[name], change, lenient=True)
+            new[name] = json_values.decode_value(field_types[name], change, lenient=True)
     return old._replace(**new)
 
 
-def _mapping_applied(mapping_type: Any, before: Mapping[str, Any], delta: Any) -> Mapping[str, Any]:
+def _apply_mapping_delta(mapping_type: Any, before: Mapping[str, Any], delta: Any) -> Mapping[str, Any]:
     if not isinstance(delta, dict) or not delta.keys() <= {"put", "gone", "order"}:
-        raise BadValue("it is no change of a mapping")
-    gone = frozenset(json_values.decoded(tuple[str, ...], delta.get("gone", [])))
+        raise JsonDecodingError("it is no change of a mapping")
+    gone = frozenset(json_values.decode_value(tuple[str, ...], delta.get("gone", [])))
     result = {key: value for key, value in before.items() if key not in gone}
-    result.update(json_values.decoded(mapping_type, delta.get("put", {}), lenient=True))
+    result.update(json_values.decode_value(mapping_type, delta.get("put", {}), lenient=True))
     if "order" in delta:
-        order = json_values.decoded(tuple[str, ...], delta["order"])
+        order = json_values.decode_value(tuple[str, ...], delta["order"])
         if result.keys() != set(order) or len(result) != len(order):
-            raise BadValue("its order names other keys than it has")
+            raise JsonDecodingError("its order names other keys than it has")
         result = {key: result[key] for key in order}
     return types.MappingProxyType(result)

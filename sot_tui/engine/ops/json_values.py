@@ -14,44 +14,44 @@ from enum import Enum
 from functools import cache
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
-from sot_tui.comm.lock_look import Markers
+from sot_tui.comm.lock_inspection import ReclaimMarkers
 from sot_tui.fleet.proc_locks import InboxLocks
 
-_NAMES = {"Mapping": Mapping, "InboxLocks": InboxLocks, "Markers": Markers}
+_ANNOTATION_NAMES = {"Mapping": Mapping, "InboxLocks": InboxLocks, "ReclaimMarkers": ReclaimMarkers}
 """Names in field annotations that their modules import only for type checkers."""
 
 
 _SCALARS = frozenset({str, int, float, bool, type(None)})
 
 
-class BadValue(Exception):
+class JsonDecodingError(Exception):
     """A JSON value does not match the expected type."""
 
 
-def encoded(value: Any) -> Any:
+def encode_value(value: Any) -> Any:
     """Convert a value to plain JSON data."""
     if type(value) in _SCALARS:
         return value
     if isinstance(value, Enum):
         return value.name.lower()
     if is_dataclass(value) and not isinstance(value, type):
-        return {field.name: encoded(getattr(value, field.name)) for field in fields(value)}
+        return {field.name: encode_value(getattr(value, field.name)) for field in fields(value)}
     if isinstance(value, tuple) and hasattr(value, "_fields"):
-        return {name: encoded(part) for name, part in zip(value._fields, value, strict=True)}
+        return {name: encode_value(part) for name, part in zip(value._fields, value, strict=True)}
     if isinstance(value, list | tuple | set | frozenset):
-        return [encoded(part) for part in value]
+        return [encode_value(part) for part in value]
     if hasattr(value, "items"):
-        return {str(key): encoded(part) for key, part in value.items()}
+        return {str(key): encode_value(part) for key, part in value.items()}
     return value
 
 
-def given(command: Any) -> dict[str, Any]:
+def encode_command(command: Any) -> dict[str, Any]:
     """Encode a command's fields, except those at their defaults, which an older engine may not know."""
     data = ((item, getattr(command, item.name)) for item in fields(command))
-    return {item.name: encoded(value) for item, value in data if value != item.default}
+    return {item.name: encode_value(value) for item, value in data if value != item.default}
 
 
-def decoded(kind: Any, data: Any, *, lenient: bool = False) -> Any:
+def decode_value(kind: Any, data: Any, *, lenient: bool = False) -> Any:
     """Build a value of the given type from JSON data. Raises JsonDecodingError if the data does not match."""
     if kind in {str, int, float, bool}:
         return _decode_scalar(kind, data)
@@ -60,7 +60,7 @@ def decoded(kind: Any, data: Any, *, lenient: bool = False) -> Any:
     if isinstance(kind, type) and issubclass(kind, Enum):
         members = [item for item in kind if item.name.lower() == data]
         if not members:
-            raise BadValue(f"{data!r} is not one of {', '.join(map(encoded, kind))}")
+            raise JsonDecodingError(f"{data!r} is not one of {', '.join(map(encode_value, kind))}")
         return members[0]
     if kind is object:
         return data
@@ -71,7 +71,7 @@ def decoded(kind: Any, data: Any, *, lenient: bool = False) -> Any:
         return _decode_tuple(args, data, lenient=lenient)
     if origin is Mapping and args[0] is str:
         return _decode_mapping(args[1], data, lenient=lenient)
-    raise BadValue(f"{data!r} is no {getattr(kind, '__name__', kind)}")
+    raise JsonDecodingError(f"{data!r} is no {getattr(kind, '__name__', kind)}")
 
 
 def _decode_scalar(kind: Any, data: Any) -> Any:
@@ -79,23 +79,23 @@ def _decode_scalar(kind: Any, data: Any) -> Any:
         return float(data)
     if isinstance(data, kind) and (kind is bool or not isinstance(data, bool)):
         return data
-    raise BadValue(f"{data!r} is no {kind.__name__}")
+    raise JsonDecodingError(f"{data!r} is no {kind.__name__}")
 
 
 def _decode_tuple(kinds: tuple[Any, ...], data: Any, *, lenient: bool) -> tuple[Any, ...]:
     if not isinstance(data, list):
-        raise BadValue("it is no list")
+        raise JsonDecodingError("it is no list")
     if kinds[1:] == (...,):
-        return tuple(decoded(kinds[0], item, lenient=lenient) for item in data)
+        return tuple(decode_value(kinds[0], item, lenient=lenient) for item in data)
     if len(data) != len(kinds):
-        raise BadValue(f"it has not {len(kinds)} parts")
-    return tuple(decoded(kind, item, lenient=lenient) for kind, item in zip(kinds, data, strict=True))
+        raise JsonDecodingError(f"it has not {len(kinds)} parts")
+    return tuple(decode_value(kind, item, lenient=lenient) for kind, item in zip(kinds, data, strict=True))
 
 
 def _decode_mapping(kind: Any, data: Any, *, lenient: bool) -> Mapping[str, Any]:
     if not isinstance(data, dict):
-        raise BadValue("it is no object")
-    return types.MappingProxyType({key: decoded(kind, item, lenient=lenient) for key, item in data.items()})
+        raise JsonDecodingError("it is no object")
+    return types.MappingProxyType({key: decode_value(kind, item, lenient=lenient) for key, item in data.items()})
 
 
 def _decode_optional(kinds: tuple[Any, ...], data: Any, *, lenient: bool) -> Any:
@@ -103,13 +103,13 @@ def _decode_optional(kinds: tuple[Any, ...], data: Any, *, lenient: bool) -> Any
         return None
     others = [kind for kind in kinds if kind is not type(None)]
     if len(others) != 1:
-        raise BadValue("it cannot be told which type is meant")
-    return decoded(others[0], data, lenient=lenient)
+        raise JsonDecodingError("it cannot be told which type is meant")
+    return decode_value(others[0], data, lenient=lenient)
 
 
 @cache
-def hints(kind: Any) -> dict[str, Any]:
-    return get_type_hints(kind, localns=_NAMES)
+def get_field_types(kind: Any) -> dict[str, Any]:
+    return get_type_hints(kind, localns=_ANNOTATION_NAMES)
 
 
 @cache
@@ -122,18 +122,18 @@ def _required_fields(kind: Any) -> dict[str, bool]:
 
 def _decode_record(kind: Any, data: Any, *, lenient: bool) -> Any:
     if not isinstance(data, dict):
-        raise BadValue("it is not an object")
-    known, field_types = _required_fields(kind), hints(kind)
+        raise JsonDecodingError("it is not an object")
+    known, field_types = _required_fields(kind), get_field_types(kind)
     unknown = data.keys() - known
     if unknown and not lenient:
-        raise BadValue(f"unknown field {min(unknown)!r}")
+        raise JsonDecodingError(f"unknown field {min(unknown)!r}")
     values = {}
     for name, required in known.items():
         if name in data:
             try:
-                values[name] = decoded(field_types[name], data[name], lenient=lenient)
-            except BadValue as error:
-                raise BadValue(f"{name}: {error}") from None
+                values[name] = decode_value(field_types[name], data[name], lenient=lenient)
+            except JsonDecodingError as error:
+                raise JsonDecodingError(f"{name}: {error}") from None
         elif required:
-            raise BadValue(f"missing field {name!r}")
+            raise JsonDecodingError(f"missing field {name!r}")
     return kind(**values)

@@ -9,73 +9,87 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from sot_tui.base.clock import stamp
-from sot_tui.base.text import visible
-from sot_tui.engine.mail.filer import NotFiled, Request
-from sot_tui.engine.ops.request import Asked, Control, Reply, refused, switch_in, text_in
-from sot_tui.engine.ops.window_ops import origin_of
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.text import sanitize
+from sot_tui.engine.mail.filer import FilingFailure, FilingRequest
+from sot_tui.engine.ops.request import (
+    OpContext,
+    OpReply,
+    OpRequest,
+    build_error_reply,
+    get_bool_field,
+    get_string_field,
+)
+from sot_tui.engine.ops.window_ops import get_peer_origin
 from sot_tui.session import operators
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.engine.mail.filer import Filed
+    from sot_tui.engine.mail.filer import FilingSuccess
 
 NOTICE_CHARS = 300
 """The most characters that a window shows of a notice, and of its sender's name."""
 
 
-async def file(context: Control, request: Asked) -> Reply:
+async def file_message(context: OpContext, request: OpRequest) -> OpReply:
     """Deliver a message to an inbox. Replies ok only once the line is flushed to disk."""
-    message = request_in(request.payload)
-    return await unless_own_name(context, request, request.text("from")) or replied(await context.filer.file(message))
+    message = parse_file_request(request.payload)
+    return await refuse_impersonation(context, request, request.get_string("from")) or build_filing_reply(
+        await context.filer.file(message)
+    )
 
 
-async def unless_own_name(context: Control, request: Asked, name: str) -> Reply | None:
+async def refuse_impersonation(context: OpContext, request: OpRequest, name: str) -> OpReply | None:
     """Return a refusal if an agent session uses the user's handle, or a name that appears to start with it."""
     pid, handle = request.peer.pid, "".join(re.findall(r"[a-z0-9._-]+", name[:200].lower())[:1])
     resembles_operator = handle.startswith(operators.PREFIX) or handle == context.client.fleet.operator.lower()
     if not (handle and resembles_operator) or pid in {0, context.home.procs.pid()}:
         return None
-    reason = await context.in_thread(lambda: operators.refusal(context.home, handle, pid))
+    reason = await context.in_thread(lambda: operators.operator_refusal_reason(context.home, handle, pid))
     if reason:
-        context.client.log_refusal(f"acting as @{handle}", origin_of(request.peer), reason)
-    return refused("not_a_person", reason) if reason else None
+        context.client.log_refusal(f"acting as @{handle}", get_peer_origin(request.peer), reason)
+    return build_error_reply("not_a_person", reason) if reason else None
 
 
-def request_in(payload: object) -> Request:
+def parse_file_request(payload: object) -> FilingRequest:
     """Parse the payload of a `comm.file` request."""
-    return Request(
-        text_in(payload, "from"),
-        text_in(payload, "to"),
-        text_in(payload, "text"),
-        switch_in(payload, "broadcast"),
-        switch_in(payload, "forwarded"),
+    return FilingRequest(
+        get_string_field(payload, "from"),
+        get_string_field(payload, "to"),
+        get_string_field(payload, "text"),
+        get_bool_field(payload, "broadcast"),
+        get_bool_field(payload, "forwarded"),
     )
 
 
-def replied(outcome: Filed | NotFiled) -> Reply:
-    return refused(outcome.code, outcome.sentence) if isinstance(outcome, NotFiled) else Reply({"ok": True})
+def build_filing_reply(outcome: FilingSuccess | FilingFailure) -> OpReply:
+    return (
+        build_error_reply(outcome.code, outcome.sentence)
+        if isinstance(outcome, FilingFailure)
+        else OpReply({"ok": True})
+    )
 
 
-async def send(context: Control, request: Asked) -> Reply:
+async def broadcast_notice(context: OpContext, request: OpRequest) -> OpReply:
     """Broadcast a notice to every connection and window, and reply with the names of the receivers."""
-    sender, to, text = request.text("from"), request.text("to", ""), request.text("text")
-    notice_id = request.record().get("id")
+    sender, to, text = request.get_string("from"), request.get_string("to", ""), request.get_string("text")
+    notice_id = request.as_dict().get("id")
     if to:
         message = f"agent.send carries no mail: @{to} is reached by comm.file; nothing was published"
-        return refused("mail_requires_comm_file", message)
-    if denied := await unless_own_name(context, request, sender):
+        return build_error_reply("mail_requires_comm_file", message)
+    if denied := await refuse_impersonation(context, request, sender):
         return denied
     id_field = {} if notice_id is None else {"id": notice_id}
     context.roster.publish(
-        "agent.message", {"from": sender, "to": "", "text": text, "ts": stamp(context.home.clock.now()), **id_field}
+        "agent.message",
+        {"from": sender, "to": "", "text": text, "ts": format_timestamp(context.home.clock.now()), **id_field},
     )
-    context.noticed(f"@{visible(sender, NOTICE_CHARS)}: {visible(text, NOTICE_CHARS)}")
-    return Reply({"ok": True, "receivers": _others(context, request), **id_field})
+    context.show_notice(f"@{sanitize(sender, NOTICE_CHARS)}: {sanitize(text, NOTICE_CHARS)}")
+    return OpReply({"ok": True, "receivers": _list_receivers(context, request), **id_field})
 
 
-def _others(context: Control, request: Asked) -> Sequence[str]:
+def _list_receivers(context: OpContext, request: OpRequest) -> Sequence[str]:
     """Return the names of the other connections and of this daemon's own window, without duplicates."""
-    named = (peer.hello.name for peer in context.roster.peers() if peer is not request.peer and peer.hello.name)
+    named = (peer.hello.name for peer in context.roster.list_clients() if peer is not request.peer and peer.hello.name)
     return list(dict.fromkeys([*([context.own_window] if context.own_window else []), *named]))

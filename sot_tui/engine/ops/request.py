@@ -13,38 +13,38 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import LocalEngine
-    from sot_tui.engine.control.admission import Hello
-    from sot_tui.engine.executors import InThread
-    from sot_tui.engine.mail.filer import Filer
-    from sot_tui.engine.rows.row import Refused, Row, Wanted
-    from sot_tui.engine.rows.terminal_values import Snapshot
+    from sot_tui.engine.control.admission import ClientHello
+    from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.mail.filer import MessageFiler
+    from sot_tui.engine.rows.row import Row, RowRefusal, RowSpec
+    from sot_tui.engine.rows.terminal_values import TerminalSnapshot
     from sot_tui.fleet.values import Fleet
-    from sot_tui.wire.links import LinkStanding
+    from sot_tui.wire.links import LinkStatus
 
 
 class BadPayload(Exception):
     """A request's payload lacks a field that the op needs, or has one of the wrong type."""
 
 
-class Reply(NamedTuple):
+class OpReply(NamedTuple):
     """An op's response payload, with an optional event revision."""
 
     payload: Mapping[str, object]
     rev: int | None = None
 
 
-def refused(code: str, message: str, **extra: object) -> Reply:
-    return Reply({"error": message, "code": code, **extra})
+def build_error_reply(code: str, message: str, **extra: object) -> OpReply:
+    return OpReply({"error": message, "code": code, **extra})
 
 
-def refusal(error: Refused) -> Reply:
+def build_row_error_reply(error: RowRefusal) -> OpReply:
     """Convert a refusal from the row supervisor to an error reply."""
-    return refused(error.code, error.sentence, **dict(error.extra))
+    return build_error_reply(error.code, error.sentence, **dict(error.extra))
 
 
-class Typed(Protocol):
+class TypedInputResult(Protocol):
     """The result of typing bytes into a row's terminal."""
 
     @property
@@ -56,54 +56,54 @@ class Typed(Protocol):
         """Return whether Enter was sent: `sent`, `not_sent` or `unknown`."""
 
 
-class Rows(Protocol):
+class RowOperations(Protocol):
     """The part of the row supervisor that the ops use."""
 
     @property
-    def began(self) -> bool:
+    def has_started(self) -> bool:
         """Return whether every row has been checked once since startup."""
 
-    def listed(self) -> tuple[Row, ...]:
+    def list_rows(self) -> tuple[Row, ...]:
         """Return every row, sorted by slug."""
 
     def find(self, key: str) -> Row | None:
         """Return the row with this id or slug."""
 
-    def handle_of(self, row: Row) -> str:
+    def row_handle(self, row: Row) -> str:
         """Return a row's handle (docs/reference/socket.md)."""
 
-    def holder_of(self, handle: str) -> str:
+    def find_handle_holder(self, handle: str) -> str:
         """Return the id of the row that holds a handle, or "" if none does."""
 
-    async def create(self, wanted: Wanted) -> Row | Refused:
+    async def create(self, wanted: RowSpec) -> Row | RowRefusal:
         """Create a row and start its agent."""
 
-    async def destroy(self, key: str) -> object | Refused:
+    async def destroy(self, key: str) -> object | RowRefusal:
         """Stop a row's process and remove the row."""
 
-    async def declare(self, row_id: str, handle: str) -> Refused | None:
+    async def declare_handle(self, row_id: str, handle: str) -> RowRefusal | None:
         """Assign a handle to a row, taking it from any other row."""
 
-    async def viewed(self, key: str) -> str:
+    async def mark_viewed(self, key: str) -> str:
         """Mark a row's finished turn as seen. Return the row's id, or "" if there is no such row."""
 
-    async def resume(self, key: str) -> Row | Refused:
+    async def resume(self, key: str) -> Row | RowRefusal:
         """Restart a row's agent."""
 
-    async def type(self, key: str, data: bytes, *, enter: bool) -> Typed | Refused:
+    async def type(self, key: str, data: bytes, *, enter: bool) -> TypedInputResult | RowRefusal:
         """Type bytes into a row's terminal and, with `enter`, press Enter once the screen stops changing."""
 
-    async def screen(self, key: str) -> Snapshot | Refused:
+    async def screen(self, key: str) -> TerminalSnapshot | RowRefusal:
         """Return a snapshot of a row's terminal."""
 
     def listen(self, changed: Callable[[str, Row], None]) -> Callable[[], None]:
         """Call `changed` with the action and the row after each change. Return a function that unsubscribes."""
 
 
-class Peer(Protocol):
+class ConnectedClient(Protocol):
     """The state of one client that has completed the handshake."""
 
-    hello: Hello
+    hello: ClientHello
     pid: int
     """The pid of the client, or 0 if unknown."""
     active: bool
@@ -114,104 +114,104 @@ class Peer(Protocol):
     """Whether the client is subscribed to the next change of the fleet."""
     window: bool
     """Whether the client is one of the user's windows. The user counts as present while one is connected."""
-    given: Fleet
+    last_sent_fleet: Fleet
     """The client's current copy of the fleet, from which the next delta is computed."""
     parts: dict[int, str]
     """The remaining text of multi-part replies, by ticket."""
-    rests: int
+    write_pauses: int
     """How many lock recovery dialogs the client has open. Each pauses the engine's own registry writes."""
 
 
-class Roster(Protocol):
+class ConnectionRoster(Protocol):
     """Lists the connected clients and broadcasts events to them."""
 
     revision: int
     """The number of events published so far."""
 
-    def peers(self) -> Sequence[Peer]:
+    def list_clients(self) -> Sequence[ConnectedClient]:
         """Return every admitted connection, oldest first."""
 
-    def gone(self) -> Sequence[tuple[str, float]]:
+    def list_disconnected(self) -> Sequence[tuple[str, float]]:
         """Return the names of recently disconnected clients, each with the seconds since it left."""
 
-    def fleet_changed(self) -> None:
+    def notify_fleet_changed(self) -> None:
         """Notify subscribed clients that the fleet has changed."""
 
-    def windows_changed(self) -> None:
+    def report_window_count(self) -> None:
         """Report the current number of connected windows to the engine."""
 
     def publish(self, op: str, payload: Mapping[str, object]) -> None:
         """Send an event to every connection."""
 
-    async def links(self) -> LinkStanding:
+    async def get_link_status(self) -> LinkStatus:
         """Return the status of this daemon's links to other machines."""
 
 
 @dataclass(frozen=True, slots=True)
-class Control:
+class OpContext:
     """The parts of the daemon that control socket ops can use."""
 
-    home: Home
+    home: CommHome
     environ: Mapping[str, str]
     host: str
     version: str
-    rows: Rows
-    filer: Filer
+    rows: RowOperations
+    filer: MessageFiler
     client: LocalEngine
-    in_thread: InThread
+    in_thread: ThreadRunner
     """Runs blocking work, each call in its own thread."""
-    roster: Roster
-    begun: float
+    roster: ConnectionRoster
+    started_at: float
     """When this daemon started, on the monotonic clock."""
-    no_person: Callable[[Home, int], str]
+    why_not_user: Callable[[CommHome, int], str]
     """Returns why a process does not belong to the user; empty if it does."""
     own_window: str
     """The name of the window that hosts this daemon, which has no connection; empty if there is none."""
-    noticed: Callable[[str], None]
+    show_notice: Callable[[str], None]
     """Shows a notice in every window, including this daemon's own."""
-    told: Callable[[str, bool], None]
+    log: Callable[[str, bool], None]
     """Logs a line; the second argument is False for a failure."""
 
 
-class Asked(NamedTuple):
+class OpRequest(NamedTuple):
     op: str
     payload: Any
-    peer: Peer
+    peer: ConnectedClient
 
-    def text(self, key: str, default: str | None = None) -> str:
+    def get_string(self, key: str, default: str | None = None) -> str:
         """Return a string field of the payload. It is required unless `default` is given."""
-        return text_in(self.payload, key, default)
+        return get_string_field(self.payload, key, default)
 
-    def switch(self, key: str) -> bool:
+    def get_bool(self, key: str) -> bool:
         """Return a boolean field of the payload; False if it is missing."""
-        return switch_in(self.payload, key)
+        return get_bool_field(self.payload, key)
 
-    def record(self) -> dict[str, Any]:
+    def as_dict(self) -> dict[str, Any]:
         """Return the payload as a dict. Raises BadPayload if it is not a JSON object."""
-        return record_in(self.payload)
+        return require_object(self.payload)
 
 
-def record_in(payload: object) -> dict[str, Any]:
+def require_object(payload: object) -> dict[str, Any]:
     """Return the payload as a dict. Raises BadPayload if it is not a JSON object."""
     if not isinstance(payload, dict):
         raise BadPayload("it is no object")
     return payload
 
 
-def text_in(payload: object, key: str, default: str | None = None) -> str:
+def get_string_field(payload: object, key: str, default: str | None = None) -> str:
     """Return a string field of the payload. It is required unless `default` is given."""
-    return str(_field(payload, key, str, "a text", default))
+    return str(_get_field(payload, key, str, "a text", default))
 
 
-def switch_in(payload: object, key: str) -> bool:
+def get_bool_field(payload: object, key: str) -> bool:
     """Return a boolean field of the payload; False if it is missing."""
-    return bool(_field(payload, key, bool, "true or false", otherwise=False))
+    return bool(_get_field(payload, key, bool, "true or false", default=False))
 
 
-def _field(payload: object, key: str, kind: type[Any], type_name: str, otherwise: object) -> Any:
-    value = record_in(payload).get(key)
+def _get_field(payload: object, key: str, kind: type[Any], type_name: str, default: object) -> Any:
+    value = require_object(payload).get(key)
     if value is None:
-        value = otherwise
+        value = default
     if value is None:
         raise BadPayload(f"missing field `{key}`")
     if not isinstance(value, kind):

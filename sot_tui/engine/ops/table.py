@@ -9,34 +9,34 @@ from sot_tui.engine.ops import about, mail, rows, window_ops
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
-    from sot_tui.engine.ops.request import Asked, Control, Reply
+    from sot_tui.engine.ops.request import OpContext, OpReply, OpRequest
 
-    Op = Callable[[Control, Asked], Awaitable[Reply]]
+    Op = Callable[[OpContext, OpRequest], Awaitable[OpReply]]
 
 
-def ops() -> Mapping[str, Op]:
+def build_op_table() -> Mapping[str, Op]:
     return {
-        "comm.file": mail.file,
-        "agent.send": mail.send,
-        "agent.join": rows.join,
-        "workspace.list": rows.listed,
-        "workspace.create": rows.create,
-        "workspace.destroy": rows.destroy,
-        "workspace.activate": rows.activate,
-        "pty.input": rows.Typing(),
-        "pty.screen": rows.screen,
-        "ping": about.ping,
-        "version.query": about.version,
-        "accounts.list": about.accounts,
-        "fe.command.send": about.command,
-        "fe.presence": about.presence,
-        "fe.sessions": about.sessions,
-        "tui.fleet": window_ops.fleet,
-        "tui.rows": window_ops.rows,
-        "tui.needs": window_ops.needs,
-        "tui.person": window_ops.reachable,
-        "tui.window": window_ops.window,
-        "tui.state": window_ops.state,
-        "tui.do": window_ops.do,
-        "tui.more": window_ops.more,
+        "comm.file": mail.file_message,
+        "agent.send": mail.broadcast_notice,
+        "agent.join": rows.assign_handle,
+        "workspace.list": rows.list_rows,
+        "workspace.create": rows.create_row,
+        "workspace.destroy": rows.destroy_row,
+        "workspace.activate": rows.activate_row,
+        "pty.input": rows.TypeInputOp(),
+        "pty.screen": rows.read_row_screen,
+        "ping": about.handle_ping,
+        "version.query": about.query_version,
+        "accounts.list": about.list_accounts,
+        "fe.command.send": about.send_frontend_command,
+        "fe.presence": about.record_presence,
+        "fe.sessions": about.record_sessions,
+        "tui.fleet": window_ops.get_fleet,
+        "tui.rows": window_ops.get_rows,
+        "tui.needs": window_ops.get_needs,
+        "tui.person": window_ops.get_user_reachability,
+        "tui.window": window_ops.register_window,
+        "tui.state": window_ops.get_fleet_delta,
+        "tui.do": window_ops.run_command,
+        "tui.more": window_ops.get_next_part,
     }

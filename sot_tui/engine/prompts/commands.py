@@ -3,47 +3,47 @@
 from __future__ import annotations
 
 from sot_tui.engine.client import (
+    CommandOutcome,
     EditPrompt,
+    EventTopic,
     MovePrompt,
-    Outcome,
     PauseQueue,
     PromptOutcome,
     RemovePrompt,
     SendPrompt,
-    What,
 )
-from sot_tui.engine.commands import Context, handles
+from sot_tui.engine.commands import CommandContext, handles
 from sot_tui.engine.prompts.dispatcher import validate_text
 
 
-@handles(SendPrompt, log=What.ROW)
-async def _send(context: Context, command: SendPrompt) -> PromptOutcome:
-    return await (context.first_tasks.give if command.first_task else context.running.prompts().send)(command)
+@handles(SendPrompt, log=EventTopic.ROW)
+async def _send_prompt(context: CommandContext, command: SendPrompt) -> PromptOutcome:
+    return await (context.first_tasks.send_task if command.first_task else context.running.prompts().send)(command)
 
 
-@handles(EditPrompt, log=What.ROW)
-async def _edit(context: Context, command: EditPrompt) -> Outcome:
+@handles(EditPrompt, log=EventTopic.ROW)
+async def _edit_prompt(context: CommandContext, command: EditPrompt) -> CommandOutcome:
     async with context.running.prompts().editing() as queues:
-        await queues.rearrange(command.id, text=validate_text(command.text))
-    return Outcome(good=True, sentence="Changed the queued prompt")
+        await queues.edit_prompt(command.id, text=validate_text(command.text))
+    return CommandOutcome(good=True, sentence="Changed the queued prompt")
 
 
 @handles(MovePrompt)
-async def _move(context: Context, command: MovePrompt) -> Outcome:
+async def _move_prompt(context: CommandContext, command: MovePrompt) -> CommandOutcome:
     async with context.running.prompts().editing() as queues:
-        await queues.rearrange(command.id, position=command.position)
-    return Outcome(good=True)
+        await queues.edit_prompt(command.id, position=command.position)
+    return CommandOutcome(good=True)
 
 
-@handles(RemovePrompt, log=What.ROW)
-async def _remove(context: Context, command: RemovePrompt) -> Outcome:
+@handles(RemovePrompt, log=EventTopic.ROW)
+async def _remove_prompt(context: CommandContext, command: RemovePrompt) -> CommandOutcome:
     async with context.running.prompts().editing() as queues:
-        await queues.rearrange(command.id)
-    return Outcome(good=True, sentence="Removed the queued prompt")
+        await queues.edit_prompt(command.id)
+    return CommandOutcome(good=True, sentence="Removed the queued prompt")
 
 
-@handles(PauseQueue, log=What.ROW)
-async def _pause(context: Context, command: PauseQueue) -> Outcome:
+@handles(PauseQueue, log=EventTopic.ROW)
+async def _pause_queue(context: CommandContext, command: PauseQueue) -> CommandOutcome:
     dispatcher = context.running.prompts()
     async with dispatcher.editing():
         return await dispatcher.pause(command.to, paused=command.paused)

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import Enum
 
 
-class Status(Enum):
+class DeliveryStatus(Enum):
     """The outcome of a delivery attempt, which alone decides what the queue does next."""
 
     DELIVERED = "the agent has taken it"
@@ -16,7 +16,7 @@ class Status(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Delivery:
-    status: Status
+class DeliveryResult:
+    status: DeliveryStatus
     reason: str = ""
     """A clause that completes a message to the user, such as "there is a draft in its input box"."""

@@ -11,33 +11,33 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import (
     PROMPT_CHARS,
     UNSENT_PROMPT,
-    KeptDraft,
-    Outcome,
+    CommandOutcome,
+    EventTopic,
     PromptOutcome,
+    SavedDraft,
     SendPrompt,
-    What,
 )
-from sot_tui.engine.duties import give_up, until
-from sot_tui.engine.next_fleet import Happened
-from sot_tui.engine.prompts.plugin_route import PluginChannels
-from sot_tui.engine.prompts.queues import Queues
-from sot_tui.engine.prompts.routes import Routes
-from sot_tui.engine.prompts.worker import RETRY_SECS, TICK_SECS, Worker
+from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.prompts.plugin_route import PluginConnections
+from sot_tui.engine.prompts.queues import PromptQueueStore
+from sot_tui.engine.prompts.routes import PromptRouter
+from sot_tui.engine.prompts.worker import RETRY_SECS, TICK_SECS, PromptQueueWorker
+from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import labels, prompts, state as rules
-from sot_tui.fleet.queue_file import BY_USER, Prompt, Queue
+from sot_tui.fleet.queue_file import BY_USER, StoredPrompt, StoredQueue
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
-    from sot_tui.engine.core import Core
-    from sot_tui.engine.desk_store import DeskStore
-    from sot_tui.engine.executors import InThread
-    from sot_tui.engine.rows.supervisor import Rows
-    from sot_tui.engine.session_watch import SessionWatch
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.session_watch import SessionWatcher
+    from sot_tui.engine.window_state_store import WindowStateStore
     from sot_tui.fleet.values import Agent
 
 REPLY_SECS = 3.0
@@ -49,10 +49,10 @@ SCAN_SECS = 0.05
 
 
 @dataclass(slots=True)
-class _Lane:
+class _QueueRunner:
     """A queue's worker, with its task and the events that synchronize with its steps."""
 
-    worker: Worker
+    worker: PromptQueueWorker
     task: asyncio.Task[None] | None = None
     wake: asyncio.Event = field(default_factory=asyncio.Event)
     stepped: asyncio.Event = field(default_factory=asyncio.Event)
@@ -61,11 +61,16 @@ class _Lane:
     evidence: object = None
 
 
-class Dispatcher:
+class PromptDispatcher:
     """Accepts prompts, queues them per agent, and runs the workers that deliver them."""
 
     def __init__(
-        self, core: Core, sessions: SessionWatch, drafts: DeskStore, work: InThread, forget_turn: Callable[[str], None]
+        self,
+        core: EngineCore,
+        sessions: SessionWatcher,
+        drafts: WindowStateStore,
+        work: ThreadRunner,
+        forget_turn: Callable[[str], None],
     ) -> None:
         """`forget_turn` is called with a row's id when its agent accepts a prompt, to clear any interrupted turn."""
         self._forget_turn = forget_turn
@@ -76,31 +81,31 @@ class Dispatcher:
             drafts,
             work,
         )
-        self._queues = Queues(core)
+        self._queues = PromptQueueStore(core)
         self._changed, self._running = asyncio.Event(), asyncio.Event()
-        self.plugins = PluginChannels(self._changed.set)
-        self._lanes: dict[str, _Lane] = {}
-        self._rows: Rows
-        self._routes: Routes
+        self.plugins = PluginConnections(self._changed.set)
+        self._runners: dict[str, _QueueRunner] = {}
+        self._rows: RowManager
+        self._routes: PromptRouter
 
-    async def run(self, rows: Rows, mark_healthy: Callable[[], None]) -> None:
+    async def run(self, rows: RowManager, mark_healthy: Callable[[], None]) -> None:
         """Serve the queues until cancelled."""
         await self._queues.load()
-        self._rows, self._routes = rows, Routes(self._core, rows, self._sessions, self.plugins, self._work)
+        self._rows, self._routes = rows, PromptRouter(self._core, rows, self._sessions, self.plugins, self._work)
         stop_listening = self._core.listen(self._changed.set)
         try:
             self._running.set()
             while True:
                 self._changed.clear()
-                self._scan()
+                self._sync_workers()
                 mark_healthy()
                 await asyncio.sleep(SCAN_SECS)
                 await self._changed.wait()
         finally:
             self._running.clear()
             stop_listening()
-            runners, self._lanes = self._lanes, {}
-            await give_up(*(runner.task for runner in runners.values() if runner.task))
+            runners, self._runners = self._runners, {}
+            await cancel_and_wait(*(runner.task for runner in runners.values() if runner.task))
 
     # -- commands ----------------------------------------------------------------------------------------------------
 
@@ -108,72 +113,72 @@ class Dispatcher:
         """Queue a prompt. With `first`, it is delivered even if the queue is paused."""
         try:
             await self._require_running()
-            return await self._send(command, wait=wait, first=first)
-        except Refused as refused:
-            return command.refused(refused.sentence)
+            return await self._enqueue_prompt(command, wait=wait, first=first)
+        except RefusedError as refused:
+            return command.refused(refused.message)
 
     @asynccontextmanager
-    async def editing(self) -> AsyncIterator[Queues]:
+    async def editing(self) -> AsyncIterator[PromptQueueStore]:
         """Yield the queues for editing. Raises Refused if they are unavailable or the edit is refused."""
         try:
             await self._require_running()
             yield self._queues
-        except Refused as refused:
-            raise Refused(f"Not changed: {refused.sentence}") from refused
+        except RefusedError as refused:
+            raise RefusedError(f"Not changed: {refused.message}") from refused
 
     async def _require_running(self) -> None:
-        if not await until(self._running, START_SECS):
-            raise Refused("the queues are not available; sot-tui doctor says why")
+        if not await wait_for_event(self._running, START_SECS):
+            raise RefusedError("the queues are not available; sot-tui doctor says why")
 
-    async def _send(self, command: SendPrompt, *, wait: bool, first: bool) -> PromptOutcome:
+    async def _enqueue_prompt(self, command: SendPrompt, *, wait: bool, first: bool) -> PromptOutcome:
         """Queue a prompt, and wait briefly for an idle agent to accept it. Raises Refused."""
         if not re.fullmatch(r"[\w-]{0,64}", command.id, re.ASCII):
-            raise Refused("a prompt's id has up to 64 letters, digits, dashes and underscores")
-        text, (agent, key) = validate_text(command.text), await self._target(command.to)
-        name, owner = labels.name_of(self._core.fleet, agent), await self._owner(agent)
-        if rules.end_of(rules.row_of(self._core.fleet, agent)):
-            raise Refused(f"{name} has ended; run it again first")
-        await self._release_if_replaced(key, owner)
-        runner, before = self._lane(key), self._queues.all.get(key, Queue())
-        skips_pause = first or (bool(before.paused) and not await self._is_busy(runner))
-        prompt = Prompt(
+            raise RefusedError("a prompt's id has up to 64 letters, digits, dashes and underscores")
+        text, (agent, key) = validate_text(command.text), await self._resolve_target(command.to)
+        name, owner = labels.display_name(self._core.fleet, agent), await self._agent_identity(agent)
+        if rules.describe_row_end(rules.find_row(self._core.fleet, agent)):
+            raise RefusedError(f"{name} has ended; run it again first")
+        await self._discard_queue_if_replaced(key, owner)
+        runner, before = self._get_or_create_runner(key), self._queues.all.get(key, StoredQueue())
+        skips_pause = first or (bool(before.paused) and not await self._is_agent_busy(runner))
+        prompt = StoredPrompt(
             command.id or os.urandom(16).hex(), text, self._clock.now(), "", skips_pause, command.first_task
         )
         if wait:
             runner.worker.refusals[prompt.id] = ""
         try:
             await self._queues.add(key, prompt, name, owner)
-            self._scan()
+            self._sync_workers()
             if wait:
                 await self._await_delivery(key, runner, prompt.id)
         finally:
             refusal = runner.worker.refusals.pop(prompt.id, "")
         if refusal:
-            raise Refused(refusal)
+            raise RefusedError(refusal)
         delivered = self._queues.was_delivered(prompt.id)
-        return PromptOutcome(True, self._summary(key, name, delivered=delivered), prompt.id, delivered)
+        return PromptOutcome(True, self._format_send_result(key, name, delivered=delivered), prompt.id, delivered)
 
-    async def _keep_as_draft(self, text: str, name: str, reason: str, prompt_id: str) -> str:
+    async def _save_as_draft(self, text: str, name: str, reason: str, prompt_id: str) -> str:
         """Save a prompt as a draft. Return an error message, or "" on success."""
-        draft = KeptDraft(UNSENT_PROMPT + prompt_id, "", text, f"Prompt for {name}", reason)
-        return await self._core.run("desk", lambda: self._drafts.keep(draft))
+        draft = SavedDraft(UNSENT_PROMPT + prompt_id, "", text, f"Prompt for {name}", reason)
+        return await self._core.run_in_thread("desk", lambda: self._drafts.save_draft(draft))
 
-    async def _is_busy(self, runner: _Lane) -> bool:
+    async def _is_agent_busy(self, runner: _QueueRunner) -> bool:
         runner.wake.set()
-        await until(runner.stepped, REPLY_SECS)
+        await wait_for_event(runner.stepped, REPLY_SECS)
         return runner.worker.readiness.busy
 
-    async def _await_delivery(self, key: str, runner: _Lane, prompt_id: str) -> None:
+    async def _await_delivery(self, key: str, runner: _QueueRunner, prompt_id: str) -> None:
         deadline = self._clock.monotonic() + REPLY_SECS
         runner.wake.set()
-        while await until(runner.stepped, deadline - self._clock.monotonic()):
+        while await wait_for_event(runner.stepped, deadline - self._clock.monotonic()):
             queue, readiness = self._queues.all.get(key), runner.worker.readiness
             if queue is None or queue.prompts[0].id != prompt_id or readiness.busy:
                 return
             if queue.paused and not queue.prompts[0].skips_pause:
                 return
 
-    def _summary(self, key: str, name: str, *, delivered: bool) -> str:
+    def _format_send_result(self, key: str, name: str, *, delivered: bool) -> str:
         queue = self._core.fleet.queues.get(key, prompts.NO_QUEUE)
         count = len(queue.prompts)
         if delivered:
@@ -181,58 +186,62 @@ class Dispatcher:
         reason = queue.waiting or (queue.paused and f"paused: {queue.paused}")
         return f"Queued for {name} ({count} waiting{f'; {reason}' if reason else ''})"
 
-    async def pause(self, to: str, *, paused: bool) -> Outcome:
+    async def pause(self, to: str, *, paused: bool) -> CommandOutcome:
         """Pause or resume a queue. Call this inside `editing`. Raises Refused."""
-        agent, key = await self._target(to)
-        name = labels.name_of(self._core.fleet, agent)
+        agent, key = await self._resolve_target(to)
+        name = labels.display_name(self._core.fleet, agent)
         if key not in self._queues.all:
-            raise Refused(f"nothing is queued for {name}")
-        if not paused and rules.end_of(rules.row_of(self._core.fleet, agent)):
-            raise Refused(f"{name} has ended; run it again first")
+            raise RefusedError(f"nothing is queued for {name}")
+        if not paused and rules.describe_row_end(rules.find_row(self._core.fleet, agent)):
+            raise RefusedError(f"{name} has ended; run it again first")
 
-        def change(queue: Queue) -> Queue:
+        def change(queue: StoredQueue) -> StoredQueue:
             if not paused:
                 return queue._replace(hold="", paused="", acknowledged=None)
             waiting = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
             return queue._replace(prompts=waiting, hold=BY_USER, paused="you paused it")
 
         await self._queues.update(key, change)
-        self._lane(key).wake.set()
-        return Outcome(good=True, sentence=f"{'Paused' if paused else 'Resumed'} the queue of {name}")
+        self._get_or_create_runner(key).wake.set()
+        return CommandOutcome(good=True, sentence=f"{'Paused' if paused else 'Resumed'} the queue of {name}")
 
-    async def _target(self, to: str) -> tuple[Agent, str]:
+    async def _resolve_target(self, to: str) -> tuple[Agent, str]:
         """Return the agent that a command addresses, and the key of its queue. Raises Refused."""
-        agent = rules.line_of(self._core.fleet, to)
-        if agent is None or not prompts.takes_prompts(self._core.fleet, agent):
-            await self._sessions.look_again()  # the agent may have started since the last scan
-            agent = rules.line_of(self._core.fleet, to)
+        agent = rules.find_agent(self._core.fleet, to)
+        if agent is None or not prompts.accepts_prompts(self._core.fleet, agent):
+            await self._sessions.rescan_and_wait()  # the agent may have started since the last scan
+            agent = rules.find_agent(self._core.fleet, to)
         if agent is None:
-            raise Refused("that agent is no longer listed")
-        if key := prompts.target_of(self._core.fleet, agent):
+            raise RefusedError("that agent is no longer listed")
+        if key := prompts.queue_key(self._core.fleet, agent):
             return agent, key
-        raise Refused(f"{labels.name_of(self._core.fleet, agent)} takes no prompts; write it a message instead")
+        raise RefusedError(
+            f"{labels.display_name(self._core.fleet, agent)} takes no prompts; write it a message instead"
+        )
 
     # -- workers -----------------------------------------------------------------------------------------------------
 
-    def _lane(self, key: str) -> _Lane:
-        if key not in self._lanes:
+    def _get_or_create_runner(self, key: str) -> _QueueRunner:
+        if key not in self._runners:
             delivered = partial(self._forget_turn, key.removeprefix(rules.row_key("")))
-            self._lanes[key] = _Lane(Worker(self._core, self._queues, self._routes, key, delivered))
-        return self._lanes[key]
+            self._runners[key] = _QueueRunner(PromptQueueWorker(self._core, self._queues, self._routes, key, delivered))
+        return self._runners[key]
 
-    def _scan(self) -> None:
+    def _sync_workers(self) -> None:
         """Start a task for each queue that lacks one, and wake the workers whose agent or queue has changed."""
         fleet = self._core.fleet
-        agents = {prompts.target_of(fleet, entry): entry for entry in rules.lines(fleet)} if self._queues.all else {}
+        agents = (
+            {prompts.queue_key(fleet, entry): entry for entry in rules.list_agents(fleet)} if self._queues.all else {}
+        )
         if self._queues.all:
-            self._lanes = {
-                key: runner for key, runner in self._lanes.items() if key in agents or key in self._queues.all
+            self._runners = {
+                key: runner for key, runner in self._runners.items() if key in agents or key in self._queues.all
             }
         for key, queue in self._queues.all.items():
-            runner, agent = self._lane(key), agents.get(key)
-            session = agent and rules.session_of(fleet, agent)
-            plugin = self.plugins.of(session.pid) if session else None
-            evidence = (queue, agent and rules.evidence_of(fleet, agent), session, plugin and plugin.state)
+            runner, agent = self._get_or_create_runner(key), agents.get(key)
+            session = agent and rules.find_session(fleet, agent)
+            plugin = self.plugins.route_for_pid(session.pid) if session else None
+            evidence = (queue, agent and rules.collect_evidence(fleet, agent), session, plugin and plugin.state)
             runner.agent = agent
             if evidence != runner.evidence:
                 runner.evidence = evidence
@@ -240,71 +249,73 @@ class Dispatcher:
             if runner.task is None or runner.task.done():
                 if runner.task:
                     runner.task.result()  # re-raise a failure for the supervisor to report
-                runner.task = asyncio.create_task(self._drive(key, runner), name="sot-prompts")
+                runner.task = asyncio.create_task(self._run_worker(key, runner), name="sot-prompts")
                 runner.task.add_done_callback(lambda _: self._changed.set())
 
-    async def _drive(self, key: str, runner: _Lane) -> None:
+    async def _run_worker(self, key: str, runner: _QueueRunner) -> None:
         last_seen = self._clock.monotonic()
         while key in self._queues.all:
             runner.wake.clear()
             stepped, runner.stepped, pause = runner.stepped, asyncio.Event(), RETRY_SECS
             try:
-                if runner.agent and self._rows.began:
+                if runner.agent and self._rows.has_started:
                     last_seen = self._clock.monotonic()
-                    await self._release_if_replaced(key, await self._owner(runner.agent))
+                    await self._discard_queue_if_replaced(key, await self._agent_identity(runner.agent))
                     pause = await runner.worker.step(runner.agent)
-                elif self._rows.began and (self._is_removed(key) or self._clock.monotonic() > last_seen + GONE_SECS):
-                    await self._release(key)
-            except Refused as refused:
-                self._queues.note(key, refused.sentence, "")
+                elif self._rows.has_started and (
+                    self._is_row_removed(key) or self._clock.monotonic() > last_seen + GONE_SECS
+                ):
+                    await self._convert_queue_to_drafts(key)
+            except RefusedError as refused:
+                self._queues.set_waiting_reason(key, refused.message, "")
                 pause = TICK_SECS
             finally:
                 stepped.set()
-            await until(runner.wake, pause)
+            await wait_for_event(runner.wake, pause)
         runner.stepped.set()
         runner.stepped = asyncio.Event()
 
     # -- queues without an agent -------------------------------------------------------------------------------------
 
-    def _is_removed(self, key: str) -> bool:
+    def _is_row_removed(self, key: str) -> bool:
         return key.startswith(rules.row_key("")) and self._rows.find(key.removeprefix(rules.row_key(""))) is None
 
-    async def _owner(self, agent: Agent) -> str:
+    async def _agent_identity(self, agent: Agent) -> str:
         """Return an identity that changes when an agent is replaced: its row's creation time, or else its process."""
-        row_view, session = rules.row_of(self._core.fleet, agent), rules.session_of(self._core.fleet, agent)
+        row_view, session = rules.find_row(self._core.fleet, agent), rules.find_session(self._core.fleet, agent)
         if row_view and row_view.is_agent:
             row = self._rows.find(row_view.id)
             return f"created {row.created}" if row else ""
         if session is None or not session.pid or (row_view is None and session.door in {BY_SERVER, BY_QUEUE}):
             return ""  # a thread id is already unique
-        start = await self._work(lambda: self._core.home.procs.start_of(session.pid))
+        start = await self._work(lambda: self._core.home.procs.start_time(session.pid))
         return f"{session.pid} {start}" if start else ""
 
-    async def _release_if_replaced(self, key: str, owner: str) -> None:
-        if owner and self._queues.all.get(key, Queue()).owner not in {"", owner}:
-            await self._release(key)
+    async def _discard_queue_if_replaced(self, key: str, owner: str) -> None:
+        if owner and self._queues.all.get(key, StoredQueue()).owner not in {"", owner}:
+            await self._convert_queue_to_drafts(key)
 
-    async def _release(self, key: str) -> None:
+    async def _convert_queue_to_drafts(self, key: str) -> None:
         """Turn a queue into drafts. The drafts are saved first, under the prompts' ids, so a crash loses nothing."""
         queue = self._queues.all[key]
         for prompt in queue.prompts:
             reason = "It may have been sent" if prompt.attempt else "Not sent"
-            if error := await self._keep_as_draft(
+            if error := await self._save_as_draft(
                 prompt.text, queue.name, f"{reason}: {queue.name} is gone", prompt.id
             ):
-                raise Refused(error)
+                raise RefusedError(error)
         saved = {prompt.id for prompt in queue.prompts}
         await self._queues.update(
-            key, lambda current: Queue(tuple(queued for queued in current.prompts if queued.id not in saved))
+            key, lambda current: StoredQueue(tuple(queued for queued in current.prompts if queued.id not in saved))
         )
         count = "queued prompt is now a draft" if len(saved) == 1 else f"{len(saved)} queued prompts are now drafts"
-        self._core.tell(Happened(What.NOTICE, f"{queue.name} is gone. Its {count}; u shows them"))
+        self._core.apply_event(LogEvent(EventTopic.NOTICE, f"{queue.name} is gone. Its {count}; u shows them"))
 
 
 def validate_text(text: str) -> str:
     """Check a prompt's length and return it with normalized line endings. Raises Refused."""
     if not text.strip():
-        raise Refused("the prompt is empty")
+        raise RefusedError("the prompt is empty")
     if len(text) > PROMPT_CHARS:
-        raise Refused(f"a prompt has up to {PROMPT_CHARS:,} characters; name a file in it instead")
+        raise RefusedError(f"a prompt has up to {PROMPT_CHARS:,} characters; name a file in it instead")
     return text.replace("\r\n", "\n").strip("\n").encode("utf-8", "replace").decode()

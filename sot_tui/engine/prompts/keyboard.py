@@ -11,27 +11,27 @@ import asyncio
 from typing import TYPE_CHECKING
 from weakref import WeakSet
 
-from sot_tui.agents import catalog, input_boxes, terminal_signs
+from sot_tui.agents import catalog, input_boxes, terminal_status
 from sot_tui.agents.report import BLOCKED, WORKING
-from sot_tui.engine.prompts.delivery import Delivery, Status
+from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows import keys
-from sot_tui.engine.rows.emulation import modes_of
-from sot_tui.engine.rows.lane_client import Lane, LaneGone
-from sot_tui.engine.rows.lane_wire import QUEUE_LIMIT
-from sot_tui.engine.rows.row import Refused
-from sot_tui.engine.rows.terminal_values import Modes
+from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
+from sot_tui.engine.rows.capsule_protocol import QUEUE_LIMIT
+from sot_tui.engine.rows.emulation import input_modes
+from sot_tui.engine.rows.row import RowRefusal
+from sot_tui.engine.rows.terminal_values import InputModes
 from sot_tui.wake import dialog, input_box, pastes
-from sot_tui.wake.policy import PERSON_SECS
+from sot_tui.wake.policy import USER_TYPING_SECS
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
-    from sot_tui.agents.input_boxes import BoxStyle
-    from sot_tui.engine.rows.supervisor import Rows
-    from sot_tui.engine.rows.terminal_values import Snapshot
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.agents.input_boxes import InputBoxStyle
+    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.rows.terminal_values import TerminalSnapshot
+    from sot_tui.wake.terminal import ScreenSnapshot
 
-LOOK_SECS = 0.05
+POLL_SECS = 0.05
 SETTLE_SECS = 0.2
 """How long the input box must look right before we type. Some agents treat an earlier Enter as part of the paste."""
 START_SECS = 4.0
@@ -45,7 +45,7 @@ MENU_SECS = 2.0
 """How long a command menu may take to open."""
 STALLED_SECS = 10.0
 """How long a screen may stay unchanged before we stop waiting for the agent to react."""
-LONGEST_SECS = 90.0
+MAX_WAIT_SECS = 90.0
 """The maximum wait if the screen keeps changing."""
 
 UNKNOWN_BOX = "sot-tui does not know this agent's input box, so type the prompt in its terminal"
@@ -55,66 +55,66 @@ CHANGING = "its screen is still changing"
 _LEFT_IN_BOX = "the prompt was pasted but not sent: check its input box"
 
 _ENTER, _ESC = b"\r", b"\x1b"
-_started: WeakSet[Lane] = WeakSet()
+_started: WeakSet[CapsuleClient] = WeakSet()
 """The terminals whose agent is known to have finished starting."""
 
 
-class _Stopped(Exception):
+class _TypingAborted(Exception):
     """Aborts an attempt to type a prompt, and carries the resulting delivery status."""
 
-    def __init__(self, status: Status, reason: str) -> None:
+    def __init__(self, status: DeliveryStatus, reason: str) -> None:
         super().__init__(reason)
-        self.delivery = Delivery(status, reason)
+        self.delivery = DeliveryResult(status, reason)
 
 
-async def why_not_ready(rows: Rows, row_id: str, agent: str) -> str:
+async def check_ready_for_prompt(rows: RowManager, row_id: str, agent: str) -> str:
     """Return why a prompt cannot be typed now, or "" if the agent's input box is empty and accepts keys.
 
     An agent with an unknown input box also returns "", because waiting would not help; `type_prompt` then fails.
     """
     snapshot = await rows.screen(row_id)
-    if isinstance(snapshot, Refused):
+    if isinstance(snapshot, RowRefusal):
         return NOT_RUNNING
-    obstacle = _obstacle(snapshot, agent)
+    obstacle = _find_typing_obstacle(snapshot, agent)
     return "" if obstacle == UNKNOWN_BOX else obstacle
 
 
-async def type_prompt(rows: Rows, row_id: str, agent: str, text: str) -> Delivery:
+async def type_prompt(rows: RowManager, row_id: str, agent: str, text: str) -> DeliveryResult:
     """Type and submit a prompt in a row's terminal. `agent` is the agent's key in the catalog."""
     try:
-        style = await _style_of(rows, row_id, agent)
-        await _Attempt(rows, row_id, agent, style, pastes.plain_text(text)).run()
-    except pastes.Untypable as error:
-        return Delivery(Status.FAILED, str(error))
-    except _Stopped as stopped:
+        style = await _detect_input_box_style(rows, row_id, agent)
+        await _TypingAttempt(rows, row_id, agent, style, pastes.sanitize_prompt(text)).run()
+    except pastes.UntypablePrompt as error:
+        return DeliveryResult(DeliveryStatus.FAILED, str(error))
+    except _TypingAborted as stopped:
         return stopped.delivery
-    return Delivery(Status.DELIVERED)
+    return DeliveryResult(DeliveryStatus.DELIVERED)
 
 
-async def close_limit_dialog(rows: Rows, row_id: str) -> None:
+async def close_limit_dialog(rows: RowManager, row_id: str) -> None:
     """Press Esc once if the screen shows the usage limit dialog, and wait until it has closed."""
     pressed = False
-    async for snapshot in _watch(rows, row_id, STALLED_SECS):
-        shown_dialog = dialog.read(snapshot.screen)
-        if shown_dialog is None or shown_dialog.kind is not dialog.Kind.LIMIT:
+    async for snapshot in _poll_screens(rows, row_id, STALLED_SECS):
+        shown_dialog = dialog.detect_dialog(snapshot.screen)
+        if shown_dialog is None or shown_dialog.kind is not dialog.DialogKind.LIMIT:
             return
         if not pressed and not _is_user_typing(snapshot):
-            pressed = await rows.type_on(row_id, _ESC, snapshot) in {"", None}
+            pressed = await rows.type_if_unchanged(row_id, _ESC, snapshot) in {"", None}
 
 
-async def _style_of(rows: Rows, row_id: str, agent: str) -> BoxStyle:
+async def _detect_input_box_style(rows: RowManager, row_id: str, agent: str) -> InputBoxStyle:
     """Return the input box style of a row's agent, waiting briefly in case a user's script starts a known agent."""
-    if style := input_boxes.style_of(agent):
+    if style := input_boxes.get_input_box_style(agent):
         return style
-    async for snapshot in _watch(rows, row_id, START_SECS, START_SECS):
-        if style := input_boxes.style_of(agent, snapshot.signs.program):
+    async for snapshot in _poll_screens(rows, row_id, START_SECS, START_SECS):
+        if style := input_boxes.get_input_box_style(agent, snapshot.signs.program):
             return style
-    raise _Stopped(Status.FAILED, UNKNOWN_BOX)
+    raise _TypingAborted(DeliveryStatus.FAILED, UNKNOWN_BOX)
 
 
-def _obstacle(snapshot: Snapshot, agent: str) -> str:
+def _find_typing_obstacle(snapshot: TerminalSnapshot, agent: str) -> str:
     """Return why nothing may be typed on this screen, or ""."""
-    style = input_boxes.style_of(agent, snapshot.signs.program)
+    style = input_boxes.get_input_box_style(agent, snapshot.signs.program)
     state = _reported_state(snapshot, agent)
     checks = (
         (snapshot.phase == "starting", input_box.STARTING),
@@ -126,63 +126,65 @@ def _obstacle(snapshot: Snapshot, agent: str) -> str:
         return reason
     if style is None:
         return UNKNOWN_BOX
-    if reason := input_box.why_not_empty(snapshot.screen, style):
+    if reason := input_box.why_not_ready(snapshot.screen, style):
         return reason
-    if not modes_of(snapshot.screen).bracketed_paste:
+    if not input_modes(snapshot.screen).bracketed_paste:
         return input_box.STARTING
     return USER_TYPES if _is_user_typing(snapshot) else ""
 
 
-def _reported_state(snapshot: Snapshot, agent: str) -> str:
-    return terminal_signs.meaning(snapshot.signs, catalog.table_of(agent)).state
+def _reported_state(snapshot: TerminalSnapshot, agent: str) -> str:
+    return terminal_status.interpret_terminal_status(snapshot.signs, catalog.get_definition(agent)).state
 
 
-def _is_user_typing(snapshot: Snapshot) -> bool:
-    return snapshot.person_s is not None and snapshot.person_s < PERSON_SECS
+def _is_user_typing(snapshot: TerminalSnapshot) -> bool:
+    return snapshot.person_s is not None and snapshot.person_s < USER_TYPING_SECS
 
 
-async def _watch(rows: Rows, row_id: str, stalled_secs: float, secs: float = LONGEST_SECS) -> AsyncIterator[Snapshot]:
+async def _poll_screens(
+    rows: RowManager, row_id: str, stalled_secs: float, secs: float = MAX_WAIT_SECS
+) -> AsyncIterator[TerminalSnapshot]:
     """Yield complete screens until the terminal closes, is unchanged for `stalled_secs`, or `secs` have passed."""
     now = asyncio.get_running_loop().time
     began = changed = now()
     last = None
-    while not isinstance(snapshot := await rows.screen(row_id), Refused):
+    while not isinstance(snapshot := await rows.screen(row_id), RowRefusal):
         if last != (snapshot.screen.revision, snapshot.queued):
             last, changed = (snapshot.screen.revision, snapshot.queued), now()
         if not (snapshot.lag or snapshot.synchronizing or snapshot.queued):
             yield snapshot
         if now() - changed > stalled_secs or now() - began > secs:
             return
-        await asyncio.sleep(LOOK_SECS)
+        await asyncio.sleep(POLL_SECS)
 
 
-class _Attempt:
+class _TypingAttempt:
     """One attempt to type a prompt into a terminal. Each step raises `_TypingAborted` if it cannot continue."""
 
-    def __init__(self, rows: Rows, row_id: str, agent: str, style: BoxStyle, text: str) -> None:
+    def __init__(self, rows: RowManager, row_id: str, agent: str, style: InputBoxStyle, text: str) -> None:
         self._rows, self._row_id, self._agent, self._style, self._text = rows, row_id, agent, style, text
-        self._before: Screen
+        self._before: ScreenSnapshot
         """The screen just before the first paste."""
         self._inputs = 0
         """The user's input count at that time. Any further user input aborts the attempt."""
 
     async def run(self) -> None:
         """Paste and submit the prompt, and return once the agent has accepted it."""
-        first, *more = self._writes()
+        first, *more = self._build_writes()
         await self._paste_into_empty_box(first)
         for data in more:
             await self._write_when(data, lambda _: True)
-        if names := pastes.menu_command(self._text, self._style):
-            await self._run_command(names)
+        if names := pastes.menu_command_names(self._text, self._style):
+            await self._submit_slash_command(names)
         else:
-            await self._write_when(_ENTER, self._holds_text)
-        await self._wait_until_taken()
+            await self._write_when(_ENTER, self._input_box_has_prompt)
+        await self._wait_until_submitted()
 
-    def _writes(self) -> list[bytes]:
+    def _build_writes(self) -> list[bytes]:
         """Group the pastes into writes that fit a capsule's input buffer. A single longer paste is not split."""
         writes = [b""]
-        for paste in pastes.pastes_for(self._text, self._style):
-            data = _bracketed(paste)
+        for paste in pastes.split_into_pastes(self._text, self._style):
+            data = _encode_bracketed_paste(paste)
             if writes[-1] and len(writes[-1]) + len(data) > QUEUE_LIMIT // 2:
                 writes.append(b"")
             writes[-1] += data
@@ -191,105 +193,111 @@ class _Attempt:
     async def _paste_into_empty_box(self, data: bytes) -> None:
         is_long = len(data) > QUEUE_LIMIT
         now = asyncio.get_running_loop().time
-        began, client, longest = now(), self._rows.lane(self._row_id), START_SECS + READY_SECS
+        began, client, longest = now(), self._rows.capsule_client(self._row_id), START_SECS + READY_SECS
         if client is None:
-            raise _Stopped(Status.NOT_NOW, NOT_RUNNING)
-        async for snapshot in _watch(self._rows, self._row_id, longest, longest):
-            if reason := _obstacle(snapshot, self._agent):
-                raise _Stopped(Status.NOT_NOW, reason)
+            raise _TypingAborted(DeliveryStatus.NOT_NOW, NOT_RUNNING)
+        async for snapshot in _poll_screens(self._rows, self._row_id, longest, longest):
+            if reason := _find_typing_obstacle(snapshot, self._agent):
+                raise _TypingAborted(DeliveryStatus.NOT_NOW, reason)
             if now() - began < (SETTLE_SECS if client in _started or snapshot.signs.report.state else START_SECS):
                 continue
             _started.add(client)
             self._before, self._inputs = snapshot.screen, snapshot.inputs
-            refused = await self._rows.type_on(self._row_id, b"" if is_long else data, snapshot)
+            refused = await self._rows.type_if_unchanged(self._row_id, b"" if is_long else data, snapshot)
             if refused is None:
-                raise _Stopped(Status.FAILED, "its terminal did not answer: check its input box")
+                raise _TypingAborted(DeliveryStatus.FAILED, "its terminal did not answer: check its input box")
             if not refused:
                 if is_long:
                     await self._stream_paste(client)
                 return
-        raise _Stopped(Status.NOT_NOW, CHANGING)
+        raise _TypingAborted(DeliveryStatus.NOT_NOW, CHANGING)
 
-    async def _stream_paste(self, client: Lane) -> None:
+    async def _stream_paste(self, client: CapsuleClient) -> None:
         """Send a paste too long for one write. The capsule blocks other input meanwhile, and always terminates it."""
         try:
-            if await client.paste("".join(pastes.pastes_for(self._text, self._style))):
-                raise _Stopped(Status.FAILED, "it did not read the whole prompt: check its input box")
+            if await client.paste("".join(pastes.split_into_pastes(self._text, self._style))):
+                raise _TypingAborted(DeliveryStatus.FAILED, "it did not read the whole prompt: check its input box")
             self._inputs = (await client.snapshot()).inputs  # the capsule counts a streamed paste as user input
-        except LaneGone as error:
-            raise _Stopped(Status.FAILED, "its terminal did not answer: check its input box") from error
+        except CapsuleUnreachable as error:
+            raise _TypingAborted(DeliveryStatus.FAILED, "its terminal did not answer: check its input box") from error
 
-    async def _run_command(self, names: set[str]) -> None:
+    async def _submit_slash_command(self, names: set[str]) -> None:
         """Press Enter on a slash command, unless that would pick another entry of the agent's menu."""
-        await self._write_when(b"", self._holds_text)
-        choice = await self._menu_choice(names)
+        await self._write_when(b"", self._input_box_has_prompt)
+        choice = await self._wait_for_menu_choice(names)
         if not choice:
-            await self._write_when(_bracketed(" "), self._holds_text)
-            choice, names = await self._menu_choice(set()), set()
+            await self._write_when(_encode_bracketed_paste(" "), self._input_box_has_prompt)
+            choice, names = await self._wait_for_menu_choice(set()), set()
         if choice and choice not in names:
-            raise _Stopped(Status.FAILED, f"its menu offers {choice} instead; {_LEFT_IN_BOX}")
+            raise _TypingAborted(DeliveryStatus.FAILED, f"its menu offers {choice} instead; {_LEFT_IN_BOX}")
         listed = await self._write_when(
-            _ENTER, lambda snapshot: self._holds_text(snapshot) and self._choice(snapshot) == choice
+            _ENTER,
+            lambda snapshot: self._input_box_has_prompt(snapshot) and self._current_menu_choice(snapshot) == choice,
         )
         if not choice:
             return
         # For a command that takes arguments, Enter only completes the name and adds a space.
-        async for snapshot in _watch(self._rows, self._row_id, STALLED_SECS):
-            if not self._holds_text(snapshot):
+        async for snapshot in _poll_screens(self._rows, self._row_id, STALLED_SECS):
+            if not self._input_box_has_prompt(snapshot):
                 return
             if snapshot.screen.cursor_x > listed.screen.cursor_x:
-                if await self._menu_choice(set()):
-                    raise _Stopped(Status.FAILED, f"the command needs an argument; {_LEFT_IN_BOX}")
+                if await self._wait_for_menu_choice(set()):
+                    raise _TypingAborted(DeliveryStatus.FAILED, f"the command needs an argument; {_LEFT_IN_BOX}")
                 await self._write_when(
-                    _ENTER, lambda snapshot: self._holds_text(snapshot) and not self._choice(snapshot)
+                    _ENTER,
+                    lambda snapshot: self._input_box_has_prompt(snapshot) and not self._current_menu_choice(snapshot),
                 )
                 return
 
-    async def _menu_choice(self, names: set[str]) -> str:
+    async def _wait_for_menu_choice(self, names: set[str]) -> str:
         """Return the highlighted menu entry once it is in `names`, or else after the menu has had time to open."""
         choice = ""
-        async for snapshot in _watch(self._rows, self._row_id, MENU_SECS, STALLED_SECS):
-            if (choice := self._choice(snapshot)) in names:
+        async for snapshot in _poll_screens(self._rows, self._row_id, MENU_SECS, STALLED_SECS):
+            if (choice := self._current_menu_choice(snapshot)) in names:
                 break
         return choice
 
-    def _choice(self, snapshot: Snapshot) -> str:
-        return input_box.menu_choice(snapshot.screen, self._style, self._before)
+    def _current_menu_choice(self, snapshot: TerminalSnapshot) -> str:
+        return input_box.selected_menu_entry(snapshot.screen, self._style, self._before)
 
-    def _holds_text(self, snapshot: Snapshot) -> bool:
-        return input_box.holds(snapshot.screen, self._style, self._text)
+    def _input_box_has_prompt(self, snapshot: TerminalSnapshot) -> bool:
+        return input_box.contains_only(snapshot.screen, self._style, self._text)
 
-    async def _write_when(self, data: bytes, condition: Callable[[Snapshot], bool]) -> Snapshot:
+    async def _write_when(self, data: bytes, condition: Callable[[TerminalSnapshot], bool]) -> TerminalSnapshot:
         """Write once the screen has satisfied `condition` for `SETTLE_SECS`, and return that snapshot."""
         now = asyncio.get_running_loop().time
         since = None
-        async for snapshot in _watch(self._rows, self._row_id, STALLED_SECS):
+        async for snapshot in _poll_screens(self._rows, self._row_id, STALLED_SECS):
             if snapshot.inputs != self._inputs:  # the user may even have submitted the prompt
-                raise _Stopped(Status.UNKNOWN, "you typed in its terminal while the prompt was pasted")
+                raise _TypingAborted(DeliveryStatus.UNKNOWN, "you typed in its terminal while the prompt was pasted")
             if snapshot.signs.at_prompt:
                 break
             since = (since or now()) if condition(snapshot) else None
             if since is None or now() - since < SETTLE_SECS:
                 continue
-            refused = await self._rows.type_on(self._row_id, data, snapshot)
+            refused = await self._rows.type_if_unchanged(self._row_id, data, snapshot)
             if refused is None:
-                raise _Stopped(Status.UNKNOWN if data == _ENTER else Status.FAILED, "its terminal did not answer")
+                raise _TypingAborted(
+                    DeliveryStatus.UNKNOWN if data == _ENTER else DeliveryStatus.FAILED, "its terminal did not answer"
+                )
             if not refused:
                 return snapshot
-        raise _Stopped(Status.FAILED, _LEFT_IN_BOX)
+        raise _TypingAborted(DeliveryStatus.FAILED, _LEFT_IN_BOX)
 
-    async def _wait_until_taken(self) -> None:
-        async for snapshot in _watch(self._rows, self._row_id, STALLED_SECS):
+    async def _wait_until_submitted(self) -> None:
+        async for snapshot in _poll_screens(self._rows, self._row_id, STALLED_SECS):
             if _reported_state(snapshot, self._agent) in {WORKING, BLOCKED}:
                 return
-            if input_box.has_gone(snapshot.screen, self._style, self._text):
+            if input_box.has_left_box(snapshot.screen, self._style, self._text):
                 return
-        if isinstance(await self._rows.screen(self._row_id), Refused):
+        if isinstance(await self._rows.screen(self._row_id), RowRefusal):
             if not self._text.startswith("/"):  # /exit closes the terminal, which is expected
-                raise _Stopped(Status.UNKNOWN, "its terminal closed as the prompt was sent")
+                raise _TypingAborted(DeliveryStatus.UNKNOWN, "its terminal closed as the prompt was sent")
             return
-        raise _Stopped(Status.UNKNOWN, "it is still in its input box; if you send it there, remove it here")
+        raise _TypingAborted(
+            DeliveryStatus.UNKNOWN, "it is still in its input box; if you send it there, remove it here"
+        )
 
 
-def _bracketed(text: str) -> bytes:
-    return keys.paste_bytes(text, Modes(bracketed_paste=True))
+def _encode_bracketed_paste(text: str) -> bytes:
+    return keys.encode_paste(text, InputModes(bracketed_paste=True))

@@ -12,24 +12,24 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.agents.doors.request_form import listed
-from sot_tui.agents.sessions.session import at, object_in, text
+from sot_tui.agents.doors.request_form import as_list
+from sot_tui.agents.sessions.session import get_nested, get_text, parse_json_object
 from sot_tui.engine.prompts import route
-from sot_tui.engine.prompts.delivery import Delivery, Status
-from sot_tui.engine.prompts.route import Readiness
+from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
+from sot_tui.engine.prompts.route import PromptReadiness
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.fleet.queue_file import Prompt
+    from sot_tui.fleet.queue_file import StoredPrompt
 
-ATTEMPT = "plugin:"
+ATTEMPT_PREFIX = "plugin:"
 RESULT_SECS = 60.0
 """Generous, because the user's own hooks run before a turn begins and may be slow."""
 
 _STOPS = {"aborted": route.ESC, "error": route.ERROR, "refusal": route.ERROR}
 _AFTER_ESC = "after Esc, Claude Code takes the next prompt only in its own terminal"
-_STATUSES = {status.name.lower(): status for status in Status}
+_STATUSES = {status.name.lower(): status for status in DeliveryStatus}
 
 
 class PluginRoute:
@@ -39,44 +39,48 @@ class PluginRoute:
         self._writer = writer
         self.state: dict[str, Any] = {}
         """The plugin's latest state report; empty before the first."""
-        self._results: dict[str, asyncio.Future[Delivery]] = {}
+        self._results: dict[str, asyncio.Future[DeliveryResult]] = {}
 
     @property
     def attempt(self) -> str:
         """Identifies this instance of the plugin, which remembers the prompts that it has accepted."""
-        return ATTEMPT + text(self.state, "instance")
+        return ATTEMPT_PREFIX + get_text(self.state, "instance")
 
     @property
     def is_refusing(self) -> bool:
         """Whether Claude Code rejects plugin prompts, as it does after Esc until the user submits in its terminal."""
         return self.state.get("refusing") is True
 
-    async def look(self) -> Readiness:
+    async def check_readiness(self) -> PromptReadiness:
         """Return the agent's readiness according to the plugin's latest report."""
-        status = text(self.state, "status")
+        status = get_text(self.state, "status")
         if status != "idle":
-            return Readiness(status != "waiting", "a dialog is open in its terminal" * (status == "waiting"))
+            return PromptReadiness(status != "waiting", "a dialog is open in its terminal" * (status == "waiting"))
         turns = (
-            (f"{self.attempt}:{at(turn, 'number')}", _STOPS.get(text(turn, "reason"), ""), text(turn, "ending"))
-            for turn in listed(self.state.get("turns"))
+            (
+                f"{self.attempt}:{get_nested(turn, 'number')}",
+                _STOPS.get(get_text(turn, "reason"), ""),
+                get_text(turn, "ending"),
+            )
+            for turn in as_list(self.state.get("turns"))
         )
-        return replace(route.after(turns), obstacle=_AFTER_ESC * self.is_refusing)
+        return replace(route.readiness_after_turns(turns), obstacle=_AFTER_ESC * self.is_refusing)
 
-    async def deliver(self, prompt: Prompt) -> Delivery:
+    async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Submit a prompt, or run a slash command."""
         return await self._request({"type": "prompt", "id": prompt.id, "text": prompt.text})
 
-    async def recover(self, prompt: Prompt) -> Delivery:
+    async def recover(self, prompt: StoredPrompt) -> DeliveryResult:
         """Ask the plugin for the result of an earlier delivery attempt."""
         return await self._request({"type": "result", "id": prompt.id})
 
-    async def _request(self, message: dict[str, str]) -> Delivery:
+    async def _request(self, message: dict[str, str]) -> DeliveryResult:
         result = self._results[message["id"]] = asyncio.get_running_loop().create_future()
         try:
             self._writer.write(json.dumps(message).encode() + b"\n")
             return await asyncio.wait_for(result, RESULT_SECS)
         except TimeoutError:
-            return Delivery(Status.UNKNOWN, "Claude Code did not confirm it")
+            return DeliveryResult(DeliveryStatus.UNKNOWN, "Claude Code did not confirm it")
         finally:
             del self._results[message["id"]]
 
@@ -85,36 +89,41 @@ class PluginRoute:
         try:
             with suppress(OSError, ValueError):
                 while line := await reader.readline():
-                    message = object_in(line)
-                    if text(message, "type") == "state":
+                    message = parse_json_object(line)
+                    if get_text(message, "type") == "state":
                         self.state = message
                         changed()
                     else:
-                        status = _STATUSES.get(text(message, "result"), Status.UNKNOWN)
-                        self._settle(text(message, "id"), Delivery(status, _reason(text(message, "reason"))))
+                        status = _STATUSES.get(get_text(message, "result"), DeliveryStatus.UNKNOWN)
+                        self._resolve_request(
+                            get_text(message, "id"),
+                            DeliveryResult(status, _clean_plugin_error(get_text(message, "reason"))),
+                        )
         finally:
             self.state = {}
             for prompt_id in self._results:
-                self._settle(prompt_id, Delivery(Status.UNKNOWN, "Claude Code went away before it confirmed it"))
+                self._resolve_request(
+                    prompt_id, DeliveryResult(DeliveryStatus.UNKNOWN, "Claude Code went away before it confirmed it")
+                )
 
-    def _settle(self, prompt_id: str, delivery: Delivery) -> None:
+    def _resolve_request(self, prompt_id: str, delivery: DeliveryResult) -> None:
         if (result := self._results.get(prompt_id)) and not result.done():
             result.set_result(delivery)
 
 
-def _reason(message: str) -> str:
+def _clean_plugin_error(message: str) -> str:
     """Return an error of the plugin API without the name of the call that raised it."""
     return " ".join(message.split()).rpartition("$.command.run: ")[2][:200]
 
 
-class PluginChannels:
+class PluginConnections:
     """The plugin connections of Claude Code sessions, by the session's pid."""
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self._changed = changed
         self._routes: dict[int, PluginRoute] = {}
 
-    def of(self, pid: int) -> PluginRoute | None:
+    def route_for_pid(self, pid: int) -> PluginRoute | None:
         """Return the route to a session, or None until its plugin has reported its state."""
         plugin = self._routes.get(pid)
         return plugin if plugin and plugin.state else None

@@ -7,50 +7,50 @@ import errno
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.base.errors import Refused, Unreadable
-from sot_tui.engine.client import What
-from sot_tui.engine.next_fleet import Happened
+from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.engine.client import EventTopic
+from sot_tui.engine.fleet_events import LogEvent
 from sot_tui.fleet import queue_file
-from sot_tui.fleet.queue_file import Prompt, Queue, Stored
+from sot_tui.fleet.queue_file import QueueFileContents, StoredPrompt, StoredQueue
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.engine.core import Core
+    from sot_tui.engine.core import EngineCore
 
-MOST_PROMPTS = 200
+MAX_PROMPTS = 200
 """Per queue."""
-MOST_CHARS = 2_000_000
+MAX_CHARS = 2_000_000
 """For all queues together, because they share one file that is rewritten on each change."""
 REMEMBERED_IDS = 200
 
 
-class Queues:
-    """All prompt queues, keyed by `fleet.prompts.target_of`. Methods that change a queue raise Refused on failure."""
+class PromptQueueStore:
+    """All prompt queues, keyed by `fleet.prompts.queue_key`. Methods that change a queue raise Refused on failure."""
 
-    def __init__(self, core: Core) -> None:
+    def __init__(self, core: EngineCore) -> None:
         self._core = core
-        self._stored = Stored({})
+        self._stored = QueueFileContents({})
         self._changing = asyncio.Lock()
         self._notes: dict[str, tuple[str, str, bool]] = {}
 
     @property
-    def all(self) -> Mapping[str, Queue]:
+    def all(self) -> Mapping[str, StoredQueue]:
         """The non-empty queues."""
         return self._stored.queues
 
     async def load(self) -> None:
         """Read the queue file. Raises Unreadable. A corrupt file is renamed and reported, never overwritten."""
-        home, path = self._core.home, queue_file.path(self._core.environ)
+        home, path = self._core.home, queue_file.queue_file_path(self._core.environ)
         try:
-            self._stored = await self._core.run("prompts", partial(queue_file.read, home, self._core.environ))
+            self._stored = await self._core.run_in_thread("prompts", partial(queue_file.read, home, self._core.environ))
         except OSError as error:
             if error.errno != errno.EBADMSG:
-                raise Unreadable(f"the queued prompts in {path} could not be read: {error.strerror}") from error
+                raise UnreadableError(f"the queued prompts in {path} could not be read: {error.strerror}") from error
             backup_path = f"{path}.damaged-{int(home.clock.now())}"
-            await self._core.run("prompts", partial(home.disk.rename, path, backup_path))
-            self._core.tell(
-                Happened(What.NOTICE, f"The queued prompts were damaged; they are in {backup_path}", good=False)
+            await self._core.run_in_thread("prompts", partial(home.disk.rename, path, backup_path))
+            self._core.apply_event(
+                LogEvent(EventTopic.NOTICE, f"The queued prompts were damaged; they are in {backup_path}", good=False)
             )
         self._publish()
 
@@ -58,42 +58,44 @@ class Queues:
         """Return whether a prompt is among the most recently delivered ones."""
         return prompt_id in self._stored.delivered
 
-    def key_of(self, prompt_id: str) -> str:
+    def find_queue_key(self, prompt_id: str) -> str:
         """Return the key of the queue that holds a prompt, or an empty string."""
         return next(
             (key for key, queue in self.all.items() if any(queued.id == prompt_id for queued in queue.prompts)), ""
         )
 
-    def note(self, key: str, waiting: str, handle: str, *, stuck: bool = False) -> None:
+    def set_waiting_reason(self, key: str, waiting: str, handle: str, *, stuck: bool = False) -> None:
         """Publish why a queue is waiting, and the handle of the list entry that it belongs to."""
         if self._notes.get(key) != (waiting, handle, stuck):
             self._notes[key] = (waiting, handle, stuck)
             self._publish()
 
-    async def update(self, key: str, change: Callable[[Queue], Queue], delivered: str = "") -> None:
+    async def update(self, key: str, change: Callable[[StoredQueue], StoredQueue], delivered: str = "") -> None:
         """Apply `change`, which may raise Refused, to a queue and save the result. An empty queue is removed."""
         async with self._changing:
-            queues = {**self.all, key: change(self.all.get(key, Queue()))}
+            queues = {**self.all, key: change(self.all.get(key, StoredQueue()))}
             ids = (*self._stored.delivered, delivered)[-REMEMBERED_IDS:] if delivered else self._stored.delivered
-            updated = Stored({name: queue for name, queue in queues.items() if queue.prompts}, ids)
+            updated = QueueFileContents({name: queue for name, queue in queues.items() if queue.prompts}, ids)
             if updated == self._stored:
                 return
             try:
-                await self._core.run("prompts", partial(queue_file.write, self._core.home, self._core.environ, updated))
+                await self._core.run_in_thread(
+                    "prompts", partial(queue_file.write, self._core.home, self._core.environ, updated)
+                )
             except OSError as error:
-                raise Refused(f"the queue could not be saved: {error.strerror}") from error
+                raise RefusedError(f"the queue could not be saved: {error.strerror}") from error
             self._stored = updated
             self._publish()
 
-    async def add(self, key: str, prompt: Prompt, name: str, owner: str) -> None:
+    async def add(self, key: str, prompt: StoredPrompt, name: str, owner: str) -> None:
         """Append a prompt, or put it first if it skips a pause. A prompt with a known id is not added again."""
 
-        def change(queue: Queue) -> Queue:
-            if self.key_of(prompt.id) or self.was_delivered(prompt.id):
+        def change(queue: StoredQueue) -> StoredQueue:
+            if self.find_queue_key(prompt.id) or self.was_delivered(prompt.id):
                 return queue
             size = sum(len(queued.text) for other in self.all.values() for queued in other.prompts) + len(prompt.text)
-            if len(queue.prompts) >= MOST_PROMPTS or size > MOST_CHARS:
-                raise Refused("the queue is full; remove some queued prompts first")
+            if len(queue.prompts) >= MAX_PROMPTS or size > MAX_CHARS:
+                raise RefusedError("the queue is full; remove some queued prompts first")
             position = len(queue.prompts)
             if prompt.skips_pause:
                 position = next(
@@ -104,15 +106,15 @@ class Queues:
 
         await self.update(key, change)
 
-    async def rearrange(self, prompt_id: str, *, text: str = "", position: int | None = None) -> None:
+    async def edit_prompt(self, prompt_id: str, *, text: str = "", position: int | None = None) -> None:
         """Change a queued prompt's text or position. If neither is given, remove the prompt."""
 
-        def change(queue: Queue) -> Queue:
+        def change(queue: StoredQueue) -> StoredQueue:
             prompts = list(queue.prompts)
             index = next((index for index, queued in enumerate(prompts) if queued.id == prompt_id), None)
             if index is None or prompts[index].attempt:
                 sent = index is not None or self.was_delivered(prompt_id)
-                raise Refused("that prompt has already been sent" if sent else "that prompt is no longer queued")
+                raise RefusedError("that prompt has already been sent" if sent else "that prompt is no longer queued")
             prompt = prompts.pop(index)
             if text or position is not None:
                 first_free = int(bool(prompts and prompts[0].attempt))
@@ -123,8 +125,10 @@ class Queues:
                 queue = queue._replace(hold=queue_file.BY_USER, paused="a prompt could not be delivered")
             return queue._replace(prompts=tuple(prompts))
 
-        await self.update(self.key_of(prompt_id), change)
+        await self.update(self.find_queue_key(prompt_id), change)
 
     def _publish(self) -> None:
         self._notes = {key: note for key, note in self._notes.items() if key in self.all}
-        self._core.update(queues={key: queue.shown(*self._notes.get(key, ())) for key, queue in self.all.items()})
+        self._core.update(
+            queues={key: queue.to_prompt_queue(*self._notes.get(key, ())) for key, queue in self.all.items()}
+        )

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Protocol
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from sot_tui.engine.prompts.delivery import Delivery
-    from sot_tui.fleet.queue_file import Prompt
+    from sot_tui.engine.prompts.delivery import DeliveryResult
+    from sot_tui.fleet.queue_file import StoredPrompt
 
 ESC = "you stopped its turn"
 ERROR = "its turn failed"
@@ -20,7 +20,7 @@ CUT_OFF = "its turn was cut off"
 
 
 @dataclass(frozen=True, slots=True)
-class Readiness:
+class PromptReadiness:
     """Whether an agent can accept a prompt now."""
 
     busy: bool = False
@@ -32,7 +32,7 @@ class Readiness:
     """An id for that turn; empty if the route has none."""
 
 
-class Route(Protocol):
+class PromptRoute(Protocol):
     """A way to deliver prompts to one agent, such as its plugin, its server or its terminal."""
 
     @property
@@ -40,14 +40,14 @@ class Route(Protocol):
         """The route's id, saved with a prompt before delivery so that an interrupted attempt can be recovered."""
         ...
 
-    async def look(self) -> Readiness:
+    async def check_readiness(self) -> PromptReadiness:
         """Return the agent's current readiness, without side effects."""
         ...
 
-    async def deliver(self, prompt: Prompt) -> Delivery: ...
+    async def deliver(self, prompt: StoredPrompt) -> DeliveryResult: ...
 
 
-def after(turns: Iterable[tuple[str, str, str]]) -> Readiness:
+def readiness_after_turns(turns: Iterable[tuple[str, str, str]]) -> PromptReadiness:
     """Return an idle agent's readiness from its last turn and the last turn that the user started.
 
     Each turn is (id, stop reason, answer). A turn started by mail or a background task does not end a pause. An answer
@@ -55,5 +55,5 @@ def after(turns: Iterable[tuple[str, str, str]]) -> Readiness:
     """
     for turn, stop, answer in turns:
         if stop or answer.rstrip("*_`\"')” \n").endswith(("?", "？", "؟")):
-            return Readiness(stop=stop or QUESTION, turn=turn)
-    return Readiness()
+            return PromptReadiness(stop=stop or QUESTION, turn=turn)
+    return PromptReadiness()

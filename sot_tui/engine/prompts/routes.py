@@ -6,26 +6,26 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
-from sot_tui.agents.report import NOTHING, WORKING, Report
+from sot_tui.agents.report import NO_REPORT, WORKING, StatusReport
 from sot_tui.agents.sessions import codex_turns
 from sot_tui.agents.sessions.session import BY_SERVER, INTERRUPTED
 from sot_tui.engine.prompts import keyboard, plugin_route, route, server_route
-from sot_tui.engine.prompts.delivery import Delivery, Status
-from sot_tui.engine.prompts.route import Readiness
-from sot_tui.engine.rows.row import Refused
+from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
+from sot_tui.engine.prompts.route import PromptReadiness
+from sot_tui.engine.rows.row import RowRefusal
 from sot_tui.fleet import prompts, state as rules
 from sot_tui.wake import input_box
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.engine.core import Core
-    from sot_tui.engine.executors import InThread
-    from sot_tui.engine.prompts.plugin_route import PluginChannels, PluginRoute
-    from sot_tui.engine.prompts.route import Route
-    from sot_tui.engine.rows.supervisor import Rows
-    from sot_tui.engine.session_watch import SessionWatch
-    from sot_tui.fleet.queue_file import Prompt
-    from sot_tui.fleet.values import Agent, RowSeen
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.prompts.plugin_route import PluginConnections, PluginRoute
+    from sot_tui.engine.prompts.route import PromptRoute
+    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.session_watch import SessionWatcher
+    from sot_tui.fleet.queue_file import StoredPrompt
+    from sot_tui.fleet.values import Agent, RowSnapshot
 
 CONNECT_SECS = 4.0
 """How long to wait for a plugin or server to connect, after the engine's start or the agent's last state change."""
@@ -39,67 +39,74 @@ _NO_PLUGIN = "this Claude Code runs without the sot-tui plugin: run sot-tui setu
 
 
 @dataclass(frozen=True, slots=True)
-class KeyRoute:
+class TypingRoute:
     """Delivers prompts by typing them into a row's terminal."""
 
-    rows: Rows
+    rows: RowManager
     row: str
     agent: str
-    report: Report
+    report: StatusReport
     """The agent's reported state, from the best available source."""
     plugin: PluginRoute | None = None
     """If present, a more reliable source for the session's state than the screen."""
     attempt: str = BY_KEYS
 
-    async def look(self) -> Readiness:
+    async def check_readiness(self) -> PromptReadiness:
         """Judge the agent's readiness from its reported state and its screen."""
         if self.report.state == WORKING:
-            return Readiness(busy=True)
-        obstacle = await keyboard.why_not_ready(self.rows, self.row, self.agent)
+            return PromptReadiness(busy=True)
+        obstacle = await keyboard.check_ready_for_prompt(self.rows, self.row, self.agent)
         if self.plugin:
-            return replace(await self.plugin.look(), obstacle=obstacle)
+            return replace(await self.plugin.check_readiness(), obstacle=obstacle)
         snapshot = await self.rows.screen(self.row)
-        stop = "" if isinstance(snapshot, Refused) else input_box.stopped_by(snapshot.screen, self.agent)
+        stop = "" if isinstance(snapshot, RowRefusal) else input_box.detect_stop_cause(snapshot.screen, self.agent)
         stop = stop or "esc" * (self.report.kind == INTERRUPTED)
-        return Readiness(obstacle=obstacle, stop={"esc": route.ESC, "error": route.ERROR}.get(stop, ""))
+        return PromptReadiness(obstacle=obstacle, stop={"esc": route.ESC, "error": route.ERROR}.get(stop, ""))
 
-    async def deliver(self, prompt: Prompt) -> Delivery:
+    async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Paste the text into the empty input box, and press Enter."""
         return await keyboard.type_prompt(self.rows, self.row, self.agent, prompt.text)
 
 
 @dataclass(frozen=True, slots=True)
-class NoRoute:
+class UnavailableRoute:
     """A placeholder route for an agent that cannot receive prompts, either yet (`obstacle`) or at all (`failure`)."""
 
     obstacle: str = ""
     failure: str = ""
     attempt: str = "none"
 
-    async def look(self) -> Readiness:
-        return Readiness(obstacle=self.obstacle)
+    async def check_readiness(self) -> PromptReadiness:
+        return PromptReadiness(obstacle=self.obstacle)
 
-    async def deliver(self, prompt: Prompt) -> Delivery:  # noqa: ARG002
-        return Delivery(Status.FAILED, self.failure)
+    async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:  # noqa: ARG002
+        return DeliveryResult(DeliveryStatus.FAILED, self.failure)
 
 
-class Routes:
+class PromptRouter:
     """Chooses the route for each prompt, and recovers the results of interrupted deliveries."""
 
-    def __init__(self, core: Core, rows: Rows, sessions: SessionWatch, plugins: PluginChannels, work: InThread) -> None:
+    def __init__(
+        self,
+        core: EngineCore,
+        rows: RowManager,
+        sessions: SessionWatcher,
+        plugins: PluginConnections,
+        work: ThreadRunner,
+    ) -> None:
         self._core, self._rows, self._sessions, self._plugins, self._work = core, rows, sessions, plugins, work
         self._began = core.home.clock.now()
 
-    def choose(self, agent: Agent, prompt: Prompt) -> Route:
+    def choose_route(self, agent: Agent, prompt: StoredPrompt) -> PromptRoute:
         fleet = self._core.fleet
-        row, session = rules.row_of(fleet, agent), rules.session_of(fleet, agent)
-        key = session.agent if session else prompts.agent_in(row)
-        channel = catalog.table_of(key).prompts_by
-        if plugin := session and self._plugins.of(session.pid):
-            return KeyRoute(self._rows, row.id, key, NOTHING, plugin) if row and plugin.is_refusing else plugin
-        if session and channel == prompts.SERVER and (direct := self._to_codex(session, row, prompt)):
+        row, session = rules.find_row(fleet, agent), rules.find_session(fleet, agent)
+        key = session.agent if session else prompts.agent_kind_in_row(row)
+        channel = catalog.get_definition(key).prompts_by
+        if plugin := session and self._plugins.route_for_pid(session.pid):
+            return TypingRoute(self._rows, row.id, key, NO_REPORT, plugin) if row and plugin.is_refusing else plugin
+        if session and channel == prompts.SERVER and (direct := self._choose_codex_route(session, row, prompt)):
             return direct
-        report = rules.evidence_of(fleet, agent).spoken
+        report = rules.collect_evidence(fleet, agent).best_report
         is_expected = channel == prompts.PLUGIN or (channel == prompts.SERVER and session is None)
         in_container = session is not None and session.elsewhere  # no plugin of ours runs in a container
         if (
@@ -107,33 +114,36 @@ class Routes:
             and not in_container
             and self._core.home.clock.now() < max(self._began, report.since) + CONNECT_SECS
         ):
-            return NoRoute(obstacle="it is not ready yet")
+            return UnavailableRoute(obstacle="it is not ready yet")
         if row is None:
-            return NoRoute(failure=_NO_PLUGIN)
-        return KeyRoute(self._rows, row.id, key, report._replace(kind=session.report.kind) if session else report)
+            return UnavailableRoute(failure=_NO_PLUGIN)
+        return TypingRoute(self._rows, row.id, key, report._replace(kind=session.report.kind) if session else report)
 
-    def _to_codex(self, session: Session, row: RowSeen | None, prompt: Prompt) -> Route | None:
+    def _choose_codex_route(
+        self, session: Session, row: RowSnapshot | None, prompt: StoredPrompt
+    ) -> PromptRoute | None:
         """Return a direct route to Codex, or None if typing is better.
 
         Typing supports every slash command, and always reaches the thread that is on screen.
         """
-        if row and (session.door != BY_SERVER or session.maybe_left or codex_turns.slash_command(prompt.text)):
+        if row and (session.door != BY_SERVER or session.maybe_left or codex_turns.parse_slash_command(prompt.text)):
             return None
         if session.maybe_left and not session.pid:
-            return NoRoute(obstacle="its terminal may have closed, or left this conversation")
+            return UnavailableRoute(obstacle="its terminal may have closed, or left this conversation")
         if session.door == BY_SERVER:
-            return server_route.ServerRoute(self._sessions, session.id)
-        return server_route.CommandRoute(session, self._work)
+            return server_route.CodexServerRoute(self._sessions, session.id)
+        return server_route.CodexQueueRoute(session, self._work)
 
-    async def recover(self, agent: Agent, prompt: Prompt, waited: float) -> Delivery | None:
+    async def recover_delivery(self, agent: Agent, prompt: StoredPrompt, waited: float) -> DeliveryResult | None:
         """Return the result of a delivery that an earlier engine started, or None if it should be retried later."""
-        session, result = rules.session_of(self._core.fleet, agent), None
+        session, result = rules.find_session(self._core.fleet, agent), None
         may_reconnect = (
-            prompt.attempt.startswith((plugin_route.ATTEMPT, server_route.ATTEMPT)) and waited < RECOVER_SECS
+            prompt.attempt.startswith((plugin_route.ATTEMPT_PREFIX, server_route.ATTEMPT_PREFIX))
+            and waited < RECOVER_SECS
         )
-        if prompt.attempt.startswith(server_route.ATTEMPT):
-            thread = prompt.attempt.removeprefix(server_route.ATTEMPT)
-            result = await server_route.ServerRoute(self._sessions, thread).recover(prompt)
-        elif plugin := session and self._plugins.of(session.pid):
+        if prompt.attempt.startswith(server_route.ATTEMPT_PREFIX):
+            thread = prompt.attempt.removeprefix(server_route.ATTEMPT_PREFIX)
+            result = await server_route.CodexServerRoute(self._sessions, thread).recover(prompt)
+        elif plugin := session and self._plugins.route_for_pid(session.pid):
             result, may_reconnect = await plugin.recover(prompt) if plugin.attempt == prompt.attempt else None, False
-        return result or (None if may_reconnect else Delivery(Status.UNKNOWN, "its delivery was cut off"))
+        return result or (None if may_reconnect else DeliveryResult(DeliveryStatus.UNKNOWN, "its delivery was cut off"))

@@ -9,104 +9,116 @@ from typing import TYPE_CHECKING, TypeVar
 from sot_tui.agents.report import ERROR, IDLE
 from sot_tui.agents.sessions import codex_turns
 from sot_tui.agents.sessions.session import INTERRUPTED
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.comm.facts import USER
-from sot_tui.engine.doors.notices import by_command
+from sot_tui.engine.answers.mail_notices import queue_via_codex_cli
 from sot_tui.engine.prompts import route
-from sot_tui.engine.prompts.delivery import Delivery, Status
-from sot_tui.engine.prompts.route import Readiness
-from sot_tui.hooks.hook_events import origin_of
+from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
+from sot_tui.engine.prompts.route import PromptReadiness
+from sot_tui.hooks.hook_events import prompt_origin
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.agents.sessions.codex_server import Server
+    from sot_tui.agents.sessions.codex_server import CodexClient
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.engine.executors import InThread
-    from sot_tui.engine.session_watch import SessionWatch
-    from sot_tui.fleet.queue_file import Prompt
+    from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.session_watch import SessionWatcher
+    from sot_tui.fleet.queue_file import StoredPrompt
 
 T = TypeVar("T")
 
-ATTEMPT = "server:"
+ATTEMPT_PREFIX = "server:"
 
 _STOPS = {"interrupted": route.ESC, "failed": route.ERROR}
 _NO_SERVER = "its server does not answer"
 
 
-class ServerRoute:
+class CodexServerRoute:
     """Delivers prompts to one thread on a Codex server."""
 
-    def __init__(self, sessions: SessionWatch, thread: str) -> None:
+    def __init__(self, sessions: SessionWatcher, thread: str) -> None:
         self._sessions, self._thread = sessions, thread
-        self.attempt = ATTEMPT + thread
+        self.attempt = ATTEMPT_PREFIX + thread
 
-    async def look(self) -> Readiness:
+    async def check_readiness(self) -> PromptReadiness:
         """Query the server, which is more up to date than the fleet."""
         try:
-            turns = await self._call(codex_turns.latest_turns)
+            turns = await self._call_server(codex_turns.fetch_latest_turns)
         except OSError:
-            return Readiness(obstacle=_NO_SERVER)
-        except Refused as refused:
-            return Readiness(obstacle=refused.sentence)
+            return PromptReadiness(obstacle=_NO_SERVER)
+        except RefusedError as refused:
+            return PromptReadiness(obstacle=refused.message)
         if turns is None:
-            return Readiness(busy=True)
-        by_user = [turn for turn in turns if origin_of(turn.prompt) == USER]
-        return route.after((turn.id, _STOPS.get(turn.status, ""), turn.answer) for turn in turns[:1] + by_user[:1])
+            return PromptReadiness(busy=True)
+        by_user = [turn for turn in turns if prompt_origin(turn.prompt) == USER]
+        return route.readiness_after_turns(
+            (turn.id, _STOPS.get(turn.status, ""), turn.answer) for turn in turns[:1] + by_user[:1]
+        )
 
-    async def deliver(self, prompt: Prompt) -> Delivery:
+    async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Start a turn with the prompt."""
         try:
-            started = await self._call(partial(codex_turns.start, text=prompt.text, message_id=prompt.id))
-        except Refused as refused:
-            return Delivery(Status.FAILED, refused.sentence)
+            started = await self._call_server(partial(codex_turns.start_turn, text=prompt.text, message_id=prompt.id))
+        except RefusedError as refused:
+            return DeliveryResult(DeliveryStatus.FAILED, refused.message)
         except OSError:
-            return Delivery(Status.UNKNOWN, _NO_SERVER)
-        return Delivery(Status.DELIVERED if started else Status.NOT_NOW)
+            return DeliveryResult(DeliveryStatus.UNKNOWN, _NO_SERVER)
+        return DeliveryResult(DeliveryStatus.DELIVERED if started else DeliveryStatus.NOT_NOW)
 
-    async def recover(self, prompt: Prompt) -> Delivery | None:
+    async def recover(self, prompt: StoredPrompt) -> DeliveryResult | None:
         """Look for the prompt in the thread's turns. Return None if the server cannot tell yet."""
-        if codex_turns.slash_command(prompt.text):
-            return Delivery(Status.UNKNOWN, "Codex did not confirm it")
+        if codex_turns.parse_slash_command(prompt.text):
+            return DeliveryResult(DeliveryStatus.UNKNOWN, "Codex did not confirm it")
         try:
-            has_message = await self._call(partial(codex_turns.has_message, message_id=prompt.id))
-        except (OSError, Refused):
+            has_message = await self._call_server(partial(codex_turns.was_message_delivered, message_id=prompt.id))
+        except (OSError, RefusedError):
             return None
-        return None if has_message is None else Delivery(Status.DELIVERED if has_message else Status.NOT_NOW)
+        return (
+            None
+            if has_message is None
+            else DeliveryResult(DeliveryStatus.DELIVERED if has_message else DeliveryStatus.NOT_NOW)
+        )
 
-    async def _call(self, function: Callable[[Server, str], T]) -> T:
+    async def _call_server(self, function: Callable[[CodexClient, str], T]) -> T:
         def call() -> T:
-            server = next((server for server in self._sessions.servers() if server.has(self._thread)), None)
+            server = next((server for server in self._sessions.list_servers() if server.has_thread(self._thread)), None)
             if server is None:
-                raise Refused(_NO_SERVER)
+                raise RefusedError(_NO_SERVER)
             return function(server, self._thread)
 
-        return await self._sessions.speak(call)
+        return await self._sessions.run_in_server_thread(call)
 
 
-class CommandRoute:
+class CodexQueueRoute:
     """Delivers prompts with `codex queue`, to a session started with `--no-daemon` in another terminal."""
 
     attempt = "command"
 
-    def __init__(self, session: Session, blocking: InThread) -> None:
+    def __init__(self, session: Session, blocking: ThreadRunner) -> None:
         self._session, self._blocking = session, blocking
 
-    async def look(self) -> Readiness:
+    async def check_readiness(self) -> PromptReadiness:
         """Judge readiness from the state in the session's log."""
         report = self._session.report
         if (report.state, report.kind) == (IDLE, INTERRUPTED):
-            return Readiness(obstacle="without a server, Codex takes the first prompt after Esc only in its terminal")
-        return Readiness(busy=report.state not in {IDLE, ERROR})
+            return PromptReadiness(
+                obstacle="without a server, Codex takes the first prompt after Esc only in its terminal"
+            )
+        return PromptReadiness(busy=report.state not in {IDLE, ERROR})
 
-    async def deliver(self, prompt: Prompt) -> Delivery:
+    async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Put a prompt into Codex's own queue, from which an idle session takes it within seconds."""
-        if command := codex_turns.slash_command(prompt.text):
-            return Delivery(Status.FAILED, f"Codex takes /{command[0]} only in its own terminal")
+        if command := codex_turns.parse_slash_command(prompt.text):
+            return DeliveryResult(DeliveryStatus.FAILED, f"Codex takes /{command[0]} only in its own terminal")
         try:
-            taken = await self._blocking(partial(by_command, self._session, prompt.text))
+            taken = await self._blocking(partial(queue_via_codex_cli, self._session, prompt.text))
         except subprocess.TimeoutExpired:
-            return Delivery(Status.UNKNOWN, "Codex did not confirm it")
+            return DeliveryResult(DeliveryStatus.UNKNOWN, "Codex did not confirm it")
         except (OSError, ValueError):
             taken = False
-        return Delivery(Status.DELIVERED) if taken else Delivery(Status.FAILED, "codex queue did not take it")
+        return (
+            DeliveryResult(DeliveryStatus.DELIVERED)
+            if taken
+            else DeliveryResult(DeliveryStatus.FAILED, "codex queue did not take it")
+        )

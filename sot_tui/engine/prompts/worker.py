@@ -6,11 +6,11 @@ import asyncio
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import What
-from sot_tui.engine.next_fleet import Happened
+from sot_tui.engine.client import EventTopic
+from sot_tui.engine.fleet_events import LogEvent
 from sot_tui.engine.prompts import route
-from sot_tui.engine.prompts.delivery import Delivery, Status
-from sot_tui.engine.prompts.route import Readiness
+from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
+from sot_tui.engine.prompts.route import PromptReadiness
 from sot_tui.engine.prompts.routes import BY_KEYS, SETTLE_SECS
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.needs import KEYS
@@ -20,11 +20,11 @@ from sot_tui.fleet.values import MAIL, State
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.engine.core import Core
-    from sot_tui.engine.prompts.queues import Queues
-    from sot_tui.engine.prompts.route import Route
-    from sot_tui.engine.prompts.routes import Routes
-    from sot_tui.fleet.queue_file import Prompt, Queue
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.prompts.queues import PromptQueueStore
+    from sot_tui.engine.prompts.route import PromptRoute
+    from sot_tui.engine.prompts.routes import PromptRouter
+    from sot_tui.fleet.queue_file import StoredPrompt, StoredQueue
     from sot_tui.fleet.values import Agent
 
 TURN_END_SECS = 0.4
@@ -34,13 +34,20 @@ RETRY_SECS, TICK_SECS, STUCK_SECS = 0.5, 3.0, 60.0
 _STOPS = {State.ERROR: route.ERROR, State.LIMITED: route.LIMIT, State.INTERRUPTED: route.CUT_OFF}
 
 
-class Worker:
+class PromptQueueWorker:
     """Delivers one queue's prompts. It is kept while the queue is empty, to remember when the last prompt was sent."""
 
-    def __init__(self, core: Core, queues: Queues, routes: Routes, key: str, on_delivered: Callable[[], None]) -> None:
-        self._delivered = on_delivered
+    def __init__(
+        self,
+        core: EngineCore,
+        queues: PromptQueueStore,
+        routes: PromptRouter,
+        key: str,
+        on_delivered: Callable[[], None],
+    ) -> None:
+        self._on_delivered = on_delivered
         self._core, self._clock, self._queues, self._routes, self._key = core, core.home.clock, queues, routes, key
-        self.readiness = Readiness(busy=True)
+        self.readiness = PromptReadiness(busy=True)
         """The agent's readiness at the last step."""
         self.refusals: dict[str, str] = {}
         """The ids of prompts whose sender is still waiting. A failed one leaves the queue, and its error is put here.
@@ -58,17 +65,17 @@ class Worker:
             return TICK_SECS
         prompt = queue.prompts[0]
         if prompt.attempt:
-            return await self._recover(agent, prompt)
-        if rules.end_of(rules.row_of(self._core.fleet, agent)):
-            self.readiness = Readiness(busy=True)
+            return await self._recover_delivery(agent, prompt)
+        if rules.describe_row_end(rules.find_row(self._core.fleet, agent)):
+            self.readiness = PromptReadiness(busy=True)
             if not prompt.first_task:  # a first task waits for the agent's restart
-                await self._queues.update(self._key, _held_for_end)
+                await self._queues.update(self._key, _pause_for_ended_agent)
             return TICK_SECS
-        prompt_route = self._routes.choose(agent, prompt)
-        was_busy, self.readiness = self.readiness.busy, await self._look(agent, prompt_route)
+        prompt_route = self._routes.choose_route(agent, prompt)
+        was_busy, self.readiness = self.readiness.busy, await self._check_readiness(agent, prompt_route)
         if was_busy and not self.readiness.busy and queue.acknowledged is not None:
             self._not_before = max(self._not_before, self._clock.monotonic() + TURN_END_SECS)
-        await self._queues.update(self._key, self._with_pause)
+        await self._queues.update(self._key, self._apply_pause_rules)
         queue = self._queues.all.get(self._key, queue)
         is_paused = queue.paused and not prompt.skips_pause
         self._show_obstacle("" if is_paused else self.readiness.obstacle, agent)
@@ -78,35 +85,39 @@ class Worker:
             return RETRY_SECS
         if (remaining := self._not_before - self._clock.monotonic()) > 0:
             return remaining
-        return await self._deliver(prompt_route, prompt)
+        return await self._deliver_prompt(prompt_route, prompt)
 
     def _show_obstacle(self, obstacle: str, agent: Agent) -> None:
         """Publish what delays the queue, and flag it for the user if an idle agent stays unreachable."""
         now = self._clock.monotonic()
         self._blocked_since = (self._blocked_since or now) if obstacle and not self.readiness.busy else None
-        self._queues.note(self._key, obstacle, agent.handle, stuck=now - (self._blocked_since or now) > STUCK_SECS)
+        self._queues.set_waiting_reason(
+            self._key, obstacle, agent.handle, stuck=now - (self._blocked_since or now) > STUCK_SECS
+        )
 
-    async def _look(self, agent: Agent, prompt_route: Route) -> Readiness:
+    async def _check_readiness(self, agent: Agent, prompt_route: PromptRoute) -> PromptReadiness:
         """Combine the route's readiness with the agent's state in the fleet."""
-        verdict = rules.verdict(self._core.fleet, agent, self._clock.now())
+        verdict = rules.get_verdict(self._core.fleet, agent, self._clock.now())
         is_text_question = verdict.fact == "question" or verdict.source == MAIL
         # Outside our terminals, rejecting Codex's plan leaves no trace. Only the next prompt clears the request.
-        requests = rules.requests_of(self._core.fleet, agent)
+        requests = rules.pending_requests(self._core.fleet, agent)
         is_text_question |= bool(requests) and all(request.door == KEYS and not request.options for request in requests)
         if verdict.state is State.BLOCKED and not is_text_question:
-            return Readiness(busy=True, obstacle="a question is open")
-        readiness = await prompt_route.look()
+            return PromptReadiness(busy=True, obstacle="a question is open")
+        readiness = await prompt_route.check_readiness()
         if readiness.busy:
-            return Readiness(busy=True)
+            return PromptReadiness(busy=True)
         stop = _STOPS.get(verdict.state) or readiness.stop or (route.QUESTION if verdict.state is State.BLOCKED else "")
         return replace(readiness, stop=stop, turn=(readiness.turn or f"{stop} at {verdict.since}") if stop else "")
 
-    def _with_pause(self, queue: Queue) -> Queue:
+    def _apply_pause_rules(self, queue: StoredQueue) -> StoredQueue:
         """Pause the queue after a stopped turn, unless the user knew of the stop when queueing or resuming."""
         readiness = self.readiness
         if readiness.busy and not queue.hold and any(prompt.id == self._left_in_box for prompt in queue.prompts):
             self._left_in_box = ""
-            return _held_undelivered(queue, Delivery(Status.UNKNOWN, "a turn began while it stood in the input box"))
+            return _pause_for_failed_delivery(
+                queue, DeliveryResult(DeliveryStatus.UNKNOWN, "a turn began while it stood in the input box")
+            )
         if queue.acknowledged is None:
             if readiness.obstacle and not (
                 readiness.busy or readiness.stop
@@ -118,10 +129,10 @@ class Worker:
         stop = readiness.stop if readiness.turn != queue.acknowledged else ""
         return queue._replace(paused=stop, hold=AGENT_ENDED if stop == route.CUT_OFF else "")
 
-    async def _deliver(self, prompt_route: Route, prompt: Prompt) -> float:
+    async def _deliver_prompt(self, prompt_route: PromptRoute, prompt: StoredPrompt) -> float:
         begun = prompt._replace(attempt=prompt_route.attempt)
 
-        def begin(queue: Queue) -> Queue:
+        def begin(queue: StoredQueue) -> StoredQueue:
             is_next = queue.prompts[:1] == (prompt,) and (prompt.skips_pause or not queue.paused)
             return queue._replace(prompts=(begun, *queue.prompts[1:])) if is_next else queue
 
@@ -129,65 +140,75 @@ class Worker:
         if self._key not in self._queues.all or self._queues.all[self._key].prompts[0] != begun:
             return 0.0  # the user changed the queue in the meantime
         delivery = await prompt_route.deliver(begun)
-        if delivery.status is Status.UNKNOWN and ":" in prompt_route.attempt:
+        if delivery.status is DeliveryStatus.UNKNOWN and ":" in prompt_route.attempt:
             return 0.0  # the next step asks the plugin or the server for the result
-        await self._finish(begun, delivery)
-        return RETRY_SECS if delivery.status is Status.NOT_NOW else 0.0
+        await self._record_delivery(begun, delivery)
+        return RETRY_SECS if delivery.status is DeliveryStatus.NOT_NOW else 0.0
 
-    async def _recover(self, agent: Agent, prompt: Prompt) -> float:
+    async def _recover_delivery(self, agent: Agent, prompt: StoredPrompt) -> float:
         self._recovering_since = self._recovering_since or self._clock.monotonic()
-        delivery = await self._routes.recover(agent, prompt, self._clock.monotonic() - self._recovering_since)
+        delivery = await self._routes.recover_delivery(agent, prompt, self._clock.monotonic() - self._recovering_since)
         if delivery is None:
             return RETRY_SECS
-        await self._finish(prompt, delivery)
+        await self._record_delivery(prompt, delivery)
         return 0.0
 
-    async def _finish(self, prompt: Prompt, delivery: Delivery) -> None:
+    async def _record_delivery(self, prompt: StoredPrompt, delivery: DeliveryResult) -> None:
         """Update the queue with the result of a delivery attempt, and log it."""
         status, name = delivery.status, self._queues.all[self._key].name
         self._recovering_since = None
-        handed_back = status is Status.FAILED and prompt.id in self.refusals
+        handed_back = status is DeliveryStatus.FAILED and prompt.id in self.refusals
 
-        def change(queue: Queue) -> Queue:
+        def change(queue: StoredQueue) -> StoredQueue:
             rest = tuple(queued for queued in queue.prompts if queued.id != prompt.id)
-            if status is Status.DELIVERED:
-                return _after_delivery(queue._replace(prompts=rest), prompt, self.readiness.turn)
+            if status is DeliveryStatus.DELIVERED:
+                return _update_pause_after_delivery(queue._replace(prompts=rest), prompt, self.readiness.turn)
             if handed_back:
                 return queue._replace(prompts=rest)
             queue = queue._replace(prompts=(prompt._replace(attempt=""), *rest))
-            return queue if status is Status.NOT_NOW else _held_undelivered(queue, delivery)
+            return queue if status is DeliveryStatus.NOT_NOW else _pause_for_failed_delivery(queue, delivery)
 
-        if status is not Status.NOT_NOW:
-            self._left_in_box = prompt.id if prompt.attempt == BY_KEYS and status is not Status.DELIVERED else ""
+        if status is not DeliveryStatus.NOT_NOW:
+            self._left_in_box = (
+                prompt.id if prompt.attempt == BY_KEYS and status is not DeliveryStatus.DELIVERED else ""
+            )
         if handed_back:
             self.refusals[prompt.id] = delivery.reason or "the agent refused it"
-        if status is Status.DELIVERED:
-            self._delivered()
+        if status is DeliveryStatus.DELIVERED:
+            self._on_delivered()
             self._not_before = self._clock.monotonic() + SETTLE_SECS.get(prompt.attempt.partition(":")[0], 0.0)
-        await asyncio.shield(self._queues.update(self._key, change, prompt.id if status is Status.DELIVERED else ""))
-        if status is Status.DELIVERED:
+        await asyncio.shield(
+            self._queues.update(self._key, change, prompt.id if status is DeliveryStatus.DELIVERED else "")
+        )
+        if status is DeliveryStatus.DELIVERED:
             self.readiness = replace(self.readiness, stop="")
-            self._core.tell(Happened(What.ROW, f"from the queue: sent {name} {len(prompt.text):,} characters"))
-        elif status is not Status.NOT_NOW and not handed_back:
-            self._core.tell(Happened(What.NOTICE, f"{name}: {_undelivered(delivery)}. It stays queued", good=False))
+            self._core.apply_event(
+                LogEvent(EventTopic.ROW, f"from the queue: sent {name} {len(prompt.text):,} characters")
+            )
+        elif status is not DeliveryStatus.NOT_NOW and not handed_back:
+            self._core.apply_event(
+                LogEvent(
+                    EventTopic.NOTICE, f"{name}: {_describe_failed_delivery(delivery)}. It stays queued", good=False
+                )
+            )
 
 
-def _after_delivery(queue: Queue, prompt: Prompt, stopped_turn: str) -> Queue:
+def _update_pause_after_delivery(queue: StoredQueue, prompt: StoredPrompt, stopped_turn: str) -> StoredQueue:
     # A slash command may begin no turn, and then the old stop is still the last one.
     queue = queue._replace(acknowledged=stopped_turn if prompt.text.startswith("/") else "")
     return queue._replace(hold="", paused="") if queue.hold in {"", AGENT_ENDED} else queue
 
 
-def _held_for_end(queue: Queue) -> Queue:
+def _pause_for_ended_agent(queue: StoredQueue) -> StoredQueue:
     prompts = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
     return queue if queue.hold else queue._replace(prompts=prompts, hold=AGENT_ENDED, paused="the agent was ended")
 
 
-def _held_undelivered(queue: Queue, delivery: Delivery) -> Queue:
+def _pause_for_failed_delivery(queue: StoredQueue, delivery: DeliveryResult) -> StoredQueue:
     prompts = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
-    return queue._replace(prompts=prompts, hold=UNDELIVERED, paused=_undelivered(delivery))
+    return queue._replace(prompts=prompts, hold=UNDELIVERED, paused=_describe_failed_delivery(delivery))
 
 
-def _undelivered(delivery: Delivery) -> str:
-    outcome = "may or may not have arrived" if delivery.status is Status.UNKNOWN else "was not delivered"
+def _describe_failed_delivery(delivery: DeliveryResult) -> str:
+    outcome = "may or may not have arrived" if delivery.status is DeliveryStatus.UNKNOWN else "was not delivered"
     return f"a prompt {outcome}: {delivery.reason or 'the agent gave no reason'}"

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from ptyprocess import PtyProcess
 
 from sot_tui.base import processes
-from sot_tui.engine.rows.lane_wire import QUEUE_LIMIT
+from sot_tui.engine.rows.capsule_protocol import QUEUE_LIMIT
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -30,24 +30,24 @@ READ_BYTES = 1 << 16
 """Maximum bytes per `read`. A terminal returns about 4,000 bytes per system call."""
 HANGUP_SECS, TERM_SECS, KILL_SECS = 0.0, 5.0, 10.0
 """Delays after a stop request at which a still running agent is sent SIGHUP, SIGTERM and SIGKILL."""
-_STEPS = ((HANGUP_SECS, signal.SIGHUP), (TERM_SECS, signal.SIGTERM), (KILL_SECS, signal.SIGKILL))
+_STOP_SIGNALS = ((HANGUP_SECS, signal.SIGHUP), (TERM_SECS, signal.SIGTERM), (KILL_SECS, signal.SIGKILL))
 
 _REPLIES_LIMIT = 1 << 12
 """Replies to terminal queries are dropped above this much pending input, so they cannot fill the input buffer."""
 _IUTF8 = 0x4000
 """The termios flag IUTF8 (Linux and macOS): erase removes a whole character. Python's `termios` lacks it."""
-_OPEN_PEER = 0x5441
+_TIOCGPTPEER = 0x5441
 """The Linux ioctl that opens the other end of a pseudo-terminal (ioctl_tty(2)). Python's `termios` lacks it."""
 _SET_CHILD_SUBREAPER = 36
 """The Linux prctl(2) option that makes orphaned descendants children of this process."""
 
 
-class Ended(NamedTuple):
+class AgentExitStatus(NamedTuple):
     exit: int | None
     signal: int | None
 
 
-def program_path(program: str, search_path: str) -> str | None:
+def find_program(program: str, search_path: str) -> str | None:
     """Resolve a program to an executable file, against the current folder or the search path. None if not found."""
     folders = [""] if "/" in program else [folder for folder in search_path.split(":") if folder.startswith("/")]
     for folder in folders:
@@ -58,23 +58,23 @@ def program_path(program: str, search_path: str) -> str | None:
     return None
 
 
-class Child:
+class AgentProcess:
     """An agent process and the master end of its pseudo-terminal."""
 
     def __init__(self, argv: Sequence[str], environ: Mapping[str, str], columns: int, lines: int) -> None:
         """Start the process. Raises OSError if the program cannot be run."""
-        _adopt_orphans()
+        _become_subreaper()
         self._process = PtyProcess.spawn(
-            list(argv), env=dict(environ), preexec_fn=_as_at_login, dimensions=(lines, columns)
+            list(argv), env=dict(environ), preexec_fn=_reset_terminal_and_signals, dimensions=(lines, columns)
         )
         self.pid = self._process.pid
         with suppress(OSError), open("/proc/self/comm", "wb") as name:
-            name.write(f"{processes.ADOPTER}{self.pid}".encode())
+            name.write(f"{processes.SUBREAPER_NAME_PREFIX}{self.pid}".encode())
         self.fd = self._process.fd
-        self.ended: Ended | None = None
-        self.waiting = bytearray()
+        self.exit_status: AgentExitStatus | None = None
+        self.pending_input = bytearray()
         """Input that has not been written to the terminal yet."""
-        self._signals = list(_STEPS)
+        self._signals = list(_STOP_SIGNALS)
         os.set_blocking(self.fd, False)
 
     def read(self, *, once: bool = False) -> bytes | None:
@@ -95,79 +95,79 @@ class Child:
         return b"".join(chunks)
 
     @property
-    def unread(self) -> int:
+    def unread_bytes(self) -> int:
         """The number of input bytes that the agent has not read, including the kernel's buffer where measurable.
 
         The kernel buffer matters because it accepts a few thousand bytes even when the agent hangs.
         """
         count_bytes = bytes(4)
-        if self.ended is None:
+        if self.exit_status is None:
             with suppress(OSError):
-                peer_fd = fcntl.ioctl(self.fd, _OPEN_PEER, os.O_RDONLY | os.O_NOCTTY | os.O_NONBLOCK)
+                peer_fd = fcntl.ioctl(self.fd, _TIOCGPTPEER, os.O_RDONLY | os.O_NOCTTY | os.O_NONBLOCK)
                 try:
                     count_bytes = fcntl.ioctl(peer_fd, termios.FIONREAD, count_bytes)
                 finally:
                     os.close(peer_fd)
-        return len(self.waiting) + int.from_bytes(count_bytes, sys.byteorder)
+        return len(self.pending_input) + int.from_bytes(count_bytes, sys.byteorder)
 
-    def offer(self, data: bytes) -> bool:
+    def queue_input(self, data: bytes) -> bool:
         """Queue all of the input, or none if the buffer is full or the agent has exited. Return True if queued."""
-        if self.ended is not None or len(self.waiting) + len(data) > QUEUE_LIMIT:
+        if self.exit_status is not None or len(self.pending_input) + len(data) > QUEUE_LIMIT:
             return False
-        self.waiting += data
-        self.flush()
+        self.pending_input += data
+        self.flush_input()
         return True
 
-    def answer(self, data: bytes) -> None:
+    def send_reply(self, data: bytes) -> None:
         """Send the emulator's reply to a terminal query, unless too much input is pending."""
-        if data and len(self.waiting) < _REPLIES_LIMIT:
-            self.offer(data)
+        if data and len(self.pending_input) < _REPLIES_LIMIT:
+            self.queue_input(data)
 
-    def flush(self) -> None:
+    def flush_input(self) -> None:
         try:
-            while self.waiting:
-                del self.waiting[: os.write(self.fd, self.waiting)]
+            while self.pending_input:
+                del self.pending_input[: os.write(self.fd, self.pending_input)]
         except BlockingIOError:
             return
         except OSError:
-            self.waiting.clear()  # no process is left to read it
+            self.pending_input.clear()  # no process is left to read it
 
     def resize(self, columns: int, lines: int) -> None:
         """Resize the terminal. The kernel sends SIGWINCH to the programs in it."""
         with suppress(OSError):  # the terminal is gone; the exit is detected elsewhere
             fcntl.ioctl(self.fd, termios.TIOCSWINSZ, struct.pack("HHHH", lines, columns, 0, 0))
 
-    def ask_to_redraw(self) -> None:
+    def request_redraw(self) -> None:
         """Send SIGWINCH to the foreground process group, which makes it redraw the whole screen."""
         with suppress(OSError):
             os.killpg(os.tcgetpgrp(self.fd), signal.SIGWINCH)
 
-    def reap(self) -> Ended | None:
+    def reap(self) -> AgentExitStatus | None:
         """Reap all exited children, including adopted ones. Return the agent's exit status, or None while it runs."""
         try:
             while (result := os.waitpid(-1, os.WNOHANG))[0]:
-                if result[0] == self.pid and self.ended is None:
+                if result[0] == self.pid and self.exit_status is None:
                     code = os.waitstatus_to_exitcode(result[1])
-                    self.ended = Ended(None, -code) if code < 0 else Ended(code, None)
+                    self.exit_status = AgentExitStatus(None, -code) if code < 0 else AgentExitStatus(code, None)
         except ChildProcessError:  # no children are left, so the agent is gone and its status is unknown
-            self.ended = self.ended or Ended(None, None)
-        if self.ended is not None:
-            self.waiting.clear()
-        return self.ended
+            self.exit_status = self.exit_status or AgentExitStatus(None, None)
+        if self.exit_status is not None:
+            self.pending_input.clear()
+        return self.exit_status
 
-    def press_to_end(self, elapsed: float) -> float | None:
+    def send_due_stop_signals(self, elapsed: float) -> float | None:
         """Send the stop signals that are due `elapsed` seconds after the stop request.
 
         Returns the delay of the next signal, counted from the request, or None if no signal follows.
         """
-        while self._signals and self.ended is None and elapsed >= self._signals[0][0]:
+        while self._signals and self.exit_status is None and elapsed >= self._signals[0][0]:
             signum = self._signals.pop(0)[1]
             # Only the agent's process group. A shell's jobs are signalled by the shell, and by the kernel when the
             # terminal closes.
             with suppress(ProcessLookupError, PermissionError):
                 os.killpg(self.pid, signum)
                 os.killpg(self.pid, signal.SIGCONT)
-        return self._signals[0][0] if self._signals and self.ended is None else None
+        return self._signals[0][0] if self._signals and self.exit_status is None else None
 
     def close(self) -> None:
         """Close the terminal, which hangs up on any process still running in it."""
@@ -176,7 +176,7 @@ class Child:
         self._process.closed = True  # PtyProcess.close() would block, and signal processes that we must not stop
 
 
-def _adopt_orphans() -> None:
+def _become_subreaper() -> None:
     """Become a child subreaper, so that a daemonized descendant cannot pass for the user's process (decision 0041)."""
     if sys.platform == "linux":
         with suppress(ImportError, OSError, AttributeError):
@@ -185,7 +185,7 @@ def _adopt_orphans() -> None:
             ctypes.CDLL(None).prctl(_SET_CHILD_SUBREAPER, *map(ctypes.c_ulong, (1, 0, 0, 0)))
 
 
-def _as_at_login() -> None:
+def _reset_terminal_and_signals() -> None:
     """Before exec, set the terminal to UTF-8, restore default signal handlers and unblock all signals."""
     with suppress(termios.error):
         modes = termios.tcgetattr(0)

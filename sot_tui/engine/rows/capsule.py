@@ -22,33 +22,33 @@ from typing import NamedTuple
 from sot_tui.base import lean_imports
 
 if __name__ == "__main__":
-    lean_imports.for_capsule()
+    lean_imports.import_capsule_libraries()
 
 from sot_tui.base import paths
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
-from sot_tui.base.process_proof import UNREAD, SystemProcs
-from sot_tui.engine.rows import lane_server, lane_wire, run_folder, systemd_scope
-from sot_tui.engine.rows.agent_process import Child, program_path
-from sot_tui.engine.rows.capsule_loop import Loop, Run
-from sot_tui.engine.rows.emulation import Emulation
-from sot_tui.engine.rows.lane_answers import Place
-from sot_tui.engine.rows.orphans import end_orphan
-from sot_tui.engine.rows.run_folder import Record, Voyage
+from sot_tui.base.process_proof import UNREADABLE_FIELD, SystemProcessInfo
+from sot_tui.engine.rows import capsule_protocol, capsule_server, run_folder, systemd_scope
+from sot_tui.engine.rows.agent_process import AgentProcess, find_program
+from sot_tui.engine.rows.capsule_loop import AgentRun, CapsuleLoop
+from sot_tui.engine.rows.capsule_requests import CapsuleIdentity
+from sot_tui.engine.rows.emulation import QueuedEmulator
+from sot_tui.engine.rows.orphans import stop_orphan
+from sot_tui.engine.rows.run_folder import RunRecord, RunWriter
 
-REFUSED, HELD = 69, 70
+EXIT_REFUSED, EXIT_ROW_LOCKED = 69, 70
 """Exit codes (docs/reference/socket.md)."""
-HELD_TRIES, HELD_PAUSE_SECS = 10, 0.05
+LOCK_TRIES, LOCK_PAUSE_SECS = 10, 0.05
 """Attempts to take the row's lock, and the pause between them. A process that probes the lock holds it briefly."""
 
-_EXCLUSIVE_AT_ONCE = 2 | 4
+_LOCK_EX_NB = 2 | 4
 """LOCK_EX | LOCK_NB for flock(2), the same on Linux and macOS. Only `Disk` imports fcntl."""
 _ENVIRON = "/proc/self/environ"
 _OPTIONS = re.compile(r"--(?P<name>run|cols|lines)|(?P<flag>--resume)")
 _REPORT_LIMIT = 1 << 16
 
 
-class Order(NamedTuple):
+class CapsuleArgs(NamedTuple):
     """The capsule's parsed command line."""
 
     row: str
@@ -60,48 +60,50 @@ class Order(NamedTuple):
     argv: tuple[str, ...]
 
 
-class Report(NamedTuple):
+class CapsuleStartReport(NamedTuple):
     """The exit code and output line with which the initial process reports the start."""
 
     code: int
     line: str
 
 
-def refused(reason: str) -> Report:
-    return Report(REFUSED, f"refused: {' '.join(reason.split())}")
+def refusal_report(reason: str) -> CapsuleStartReport:
+    return CapsuleStartReport(EXIT_REFUSED, f"refused: {' '.join(reason.split())}")
 
 
-def order(argv: list[str]) -> Order | Report:
+def parse_args(argv: list[str]) -> CapsuleArgs | CapsuleStartReport:
     if "--" not in argv or not argv[0].startswith("/"):
-        return refused("the words are ROW --run ID --cols N --lines N [--resume] -- AGENT..., and ROW is absolute")
+        return refusal_report(
+            "the words are ROW --run ID --cols N --lines N [--resume] -- AGENT..., and ROW is absolute"
+        )
     split = argv.index("--")
     options: dict[str, str] = {}
     remaining = argv[1:split]
     while remaining:
         match = _OPTIONS.fullmatch(remaining.pop(0))
         if match is None or (match["name"] and not remaining):
-            return refused("there is no such option")
+            return refusal_report("there is no such option")
         options[match["name"] or "resume"] = remaining.pop(0) if match["name"] else "yes"
     if not run_folder.RUN_ID.fullmatch(options.get("run", "")):
-        return refused("--run names no run")
-    columns, lines = (_size(options.get(name, ""), *limits) for name, limits in _SIZES)
+        return refusal_report("--run names no run")
+    columns, lines = (_parse_size(options.get(name, ""), *limits) for name, limits in _SIZES)
     if not columns or not lines:
-        return refused("--cols and --lines are no size of a terminal")
+        return refusal_report("--cols and --lines are no size of a terminal")
     if not argv[split + 1 :]:
-        return refused("there is nothing to run")
-    return Order(
+        return refusal_report("there is nothing to run")
+    return CapsuleArgs(
         os.path.normpath(argv[0]), options["run"], columns, lines, "resume" in options, tuple(argv[split + 1 :])
     )
 
 
-_SIZES = (("cols", lane_wire.COLUMNS), ("lines", lane_wire.LINES))
+_SIZES = (("cols", capsule_protocol.COLUMNS), ("lines", capsule_protocol.LINES))
 
 
-def _size(text: str, low: int, high: int) -> int:
+def _parse_size(text: str, low: int, high: int) -> int:
     return int(text) if text.isascii() and text.isdecimal() and len(text) < 6 and low <= int(text) <= high else 0
 
 
-def given_environment(disk: Disk) -> dict[str, str]:
+def read_initial_environment(disk: Disk) -> dict[str, str]:
     """Return the environment as it was at exec, without the locale variable that Python may add (PEP 538)."""
     try:
         data = disk.read(_ENVIRON)
@@ -113,69 +115,73 @@ def given_environment(disk: Disk) -> dict[str, str]:
 
 def main() -> None:
     """Start a row and report the result. The forked child runs the agent until it exits."""
-    args = order(sys.argv[1:])
-    _leave(args if isinstance(args, Report) else start(args))
+    args = parse_args(sys.argv[1:])
+    _report_and_exit(args if isinstance(args, CapsuleStartReport) else start(args))
 
 
-def start(args: Order) -> Report:
+def start(args: CapsuleArgs) -> CapsuleStartReport:
     """Lock the row and fork. Returns only in the parent process."""
     disk = Disk()
-    environ = given_environment(disk)
+    environ = read_initial_environment(disk)
     try:
         root = os.getcwd()
     except OSError as error:
-        return refused(f"the project folder is gone: {error.strerror}")
-    program = program_path(args.argv[0], environ.get("PATH", os.defpath))
+        return refusal_report(f"the project folder is gone: {error.strerror}")
+    program = find_program(args.argv[0], environ.get("PATH", os.defpath))
     if program is None:
-        return refused(f"{args.argv[0]} is no program that can be run")
+        return refusal_report(f"{args.argv[0]} is no program that can be run")
     try:
         paths.make_folder(disk, args.row)
         lock = disk.open(f"{args.row}/supervisor.lock", os.O_RDWR | os.O_CREAT)
-        if not _locked(disk, lock):
-            return Report(HELD, "refused: another capsule holds this row")
+        if not _try_lock(disk, lock):
+            return CapsuleStartReport(EXIT_ROW_LOCKED, "refused: another capsule holds this row")
     except OSError as error:
-        return refused(f"{args.row} cannot be used: {error.strerror}")
+        return refusal_report(f"{args.row} cannot be used: {error.strerror}")
     reader, writer = os.pipe()
     if os.fork():
         os.close(writer)
         os.close(lock)
-        return _heard(reader)
+        return _read_child_report(reader)
     os.close(reader)
-    _go_alone()
-    systemd_scope.enter(disk, SystemClock(), environ, os.path.basename(args.row))
-    _run(disk, args, [program, *args.argv[1:]], environ, root, writer)
+    _detach_process()
+    systemd_scope.enter_scope(disk, SystemClock(), environ, os.path.basename(args.row))
+    _run_agent(disk, args, [program, *args.argv[1:]], environ, root, writer)
     os._exit(0)
 
 
-def _leave(report: Report) -> None:
+def _report_and_exit(report: CapsuleStartReport) -> None:
     with suppress(OSError):
         os.write(1, f"{report.line}\n".encode("utf-8", "replace"))
     os._exit(report.code)
 
 
-def _locked(disk: Disk, descriptor: int) -> bool:
-    for tries_left in reversed(range(HELD_TRIES)):
+def _try_lock(disk: Disk, descriptor: int) -> bool:
+    for tries_left in reversed(range(LOCK_TRIES)):
         try:
-            disk.lock(descriptor, _EXCLUSIVE_AT_ONCE)
+            disk.lock(descriptor, _LOCK_EX_NB)
         except BlockingIOError:
             if tries_left:
-                SystemClock().sleep(HELD_PAUSE_SECS)
+                SystemClock().sleep(LOCK_PAUSE_SECS)
         else:
             return True
     return False
 
 
-def _heard(reader: int) -> Report:
+def _read_child_report(reader: int) -> CapsuleStartReport:
     """Read the start result that the forked child writes to the pipe."""
     output = b""
     with suppress(OSError):
         while len(output) < _REPORT_LIMIT and (data := os.read(reader, _REPORT_LIMIT)):
             output += data
     code, _, line = output.decode("utf-8", "replace").partition(" ")
-    return Report(int(code), line) if code.isdecimal() else refused("the capsule ended before its agent ran")
+    return (
+        CapsuleStartReport(int(code), line)
+        if code.isdecimal()
+        else refusal_report("the capsule ended before its agent ran")
+    )
 
 
-def _go_alone() -> None:
+def _detach_process() -> None:
     """Start a new session, redirect the standard streams to /dev/null and ignore terminal signals."""
     os.setsid()
     devnull = os.open(os.devnull, os.O_RDWR)
@@ -186,68 +192,78 @@ def _go_alone() -> None:
         signal.signal(signum, signal.SIG_IGN)
 
 
-def _run(disk: Disk, args: Order, argv: list[str], environ: dict[str, str], root: str, writer: int) -> None:
+def _run_agent(disk: Disk, args: CapsuleArgs, argv: list[str], environ: dict[str, str], root: str, writer: int) -> None:
     """Start the agent, report the result to the parent, and serve clients until the agent exits."""
-    loop, socket_path, report = _begun(disk, args, argv, environ, root)
+    loop, socket_path, report = _start_agent(disk, args, argv, environ, root)
     with suppress(OSError):  # the parent may be gone; the row runs anyway
         os.write(writer, f"{report.code} {report.line}".encode("utf-8", "replace"))
     os.close(writer)
     if loop is not None:
         os.chdir("/")
-        loop.go()
+        loop.serve_until_exit()
     if socket_path:
         with suppress(OSError):
             disk.unlink(socket_path)
 
 
-def _begun(
-    disk: Disk, args: Order, argv: list[str], environ: dict[str, str], root: str
-) -> tuple[Loop | None, str, Report]:
+def _start_agent(
+    disk: Disk, args: CapsuleArgs, argv: list[str], environ: dict[str, str], root: str
+) -> tuple[CapsuleLoop | None, str, CapsuleStartReport]:
     """Start the agent. Return the main loop (None on failure), the socket path and the start result.
 
     The run record is written first, so that no agent runs unrecorded, and is then updated with the agent's pid. The
     current-run pointer is written last, so that it never refers to a run that failed to start.
     """
-    recorded = lean_imports.asked_apart(lambda: run_folder.is_recorded(disk))
-    clock, procs, run_writer = SystemClock(), SystemProcs(), Voyage(disk, args.row, args.run, recorded=recorded)
-    if orphan_error := end_orphan(disk, clock, procs, args.row):
-        return None, "", Report(HELD, f"refused: {orphan_error}")
-    record = Record(args.run, tuple(_shown(word) for word in args.argv), _shown(root), clock.now(), args.resumed)
+    recorded = lean_imports.evaluate_in_child_process(lambda: run_folder.is_recording_enabled(disk))
+    clock, procs, run_writer = (
+        SystemClock(),
+        SystemProcessInfo(),
+        RunWriter(disk, args.row, args.run, recorded=recorded),
+    )
+    if orphan_error := stop_orphan(disk, clock, procs, args.row):
+        return None, "", CapsuleStartReport(EXIT_ROW_LOCKED, f"refused: {orphan_error}")
+    record = RunRecord(
+        args.run, tuple(_to_valid_utf8(word) for word in args.argv), _to_valid_utf8(root), clock.now(), args.resumed
+    )
     try:
         if run_writer.open() is not None:
-            return None, "", Report(HELD, "refused: another process writes this run")
-        run_writer.write(record)
+            return None, "", CapsuleStartReport(EXIT_ROW_LOCKED, "refused: another process writes this run")
+        run_writer.write_record(record)
     except OSError as error:
-        return None, "", refused(f"the run cannot be recorded in {args.row}: {error.strerror}")
-    opened = lane_server.listen(disk, args.row)
-    if isinstance(opened, lane_server.NoSocket):
-        run_writer.unmake()
-        return None, "", refused(opened.why)
+        return None, "", refusal_report(f"the run cannot be recorded in {args.row}: {error.strerror}")
+    opened = capsule_server.listen(disk, args.row)
+    if isinstance(opened, capsule_server.CapsuleListenFailure):
+        run_writer.discard()
+        return None, "", refusal_report(opened.reason)
     listener, socket_path = opened
     try:
-        child = Child(argv, environ, args.columns, args.lines)
+        child = AgentProcess(argv, environ, args.columns, args.lines)
     except OSError as error:
-        run_writer.unmake()
+        run_writer.discard()
         reason = os.strerror(error.errno) if error.errno else str(error)
-        return None, socket_path, refused(f"{argv[0]} cannot be run: {reason}")
-    record = record._replace(agent=child.pid, agent_start=procs.start_of(child.pid) or UNREAD, boot=procs.boot_id())
+        return None, socket_path, refusal_report(f"{argv[0]} cannot be run: {reason}")
+    record = record._replace(
+        agent=child.pid, agent_start=procs.start_time(child.pid) or UNREADABLE_FIELD, boot=procs.boot_id()
+    )
     try:
-        run_writer.write(record)
-        run_writer.point()
+        run_writer.write_record(record)
+        run_writer.make_current()
     except OSError as error:
         os.killpg(child.pid, signal.SIGKILL)
-        run_writer.unmake()
-        return None, socket_path, refused(f"the run cannot be recorded in {args.row}: {error.strerror}")
-    run_writer.prune()
+        run_writer.discard()
+        return None, socket_path, refusal_report(f"the run cannot be recorded in {args.row}: {error.strerror}")
+    run_writer.prune_old_runs()
     size = (args.columns, args.lines)
     pid = os.getpid()
-    identity = Place(args.row, pid, procs.start_of(pid) or UNREAD)
-    run = Run(clock, child, Emulation(*size), run_writer.recording(clock, *size), run_writer, record, size)
+    identity = CapsuleIdentity(args.row, pid, procs.start_time(pid) or UNREADABLE_FIELD)
+    run = AgentRun(
+        clock, child, QueuedEmulator(*size), run_writer.create_recorder(clock, *size), run_writer, record, size
+    )
     line = json.dumps({"pid": identity.pid, "start": identity.start, "run": args.run})
-    return Loop(run, listener, identity), socket_path, Report(0, line)
+    return CapsuleLoop(run, listener, identity), socket_path, CapsuleStartReport(0, line)
 
 
-def _shown(text: str) -> str:
+def _to_valid_utf8(text: str) -> str:
     return text.encode("utf-8", "replace").decode()
 
 

@@ -14,19 +14,19 @@ import signal
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.rows.foreground import Foreground
-from sot_tui.engine.rows.lane_answers import Answers, Place
-from sot_tui.engine.rows.lane_server import LaneServer
-from sot_tui.engine.rows.resume.agent_watch import ModeRecorder, SuspendGuard
+from sot_tui.engine.rows.capsule_requests import CapsuleIdentity, CapsuleRequestHandler
+from sot_tui.engine.rows.capsule_server import CapsuleServer
+from sot_tui.engine.rows.foreground import ForegroundTracker
+from sot_tui.engine.rows.resume.agent_watch import PermissionModeRecorder, SuspendGuard
 
 if TYPE_CHECKING:
     import socket
 
     from sot_tui.base.clock import Clock
-    from sot_tui.engine.rows.agent_process import Child, Ended
-    from sot_tui.engine.rows.emulation import Emulation
-    from sot_tui.engine.rows.run_folder import Record, Recording, Voyage
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.engine.rows.agent_process import AgentExitStatus, AgentProcess
+    from sot_tui.engine.rows.emulation import QueuedEmulator
+    from sot_tui.engine.rows.run_folder import AsciicastRecorder, RunRecord, RunWriter
+    from sot_tui.wake.terminal import ScreenSnapshot
 
 READY_SECS = 2.0
 """An agent counts as ready at its first output, or after this long without any."""
@@ -36,26 +36,26 @@ DRAIN_LIMIT_SECS = 2.0
 """Upper limit on draining output after the exit, in case a leftover process keeps writing."""
 RETRY_SECS = 1.0
 """Interval between attempts to write the exit record."""
-_HUNG_UP_LOOK_SECS = 0.5
+_HUNG_UP_POLL_SECS = 0.5
 """Poll interval for a terminal that the running agent has closed, since it may reopen it."""
-_FAULT_PAUSE_SECS = 0.1
+_ERROR_PAUSE_SECS = 0.1
 """Pause after an unexpected exception, so that a recurring one does not busy-loop."""
-_FAULT_CHARS = 200
+_ERROR_CHARS = 200
 _FRAME_SECS = 1.0
 """An unfinished synchronized frame is shown after this long. Matches the emulator's own timeout."""
 
 
-class Run:
+class AgentRun:
     """The state of one run of an agent: its process, its emulated screen and its record on disk."""
 
     def __init__(
         self,
         clock: Clock,
-        child: Child,
-        emulation: Emulation,
-        recording: Recording,
-        run_writer: Voyage,
-        record: Record,
+        child: AgentProcess,
+        emulation: QueuedEmulator,
+        recording: AsciicastRecorder,
+        run_writer: RunWriter,
+        record: RunRecord,
         size: tuple[int, int],
     ) -> None:  # fmt: skip
         self.clock = clock
@@ -63,32 +63,32 @@ class Run:
         self.emulation = emulation
         self.recording = recording
         self.record = record
-        self.foreground = Foreground(clock, child, record.argv)
+        self.foreground = ForegroundTracker(clock, child, record.argv)
         self.suspend_guard = SuspendGuard(child)
-        self._modes = ModeRecorder(run_writer.disk, run_writer.row)
+        self._modes = PermissionModeRecorder(run_writer.disk, run_writer.row)
         self.size = size
         """The terminal's columns and lines. The emulator resizes once it has processed the output up to that point."""
         self.sized_by = ""
         """The client that set the size."""
-        self.unwritten = ""
+        self.write_error = ""
         """Why the exit record could not be written; empty if there was no error."""
-        self.fault = ""
+        self.last_error = ""
         """The last unexpected exception in the capsule's own code."""
         self.inputs = 0
         """The number of inputs so far, excluding those typed to wake the agent."""
         self._typed_at: float | None = None
-        self._faults = 0
-        self._voyage = run_writer
-        self._began = clock.monotonic()
+        self._emulator_errors = 0
+        self._run_writer = run_writer
+        self._started_at = clock.monotonic()
         self._is_ready = False
-        self._asked_at: float | None = None
+        self._stop_requested_at: float | None = None
         self._ended_at: float | None = None
-        self._quiet_since = self._began
+        self._quiet_since = self._started_at
         self._hung_up = False
-        self._look_at: float | None = None
-        self._press_at: float | None = None
+        self._reopen_poll_at: float | None = None
+        self._next_signal_at: float | None = None
         self._is_drained = False
-        self._is_pictured = False
+        self._is_screen_saved = False
         self._is_written = False
         self._write_at: float | None = None
 
@@ -97,53 +97,53 @@ class Run:
     @property
     def phase(self) -> str:
         """The run's phase as the capsule protocol names it."""
-        if self.child.ended is not None:
+        if self.child.exit_status is not None:
             return "ended"
-        if self._asked_at is not None:
+        if self._stop_requested_at is not None:
             return "ending"
-        if self._is_ready or self.clock.monotonic() - self._began >= READY_SECS:
+        if self._is_ready or self.clock.monotonic() - self._started_at >= READY_SECS:
             return "ready"
         return "starting"
 
     @property
     def is_over(self) -> bool:
         """Whether the agent has exited, its output is complete, and its exit is recorded on disk."""
-        return self._is_written and self._is_pictured
+        return self._is_written and self._is_screen_saved
 
     @property
-    def wants_output(self) -> bool:
-        return self.emulation.has_room and not self._hung_up and not self._is_drained
+    def should_read_output(self) -> bool:
+        return self.emulation.has_queue_space and not self._hung_up and not self._is_drained
 
-    def screen(self) -> Screen:
+    def screen(self) -> ScreenSnapshot:
         """Return the last complete screen."""
         return self.emulation.screen(self.clock.monotonic())
 
-    def synchronizing(self) -> bool:
+    def is_mid_frame(self) -> bool:
         """Return whether the agent is in the middle of a synchronized screen update."""
-        return self.emulation.synchronizing(self.clock.monotonic())
+        return self.emulation.is_mid_frame(self.clock.monotonic())
 
     @property
-    def person_s(self) -> float | None:
+    def seconds_since_user_input(self) -> float | None:
         """Seconds since the last user input, or None if there has been none."""
         return None if self._typed_at is None else self.clock.monotonic() - self._typed_at
 
     # -- input and control ---------------------------------------------------------------------------------------------
 
-    def typed_into(self) -> None:
+    def record_user_input(self) -> None:
         self.inputs += 1
-        self.foreground.stirred()
+        self.foreground.record_activity()
         self._typed_at = self.clock.monotonic()
 
-    def is_as_seen(self, revision: int, inputs: int) -> bool:
+    def matches_snapshot(self, revision: int, inputs: int) -> bool:
         """Return whether there has been no output or input since a client's snapshot.
 
         Pending output is read first, because it may be the echo of a key that the user pressed.
         """
-        if self.wants_output:
-            self.pump()
-        if self.emulation.waits:
-            self.child.answer(self.emulation.feed(self.clock.monotonic()))
-        if self.emulation.waits or self.synchronizing() or self.child.unread or inputs != self.inputs:
+        if self.should_read_output:
+            self.read_output()
+        if self.emulation.has_queued_output:
+            self.child.send_reply(self.emulation.feed(self.clock.monotonic()))
+        if self.emulation.has_queued_output or self.is_mid_frame() or self.child.unread_bytes or inputs != self.inputs:
             return False
         return self.screen().revision == revision
 
@@ -153,149 +153,157 @@ class Run:
             return
         self.size = (columns, lines)
         self.child.resize(columns, lines)
-        self.recording.resized(columns, lines)
+        self.recording.record_resize(columns, lines)
         self.emulation.resize(columns, lines)
 
-    def end(self, reason: str) -> None:
+    def request_stop(self, reason: str) -> None:
         """Request that the agent stop. Signals escalate from SIGHUP to SIGKILL until it exits."""
-        if self._asked_at is None and self.child.ended is None:
+        if self._stop_requested_at is None and self.child.exit_status is None:
             self.record = self.record._replace(reason=reason)
-            self._asked_at = self.clock.monotonic()
-            self._press_at = self._asked_at
+            self._stop_requested_at = self.clock.monotonic()
+            self._next_signal_at = self._stop_requested_at
 
     # -- loop steps ----------------------------------------------------------------------------------------------------
 
-    def pump(self, *, unseen: bool = False) -> bool:
+    def read_output(self, *, unseen: bool = False) -> bool:
         """Read the agent's output. Return whether emulating it was deferred, which `unseen` (no viewers) allows."""
         data = self.child.read(once=unseen)
         now = self.clock.monotonic()
         if data is None:
             self._hung_up = True
-            self._look_at = now + _HUNG_UP_LOOK_SECS if self.child.ended is None else None
+            self._reopen_poll_at = now + _HUNG_UP_POLL_SECS if self.child.exit_status is None else None
         elif data:
             self._is_ready = True
             self._quiet_since = now
-            is_deferred = unseen and self.emulation.put_off(data, now)
-            self.recording.output(data, later=is_deferred)
-            self.foreground.stirred()
+            is_deferred = unseen and self.emulation.defer_output(data, now)
+            self.recording.record_output(data, later=is_deferred)
+            self.foreground.record_activity()
             if is_deferred:
                 return True
-            self.emulation.take(data)
+            self.emulation.enqueue_output(data)
         return False
 
-    def turn(self) -> None:
+    def tick(self) -> None:
         """Do the work that is due: feed the emulator, send stop signals, and detect and record the agent's exit."""
         now = self.clock.monotonic()
-        if self.emulation.waits:
-            self.child.answer(self.emulation.feed(now))
-        if self.emulation.faults != self._faults:
-            self._faults = self.emulation.faults
-            self.child.ask_to_redraw()
+        if self.emulation.has_queued_output:
+            self.child.send_reply(self.emulation.feed(now))
+        if self.emulation.error_count != self._emulator_errors:
+            self._emulator_errors = self.emulation.error_count
+            self.child.request_redraw()
         is_poll_due = self.foreground.due is not None and now >= self.foreground.due
-        self.foreground.turn(self.emulation.told())
+        self.foreground.tick(self.emulation.take_reports())
         if is_poll_due:
-            self._modes.look(self.foreground.signs.program, self.screen)
-        self.suspend_guard.turn(now)
-        if self._look_at is not None and now >= self._look_at and self.child.ended is None:
-            self._hung_up, self._look_at = False, None
-            self.pump()
-        if self._asked_at is not None and self._press_at is not None and now >= self._press_at:
-            next_delay = self.child.press_to_end(now - self._asked_at)
-            self._press_at = None if next_delay is None else self._asked_at + next_delay
+            self._modes.record_from_screen(self.foreground.signs.program, self.screen)
+        self.suspend_guard.tick(now)
+        if self._reopen_poll_at is not None and now >= self._reopen_poll_at and self.child.exit_status is None:
+            self._hung_up, self._reopen_poll_at = False, None
+            self.read_output()
+        if self._stop_requested_at is not None and self._next_signal_at is not None and now >= self._next_signal_at:
+            next_delay = self.child.send_due_stop_signals(now - self._stop_requested_at)
+            self._next_signal_at = None if next_delay is None else self._stop_requested_at + next_delay
         ended = self.child.reap()
         if ended is not None:
-            self._wind_up(ended, now)
+            self._handle_exit(ended, now)
 
-    def _wind_up(self, ended: Ended, now: float) -> None:
+    def _handle_exit(self, ended: AgentExitStatus, now: float) -> None:
         """After the agent exits, write the exit record, drain the remaining output and save the last screen."""
         if self._ended_at is None:
             self._ended_at = self._quiet_since = self._write_at = now
-            self._look_at = None
+            self._reopen_poll_at = None
             self.record = self.record._replace(ended=self.clock.now(), exit=ended.exit, signal=ended.signal)
         if not self._is_written and self._write_at is not None and now >= self._write_at:
             try:
-                self._voyage.write(self.record)
+                self._run_writer.write_record(self.record)
             except FileNotFoundError:
                 # The run's folder was removed, so nothing would read the record.
                 self._is_written, self._write_at = True, None
             except OSError as error:
-                self.unwritten = f"its end is not on disk yet: {error.strerror}"
+                self.write_error = f"its end is not on disk yet: {error.strerror}"
                 self._write_at = now + RETRY_SECS
             else:
-                self._is_written, self._write_at, self.unwritten = True, None, ""
-        if not self.emulation.has_room:
+                self._is_written, self._write_at, self.write_error = True, None, ""
+        if not self.emulation.has_queue_space:
             self._quiet_since = now  # reading is paused, so silence proves nothing
         is_quiet = self._hung_up or now - self._quiet_since >= DRAIN_SECS or now - self._ended_at >= DRAIN_LIMIT_SECS
         if not self._is_drained and is_quiet:
             self._is_drained = True
             self.recording.close()
-        if self._is_drained and not self.emulation.waits and not self._is_pictured:
-            self._is_pictured = True
+        if self._is_drained and not self.emulation.has_queued_output and not self._is_screen_saved:
+            self._is_screen_saved = True
             with suppress(OSError):  # the saved screen is only for display; nothing depends on it
-                self._voyage.keep_screen(self.screen())
+                self._run_writer.save_screen(self.screen())
 
-    def due(self) -> float | None:
+    def next_deadline(self) -> float | None:
         """Return the monotonic time at which `tick` next has work, or None if only an event can create work."""
-        if self.emulation.waits:
+        if self.emulation.has_queued_output:
             return self.clock.monotonic()
-        deadlines = [self._press_at, self._write_at, self._look_at, self.foreground.due, self.suspend_guard.due]
+        deadlines = [
+            self._next_signal_at,
+            self._write_at,
+            self._reopen_poll_at,
+            self.foreground.due,
+            self.suspend_guard.due,
+        ]
         if self._ended_at is not None and not self._is_drained:
             deadlines += [min(self._quiet_since + DRAIN_SECS, self._ended_at + DRAIN_LIMIT_SECS)]
         return min((deadline for deadline in deadlines if deadline is not None), default=None)
 
 
-class Loop:
+class CapsuleLoop:
     """The capsule's event loop. One selector watches the terminal, the client sockets and signals."""
 
-    def __init__(self, run: Run, listener: socket.socket, identity: Place) -> None:
+    def __init__(self, run: AgentRun, listener: socket.socket, identity: CapsuleIdentity) -> None:
         self._run = run
         self._selector = selectors.DefaultSelector()
-        self._server = LaneServer(self._selector, listener, Answers(run, identity).answer, run.clock.monotonic)
+        self._server = CapsuleServer(
+            self._selector, listener, CapsuleRequestHandler(run, identity).handle_line, run.clock.monotonic
+        )
         self._terminal_events = 0
-        self._told_to_end = False
-        self._wake, wakeup_writer = os.pipe()
-        for descriptor in (self._wake, wakeup_writer):
+        self._got_sigterm = False
+        self._wakeup_reader, wakeup_writer = os.pipe()
+        for descriptor in (self._wakeup_reader, wakeup_writer):
             os.set_blocking(descriptor, False)
-        self._selector.register(self._wake, selectors.EVENT_READ, self._woken)
+        self._selector.register(self._wakeup_reader, selectors.EVENT_READ, self._drain_wakeup_pipe)
         signal.set_wakeup_fd(wakeup_writer, warn_on_full_buffer=False)
         signal.signal(signal.SIGCHLD, lambda *_: None)  # the wakeup byte interrupts select; every tick reaps
-        signal.signal(signal.SIGTERM, self._hear)
+        signal.signal(signal.SIGTERM, self._on_sigterm)
 
-    def go(self) -> None:
+    def serve_until_exit(self) -> None:
         """Serve until the run is over, then send clients the `ended` event."""
         run = self._run
-        run.turn()  # the agent may have exited before the SIGCHLD handler was installed
+        run.tick()  # the agent may have exited before the SIGCHLD handler was installed
         while not run.is_over:
             try:
-                self._turn()
+                self._run_once()
             except Exception as error:  # noqa: BLE001  (top level: a bug in the capsule must not stop the agent)
-                run.fault = f"{type(error).__name__}: {error}"[:_FAULT_CHARS]
-                run.clock.sleep(_FAULT_PAUSE_SECS)
+                run.last_error = f"{type(error).__name__}: {error}"[:_ERROR_CHARS]
+                run.clock.sleep(_ERROR_PAUSE_SECS)
         self._watch_terminal(0)
         run.child.close()
         ended = run.record
-        self._server.farewell({"event": "ended", "exit": ended.exit, "signal": ended.signal, "reason": ended.reason})
+        self._server.shut_down({"event": "ended", "exit": ended.exit, "signal": ended.signal, "reason": ended.reason})
 
-    def _turn(self) -> None:
+    def _run_once(self) -> None:
         run = self._run
-        reads = selectors.EVENT_READ if run.wants_output else 0
-        self._watch_terminal(reads | (selectors.EVENT_WRITE if run.child.waiting else 0))
-        for key, events in self._events():
+        reads = selectors.EVENT_READ if run.should_read_output else 0
+        self._watch_terminal(reads | (selectors.EVENT_WRITE if run.child.pending_input else 0))
+        for key, events in self._wait_for_events():
             key.data(events)
-        if self._told_to_end:
-            run.end("its capsule was told to stop (SIGTERM)")
-        run.turn()
+        if self._got_sigterm:
+            run.request_stop("its capsule was told to stop (SIGTERM)")
+        run.tick()
         if copy := run.emulation.take_copy():
-            self._server.tell_copied(copy)
-        self._server.turn(run.clock.monotonic())
-        self._server.tell_signs(run.foreground.signs)
-        if self._server.wanted:
-            self._server.tell_changed(run.screen().revision)
+            self._server.broadcast_clipboard(copy)
+        self._server.tick(run.clock.monotonic())
+        self._server.broadcast_status(run.foreground.signs)
+        if self._server.has_waiting_viewers:
+            self._server.broadcast_screen_change(run.screen().revision)
 
-    def _events(self) -> list[tuple[selectors.SelectorKey, int]]:
+    def _wait_for_events(self) -> list[tuple[selectors.SelectorKey, int]]:
         """Wait for events. Output that nobody is watching is batched instead, which is cheaper (decision 0054)."""
-        run, timeout = self._run, self._timeout()
-        if not timeout or self._server.wanted:
+        run, timeout = self._run, self._select_timeout()
+        if not timeout or self._server.has_waiting_viewers:
             return self._selector.select(timeout)
         end = run.clock.monotonic() + timeout
         try:
@@ -303,19 +311,19 @@ class Loop:
                 ready = self._selector.select(remaining)
                 if len(ready) != 1 or ready[0][0].fd != run.child.fd or ready[0][1] != selectors.EVENT_READ:
                     return ready
-                if not run.pump(unseen=True):
+                if not run.read_output(unseen=True):
                     break
             return []
         finally:
-            run.emulation.catch_up()
+            run.emulation.feed_deferred()
             run.recording.flush()
 
-    def _timeout(self) -> float | None:
-        if self._server.busy:
+    def _select_timeout(self) -> float | None:
+        if self._server.has_pending_requests:
             return 0.0
-        deadlines = [self._run.due(), self._server.due()]
+        deadlines = [self._run.next_deadline(), self._server.next_deadline()]
         now = self._run.clock.monotonic()
-        if self._server.wanted and self._run.synchronizing():
+        if self._server.has_waiting_viewers and self._run.is_mid_frame():
             deadlines.append(now + _FRAME_SECS)
         due = min((deadline for deadline in deadlines if deadline is not None), default=None)
         return None if due is None else max(0.0, due - now)
@@ -325,22 +333,22 @@ class Loop:
         if events == self._terminal_events:
             return
         if not self._terminal_events:
-            self._selector.register(run.child.fd, events, self._on_terminal)
+            self._selector.register(run.child.fd, events, self._on_terminal_ready)
         elif not events:
             self._selector.unregister(run.child.fd)
         else:
-            self._selector.modify(run.child.fd, events, self._on_terminal)
+            self._selector.modify(run.child.fd, events, self._on_terminal_ready)
         self._terminal_events = events
 
-    def _on_terminal(self, events: int) -> None:
+    def _on_terminal_ready(self, events: int) -> None:
         if events & selectors.EVENT_READ:
-            self._run.pump()
+            self._run.read_output()
         if events & selectors.EVENT_WRITE:
-            self._run.child.flush()
+            self._run.child.flush_input()
 
-    def _woken(self, _events: int) -> None:
+    def _drain_wakeup_pipe(self, _events: int) -> None:
         with suppress(BlockingIOError):
-            os.read(self._wake, 4096)
+            os.read(self._wakeup_reader, 4096)
 
-    def _hear(self, *_: object) -> None:
-        self._told_to_end = True
+    def _on_sigterm(self, *_: object) -> None:
+        self._got_sigterm = True

@@ -18,9 +18,9 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import conversations
 from sot_tui.base import paths
-from sot_tui.base.errors import told_by
-from sot_tui.base.text import visible
-from sot_tui.engine.rows import lane_wire
+from sot_tui.base.errors import describe_error
+from sot_tui.base.text import sanitize
+from sot_tui.engine.rows import capsule_protocol
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -29,23 +29,23 @@ if TYPE_CHECKING:
 
 START_SECS = 15.0
 """Timeout for a capsule to report whether it started."""
-HELD_STATUS = 70
+EXIT_ROW_LOCKED = 70
 """Exit status of a capsule whose row is locked by another capsule (docs/reference/socket.md)."""
 COLUMNS, LINES = 120, 40
 """The default terminal size, used until a viewer resizes the row."""
-_SAID_LIMIT = 500
+_MESSAGE_LIMIT = 500
 """Maximum length of a capsule's error message."""
-_EXCLUSIVE_AT_ONCE = 2 | 4
+_LOCK_EX_NB = 2 | 4
 """LOCK_EX | LOCK_NB for flock(2), the same on Linux and macOS."""
 
 
 @dataclass(frozen=True, slots=True)
-class Order:
+class CapsuleStartRequest:
     folder: str
     """The row's folder."""
     run: str
     root: str
-    words: tuple[str, ...]
+    argv: tuple[str, ...]
     environ: Mapping[str, str]
     columns: int
     lines: int
@@ -53,31 +53,31 @@ class Order:
 
 
 @dataclass(frozen=True, slots=True)
-class Started:
+class CapsuleStarted:
     pid: int
 
 
 @dataclass(frozen=True, slots=True)
-class NotStarted:
-    why: str
-    held: bool = False
+class CapsuleStartFailure:
+    reason: str
+    row_locked: bool = False
     """Another capsule holds the row."""
 
 
-def fitted(size: tuple[int, int] | None) -> tuple[int, int]:
+def initial_terminal_size(size: tuple[int, int] | None) -> tuple[int, int]:
     """Return the initial terminal size, clamped to the limits. A 0 by 0 size (no layout yet) gives the default."""
     if size is None or min(size) < 1:
         return COLUMNS, LINES
-    return min(size[0], lane_wire.COLUMNS[1]), min(size[1], lane_wire.LINES[1])
+    return min(size[0], capsule_protocol.COLUMNS[1]), min(size[1], capsule_protocol.LINES[1])
 
 
-def start(disk: Disk, request: Order) -> Started | NotStarted:
+def start(disk: Disk, request: CapsuleStartRequest) -> CapsuleStarted | CapsuleStartFailure:
     """Start a capsule and wait for its report, blocking for at most `START_SECS`."""
     program = f"{os.path.dirname(os.path.abspath(sys.executable))}/sot-capsule"
     flags = ["--run", request.run, "--cols", str(request.columns), "--lines", str(request.lines)]
     flags += ["--resume"] if request.resumes else []
     # -E and -P keep the project and the agent's environment from influencing what the capsule imports.
-    argv = [program, "-E", "-P", "-m", "sot_tui.engine.rows.capsule", request.folder, *flags, "--", *request.words]
+    argv = [program, "-E", "-P", "-m", "sot_tui.engine.rows.capsule", request.folder, *flags, "--", *request.argv]
     try:
         paths.make_folder(disk, request.folder)
         # Set cwd here: if the capsule's forked child failed to change directory, it would run on as a copy of its
@@ -93,28 +93,28 @@ def start(disk: Disk, request: Order) -> Started | NotStarted:
             start_new_session=True,
         )
     except (OSError, ValueError) as error:
-        return NotStarted(told_by(error))
+        return CapsuleStartFailure(describe_error(error))
     try:
         stdout, stderr = process.communicate(timeout=START_SECS)
     except subprocess.TimeoutExpired:
         process.kill()
         process.communicate()
-        return NotStarted(f"its capsule was not up within {START_SECS:g} s")
-    return _told(stdout, stderr, process.returncode)
+        return CapsuleStartFailure(f"its capsule was not up within {START_SECS:g} s")
+    return _parse_start_report(stdout, stderr, process.returncode)
 
 
-def _told(stdout: bytes, stderr: bytes, status: int) -> Started | NotStarted:
+def _parse_start_report(stdout: bytes, stderr: bytes, status: int) -> CapsuleStarted | CapsuleStartFailure:
     line = stdout.decode(errors="replace").partition("\n")[0]
     with suppress(ValueError):
         report = json.loads(line)
         if status == 0 and isinstance(report, dict) and isinstance(report.get("pid"), int):
-            return Started(report["pid"])
+            return CapsuleStarted(report["pid"])
     last_error_line = stderr.decode(errors="replace").strip().rpartition("\n")[2]
     reason = line.removeprefix("refused: ") or last_error_line or f"its capsule ended with {status}"
-    return NotStarted(visible(reason)[:_SAID_LIMIT], held=status == HELD_STATUS)
+    return CapsuleStartFailure(sanitize(reason)[:_MESSAGE_LIMIT], row_locked=status == EXIT_ROW_LOCKED)
 
 
-def is_held(disk: Disk, folder: str) -> bool:
+def is_row_locked(disk: Disk, folder: str) -> bool:
     """Return whether a live capsule holds the row's lock. Raises OSError if that cannot be determined.
 
     A capsule holds the lock for its whole life, and the kernel releases it when the process exits.
@@ -124,7 +124,7 @@ def is_held(disk: Disk, folder: str) -> bool:
     except FileNotFoundError:
         return False
     try:
-        disk.lock(descriptor, _EXCLUSIVE_AT_ONCE)
+        disk.lock(descriptor, _LOCK_EX_NB)
     except BlockingIOError:
         return True
     finally:
@@ -132,7 +132,7 @@ def is_held(disk: Disk, folder: str) -> bool:
     return False
 
 
-def unmake(disk: Disk, folder: str) -> None:
+def remove_unused_row_folder(disk: Disk, folder: str) -> None:
     """Remove the folder of a row that never ran. Only the files that a start creates are deleted."""
     for name in ("supervisor.lock", *(name for name in disk.listdir(folder) if name.startswith(conversations.FILE))):
         with suppress(FileNotFoundError):

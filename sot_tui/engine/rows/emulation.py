@@ -11,20 +11,20 @@ from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from sot_tui.engine.rows.terminal_values import Modes
-from sot_tui.wake.terminal import Terminal
+from sot_tui.engine.rows.terminal_values import InputModes
+from sot_tui.wake.terminal import TerminalEmulator
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.engine.rows.lane_wire import Row
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.engine.rows.capsule_protocol import CellRow
+    from sot_tui.wake.terminal import ScreenSnapshot
 
 T = TypeVar("T")
 
 LAG_LIMIT = 1 << 18
 """Queued bytes at which reading pauses: about 0.2 s of emulation."""
-TURN_BYTES = 1 << 13
+BATCH_BYTES = 1 << 13
 """Bytes fed per loop iteration. This takes a few milliseconds, during which nothing else is served."""
 HISTORY_LINES = 2000
 
@@ -32,10 +32,10 @@ _MOUSE_MODES = (1003, 1002, 1000, 9)
 _MOUSE_FORMATS = (1006, 1015, 1005)
 
 
-def modes_of(screen: Screen) -> Modes:
+def input_modes(screen: ScreenSnapshot) -> InputModes:
     """Extract the terminal modes that affect how input is encoded."""
     enabled = screen.modes
-    return Modes(
+    return InputModes(
         application_cursor=1 in enabled,
         newline=-20 in enabled,
         bracketed_paste=2004 in enabled,
@@ -45,142 +45,144 @@ def modes_of(screen: Screen) -> Modes:
     )
 
 
-class Emulation:
+class QueuedEmulator:
     """A terminal emulator with an input queue. The emulator is replaced with a new one if it raises."""
 
-    def __init__(self, columns: int, lines: int, make: Callable[[int, int, int], Terminal] = Terminal) -> None:
+    def __init__(
+        self, columns: int, lines: int, make: Callable[[int, int, int], TerminalEmulator] = TerminalEmulator
+    ) -> None:
         self._make = make
         self._size = (columns, lines)
         self._model = make(columns, lines, HISTORY_LINES)
         self._queue: deque[bytes | tuple[int, int]] = deque()
-        self._put_off: list[tuple[bytes, float]] = []
+        self._deferred: list[tuple[bytes, float]] = []
         self.lag = 0
         """Bytes read from the agent but not yet fed to the emulator."""
-        self.faults = 0
-        self.fault = ""
-        self._base = 0
+        self.error_count = 0
+        self.last_error = ""
+        self._revision_offset = 0
         """Added to the emulator's revision, so that revisions keep increasing after the emulator is replaced."""
-        self._last = 0
+        self._last_revision = 0
         """The emulator's revision at the last query."""
-        self._rows: tuple[Row, ...] = ()
-        self._seen_at: list[int] = []
+        self._rows: tuple[CellRow, ...] = ()
+        self._row_revisions: list[int] = []
         """For each screen row, the revision at which its current contents first appeared."""
 
     @property
-    def has_room(self) -> bool:
+    def has_queue_space(self) -> bool:
         return self.lag < LAG_LIMIT
 
-    def take(self, data: bytes) -> None:
+    def enqueue_output(self, data: bytes) -> None:
         self._queue.append(data)
         self.lag += len(data)
 
-    def put_off(self, data: bytes, now: float) -> bool:
+    def defer_output(self, data: bytes, now: float) -> bool:
         """Defer output that only draws, up to one batch, until `feed_deferred`. Return whether it was deferred."""
-        if self._queue or self.lag + len(data) > TURN_BYTES or not self._model.only_draws(data):
+        if self._queue or self.lag + len(data) > BATCH_BYTES or not self._model.is_drawing_only(data):
             return False
-        self._put_off.append((data, now))
+        self._deferred.append((data, now))
         self.lag += len(data)
         return True
 
-    def catch_up(self) -> None:
+    def feed_deferred(self) -> None:
         """Feed the deferred output with its original timestamps. Call this before any other use of the emulator."""
-        for data, received_at in self._put_off:
+        for data, received_at in self._deferred:
             self.lag -= len(data)
-            self._guarded(partial(self._model.feed, data, received_at), None)
-        self._put_off.clear()
+            self._call_or_reset(partial(self._model.feed, data, received_at), None)
+        self._deferred.clear()
 
     def resize(self, columns: int, lines: int) -> None:
         """Queue a resize, so that it applies at the right position in the output."""
         self._queue.append((columns, lines))
 
     @property
-    def waits(self) -> bool:
+    def has_queued_output(self) -> bool:
         return bool(self._queue)
 
     def feed(self, now: float) -> bytes:
         """Feed one batch of queued output, and return the emulator's replies to terminal queries."""
-        remaining = TURN_BYTES
+        remaining = BATCH_BYTES
         replies = b""
         while self._queue and remaining > 0:
             item = self._queue.popleft()
             if isinstance(item, tuple):
                 self._size = item
-                self._guarded(partial(self._model.resize, *item), None)
+                self._call_or_reset(partial(self._model.resize, *item), None)
                 continue
             if len(item) > remaining:
                 self._queue.appendleft(item[remaining:])
                 item = item[:remaining]
             remaining -= len(item)
             self.lag -= len(item)
-            replies += self._guarded(partial(self._fed, item, now), b"")
+            replies += self._call_or_reset(partial(self._feed_chunk, item, now), b"")
         return replies
 
-    def _fed(self, data: bytes, now: float) -> bytes:
+    def _feed_chunk(self, data: bytes, now: float) -> bytes:
         self._model.feed(data, now)
-        return self._model.replies()
+        return self._model.take_replies()
 
-    def told(self) -> list[tuple[str, str]]:
+    def take_reports(self) -> list[tuple[str, str]]:
         """Return and clear the titles and status reports that the agent has emitted."""
-        return self._model.told()
+        return self._model.take_reports()
 
     def take_copy(self) -> str:
         """Return and clear the base64 payload of the agent's latest clipboard copy."""
-        return self._model.take_copy()
+        return self._model.take_clipboard_write()
 
     def revision(self) -> int:
         """Return a counter that increases whenever the visible screen changes."""
-        self._last = self._guarded(lambda: self._model.revision, 0)
-        return self._base + self._last
+        self._last_revision = self._call_or_reset(lambda: self._model.revision, 0)
+        return self._revision_offset + self._last_revision
 
-    def synchronizing(self, now: float) -> bool:
+    def is_mid_frame(self, now: float) -> bool:
         """Return whether the agent is in the middle of a synchronized screen update."""
-        return self._guarded(lambda: self._model.synchronizing(now), False)
+        return self._call_or_reset(lambda: self._model.is_synchronizing(now), False)
 
-    def screen(self, now: float) -> Screen:
+    def screen(self, now: float) -> ScreenSnapshot:
         """Return the last complete screen. Its revision keeps increasing even if the emulator was replaced."""
-        screen = self._guarded(lambda: self._model.snapshot(now), None)
+        screen = self._call_or_reset(lambda: self._model.snapshot(now), None)
         if screen is None:  # the emulator was just replaced, so this call cannot fail
             screen = self._model.snapshot(now)
-        self._last = screen.revision
-        screen = screen._replace(revision=self._base + screen.revision)
+        self._last_revision = screen.revision
+        screen = screen._replace(revision=self._revision_offset + screen.revision)
         rows = self._rows
         if rows is not screen.rows:
             known = len(rows)
-            self._seen_at = [
-                self._seen_at[index] if index < known and row is rows[index] else screen.revision
+            self._row_revisions = [
+                self._row_revisions[index] if index < known and row is rows[index] else screen.revision
                 for index, row in enumerate(screen.rows)
             ]
             self._rows = screen.rows
         return screen
 
-    def changed(self, screen: Screen, since: int) -> list[tuple[int, Row]]:
+    def changed_rows(self, screen: ScreenSnapshot, since: int) -> list[tuple[int, CellRow]]:
         """Return the index and cells of each screen row that has changed after revision `since`."""
         if not 0 <= since <= screen.revision:
             since = -1
-        return [(index, row) for index, row in enumerate(screen.rows) if self._seen_at[index] > since]
+        return [(index, row) for index, row in enumerate(screen.rows) if self._row_revisions[index] > since]
 
-    def history(self, start: int, count: int) -> tuple[int, int, list[Row], list[int]]:
+    def history(self, start: int, count: int) -> tuple[int, int, list[CellRow], list[int]]:
         """Return a page of scrollback as (oldest stored index, total row count, rows, wrap widths).
 
         Rows are numbered from the start of the run, so indexes stay valid when old rows are discarded.
         """
-        empty: tuple[int, int, list[Row], list[int]] = (0, 0, [], [])
-        return self._guarded(partial(self._history, start, count), empty)
+        empty: tuple[int, int, list[CellRow], list[int]] = (0, 0, [], [])
+        return self._call_or_reset(partial(self._read_history, start, count), empty)
 
-    def _history(self, start: int, count: int) -> tuple[int, int, list[Row], list[int]]:
+    def _read_history(self, start: int, count: int) -> tuple[int, int, list[CellRow], list[int]]:
         model = self._model
         total = model.history_total
         first = total - model.history_length
         begin = max(0, start - first)
         end = min(begin + count, model.history_length)
-        return first, total, model.history_rows(begin, end), model.history_wrapped(begin, end)
+        return first, total, model.history_rows(begin, end), model.history_wrap_counts(begin, end)
 
-    def _guarded(self, work: Callable[[], T], fallback: T) -> T:
+    def _call_or_reset(self, work: Callable[[], T], fallback: T) -> T:
         try:
             return work()
         except Exception as error:  # noqa: BLE001  (an emulator bug must not stop the agent)
-            self.faults += 1
-            self.fault = f"{type(error).__name__}: {error}"[:200]
-            self._base = self._base + self._last + 1
+            self.error_count += 1
+            self.last_error = f"{type(error).__name__}: {error}"[:200]
+            self._revision_offset = self._revision_offset + self._last_revision + 1
             self._model = self._make(*self._size, HISTORY_LINES)
             return fallback

@@ -14,74 +14,78 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.base import paths, processes, runner
-from sot_tui.session import person
+from sot_tui.session import user_check
 from sot_tui.setup.services import LAUNCHD_LABEL
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
-ASK_SECS = 4.0
+COMMAND_TIMEOUT_SECS = 4.0
 """How long a login shell or tmux may take to answer."""
-_PLACES = frozenset({"HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_RUNTIME_DIR"})
+_PATH_VARIABLES = frozenset({"HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_RUNTIME_DIR"})
 """These variables and `SOT_*` locate our files, so a row must have the same values as its daemon."""
-_SET_BY_AGENTS = person.MARKS - {processes.ROW_VARIABLE}
-_MARK = "--sot-tui-environment--"
+_SET_BY_AGENTS = user_check.AGENT_VARIABLES - {processes.ROW_VARIABLE}
+_MARKER = "--sot-tui-environment--"
 _OUTPUT_LIMIT = 1 << 22
 
 
-def environment(home: Home, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
+def resolve_environment(home: CommHome, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
     """Return the environment for a row requested by process `caller_pid`, or by the engine itself if that is 0."""
-    resolved = _of_asker(home, engine_env, caller_pid) or dict(engine_env)
+    resolved = _read_caller_environment(home, engine_env, caller_pid) or dict(engine_env)
     if _is_service(resolved):
-        resolved = _of_login_shell(home, resolved)
+        resolved = _read_login_environment(home, resolved)
     if "TMUX" in resolved and "SSH_AUTH_SOCK" in resolved and not os.path.exists(resolved["SSH_AUTH_SOCK"]):
-        resolved |= _ssh_agent_of_tmux(resolved)
+        resolved |= _read_tmux_ssh_socket(resolved)
     fixed = set[str]()
     if processes.ROW_VARIABLE in resolved:  # do not inherit the calling row's account and agent settings
         fixed.add(catalog.DEFAULT.folder_variable)
         fixed.update(
-            name for table in custom_agents.read(home.disk, engine_env).tables.values() for name, _ in table.environment
+            name
+            for table in custom_agents.load_agents(home.disk, engine_env).tables.values()
+            for name, _ in table.environment
         )
-    return _aligned(resolved, engine_env, fixed)
+    return _apply_engine_variables(resolved, engine_env, fixed)
 
 
-def of_capsule(home: Home, engine_env: Mapping[str, str], pid: int) -> dict[str, str]:
+def read_capsule_environment(home: CommHome, engine_env: Mapping[str, str], pid: int) -> dict[str, str]:
     """Return the environment of a capsule that an earlier engine started; empty if it cannot be read."""
-    resolved = of_process(home, pid)
-    return resolved and _aligned(resolved, engine_env, set())
+    resolved = read_process_environment(home, pid)
+    return resolved and _apply_engine_variables(resolved, engine_env, set())
 
 
-def _aligned(resolved: Mapping[str, str], engine_env: Mapping[str, str], extra_names: set[str]) -> dict[str, str]:
-    fixed = {*_PLACES, *extra_names, *(name for name in (*engine_env, *resolved) if name.startswith("SOT_"))}
+def _apply_engine_variables(
+    resolved: Mapping[str, str], engine_env: Mapping[str, str], extra_names: set[str]
+) -> dict[str, str]:
+    fixed = {*_PATH_VARIABLES, *extra_names, *(name for name in (*engine_env, *resolved) if name.startswith("SOT_"))}
     return {name: resolved[name] for name in resolved.keys() - fixed} | {
         name: engine_env[name] for name in engine_env.keys() & fixed
     }
 
 
-def of_process(home: Home, pid: int) -> dict[str, str]:
+def read_process_environment(home: CommHome, pid: int) -> dict[str, str]:
     """Return the environment that a process was started with; empty if it cannot be read."""
     try:
-        return _parsed(home.disk.read(f"/proc/{pid}/environ"))
+        return _parse_environment(home.disk.read(f"/proc/{pid}/environ"))
     except OSError:
         return {}
 
 
-def _of_asker(home: Home, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
+def _read_caller_environment(home: CommHome, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
     """Return the caller's environment. If an agent ran the caller, use the agent's, which lacks its tool variables."""
-    resolved = of_process(home, caller_pid)
-    if not _same_home(resolved, engine_env):
+    resolved = read_process_environment(home, caller_pid)
+    if not _has_same_home(resolved, engine_env):
         return {}
     if _SET_BY_AGENTS.isdisjoint(resolved):
         return resolved
-    ancestor_envs = (of_process(home, pid) for pid in processes.above(caller_pid))
+    ancestor_envs = (read_process_environment(home, pid) for pid in processes.iter_ancestors(caller_pid))
     return next(
-        (env for env in ancestor_envs if _SET_BY_AGENTS.isdisjoint(env) and _same_home(env, engine_env)), resolved
+        (env for env in ancestor_envs if _SET_BY_AGENTS.isdisjoint(env) and _has_same_home(env, engine_env)), resolved
     )
 
 
-def _same_home(resolved: Mapping[str, str], engine_env: Mapping[str, str]) -> bool:
+def _has_same_home(resolved: Mapping[str, str], engine_env: Mapping[str, str]) -> bool:
     return "HOME" in resolved and os.path.realpath(resolved["HOME"]) == os.path.realpath(paths.home_folder(engine_env))
 
 
@@ -90,10 +94,10 @@ def _is_service(environ: Mapping[str, str]) -> bool:
     return by_systemd or environ.get("XPC_SERVICE_NAME") == LAUNCHD_LABEL
 
 
-def _of_login_shell(home: Home, environ: Mapping[str, str]) -> dict[str, str]:
+def _read_login_environment(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
     """Return the environment after the user's login profile has run; unchanged if the shell fails or hangs."""
     try:
-        resolved = _parsed(_ask_shell(home, environ, home.clock.monotonic() + ASK_SECS))
+        resolved = _parse_environment(_run_login_shell(home, environ, home.clock.monotonic() + COMMAND_TIMEOUT_SECS))
     except OSError:
         resolved = {}
     if "PATH" not in resolved:
@@ -102,12 +106,12 @@ def _of_login_shell(home: Home, environ: Mapping[str, str]) -> dict[str, str]:
     return resolved | {"PATH": ":".join(dict.fromkeys(folders))}
 
 
-def _ask_shell(home: Home, environ: Mapping[str, str], deadline: float) -> bytes:
-    shell, command = environ.get("SHELL") or "/bin/sh", f"echo {_MARK}; /usr/bin/env -0; echo {_MARK}"
+def _run_login_shell(home: CommHome, environ: Mapping[str, str], deadline: float) -> bytes:
+    shell, command = environ.get("SHELL") or "/bin/sh", f"echo {_MARKER}; /usr/bin/env -0; echo {_MARKER}"
     argv = [shell, "-l", "-i", "-c", command]
     if shell.endswith("csh"):  # csh accepts -l only as its sole argument
         argv = ["/bin/sh", "-c", 'echo "$1" | "$0" -l', shell, command]
-    marker, output, devnull = f"{_MARK}\n".encode(), b"", subprocess.DEVNULL
+    marker, output, devnull = f"{_MARKER}\n".encode(), b"", subprocess.DEVNULL
     with subprocess.Popen(
         argv, env=environ, cwd=paths.home_folder(environ), start_new_session=True,
         stdin=devnull, stdout=subprocess.PIPE, stderr=devnull,
@@ -125,12 +129,12 @@ def _ask_shell(home: Home, environ: Mapping[str, str], deadline: float) -> bytes
     return b""
 
 
-def _ssh_agent_of_tmux(environ: Mapping[str, str]) -> dict[str, str]:
+def _read_tmux_ssh_socket(environ: Mapping[str, str]) -> dict[str, str]:
     """Return the latest login's SSH_AUTH_SOCK from tmux. A dashboard in tmux outlives the login that started it."""
-    line = runner.output_of(["tmux", "show-environment", "SSH_AUTH_SOCK"], ASK_SECS, env=environ)
-    return {name: path for name, path in _parsed(os.fsencode(line)).items() if os.path.exists(path)}
+    line = runner.capture_output(["tmux", "show-environment", "SSH_AUTH_SOCK"], COMMAND_TIMEOUT_SECS, env=environ)
+    return {name: path for name, path in _parse_environment(os.fsencode(line)).items() if os.path.exists(path)}
 
 
-def _parsed(data: bytes) -> dict[str, str]:
+def _parse_environment(data: bytes) -> dict[str, str]:
     pairs = (os.fsdecode(pair).partition("=") for pair in data.split(b"\0"))
     return {name: value for name, equals, value in pairs if name and equals}

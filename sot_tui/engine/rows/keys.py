@@ -11,7 +11,7 @@ import re
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from sot_tui.engine.rows.terminal_values import Key, Modes, Mouse
+    from sot_tui.engine.rows.terminal_values import InputModes, KeyPress, MouseInput
 
 _LETTERED = {"up": "A", "down": "B", "right": "C", "left": "D", "end": "F", "home": "H"}
 """Keys that are `CSI letter`, and `SS3 letter` in application cursor mode."""
@@ -26,7 +26,7 @@ _NUMBERED = {
 _PLAIN = {"enter": "\r", "tab": "\t", "escape": "\x1b", "backspace": "\x7f", "space": " "}
 """Keys that are one character."""
 
-NAMED = frozenset({*_LETTERED, *_FUNCTION, *_NUMBERED, *_PLAIN})
+NAMED_KEYS = frozenset({*_LETTERED, *_FUNCTION, *_NUMBERED, *_PLAIN})
 """All named keys. Any other key is identified by the text that it produces."""
 
 TEXT_LIMIT = 64
@@ -40,7 +40,7 @@ _BUTTONS = {
     "left": 0, "middle": 1, "right": 2, "none": 3, "up": 64, "down": 65, "wheel-left": 66, "wheel-right": 67,
 }  # fmt: skip
 BUTTONS = frozenset(_BUTTONS)
-ACTS = frozenset({"press", "release", "move"})
+MOUSE_ACTIONS = frozenset({"press", "release", "move"})
 
 _RELEASED, _MOTION, _WHEEL = 3, 32, 64
 _SHIFT, _ALT, _CTRL = 4, 8, 16
@@ -50,17 +50,17 @@ WHEEL_LINES = 3
 """Arrow keys sent per wheel step on the alternate screen, as in most terminals."""
 
 _PASTE_BEGIN, _PASTE_END = "\x1b[200~", "\x1b[201~"
-_ENDS = re.compile("(?:\x1b\\[|\x9b)201~")
-_UNTYPED = {code: None for code in (*range(0x20), *range(0x7F, 0xA0)) if chr(code) not in "\t\r"}
+_PASTE_END_PATTERN = re.compile("(?:\x1b\\[|\x9b)201~")
+_STRIPPED_CONTROLS = {code: None for code in (*range(0x20), *range(0x7F, 0xA0)) if chr(code) not in "\t\r"}
 """Control characters that are removed from a paste, because they would act as key presses."""
 
 
-def key_bytes(key: Key, modes: Modes) -> bytes | None:
+def encode_key(key: KeyPress, modes: InputModes) -> bytes | None:
     """Encode a key press, or return None if the key is invalid."""
     if key.name in _LETTERED or key.name in _FUNCTION:
-        return _lettered(key, modes).encode()
+        return _encode_letter_sequence(key, modes).encode()
     if key.name in _NUMBERED:
-        modifiers = _modifiers(key)
+        modifiers = _modifier_code(key)
         return f"\x1b[{_NUMBERED[key.name]}{f';{modifiers}' if modifiers > 1 else ''}~".encode()
     if key.name not in _PLAIN and (not key.name.isprintable() or not 0 < len(key.name) <= TEXT_LIMIT):
         return None
@@ -76,11 +76,11 @@ def key_bytes(key: Key, modes: Modes) -> bytes | None:
     return ("\x1b" if key.alt or (key.name == "enter" and key.shift) else "").encode() + text.encode("utf-8", "replace")
 
 
-def mouse_bytes(mouse: Mouse, modes: Modes) -> bytes:
+def encode_mouse(mouse: MouseInput, modes: InputModes) -> bytes:
     """Encode a mouse event. Empty if the program has not enabled such events or the position cannot be encoded."""
     if not modes.mouse:
-        return _scrolled(mouse, modes)
-    if not _is_wanted(mouse, modes.mouse):
+        return _wheel_to_arrow_keys(mouse, modes)
+    if not _is_mouse_event_enabled(mouse, modes.mouse):
         return b""
     code = _BUTTONS[mouse.button]
     if mouse.what == "release" and modes.mouse_format != 1006 and code < _WHEEL:
@@ -101,41 +101,41 @@ def mouse_bytes(mouse: Mouse, modes: Modes) -> bytes:
             return text.encode("utf-8" if form == 1005 else "latin-1")
 
 
-def paste_bytes(text: str, modes: Modes) -> bytes:
+def encode_paste(text: str, modes: InputModes) -> bytes:
     """Encode a paste, with bracketed-paste markers if the program has enabled them."""
-    begin, end = paste_marks(modes)
-    return begin + pasted(text) + end
+    begin, end = paste_markers(modes)
+    return begin + sanitize_paste(text) + end
 
 
-def paste_marks(modes: Modes) -> tuple[bytes, bytes]:
+def paste_markers(modes: InputModes) -> tuple[bytes, bytes]:
     """Return the start and end markers of a paste; both empty unless bracketed paste is enabled."""
     return (_PASTE_BEGIN.encode(), _PASTE_END.encode()) if modes.bracketed_paste else (b"", b"")
 
 
-def pasted(text: str) -> bytes:
+def sanitize_paste(text: str) -> bytes:
     """Sanitize and encode pasted text, without the bracketed-paste markers.
 
     Line breaks become carriage returns. The end marker is removed repeatedly until none is left. All other control
     characters except tabs are removed too, because they would act as key presses.
     """
-    while _ENDS.search(text):
-        text = _ENDS.sub("", text)
-    return text.replace("\r\n", "\r").replace("\n", "\r").translate(_UNTYPED).encode("utf-8", "replace")
+    while _PASTE_END_PATTERN.search(text):
+        text = _PASTE_END_PATTERN.sub("", text)
+    return text.replace("\r\n", "\r").replace("\n", "\r").translate(_STRIPPED_CONTROLS).encode("utf-8", "replace")
 
 
-def _modifiers(key: Key) -> int:
+def _modifier_code(key: KeyPress) -> int:
     return 1 + key.shift + 2 * key.alt + 4 * key.ctrl
 
 
-def _lettered(key: Key, modes: Modes) -> str:
+def _encode_letter_sequence(key: KeyPress, modes: InputModes) -> str:
     letter = _LETTERED.get(key.name) or _FUNCTION[key.name]
-    modifiers = _modifiers(key)
+    modifiers = _modifier_code(key)
     if modifiers > 1:
         return f"\x1b[1;{modifiers}{letter}"
     return f"\x1b{'O' if key.name in _FUNCTION or modes.application_cursor else '['}{letter}"
 
 
-def _is_wanted(mouse: Mouse, mode: int) -> bool:
+def _is_mouse_event_enabled(mouse: MouseInput, mode: int) -> bool:
     if mouse.what == "press":
         return True
     if mouse.what == "release":
@@ -143,7 +143,7 @@ def _is_wanted(mouse: Mouse, mode: int) -> bool:
     return mode == 1003 or (mode == 1002 and mouse.button != "none")
 
 
-def _scrolled(mouse: Mouse, modes: Modes) -> bytes:
+def _wheel_to_arrow_keys(mouse: MouseInput, modes: InputModes) -> bytes:
     """Translate a wheel event to arrow keys on the alternate screen, where a pager is probably running."""
     if not modes.alternate or mouse.what != "press" or mouse.button not in {"up", "down"}:
         return b""

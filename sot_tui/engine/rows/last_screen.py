@@ -11,10 +11,10 @@ import json
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base import stored_format
-from sot_tui.base.errors import Unreadable
-from sot_tui.engine.rows import lane_wire
-from sot_tui.engine.rows.lane_wire import LANE, Malformed
-from sot_tui.wake.terminal import Screen
+from sot_tui.base.errors import UnreadableError
+from sot_tui.engine.rows import capsule_protocol
+from sot_tui.engine.rows.capsule_protocol import PROTOCOL_VERSION, MalformedCapsuleMessage
+from sot_tui.wake.terminal import ScreenSnapshot
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -26,7 +26,7 @@ LIMIT = 1 << 21
 """Maximum file size: far more than a 300 by 100 terminal with a different style in every cell."""
 
 
-def said_of(screen: Screen) -> dict[str, object]:
+def encode_screen_fields(screen: ScreenSnapshot) -> dict[str, object]:
     """Encode all fields of a screen except its rows."""
     return {
         "revision": screen.revision,
@@ -40,28 +40,28 @@ def said_of(screen: Screen) -> dict[str, object]:
         "status": screen.status,
         "alternate": screen.alternate,
         "modes": sorted(screen.modes),
-        **lane_wire.of_wrapped(enumerate(screen.wrapped)),
+        **capsule_protocol.encode_wrapped(enumerate(screen.wrapped)),
     }
 
 
-def size_of(fields: Mapping[str, Any]) -> tuple[int, int]:
+def decode_size(fields: Mapping[str, Any]) -> tuple[int, int]:
     """Return the columns and lines of an encoded screen. Raises MalformedCapsuleMessage."""
-    columns = lane_wire.integer(fields, "cols", *lane_wire.COLUMNS)
-    return columns, lane_wire.integer(fields, "lines", *lane_wire.LINES)
+    columns = capsule_protocol.get_int(fields, "cols", *capsule_protocol.COLUMNS)
+    return columns, capsule_protocol.get_int(fields, "lines", *capsule_protocol.LINES)
 
 
-def screen_of(fields: Mapping[str, Any], rows: tuple[lane_wire.Row, ...]) -> Screen:
+def decode_screen(fields: Mapping[str, Any], rows: tuple[capsule_protocol.CellRow, ...]) -> ScreenSnapshot:
     """Build a screen from its encoded fields and decoded rows.
 
     Raises LookupError, TypeError, ValueError or MalformedCapsuleMessage for invalid data.
     """
-    columns, lines = size_of(fields)
+    columns, lines = decode_size(fields)
     if len(rows) != lines or any(len(row) != columns for row in rows):
-        raise Malformed("rows are missing")
+        raise MalformedCapsuleMessage("rows are missing")
     cursor_x, cursor_y = (int(coordinate) for coordinate in fields["cursor"])
     if not (0 <= cursor_x < columns and 0 <= cursor_y < lines):
-        raise Malformed("the cursor is off the screen")
-    return Screen(
+        raise MalformedCapsuleMessage("the cursor is off the screen")
+    return ScreenSnapshot(
         columns,
         lines,
         rows,
@@ -74,34 +74,36 @@ def screen_of(fields: Mapping[str, Any], rows: tuple[lane_wire.Row, ...]) -> Scr
         str(fields["status"]),
         bool(fields["alternate"]),
         frozenset(int(mode) for mode in fields["modes"]),
-        lane_wire.wrapped_of(fields, range(lines), columns),
+        capsule_protocol.decode_wrapped(fields, range(lines), columns),
         int(fields["revision"]),
     )
 
 
-def text_of(screen: Screen) -> str:
+def serialize_screen(screen: ScreenSnapshot) -> str:
     """Return the contents of `screen.json`, or "" if the screen is too large to save."""
-    parts = list(lane_wire.parts(enumerate(screen.rows)))
-    fields = stored_format.numbered({"lane": LANE, **said_of(screen), "parts": parts})
+    parts = list(capsule_protocol.encode_rows(enumerate(screen.rows)))
+    fields = stored_format.with_format_number(
+        {"lane": PROTOCOL_VERSION, **encode_screen_fields(screen), "parts": parts}
+    )
     text = json.dumps(fields, ensure_ascii=True, separators=(",", ":"))
     return text + "\n" if len(text) < LIMIT else ""
 
 
-def read(disk: Disk, folder: str) -> Screen | None:
+def read(disk: Disk, folder: str) -> ScreenSnapshot | None:
     """Return the last screen of the run in `folder`, or None if none was saved. Raises Unreadable."""
     path = f"{folder}/{FILE}"
     try:
-        fields = lane_wire.parsed(disk.read_up_to(path, LIMIT))
-        stored_format.check(fields)
-        lane_wire.integer(fields, "lane", LANE, LANE)
-        columns, _ = size_of(fields)
-        rows: dict[int, lane_wire.Row] = {}
+        fields = capsule_protocol.decode_line(disk.read_up_to(path, LIMIT))
+        stored_format.check_format(fields)
+        capsule_protocol.get_int(fields, "lane", PROTOCOL_VERSION, PROTOCOL_VERSION)
+        columns, _ = decode_size(fields)
+        rows: dict[int, capsule_protocol.CellRow] = {}
         for part in fields["parts"]:
-            rows |= lane_wire.rows_of(part, columns)
-        return screen_of(fields, tuple(rows[index] for index in range(len(rows))))
+            rows |= capsule_protocol.decode_rows(part, columns)
+        return decode_screen(fields, tuple(rows[index] for index in range(len(rows))))
     except FileNotFoundError:
         return None
     except OSError as error:
-        raise Unreadable(f"{path} could not be read: {error.strerror}") from error
-    except (LookupError, TypeError, ValueError, Malformed) as error:
-        raise Unreadable(f"{path} is damaged: {error}") from error
+        raise UnreadableError(f"{path} could not be read: {error.strerror}") from error
+    except (LookupError, TypeError, ValueError, MalformedCapsuleMessage) as error:
+        raise UnreadableError(f"{path} is damaged: {error}") from error

@@ -16,12 +16,12 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, catalog, conversations, custom_agents, permission_modes, program_help
+from sot_tui.agents.definition import AgentDefinition, Argv, expand_home
 from sot_tui.agents.doors import own_server
-from sot_tui.agents.table import Table, Words, expanded
-from sot_tui.base import paths, typed_values
-from sot_tui.base.program import folder as commands_folder
+from sot_tui.base import paths, user_input
+from sot_tui.base.program import install_folder as commands_folder
 from sot_tui.comm import names
-from sot_tui.engine.rows import foreign_environment
+from sot_tui.engine.rows import project_environment
 from sot_tui.engine.rows.resume import resuming
 from sot_tui.hooks import install_targets, row_setup
 from sot_tui.setup import scripts
@@ -30,7 +30,7 @@ from sot_tui.work import project
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.engine.rows.row import Row
 
 DEFAULT_ACCOUNT = "default"
@@ -39,7 +39,7 @@ _NEVER_INHERITED = frozenset(
     {
         *(
             mark
-            for table in catalog.SHIPPED.values()
+            for table in catalog.BUILT_IN.values()
             for mark in (*table.marks, *table.telltales, table.session_variable)
         ),
         "NO_COLOR",
@@ -71,7 +71,7 @@ _NEVER_INHERITED = frozenset(
     }
 )
 _NEVER_INHERITED_PREFIXES = ("STEWARD_", "LISTEN_", "TEXTUAL", "KITTY_", "ITERM_", "WEZTERM_", "GHOSTTY_", "ALACRITTY_")
-_SHARED = frozenset(
+_SHARED_SOT_VARIABLES = frozenset(
     {
         "SOT_SELF_HOST",
         "SOT_HOSTS",
@@ -93,12 +93,12 @@ _JOIN_FIRST = 'bin=$1 name=$2; shift 2; "$bin" join --name "$name"; exec "$@"'
 """Wrapper for an agent without a join hook: joins under the row's handle, then replaces itself with the agent."""
 
 
-class NotFound(Exception):
+class AgentUnavailable(Exception):
     """The agent's definition, program or conversation is not available on this machine."""
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class EnginePaths:
     """The paths and host name of the engine, which are passed to every row that it starts."""
 
     home: str
@@ -113,167 +113,187 @@ class Place:
     """The daemon's own PATH, searched last for an agent's program."""
 
 
-def place(home: str, host: str, socket: str) -> Place:
-    return Place(home, host, socket, commands_folder())
+def make_engine_paths(home: str, host: str, socket: str) -> EnginePaths:
+    return EnginePaths(home, host, socket, commands_folder())
 
 
 @dataclass(frozen=True, slots=True)
-class Launch:
+class LaunchPlan:
     """The command line, environment and conversation for one start of an agent."""
 
-    words: tuple[str, ...]
+    argv: tuple[str, ...]
     """The command line, with an absolute path to the program."""
     environ: dict[str, str]
     conversation: str = ""
     """The conversation id; empty if the agent chooses it."""
-    own: tuple[str, ...] = ()
+    agent_argv: tuple[str, ...] = ()
     """The agent's own command line, without the wrappers and setup arguments that we add."""
 
     @property
-    def shown(self) -> str:
+    def display_command(self) -> str:
         """The agent's own command line, quoted for display."""
-        return shlex.join(self.own or self.words).replace(self.environ["PATH"], "$PATH")
+        return shlex.join(self.agent_argv or self.argv).replace(self.environ["PATH"], "$PATH")
 
 
-def plan(home: Home, row: Row, environ: Mapping[str, str], engine_info: Place, *, resumes: bool) -> Launch:
+def plan_launch(
+    home: CommHome, row: Row, environ: Mapping[str, str], engine_info: EnginePaths, *, resumes: bool
+) -> LaunchPlan:
     """Work out how to start a row's agent, without writing anything. Raises AgentUnavailable.
 
     With `resumes`, the row's previous conversation is continued, or a new one is started if that was empty.
     """
-    known = custom_agents.read(home.disk, environ)
+    known = custom_agents.load_agents(home.disk, environ)
     table = known.tables.get(row.agent)
-    if table is None or (row.agent in known.faults and table is not catalog.SHELL):
-        raise NotFound(known.faults.get(row.agent) or f"there is no {catalog.own_folder(environ)}/{row.agent}.toml")
-    agent_env = environment(row, table, environ, engine_info)
-    project_env = foreign_environment.removed(environ, row.root)
+    if table is None or (row.agent in known.errors and table is not catalog.SHELL):
+        raise AgentUnavailable(
+            known.errors.get(row.agent) or f"there is no {catalog.custom_agents_folder(environ)}/{row.agent}.toml"
+        )
+    agent_env = build_environment(row, table, environ, engine_info)
+    project_env = project_environment.strip_other_projects(environ, row.root)
     searched = (project_env.get("PATH", ""), environ.get("PATH", os.defpath), engine_info.path)
     environ = {**environ, "PATH": ":".join(searched)}
     if not table.program and row.command:
-        return Launch((_found(row.command[0], environ, *table.search), *row.command[1:]), agent_env)
+        return LaunchPlan((_find_program(row.command[0], environ, *table.search), *row.command[1:]), agent_env)
     if not table.program:
-        return Launch((environ["SHELL"] if _is_program(environ.get("SHELL", "")) else "/bin/sh",), agent_env)
+        return LaunchPlan((environ["SHELL"] if _is_executable(environ.get("SHELL", "")) else "/bin/sh",), agent_env)
     row_folder = paths.row_folder(environ, row.id)
-    old_conversation = _conversation(home, row, table, agent_env, row_folder) if resumes or row.past else ""
+    old_conversation = _select_conversation(home, row, table, agent_env, row_folder) if resumes or row.past else ""
     forks = bool(row.past and row.past.fork)
-    extra = arguments.repeatable(table, row.arguments) if resumes or row.past else row.arguments
-    selector = _selector(table, extra, is_old=bool(old_conversation), resumes=resumes, forks=forks)
+    extra = arguments.repeatable_arguments(table, row.arguments) if resumes or row.past else row.arguments
+    selector = _conversation_arguments(table, extra, is_old=bool(old_conversation), resumes=resumes, forks=forks)
     conversation = old_conversation or (
         str(uuid.uuid4()) if any("{id}" in word for word in (*table.start, *selector)) else ""
     )
 
-    def filled(argv: Words) -> Words:
+    def filled(argv: Argv) -> Argv:
         return tuple(word.replace("{id}", conversation).replace("{path}", agent_env["PATH"]) for word in argv)
 
     extra, positional = arguments.split_at_separator(extra)
     options = (*filled(table.start), *extra)
     if old_conversation:
-        mode = resuming.last_mode(home, table, agent_env, old_conversation, "" if row.past else row_folder)
-        options = permission_modes.restored(table, options, mode)
-    program = _found(row.program or table.program, environ, *table.search)
-    head = (program, *_private_server(table, program, options, agent_env), *options, *filled(selector))
+        mode = resuming.last_permission_mode(home, table, agent_env, old_conversation, "" if row.past else row_folder)
+        options = permission_modes.arguments_for_resume(table, options, mode)
+    program = _find_program(row.program or table.program, environ, *table.search)
+    head = (program, *_private_server_option(table, program, options, agent_env), *options, *filled(selector))
     tail = (*filter(None, [table.first_prompt]), *positional)
-    agent_env |= row_setup.variables(home, table, agent_env)
-    setup = row_setup.arguments(home, table._replace(start=options), agent_env, row.cwd, conversation)
+    agent_env |= row_setup.launch_variables(home, table, agent_env)
+    setup = row_setup.launch_arguments(home, table._replace(start=options), agent_env, row.cwd, conversation)
     agent_argv, argv = (*head, *tail), (*head, *setup, *tail)
-    if table.server and not arguments.has_any(table, agent_argv[1:], " ".join((*table.serverless, table.client[0]))):
-        if _needs_no_server(table, agent_argv[1:]):
+    if table.server and not arguments.has_any_option(
+        table, agent_argv[1:], " ".join((*table.serverless, table.client[0]))
+    ):
+        if _must_run_without_server(table, agent_argv[1:]):
             argv = (program, *table.serverless, *argv[1:])
         else:
-            argv = (*own_server.launcher(table.key, paths.door_socket(row_folder)), *argv)
+            argv = (*own_server.launcher_prefix(table.key, paths.answer_socket_path(row_folder)), *argv)
     if table.joins_as:
         name = row.agent_name or default_handle(row, table.joins_as, engine_info)
         argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", name, *argv)
-    return Launch(argv, agent_env, "" if forks else conversation, agent_argv)
+    return LaunchPlan(argv, agent_env, "" if forks else conversation, agent_argv)
 
 
-def _selector(table: Table, extra: Words, *, is_old: bool, resumes: bool, forks: bool) -> Words:
+def _conversation_arguments(table: AgentDefinition, extra: Argv, *, is_old: bool, resumes: bool, forks: bool) -> Argv:
     """Return the arguments that select the conversation; none if the user's own arguments do."""
     needs_no_id = resumes and table.resume and not any("{id}" in word for word in (*table.start, *table.resume))
     if is_old or needs_no_id:
         return table.fork if forks else table.resume
-    return () if arguments.has_any(table, extra, f"{table.options.selectors} {table.options.batch}") else table.new
+    return (
+        () if arguments.has_any_option(table, extra, f"{table.options.selectors} {table.options.batch}") else table.new
+    )
 
 
-def _needs_no_server(table: Table, argv: Words) -> bool:
+def _must_run_without_server(table: AgentDefinition, argv: Argv) -> bool:
     """Return whether the agent must run without its server, because it rejects these arguments in client mode.
 
     In client mode it also cannot resume a conversation in a different permission mode.
     """
     options = table.options
-    changes_mode = arguments.has_any(table, argv, options.selectors) and arguments.has_any(table, argv, options.modes)
-    return changes_mode or arguments.has_any(table, argv, options.local)
+    changes_mode = arguments.has_any_option(table, argv, options.selectors) and arguments.has_any_option(
+        table, argv, options.modes
+    )
+    return changes_mode or arguments.has_any_option(table, argv, options.local)
 
 
-def _private_server(table: Table, program: str, options: Words, environ: Mapping[str, str]) -> Words:
+def _private_server_option(table: AgentDefinition, program: str, options: Argv, environ: Mapping[str, str]) -> Argv:
     """Return the table's `private_server` option if this version has it and the user has not chosen a server."""
     option = table.private_server
-    if not option or arguments.has_any(table, options, f"{option} {table.options.local}"):
+    if not option or arguments.has_any_option(table, options, f"{option} {table.options.local}"):
         return ()
-    return (option,) if program_help.lists_option(program, option, environ) else ()
+    return (option,) if program_help.supports_option(program, option, environ) else ()
 
 
-def default_handle(row: Row, joins_as: str, engine_info: Place) -> str:
+def default_handle(row: Row, joins_as: str, engine_info: EnginePaths) -> str:
     """Return the handle for a row that was created without one and whose agent has no join hook (NAM-09)."""
-    return (
-        f"{names.reduced(os.path.basename(row.root), names.BASE_LIMIT)}-{joins_as}-{names.host_piece(engine_info.host)}"
-    )
+    return f"{names.sanitize_name(os.path.basename(row.root), names.BASE_LIMIT)}-{joins_as}-{names.host_suffix(engine_info.host)}"
 
 
-def prepare(home: Home, row: Row, environ: Mapping[str, str], engine_info: Place, *, resumes: bool) -> Launch:
+def prepare_launch(
+    home: CommHome, row: Row, environ: Mapping[str, str], engine_info: EnginePaths, *, resumes: bool
+) -> LaunchPlan:
     """Plan a launch and write the files that it needs. Raises AgentUnavailable and OSError."""
-    launch = plan(home, row, environ, engine_info, resumes=resumes)
-    scripts.provide(home, _scripts_folder(environ))
-    row_setup.prepare(home, catalog.table_of(row.agent), launch.environ)
+    launch = plan_launch(home, row, environ, engine_info, resumes=resumes)
+    scripts.write_private_scripts(home, _scripts_folder(environ))
+    row_setup.write_launch_files(home, catalog.get_definition(row.agent), launch.environ)
     if row.account:
-        install_targets.equip(home, catalog.table_of(row.agent), environ, row.account)
+        install_targets.install_for_new_account(home, catalog.get_definition(row.agent), environ, row.account)
     if row.agent != catalog.SHELL.key:
-        extra = arguments.repeatable(catalog.table_of(row.agent), row.arguments)
-        conversations.keep_arguments(home, paths.row_folder(environ, row.id), row.agent, launch.conversation, extra)
-        conversations.keep(home, paths.row_folder(environ, row.id), row.agent, launch.conversation)
+        extra = arguments.repeatable_arguments(catalog.get_definition(row.agent), row.arguments)
+        conversations.store_arguments(home, paths.row_folder(environ, row.id), row.agent, launch.conversation, extra)
+        conversations.store_conversation_id(home, paths.row_folder(environ, row.id), row.agent, launch.conversation)
     if row.past:
-        conversations.follow(home, paths.row_folder(environ, row.id), row.agent, launch.conversation, row.past.folder)
-    return launch if row.beside else replace(launch, words=(*project.set_up_first(row.root), *launch.words))
+        conversations.record_reported_conversation(
+            home, paths.row_folder(environ, row.id), row.agent, launch.conversation, row.past.folder
+        )
+    return launch if row.beside else replace(launch, argv=(*project.setup_command_prefix(row.root), *launch.argv))
 
 
-def offered(known: custom_agents.Known, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+def available_agents(known: custom_agents.LoadedAgents, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
     """Return the key and name of each agent that is installed or defined by the user."""
-    agents = {key: key for key in known.faults if names.is_file_safe(key)}
+    agents = {key: key for key in known.errors if names.is_file_safe(key)}
     for key, table in known.tables.items():
-        with suppress(NotFound):
-            if key not in catalog.SHIPPED or _found(table.program, environ, *table.search):
+        with suppress(AgentUnavailable):
+            if key not in catalog.BUILT_IN or _find_program(table.program, environ, *table.search):
                 agents[key] = table.name
     return tuple(agents.items())
 
 
-def _conversation(home: Home, row: Row, table: Table, agent_env: dict[str, str], row_folder: str) -> str:
+def _select_conversation(
+    home: CommHome, row: Row, table: AgentDefinition, agent_env: dict[str, str], row_folder: str
+) -> str:
     """Return the id of the conversation to resume, or "", and point `agent_env` at the folder that stores it."""
     if row.past:
         if not any("{id}" in word for word in (table.fork if row.past.fork else table.resume)):
-            raise NotFound(f"your {table.key}.toml has no {{id}} in {'fork' if row.past.fork else 'resume'}")
-        conversations.point_at(table, agent_env, row.past.folder)
+            raise AgentUnavailable(f"your {table.key}.toml has no {{id}} in {'fork' if row.past.fork else 'resume'}")
+        conversations.set_config_folder(table, agent_env, row.past.folder)
         return row.past.id
     try:
-        return resuming.own_conversation(home, row, table, agent_env, row_folder)
+        return resuming.find_row_conversation(home, row, table, agent_env, row_folder)
     except OSError as error:
-        raise NotFound(f"which conversation it had could not be read in {row_folder}: {error.strerror}") from error
+        raise AgentUnavailable(
+            f"which conversation it had could not be read in {row_folder}: {error.strerror}"
+        ) from error
 
 
 def _scripts_folder(environ: Mapping[str, str]) -> str:
-    return f"{paths.own_state(environ)}/bin"
+    return f"{paths.tui_state_folder(environ)}/bin"
 
 
-def environment(row: Row, table: Table, environ: Mapping[str, str], engine_info: Place) -> dict[str, str]:
-    project_env = foreign_environment.removed(environ, row.root)
+def build_environment(
+    row: Row, table: AgentDefinition, environ: Mapping[str, str], engine_info: EnginePaths
+) -> dict[str, str]:
+    project_env = project_environment.strip_other_projects(environ, row.root)
     inherited = {name: value for name, value in project_env.items() if _is_inherited(name)}
     # The user may start Claude Code manually in any row.
-    inherited |= {name: expanded(value, environ) for name, value in (*catalog.DEFAULT.environment, *table.environment)}
+    inherited |= {
+        name: expand_home(value, environ) for name, value in (*catalog.DEFAULT.environment, *table.environment)
+    }
     row_variables = {
         "SOT_SESSION": "1",
         "SOT_WORKSPACE": row.slug,
         "SOT_WORKSPACE_ID": row.id,
         "SOT_WORKSPACE_ROOT": row.root,
         "SOT_COMM_HOME": engine_info.home,
-        "SOT_COMM_SELF_FILE": self_file(engine_info, row.id),
+        "SOT_COMM_SELF_FILE": self_file_path(engine_info, row.id),
         "SOTD_BIN": f"{engine_info.program}/sotd",
         **({"SOT_SOCKET": engine_info.socket} if engine_info.socket else {}),
         **({"SOT_COMM_NAME": row.agent_name} if row.agent_name else {}),
@@ -289,42 +309,45 @@ def environment(row: Row, table: Table, environ: Mapping[str, str], engine_info:
     return inherited | row_variables | {"PATH": ":".join([*first, searched, *ours]), "PWD": row.cwd}
 
 
-def self_file(engine_info: Place, row_id: str) -> str:
+def self_file_path(engine_info: EnginePaths, row_id: str) -> str:
     """Return the path of the self file, which stores the handle that a row has joined as."""
     return f"{engine_info.home}/self/{engine_info.host}__{row_id}.txt"
 
 
 def account_folder(environ: Mapping[str, str], account: str) -> str:
     """Return the config folder of a Claude Code account."""
-    return f"{expanded(catalog.DEFAULT.accounts, environ)}/{account}"
+    return f"{expand_home(catalog.DEFAULT.accounts, environ)}/{account}"
 
 
-def accounts(environ: Mapping[str, str]) -> list[tuple[str, str]]:
+def list_accounts(environ: Mapping[str, str]) -> list[tuple[str, str]]:
     """Return the name and folder of each Claude Code account on this machine, the default account first."""
-    return [(DEFAULT_ACCOUNT, catalog.DEFAULT.folder_in(environ)), *catalog.accounts(catalog.DEFAULT, environ).items()]
+    return [
+        (DEFAULT_ACCOUNT, catalog.DEFAULT.config_folder(environ)),
+        *catalog.list_accounts(catalog.DEFAULT, environ).items(),
+    ]
 
 
 def _is_inherited(name: str) -> bool:
     if name.startswith("SOT_"):
-        return name in _SHARED
+        return name in _SHARED_SOT_VARIABLES
     return name not in _NEVER_INHERITED and not name.startswith(_NEVER_INHERITED_PREFIXES)
 
 
-def _found(program: str, environ: Mapping[str, str], *extra_folders: str) -> str:
+def _find_program(program: str, environ: Mapping[str, str], *extra_folders: str) -> str:
     if "/" in program:
-        path = typed_values.path(program, environ)
-        if not _is_program(path):
-            raise NotFound(f"{program} is no program")
+        path = user_input.parse_path(program, environ)
+        if not _is_executable(path):
+            raise AgentUnavailable(f"{program} is no program")
         return path
     folders = [folder for folder in environ.get("PATH", os.defpath).split(":") if folder.startswith("/")]
-    folders += [typed_values.path(folder, environ) for folder in extra_folders]
+    folders += [user_input.parse_path(folder, environ) for folder in extra_folders]
     for folder in folders:
-        if _is_program(f"{folder}/{program}"):
+        if _is_executable(f"{folder}/{program}"):
             return f"{folder}/{program}"
-    raise NotFound(f"{program} not found (searched: {', '.join(dict.fromkeys(folders))})")
+    raise AgentUnavailable(f"{program} not found (searched: {', '.join(dict.fromkeys(folders))})")
 
 
-def _is_program(path: str) -> bool:
+def _is_executable(path: str) -> bool:
     """Return whether a path is absolute and refers to a regular file that this user may execute."""
     try:
         return path.startswith("/") and stat.S_ISREG(os.stat(path).st_mode) and os.access(path, os.X_OK)

@@ -13,86 +13,92 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, catalog, custom_agents
-from sot_tui.agents.table import expanded
+from sot_tui.agents.definition import expand_home
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry
-from sot_tui.engine.client import FOLDERS_LIMIT, CreateRow, Folders
+from sot_tui.engine.client import FOLDERS_LIMIT, CreateRow, FolderSuggestions
 from sot_tui.engine.rows import launch, start_checks
-from sot_tui.engine.rows.row import Refused, Row, Wanted
+from sot_tui.engine.rows.row import Row, RowRefusal, RowSpec
 from sot_tui.fleet import state as rules
 from sot_tui.session import identity, spawning, start_defaults
-from sot_tui.session.handle_owners import Holders
+from sot_tui.session.handle_owners import HandleOwners
 from sot_tui.work import new_worktree
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.fleet.values import Fleet
 
-RECENT = 12
+MAX_RECENT_PROJECTS = 12
 LIST_SECS = 2.0
 """Timeout for listing a folder, so that a hanging file server does not block the user's typing."""
 TASK_CHARS = 200
 """Maximum length of the task summary stored with the row. The full text is sent as a prompt."""
 
 
-def as_agent(home: Home, environ: Mapping[str, str], request: CreateRow) -> tuple[CreateRow, str]:
+def detect_agent_command(home: CommHome, environ: Mapping[str, str], request: CreateRow) -> tuple[CreateRow, str]:
     """Convert a command that starts an agent, such as `claude --model opus`, into a request for that agent.
 
     Also returns the program as typed, or "" if the command is not an agent.
     """
     is_command = request.agent == catalog.SHELL.key and request.command
-    table = is_command and arguments.agent_of_command(request.command, custom_agents.read(home.disk, environ).tables)
+    table = is_command and arguments.detect_interactive_agent(
+        request.command, custom_agents.load_agents(home.disk, environ).tables
+    )
     if not table:
         return request, ""
     return replace(request, agent=table.key, command=(), arguments=request.command[1:]), request.command[0]
 
 
-def plan(
-    home: Home, environ: Mapping[str, str], request: CreateRow, present: Iterable[Row] = ()
-) -> spawning.Plan | Refused:
+def plan_row(
+    home: CommHome, environ: Mapping[str, str], request: CreateRow, present: Iterable[Row] = ()
+) -> spawning.SpawnPlan | RowRefusal:
     """Choose the project, label and handle for a new row, or return the first reason to refuse it."""
-    folder = expanded(request.root.strip(), environ)
-    if refused := start_checks.no_folder(folder):
+    folder = expand_home(request.root.strip(), environ)
+    if refused := start_checks.check_folder(folder):
         return refused
-    project = identity.project_of(home, {}, folder)
-    if error := spawning.label_fault(request.label, project.repo):
-        return Refused("task_named_label", f"{error}; say the task as the first task")
+    project = identity.find_project(home, {}, folder)
+    if error := spawning.row_label_error(request.label, project.repo):
+        return RowRefusal("task_named_label", f"{error}; say the task as the first task")
     label = request.label or project.repo
     host = names.declared_host(environ, home.procs)
     if request.agent == "none" and not request.agent_name:
-        return spawning.Plan(project, host, label, "", spawning.subfolder(project, folder))
+        return spawning.SpawnPlan(project, host, label, "", spawning.subfolder_or_empty(project, folder))
     entries = registry.read(home)
-    if isinstance(entries, registry.Unread):
-        return Refused("registry_unread", "FAILED: the registry could not be read; nothing was spawned")
-    if ended := start_checks.ended_row(present, project.root):
-        registry.forget_row(entries, ended.id, ended.agent_name, host)  # in memory only: the row will be removed
+    if isinstance(entries, registry.RegistryReadFailed):
+        return RowRefusal("registry_unread", "FAILED: the registry could not be read; nothing was spawned")
+    if ended := start_checks.find_ended_row(present, project.root):
+        registry.remove_row_entries(
+            entries, ended.id, ended.agent_name, host
+        )  # in memory only: the row will be removed
     ended_handles = spawning.ended_handles(home, environ, entries, project)
-    handle = request.agent_name or Holders(home, environ, project).free(
-        entries, names.raw_host(environ, home.procs), ended_handles
+    handle = request.agent_name or HandleOwners(home, environ, project).first_free_handle(
+        entries, names.raw_host_name(environ, home.procs), ended_handles
     )
-    if error := spawning.handle_fault(entries, handle):
-        return Refused("handle_in_use", f"{error}. If it is an orphan: select it and press x")
-    return spawning.Plan(project, host, label, handle, spawning.subfolder(project, folder))
+    if error := spawning.handle_reuse_error(entries, handle):
+        return RowRefusal("handle_in_use", f"{error}. If it is an orphan: select it and press x")
+    return spawning.SpawnPlan(project, host, label, handle, spawning.subfolder_or_empty(project, folder))
 
 
-def worktree(home: Home, environ: Mapping[str, str], request: CreateRow) -> new_worktree.Added | Refused:
+def create_worktree(
+    home: CommHome, environ: Mapping[str, str], request: CreateRow
+) -> new_worktree.NewWorktree | RowRefusal:
     """Create the requested git worktree. The returned path includes the requested subfolder, if it exists there."""
-    folder = expanded(request.root.strip(), environ)
-    if refused := start_checks.no_folder(folder):
+    folder = expand_home(request.root.strip(), environ)
+    if refused := start_checks.check_folder(folder):
         return refused
-    subfolder = os.path.realpath(folder).removeprefix(identity.project_of(home, {}, folder).folder)
+    subfolder = os.path.realpath(folder).removeprefix(identity.find_project(home, {}, folder).folder)
     try:
-        added = new_worktree.add(folder, request.worktree)
+        added = new_worktree.create_worktree(folder, request.worktree)
     except SotError as error:
-        return Refused("no_worktree", error.sentence)
+        return RowRefusal("no_worktree", error.message)
     return added._replace(path=added.path + subfolder) if os.path.isdir(added.path + subfolder) else added
 
 
-def wanted(planned: spawning.Plan, request: CreateRow) -> Wanted:
-    return Wanted(
+def build_row_spec(planned: spawning.SpawnPlan, request: CreateRow) -> RowSpec:
+    return RowSpec(
         label=planned.label,
         root=planned.project.root,
         agent=request.agent,
@@ -109,36 +115,40 @@ def wanted(planned: spawning.Plan, request: CreateRow) -> Wanted:
     )
 
 
-def folders(environ: Mapping[str, str], fleet: Fleet, prefix: str) -> Folders:
+def complete_folders(environ: Mapping[str, str], fleet: Fleet, prefix: str) -> FolderSuggestions:
     """Return the folder completions for a typed path, plus recent projects without a row, accounts and agents."""
-    typed = expanded(prefix.strip(), environ)
-    result = Folders((), tuple(_recent(fleet)), tuple(name for name, _ in launch.accounts(environ)))
-    result = replace(result, agents=launch.offered(custom_agents.read(Disk(), environ), environ))
+    typed = expand_home(prefix.strip(), environ)
+    result = FolderSuggestions(
+        (), tuple(_recent_projects(fleet)), tuple(name for name, _ in launch.list_accounts(environ))
+    )
+    result = replace(result, agents=launch.available_agents(custom_agents.load_agents(Disk(), environ), environ))
     if not typed.startswith("/"):
         return replace(result, fault="a folder is named by its whole path: it begins with / or ~" if typed else "")
     parent, _, name_prefix = typed.rpartition("/")
     try:
-        matches = sorted(_below(parent or "/", name_prefix), key=str.lower)
+        matches = sorted(_matching_subfolders(parent or "/", name_prefix), key=str.lower)
     except OSError as error:
         return replace(result, fault=f"{parent or '/'}: {error.strerror}")
     return replace(result, names=tuple(f"{parent}/{name}" for name in matches[:FOLDERS_LIMIT]))
 
 
-def with_project(home: Home, environ: Mapping[str, str], result: Folders, prefix: str) -> Folders:
+def add_project_info(
+    home: CommHome, environ: Mapping[str, str], result: FolderSuggestions, prefix: str
+) -> FolderSuggestions:
     """Add the project of the typed folder to the completions. This runs on each key press, so it never runs git."""
-    folder = expanded(prefix.strip(), environ)
-    if start_checks.no_folder(folder):
+    folder = expand_home(prefix.strip(), environ)
+    if start_checks.check_folder(folder):
         return result
-    project = identity.project_of(home, {}, folder)
+    project = identity.find_project(home, {}, folder)
     result = replace(result, project=project.root, in_git=os.path.lexists(f"{project.folder}/.git"))
     try:
         defaults = start_defaults.read(home, environ, project.root)
     except SotError as error:
-        return replace(result, fault=error.sentence)
+        return replace(result, fault=error.message)
     return replace(result, last_agent=defaults.agent, arguments=tuple(defaults.arguments.items()))
 
 
-def _below(parent: str, prefix: str) -> Iterable[str]:
+def _matching_subfolders(parent: str, prefix: str) -> Iterable[str]:
     """Yield the subfolders that start with `prefix`. Hidden ones are included only if it starts with a dot."""
     deadline = time.monotonic() + LIST_SECS
     with os.scandir(parent) as entries:
@@ -151,8 +161,10 @@ def _below(parent: str, prefix: str) -> Iterable[str]:
                 yield name
 
 
-def _recent(fleet: Fleet) -> Iterable[str]:
-    taken = {os.path.realpath(row.root) for row in fleet.rows.values() if not row.beside and not rules.end_of(row)}
+def _recent_projects(fleet: Fleet) -> Iterable[str]:
+    taken = {
+        os.path.realpath(row.root) for row in fleet.rows.values() if not row.beside and not rules.describe_row_end(row)
+    }
     local_agents = (
         agent
         for agent in fleet.agents.values()
@@ -164,6 +176,8 @@ def _recent(fleet: Fleet) -> Iterable[str]:
         if agent.handle != fleet.operator and agent.root.isprintable()
     )
     existing = [
-        root for root in list(roots)[: RECENT * 3] if os.path.realpath(root) not in taken and os.path.isdir(root)
+        root
+        for root in list(roots)[: MAX_RECENT_PROJECTS * 3]
+        if os.path.realpath(root) not in taken and os.path.isdir(root)
     ]
-    return existing[:RECENT]
+    return existing[:MAX_RECENT_PROJECTS]

@@ -12,44 +12,48 @@ from typing import TYPE_CHECKING
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names
-from sot_tui.engine.client import NotLive
+from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.rows import capsule_start, last_screen, run_folder
-from sot_tui.engine.rows.lane_client import Lane, LaneForeign, LaneGone
+from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.base.disk import Disk
-    from sot_tui.engine.executors import InThread
+    from sot_tui.engine.executors import ThreadRunner
 
 
-async def viewer_of(disk: Disk, environ: Mapping[str, str], row_id: str, blocking: InThread) -> Lane | NotLive:
+async def open_row_terminal(
+    disk: Disk, environ: Mapping[str, str], row_id: str, blocking: ThreadRunner
+) -> CapsuleClient | TerminalUnavailable:
     """Connect to a row's capsule. If none responds, return the status and saved screen of the row's last run."""
     if not names.is_file_safe(row_id):
-        return NotLive(f"unknown workspace: {row_id}")
+        return TerminalUnavailable(f"unknown workspace: {row_id}")
     folder = paths.row_folder(environ, row_id)
     try:
-        return await Lane.open(paths.lane_socket(folder))
-    except LaneForeign as error:
-        return NotLive(f"{error.sentence}; this dashboard speaks another one")
-    except LaneGone as unreachable:
-        reason = unreachable.sentence
-    return await blocking(lambda: _left_behind(disk, folder, reason))
+        return await CapsuleClient.open(paths.capsule_socket_path(folder))
+    except CapsuleVersionMismatch as error:
+        return TerminalUnavailable(f"{error.message}; this dashboard speaks another one")
+    except CapsuleUnreachable as unreachable:
+        reason = unreachable.message
+    return await blocking(lambda: _read_last_run(disk, folder, reason))
 
 
-def _left_behind(disk: Disk, folder: str, reason: str) -> NotLive:
+def _read_last_run(disk: Disk, folder: str, reason: str) -> TerminalUnavailable:
     try:
-        if capsule_start.is_held(disk, folder):
-            return NotLive(reason)
-        run = run_folder.pointer(disk, folder)
+        if capsule_start.is_row_locked(disk, folder):
+            return TerminalUnavailable(reason)
+        run = run_folder.read_current_run_id(disk, folder)
         if not run:
-            return NotLive("it has never run")
-        record = run_folder.record(disk, folder, run)
+            return TerminalUnavailable("it has never run")
+        record = run_folder.read_record(disk, folder, run)
         if record is None or record.ended is None:
-            return NotLive("its terminal process is gone and left no exit status or last screen")
-        screen = last_screen.read(disk, run_folder.folder(folder, run))
+            return TerminalUnavailable("its terminal process is gone and left no exit status or last screen")
+        screen = last_screen.read(disk, run_folder.run_path(folder, run))
     except SotError as unreadable:
-        return NotLive(unreadable.sentence)
+        return TerminalUnavailable(unreadable.message)
     except OSError as error:  # the row's lock could not be checked
-        return NotLive(f"{folder} could not be looked at: {error.strerror}")
-    return NotLive(record.words + ("" if screen else "; no screen was kept"), screen, record.ended)
+        return TerminalUnavailable(f"{folder} could not be looked at: {error.strerror}")
+    return TerminalUnavailable(
+        record.exit_description + ("" if screen else "; no screen was kept"), screen, record.ended
+    )

@@ -13,79 +13,86 @@ import signal
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.base.errors import Unreadable
-from sot_tui.base.process_proof import UNREAD
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.engine.rows import run_folder
 
 if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
     from sot_tui.base.disk import Disk
-    from sot_tui.base.process_proof import Procs
-    from sot_tui.engine.rows.run_folder import Record
+    from sot_tui.base.process_proof import ProcessInfo
+    from sot_tui.engine.rows.run_folder import RunRecord
 
-PATIENCE_SECS = 2.0
+SIGNAL_WAIT_SECS = 2.0
 """How long to wait after SIGTERM, and again after SIGKILL."""
-_LOOK_SECS = 0.02
+_POLL_SECS = 0.02
 
 
-def end_orphan(disk: Disk, clock: Clock, procs: Procs, row: str) -> str:
+def stop_orphan(disk: Disk, clock: Clock, procs: ProcessInfo, row: str) -> str:
     """Stop the last run's agent if it has outlived its capsule. Return an error message if it survives, else ""."""
     try:
-        record = run_folder.record(disk, row, run_folder.pointer(disk, row))
-    except Unreadable:
+        record = run_folder.read_record(disk, row, run_folder.read_current_run_id(disk, row))
+    except UnreadableError:
         return ""  # unknown whether there is an orphan, or which process it is
-    if record is None or record.ended is not None or record.agent <= 1 or UNREAD in {record.agent_start, record.boot}:
+    if (
+        record is None
+        or record.ended is not None
+        or record.agent <= 1
+        or UNREADABLE_FIELD in {record.agent_start, record.boot}
+    ):
         return ""
     for signum in (signal.SIGTERM, signal.SIGKILL):
-        if not _lives(disk, procs, record):
+        if not _is_agent_alive(disk, procs, record):
             return ""
         with suppress(ProcessLookupError, PermissionError):
             os.killpg(record.agent, signum)
             os.killpg(record.agent, signal.SIGCONT)
-        deadline = clock.monotonic() + PATIENCE_SECS
-        while _lives(disk, procs, record) and clock.monotonic() < deadline:
-            clock.sleep(_LOOK_SECS)
-    return f"the agent of its last run (pid {record.agent}) does not end" if _lives(disk, procs, record) else ""
+        deadline = clock.monotonic() + SIGNAL_WAIT_SECS
+        while _is_agent_alive(disk, procs, record) and clock.monotonic() < deadline:
+            clock.sleep(_POLL_SECS)
+    return (
+        f"the agent of its last run (pid {record.agent}) does not end" if _is_agent_alive(disk, procs, record) else ""
+    )
 
 
-def end_for_good(disk: Disk, clock: Clock, procs: Procs, row: str, reason: str) -> str:
+def stop_orphan_and_record_exit(disk: Disk, clock: Clock, procs: ProcessInfo, row: str, reason: str) -> str:
     """Stop the agent that a killed capsule left behind, and record the run's end. Return an error message or "".
 
     Unlike `stop_orphan`, this fails if the agent cannot be identified: it counts as alive until proven dead.
     """
     try:
-        run = run_folder.pointer(disk, row)
-        record = run_folder.record(disk, row, run) if run else None
-    except Unreadable as error:
-        return error.sentence
+        run = run_folder.read_current_run_id(disk, row)
+        record = run_folder.read_record(disk, row, run) if run else None
+    except UnreadableError as error:
+        return error.message
     if record is None:
         return "its run belongs to another implementation" if run else ""
     if record.ended is not None:
         return ""
-    if orphan_error := end_orphan(disk, clock, procs, row):
+    if orphan_error := stop_orphan(disk, clock, procs, row):
         return orphan_error
-    if not _is_gone(disk, procs, record):
+    if not _is_agent_gone(disk, procs, record):
         return f"whether the agent of its last run (pid {record.agent}) lives cannot be told"
-    return _written(disk, row, record._replace(ended=clock.now(), reason=reason))
+    return _write_run_record(disk, row, record._replace(ended=clock.now(), reason=reason))
 
 
-def _is_gone(disk: Disk, procs: Procs, record: Record) -> bool:
+def _is_agent_gone(disk: Disk, procs: ProcessInfo, record: RunRecord) -> bool:
     """Return whether the agent has certainly exited or never started."""
-    start = procs.start_of(record.agent) if record.agent > 1 else None
+    start = procs.start_time(record.agent) if record.agent > 1 else None
     if start is None:
         return True
     boots, starts = (procs.boot_id(), record.boot), (start, record.agent_start)
-    if any(UNREAD not in pair and pair[0] != pair[1] for pair in (boots, starts)):
+    if any(UNREADABLE_FIELD not in pair and pair[0] != pair[1] for pair in (boots, starts)):
         return True
-    return UNREAD not in {*boots, *starts} and not _lives(disk, procs, record)
+    return UNREADABLE_FIELD not in {*boots, *starts} and not _is_agent_alive(disk, procs, record)
 
 
-def _written(disk: Disk, row: str, record: Record) -> str:
-    run_writer = run_folder.Voyage(disk, row, record.run)
+def _write_run_record(disk: Disk, row: str, record: RunRecord) -> str:
+    run_writer = run_folder.RunWriter(disk, row, record.run)
     try:
         if run_writer.open() is not None:
             return "another process writes its run"
-        run_writer.write(record)
+        run_writer.write_record(record)
     except OSError as error:
         return f"its end is not on disk yet: {error.strerror}"
     finally:
@@ -93,8 +100,8 @@ def _written(disk: Disk, row: str, record: Record) -> str:
     return ""
 
 
-def _lives(disk: Disk, procs: Procs, record: Record) -> bool:
-    if procs.boot_id() != record.boot or procs.start_of(record.agent) != record.agent_start:
+def _is_agent_alive(disk: Disk, procs: ProcessInfo, record: RunRecord) -> bool:
+    if procs.boot_id() != record.boot or procs.start_time(record.agent) != record.agent_start:
         return False
     try:
         status = disk.read(f"/proc/{record.agent}/stat")

@@ -13,66 +13,74 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog, conversations
 from sot_tui.base import paths
 from sot_tui.comm import names, registry
-from sot_tui.engine.client import RowDone
+from sot_tui.engine.client import StartRowResult
 from sot_tui.engine.rows import environment_origin, launch, start_checks
-from sot_tui.engine.rows.row import Refused, Row
+from sot_tui.engine.rows.row import Row, RowRefusal
 from sot_tui.session import identity, spawning
-from sot_tui.session.handle_owners import Holders
+from sot_tui.session.handle_owners import HandleOwners
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import CreateRow
-    from sot_tui.engine.rows.supervisor import Rows
+    from sot_tui.engine.rows.row_manager import RowManager
 
 
-def completed(
-    home: Home, environ: Mapping[str, str], engine_info: launch.Place, request: CreateRow, present: Iterable[Row]
-) -> CreateRow | Refused:
+def complete_resume_request(
+    home: CommHome,
+    environ: Mapping[str, str],
+    engine_info: launch.EnginePaths,
+    request: CreateRow,
+    present: Iterable[Row],
+) -> CreateRow | RowRefusal:
     """Validate a request to resume a conversation, and fill in its folder, account, arguments and a free handle."""
-    past, table = request.past, catalog.table_of(request.agent)
-    if past is None or not conversations.is_id(past.id) or not past.folder.isprintable():
-        return Refused("no_conversation", "That is no conversation's id")
+    past, table = request.past, catalog.get_definition(request.agent)
+    if past is None or not conversations.is_valid_id(past.id) or not past.folder.isprintable():
+        return RowRefusal("no_conversation", "That is no conversation's id")
     if not conversations.can_resume(table, past.folder, past.id):
-        return Refused("no_conversation", f"{table.name} has deleted or archived this conversation")
-    if refused := start_checks.no_folder(request.root):
+        return RowRefusal("no_conversation", f"{table.name} has deleted or archived this conversation")
+    if refused := start_checks.check_folder(request.root):
         return refused
     try:
         row = Row("", "", "", request.root, 0, request.agent, past=past)
-        launch.plan(home, row, environment_origin.environment(home, environ, request.asker), engine_info, resumes=False)
-    except launch.NotFound as unavailable:
-        return Refused("unsupported_agent_on_this_host", str(unavailable))
-    accounts = {os.path.realpath(folder): name for name, folder in catalog.accounts(table, environ).items()}
-    project, entries, handle = identity.project_of(home, {}, request.root), registry.read(home), ""
-    if not request.worktree and not isinstance(entries, registry.Unread):
-        if ended := start_checks.ended_row(present, project.root):
-            registry.forget_row(
+        launch.plan_launch(
+            home, row, environment_origin.resolve_environment(home, environ, request.asker), engine_info, resumes=False
+        )
+    except launch.AgentUnavailable as unavailable:
+        return RowRefusal("unsupported_agent_on_this_host", str(unavailable))
+    accounts = {os.path.realpath(folder): name for name, folder in catalog.list_accounts(table, environ).items()}
+    project, entries, handle = identity.find_project(home, {}, request.root), registry.read(home), ""
+    if not request.worktree and not isinstance(entries, registry.RegistryReadFailed):
+        if ended := start_checks.find_ended_row(present, project.root):
+            registry.remove_row_entries(
                 entries, ended.id, ended.agent_name, engine_info.host
             )  # in memory only, to free its handle
         # The session that began the conversation may have joined, and keeps its handle.
-        handle = Holders(home, environ, project).free(entries, names.raw_host(environ, home.procs), entries.agents)
-    root = spawning.subfolder(project, request.root) or project.root
+        handle = HandleOwners(home, environ, project).first_free_handle(
+            entries, names.raw_host_name(environ, home.procs), entries.agents
+        )
+    root = spawning.subfolder_or_empty(project, request.root) or project.root
     try:
-        extra = conversations.arguments_of(
+        extra = conversations.read_last_arguments(
             home, os.path.dirname(paths.row_folder(environ, "x")), request.agent, past.id
         )
     except OSError as error:
-        return Refused("no_conversation", f"Its arguments could not be read: {error.filename}: {error.strerror}")
+        return RowRefusal("no_conversation", f"Its arguments could not be read: {error.filename}: {error.strerror}")
     account = accounts.get(past.folder, "")
     return replace(request, root=root, agent_name=handle, account=account, arguments=request.arguments or extra)
 
 
-async def in_place(rows: Rows, request: CreateRow) -> RowDone:
+async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowResult:
     """Stop the agent of the row `instead_of`, and restart that row in the requested conversation."""
     row = await rows.end(request.instead_of, "another conversation was taken up")
-    if not isinstance(row, Refused):
+    if not isinstance(row, RowRefusal):
         folder = "" if request.root == row.root else request.root
         changes = {"agent": request.agent, "account": request.account, "folder": folder, "command": (), "task": ""}
         changes |= {"arguments": request.arguments, "program": row.program if row.agent == request.agent else ""}
-        row = await rows.refit(row.id, past=request.past, **changes) or await rows.resume(
+        row = await rows.reconfigure(row.id, past=request.past, **changes) or await rows.resume(
             row.id, request.asker, request.size
         )
-    if isinstance(row, Refused):
-        return RowDone(good=False, sentence=row.sentence, code=row.code)
-    return RowDone(good=True, sentence=f"agent '{row.label}' switched to another conversation", row=row.id)
+    if isinstance(row, RowRefusal):
+        return StartRowResult(good=False, sentence=row.sentence, code=row.code)
+    return StartRowResult(good=True, sentence=f"agent '{row.label}' switched to another conversation", row=row.id)

@@ -8,15 +8,15 @@ from __future__ import annotations
 from enum import Enum
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.asks.frozen_dataclass import frozen
+from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 if TYPE_CHECKING:
     from collections.abc import Container
 
-    from sot_tui.agents.conversations import Past
+    from sot_tui.agents.conversations import PastConversation
 
 
-class Phase(Enum):
+class RowPhase(Enum):
     """The lifecycle state of a row's run. The values are those used on the wire."""
 
     STOPPED = "stopped"
@@ -35,11 +35,11 @@ class Phase(Enum):
     """The run was started by another implementation, and is left alone."""
 
 
-RUNS = frozenset({Phase.STARTING, Phase.READY})
+RUNNING_PHASES = frozenset({RowPhase.STARTING, RowPhase.READY})
 """The phases in which the daemon keeps a row's handle live (LIV-04)."""
-LATCHED = frozenset({Phase.TERMINAL, Phase.ENDED})
+FINAL_PHASES = frozenset({RowPhase.TERMINAL, RowPhase.ENDED})
 """The phases in which a row holds no handle (docs/reference/socket.md)."""
-BOOT_AT_ONCE = 4
+STARTUP_CONCURRENCY = 4
 """The number of rows adopted or resumed concurrently at daemon startup (docs/reference/socket.md)."""
 
 
@@ -68,7 +68,7 @@ class Row:
     """Extra arguments for the agent, as given for the first start."""
     program: str = ""
     """The agent's program as the user typed it; empty to use the catalog's."""
-    phase: Phase = Phase.STOPPED
+    phase: RowPhase = RowPhase.STOPPED
     activation_error: str = ""
     """Why the last start failed."""
     run: str = ""
@@ -82,17 +82,17 @@ class Row:
     """The agent's working directory if that is below the root, such as a package in a monorepo."""
     beside: str = ""
     """For a side shell, the id of its agent's row, or the folder of a session that has no row."""
-    past: Past | None = None
+    past: PastConversation | None = None
     """The conversation to resume at the next start. Not saved."""
 
     @property
     def cwd(self) -> str:
         return self.folder or self.root
 
-    def is_spent_shell(self, ids: Container[str]) -> bool:
+    def is_obsolete_side_shell(self, ids: Container[str]) -> bool:
         """Return whether this is a side shell that has stopped, or whose agent's row is not in `ids`."""
         is_orphan = not self.beside.startswith("/") and self.beside not in ids
-        return bool(self.beside) and (is_orphan or self.phase in LATCHED or self.phase is Phase.STOPPED)
+        return bool(self.beside) and (is_orphan or self.phase in FINAL_PHASES or self.phase is RowPhase.STOPPED)
 
     @property
     def session_name(self) -> str:
@@ -100,7 +100,7 @@ class Row:
         return f"sot-be-{self.slug}"
 
 
-def run_id(now: float, random: bytes) -> str:
+def new_run_id(now: float, random: bytes) -> str:
     """Return a new run id: a version 7 UUID, which sorts by time (RFC 9562). `random` must be ten bytes."""
     number = int.from_bytes(int(now * 1000).to_bytes(6, "big") + random[:10], "big")
     number = (number & ~(0xF << 76)) | (0x7 << 76)
@@ -110,7 +110,7 @@ def run_id(now: float, random: bytes) -> str:
 
 
 @frozen
-class Refused:
+class RowRefusal:
     """The result of a row request that was refused before anything changed."""
 
     code: str
@@ -120,7 +120,7 @@ class Refused:
 
 
 @frozen
-class Wanted:
+class RowSpec:
     """The parameters for creating a row (docs/reference/socket.md)."""
 
     label: str
@@ -138,7 +138,7 @@ class Wanted:
     """The pid of the process whose environment the row inherits; 0 for the engine's."""
     size: tuple[int, int] | None = None
     beside: str = ""
-    past: Past | None = None
+    past: PastConversation | None = None
     arguments: tuple[str, ...] = ()
     program: str = ""
     replaces_ended: bool = False

@@ -19,10 +19,10 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base import stored_format
-from sot_tui.base.errors import Unreadable
-from sot_tui.base.json_file import JsonFile, expect
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.json_file import JsonFile, expect_type
 from sot_tui.base.paths import make_folder
-from sot_tui.base.process_proof import UNREAD
+from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.engine.rows import last_screen
 
 if TYPE_CHECKING:
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
     from sot_tui.base.clock import Clock
     from sot_tui.base.disk import Disk
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.wake.terminal import ScreenSnapshot
 
 RUN_LIMIT_BYTES = 16 << 20
 RUNS_KEPT = 5
@@ -42,19 +42,19 @@ PAUSE_SECS = 10.0
 
 _SEGMENT_BYTES = RUN_LIMIT_BYTES // 2 - (1 << 19)
 """The size at which a recording file is rotated. The margin fits one fully escaped read of agent output."""
-_NOW, _BEFORE, _RECORD, _LOCK, _TOLD = "run.cast", "run.before.cast", "run.json", "writer.lock", "told"
+_CAST, _PREVIOUS_CAST, _RECORD, _LOCK, _REPORTED = "run.cast", "run.before.cast", "run.json", "writer.lock", "told"
 _POINTER = "drawer.voyage"
-_DRAFT = ".draft"
-_WHOLE = (_RECORD, last_screen.FILE, _TOLD)
+_TEMP_SUFFIX = ".draft"
+_ATOMIC_FILES = (_RECORD, last_screen.FILE, _REPORTED)
 """Files that are replaced atomically through a temp file."""
-_MADE_HERE = frozenset({_NOW, _BEFORE, _LOCK, *_WHOLE, *(name + _DRAFT for name in _WHOLE)})
+_OWN_FILES = frozenset({_CAST, _PREVIOUS_CAST, _LOCK, *_ATOMIC_FILES, *(name + _TEMP_SUFFIX for name in _ATOMIC_FILES)})
 _RECORD_LIMIT = 1 << 20
 _POINTER_LIMIT = 256
-_EXCLUSIVE_AT_ONCE = 2 | 4
+_LOCK_EX_NB = 2 | 4
 """LOCK_EX | LOCK_NB for flock(2), the same on Linux and macOS. Only `Disk` imports fcntl."""
 
 
-class Record(NamedTuple):
+class RunRecord(NamedTuple):
     """The contents of a run's `run.json`."""
 
     run: str
@@ -76,13 +76,13 @@ class Record(NamedTuple):
     """Why the agent was asked to stop; empty if it was not."""
     agent: int = 0
     """The agent's pid; 0 before it has started."""
-    agent_start: str = UNREAD
+    agent_start: str = UNREADABLE_FIELD
     """The agent's start time, in the format of `process_proof`."""
-    boot: str = UNREAD
+    boot: str = UNREADABLE_FIELD
     """The boot id, in the format of `process_proof`."""
 
     @property
-    def words(self) -> str:
+    def exit_description(self) -> str:
         """A description of how the run ended, for the user; empty while it runs."""
         if self.ended is None:
             return ""
@@ -92,28 +92,28 @@ class Record(NamedTuple):
         return f"{how} ({self.reason})" if self.reason else how
 
 
-def folder(row: str, run: str) -> str:
+def run_path(row: str, run: str) -> str:
     return f"{row}/voyages/{run}"
 
 
 def cast_file(row: str, run: str) -> str:
     """Return the path of the newest segment of a run's recording."""
-    return f"{folder(row, run)}/{_NOW}"
+    return f"{run_path(row, run)}/{_CAST}"
 
 
-def is_recorded(disk: Disk) -> bool:
+def is_recording_enabled(disk: Disk) -> bool:
     """Return whether terminal output may be saved to disk. False if the setting could not be read or understood."""
     from sot_tui.base import config  # noqa: PLC0415  (a capsule calls this in a separate process)
 
-    settings = config.read(os.environ, disk)
+    settings = config.load_config(os.environ, disk)
     return (
-        settings.switch("recordings")
-        and not settings.unread
+        settings.get_bool("recordings")
+        and not settings.unreadable
         and not any("'recordings'" in warning for warning in settings.warnings)
     )
 
 
-def pointer(disk: Disk, row: str) -> str:
+def read_current_run_id(disk: Disk, row: str) -> str:
     """Return the id of a row's current run, or "" if it has never run. Raises Unreadable."""
     path = f"{row}/{_POINTER}"
     try:
@@ -121,40 +121,43 @@ def pointer(disk: Disk, row: str) -> str:
     except FileNotFoundError:
         return ""
     except OSError as error:
-        raise Unreadable(f"{path} could not be read: {error.strerror}") from error
+        raise UnreadableError(f"{path} could not be read: {error.strerror}") from error
     if not RUN_ID.fullmatch(text):
-        raise Unreadable(f"{path} names no run")
+        raise UnreadableError(f"{path} names no run")
     return text
 
 
-def record(disk: Disk, row: str, run: str) -> Record | None:
+def read_record(disk: Disk, row: str, run: str) -> RunRecord | None:
     """Return a run's record, or None if it has none. Raises Unreadable."""
-    return JsonFile(disk, f"{folder(row, run)}/{_RECORD}", _RECORD_LIMIT).load(_parse_record, None)
+    return JsonFile(disk, f"{run_path(row, run)}/{_RECORD}", _RECORD_LIMIT).load(_parse_record, None)
 
 
-def _parse_record(fields: dict[str, Any]) -> Record:
-    known = {name: fields[name] for name in Record._fields if name in fields}
-    if not all(_fits(name, value) for name, value in known.items()) or not {"run", "root", "began"} <= known.keys():
+def _parse_record(fields: dict[str, Any]) -> RunRecord:
+    known = {name: fields[name] for name in RunRecord._fields if name in fields}
+    if (
+        not all(_is_valid_field(name, value) for name, value in known.items())
+        or not {"run", "root", "began"} <= known.keys()
+    ):
         raise ValueError
-    return Record(**{**known, "argv": tuple(expect(str, word) for word in expect(list, fields["argv"]))})
+    return RunRecord(**{**known, "argv": tuple(expect_type(str, word) for word in expect_type(list, fields["argv"]))})
 
 
-def is_news(disk: Disk, row: str, ended: Record) -> bool:
+def mark_end_reported(disk: Disk, row: str, ended: RunRecord) -> bool:
     """Mark a run's end as reported, and return whether this is the first time.
 
     Every engine rediscovers ended runs at startup. If the mark cannot be written, the end is reported again rather than
     lost.
     """
-    path, content = f"{folder(row, ended.run)}/{_TOLD}", f"{ended.ended}\n"
+    path, content = f"{run_path(row, ended.run)}/{_REPORTED}", f"{ended.ended}\n"
     with suppress(OSError):
         if disk.read_up_to(path, _POINTER_LIMIT) == content.encode():
             return False
     with suppress(OSError):
-        _replace(disk, path, content)
+        _write_atomically(disk, path, content)
     return True
 
 
-def _fits(name: str, value: object) -> bool:
+def _is_valid_field(name: str, value: object) -> bool:
     match name:
         case "run" | "root" | "reason" | "agent_start" | "boot":
             return isinstance(value, str)
@@ -170,11 +173,11 @@ def _fits(name: str, value: object) -> bool:
             return value is None or (isinstance(value, (int, float)) and not isinstance(value, bool))
 
 
-class Busy(NamedTuple):
+class RunLocked(NamedTuple):
     """Another process holds this run's writer lock."""
 
 
-class Voyage:
+class RunWriter:
     """Writes the files in one run's folder, while holding that folder's lock."""
 
     def __init__(self, disk: Disk, row: str, run: str, *, recorded: bool | None = None) -> None:
@@ -182,18 +185,18 @@ class Voyage:
         self.row = row
         self._run = run
         self._lock = -1
-        self._is_recorded = is_recorded(disk) if recorded is None else recorded
+        self._is_recorded = is_recording_enabled(disk) if recorded is None else recorded
 
-    def open(self) -> Busy | None:
+    def open(self) -> RunLocked | None:
         """Create the folder and take its lock. Raises OSError."""
-        path = folder(self.row, self._run)
+        path = run_path(self.row, self._run)
         make_folder(self.disk, path)
         self._lock = self.disk.open(f"{path}/{_LOCK}", os.O_RDWR | os.O_CREAT)
         try:
-            self.disk.lock(self._lock, _EXCLUSIVE_AT_ONCE)
+            self.disk.lock(self._lock, _LOCK_EX_NB)
         except BlockingIOError:
             self.close()
-            return Busy()
+            return RunLocked()
         self.disk.flush_folder(os.path.dirname(path))
         return None
 
@@ -203,56 +206,60 @@ class Voyage:
             self.disk.close(self._lock)
             self._lock = -1
 
-    def write(self, run_record: Record) -> None:
+    def write_record(self, run_record: RunRecord) -> None:
         """Write `run.json` durably. Raises OSError."""
-        path = folder(self.row, self._run)
+        path = run_path(self.row, self._run)
         JsonFile(self.disk, f"{path}/{_RECORD}").refuse_if_newer()
-        _replace(self.disk, f"{path}/{_RECORD}", json.dumps(stored_format.numbered(run_record._asdict())) + "\n")
+        _write_atomically(
+            self.disk, f"{path}/{_RECORD}", json.dumps(stored_format.with_format_number(run_record._asdict())) + "\n"
+        )
         self.disk.flush_folder(path)
 
-    def keep_screen(self, screen: Screen) -> None:
+    def save_screen(self, screen: ScreenSnapshot) -> None:
         """Write the last screen durably, unless it is too large or recordings are off. Raises OSError."""
-        text = last_screen.text_of(screen) if self._is_recorded else ""
+        text = last_screen.serialize_screen(screen) if self._is_recorded else ""
         if text:
-            path = folder(self.row, self._run)
-            _replace(self.disk, f"{path}/{last_screen.FILE}", text)
+            path = run_path(self.row, self._run)
+            _write_atomically(self.disk, f"{path}/{last_screen.FILE}", text)
             self.disk.flush_folder(path)
 
-    def point(self) -> None:
+    def make_current(self) -> None:
         """Make this the row's current run. Raises OSError."""
-        _replace(self.disk, f"{self.row}/{_POINTER}", self._run + "\n")
+        _write_atomically(self.disk, f"{self.row}/{_POINTER}", self._run + "\n")
         self.disk.flush_folder(self.row)
 
-    def unmake(self) -> None:
+    def discard(self) -> None:
         """Remove the folder of a run whose agent never started."""
         with suppress(OSError):
-            self._remove_files(folder(self.row, self._run))
+            self._remove_files(run_path(self.row, self._run))
 
-    def recording(self, clock: Clock, columns: int, lines: int) -> Recording:
+    def create_recorder(self, clock: Clock, columns: int, lines: int) -> AsciicastRecorder:
         """Create the recorder for the agent's output. It discards everything if recordings are off."""
-        return Recording(self.disk, clock, folder(self.row, self._run) if self._is_recorded else "", columns, lines)
+        return AsciicastRecorder(
+            self.disk, clock, run_path(self.row, self._run) if self._is_recorded else "", columns, lines
+        )
 
-    def prune(self) -> None:
+    def prune_old_runs(self) -> None:
         """Remove all but the newest `RUNS_KEPT` runs. A run that cannot be removed is retried next time."""
         with suppress(OSError):
             runs = sorted(filter(RUN_ID.fullmatch, self.disk.listdir(f"{self.row}/voyages")), reverse=True)
             for run in [run for run in runs if run != self._run][RUNS_KEPT - 1 :]:
                 with suppress(OSError):
-                    self._remove(folder(self.row, run))
+                    self._remove_run(run_path(self.row, run))
 
-    def _remove(self, path: str) -> None:
+    def _remove_run(self, path: str) -> None:
         """Remove a run's folder, unless it is locked or contains files that this module did not create."""
         disk = self.disk
         info = disk.stat(path)
         names = set(disk.listdir(path)) if stat.S_ISDIR(info.st_mode) and info.st_uid == os.geteuid() else {""}
-        if not names <= _MADE_HERE or any(not stat.S_ISREG(disk.stat(f"{path}/{name}").st_mode) for name in names):
+        if not names <= _OWN_FILES or any(not stat.S_ISREG(disk.stat(f"{path}/{name}").st_mode) for name in names):
             return
         JsonFile(disk, f"{path}/{_RECORD}").refuse_if_newer()
         # A folder without a lock file was not created here, or is left over from an interrupted removal.
         lock = disk.open(f"{path}/{_LOCK}", os.O_RDWR) if _LOCK in names else -1
         try:
             if lock >= 0:
-                disk.lock(lock, _EXCLUSIVE_AT_ONCE)
+                disk.lock(lock, _LOCK_EX_NB)
             self._remove_files(path)
         finally:
             if lock >= 0:
@@ -260,16 +267,16 @@ class Voyage:
 
     def _remove_files(self, path: str) -> None:
         for name in sorted(self.disk.listdir(path), key=_LOCK.__eq__):  # lock file last, so it looks held until then
-            if name in _MADE_HERE:
+            if name in _OWN_FILES:
                 self.disk.unlink(f"{path}/{name}")
         self.disk.rmdir(path)
 
 
-def _replace(disk: Disk, path: str, text: str) -> None:
-    disk.replace(path + _DRAFT, path, text.encode("utf-8", "replace"))
+def _write_atomically(disk: Disk, path: str, text: str) -> None:
+    disk.replace(path + _TEMP_SUFFIX, path, text.encode("utf-8", "replace"))
 
 
-class Recording:
+class AsciicastRecorder:
     """Records the newest 8 to 16 MiB of an agent's output in asciicast version 2 format.
 
     A full file is rotated and replaces the previous one; each file has its own header. After a write error, recording
@@ -284,20 +291,20 @@ class Recording:
         self._length = 0
         self._began = 0.0
         self._resume_at = 0.0
-        self._waiting: list[tuple[float, str, str]] = []
+        self._buffer: list[tuple[float, str, str]] = []
         self.lost = 0
         """Characters that could not be recorded since the last successful write."""
 
-    def output(self, data: bytes, *, later: bool = False) -> None:
+    def record_output(self, data: bytes, *, later: bool = False) -> None:
         """Record output now, or with `later` at the next `flush`. A split UTF-8 character waits for its rest."""
         if text := self._decode(data):
-            self._waiting.append((self._clock.monotonic(), "o", text))
+            self._buffer.append((self._clock.monotonic(), "o", text))
         if not later:
             self.flush()
 
-    def resized(self, columns: int, lines: int) -> None:
+    def record_resize(self, columns: int, lines: int) -> None:
         self._columns, self._lines = columns, lines
-        self._waiting.append((self._clock.monotonic(), "r", f"{columns}x{lines}"))
+        self._buffer.append((self._clock.monotonic(), "r", f"{columns}x{lines}"))
         self.flush()
 
     def close(self) -> None:
@@ -308,7 +315,7 @@ class Recording:
 
     def flush(self) -> None:
         """Write the buffered events in one system call."""
-        events, self._waiting = self._waiting, []
+        events, self._buffer = self._buffer, []
         if not self._path or not events:
             return
         now = events[0][0]
@@ -317,11 +324,11 @@ class Recording:
             return
         try:
             if not 0 < self._length < _SEGMENT_BYTES:
-                self._begin_file(now)
+                self._start_segment(now)
             if self.lost:
-                self._write([(now, "m", f"{self.lost} characters could not be recorded here")])
+                self._write_events([(now, "m", f"{self.lost} characters could not be recorded here")])
                 self.lost = 0
-            self._write(events)
+            self._write_events(events)
         except OSError:
             self.lost += sum(len(text) for _, _, text in events)
             self._resume_at = now + PAUSE_SECS
@@ -329,22 +336,24 @@ class Recording:
                 with suppress(OSError):  # a partial line then remains, which readers skip
                     self._disk.truncate(self._descriptor, self._length)
 
-    def _begin_file(self, now: float) -> None:
-        path = f"{self._path}/{_NOW}"
+    def _start_segment(self, now: float) -> None:
+        path = f"{self._path}/{_CAST}"
         if self._length:
-            self._disk.rename(path, f"{self._path}/{_BEFORE}")
+            self._disk.rename(path, f"{self._path}/{_PREVIOUS_CAST}")
             self._length = 0
         self.close()
         self._descriptor = self._disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_TRUNC)
         self._began = now
         header = {"version": 2, "width": self._columns, "height": self._lines, "timestamp": int(self._clock.now())}
-        self._put(json.dumps(header) + "\n")
+        self._append_text(json.dumps(header) + "\n")
 
-    def _write(self, events: list[tuple[float, str, str]]) -> None:
+    def _write_events(self, events: list[tuple[float, str, str]]) -> None:
         # Escape to ASCII, so that viewing the file cannot send control sequences to a terminal.
-        self._put("".join(f'[{at - self._began:.3f}, "{kind}", {json.dumps(text)}]\n' for at, kind, text in events))
+        self._append_text(
+            "".join(f'[{at - self._began:.3f}, "{kind}", {json.dumps(text)}]\n' for at, kind, text in events)
+        )
 
-    def _put(self, line: str) -> None:
+    def _append_text(self, line: str) -> None:
         data = line.encode()
         self._disk.write(self._descriptor, data)
         self._length += len(data)

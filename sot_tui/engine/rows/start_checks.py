@@ -14,14 +14,14 @@ from sot_tui.agents import arguments, catalog
 from sot_tui.base import paths
 from sot_tui.comm import names
 from sot_tui.engine.rows import launch, store
-from sot_tui.engine.rows.row import LATCHED, Phase, Refused, Row, Wanted
+from sot_tui.engine.rows.row import FINAL_PHASES, Row, RowPhase, RowRefusal, RowSpec
 from sot_tui.session import spawning
-from sot_tui.session.rows import SIDE_SHELL
+from sot_tui.session.rows import SIDE_SHELL_SUFFIX
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 _SLUG_IN_ID = 40
 """Maximum characters of the slug in a row id. The number after them makes the id unique."""
@@ -29,29 +29,29 @@ _SLUG_CHARS = 200
 """Maximum length of a slug, which is used as a file name."""
 
 
-def check(
-    home: Home, environ: Mapping[str, str], engine_info: launch.Place, existing: Sequence[Row], spec: Wanted
-) -> Row | Refused:
+def validate_new_row(
+    home: CommHome, environ: Mapping[str, str], engine_info: launch.EnginePaths, existing: Sequence[Row], spec: RowSpec
+) -> Row | RowRefusal:
     """Return the row to create, or the first reason to refuse it."""
-    if refused := no_folder(spec.root) or _outside(spec):
+    if refused := check_folder(spec.root) or _check_subfolder(spec):
         return refused
     if spec.beside:
-        return _side_shell(home, environ, existing, spec)
+        return _build_side_shell(home, environ, existing, spec)
     existing = [row for row in existing if not row.beside]
-    slug = _slug(spec, existing)
+    slug = _choose_slug(spec, existing)
     ids = {row.id for row in existing}
-    ended = ended_row(existing, spec.root) if spec.replaces_ended else None
+    ended = find_ended_row(existing, spec.root) if spec.replaces_ended else None
     existing = [row for row in existing if row is not ended]
     same = next((row for row in existing if row.slug == slug), None)
     refused = (
-        _folder_taken(spec.root, slug, existing)
-        or (None if ended and ended.slug == slug else _label_taken(home, environ, engine_info, slug, same))
-        or _unfit(spec, environ)
+        _check_folder_free(spec.root, slug, existing)
+        or (None if ended and ended.slug == slug else _check_label_free(home, environ, engine_info, slug, same))
+        or _check_fields(spec, environ)
     )
     if refused:
         return refused
     row = Row(
-        id=same.id if same else _new_id(home, environ, slug, ids),
+        id=same.id if same else _new_row_id(home, environ, slug, ids),
         slug=slug,
         label=spec.label,
         root=spec.root,
@@ -65,44 +65,46 @@ def check(
         program=spec.program,
         folder=spec.folder,
         past=spec.past,
-        phase=Phase.STARTING,
+        phase=RowPhase.STARTING,
     )
     others = [other for other in existing if other is not same]
-    return _cannot_run(home, environ, engine_info, row) or _with_handle(
-        row, others, engine_info, names.raw_host(environ, home.procs)
+    return _check_launchable(home, environ, engine_info, row) or _resolve_handle_conflict(
+        row, others, engine_info, names.raw_host_name(environ, home.procs)
     )
 
 
-def ended_row(existing: Iterable[Row], root: str) -> Row | None:
+def find_ended_row(existing: Iterable[Row], root: str) -> Row | None:
     """Return the project's row if its agent has ended, in which case a new row may replace it."""
-    ended = (row for row in existing if row.phase in LATCHED and not row.beside)
+    ended = (row for row in existing if row.phase in FINAL_PHASES and not row.beside)
     return next((row for row in ended if os.path.realpath(row.root) == os.path.realpath(root)), None)
 
 
-def _side_shell(home: Home, environ: Mapping[str, str], existing: Sequence[Row], spec: Wanted) -> Row:
+def _build_side_shell(home: CommHome, environ: Mapping[str, str], existing: Sequence[Row], spec: RowSpec) -> Row:
     """Build the row for a shell next to an agent. It claims no folder, label or handle, so it is never refused."""
-    row_id = _new_id(home, environ, names.slug(spec.label), {row.id for row in existing}, SIDE_SHELL)
+    row_id = _new_row_id(home, environ, names.slugify(spec.label), {row.id for row in existing}, SIDE_SHELL_SUFFIX)
     row = Row(row_id, row_id, f"{spec.label} shell", spec.root, int(home.clock.now()))
-    return replace(row, folder=spec.folder, beside=spec.beside, phase=Phase.STARTING)
+    return replace(row, folder=spec.folder, beside=spec.beside, phase=RowPhase.STARTING)
 
 
-def _slug(spec: Wanted, existing: Sequence[Row]) -> str:
+def _choose_slug(spec: RowSpec, existing: Sequence[Row]) -> str:
     """Return a row's slug. If another repository has the same name, append the parent folder, or else a hash."""
-    real, plain = os.path.realpath(spec.root), names.slug(spec.label)[:_SLUG_CHARS]
-    if spawning.label_fault(spec.label, os.path.basename(real)):
+    real, plain = os.path.realpath(spec.root), names.slugify(spec.label)[:_SLUG_CHARS]
+    if spawning.row_label_error(spec.label, os.path.basename(real)):
         return plain
-    parent = names.slug(os.path.basename(os.path.dirname(real))[: names.BASE_LIMIT])
-    tiers = (plain, f"{plain}-{parent}", f"{plain}-{names.hash6(real)}")
+    parent = names.slugify(os.path.basename(os.path.dirname(real))[: names.BASE_LIMIT])
+    tiers = (plain, f"{plain}-{parent}", f"{plain}-{names.short_name_hash(real)}")
     roots = {row.slug: os.path.realpath(row.root) for row in existing if row.slug in tiers}
     return min(tiers, key=lambda slug: (roots.get(slug) != real, slug in roots))
 
 
-def _with_handle(row: Row, others: Sequence[Row], engine_info: launch.Place, raw_host: str) -> Row | Refused:
+def _resolve_handle_conflict(
+    row: Row, others: Sequence[Row], engine_info: launch.EnginePaths, raw_host: str
+) -> Row | RowRefusal:
     """Keep a new row from taking another row's derived handle. Only here are concurrent spawns serialized."""
-    tiers = [names.derived(os.path.realpath(row.root), raw_host, tier) for tier in names.TIERS]
+    tiers = [names.derive_handle(os.path.realpath(row.root), raw_host, tier) for tier in names.TIERS]
     if row.agent_name in tiers and any(row.agent_name in {other.agent_name, other.agent_handle} for other in others):
-        return Refused("handle_in_use", f"@{row.agent_name} {spawning.PROMISED}")
-    joins_as = "" if row.agent_name else catalog.table_of(row.agent).joins_as
+        return RowRefusal("handle_in_use", f"@{row.agent_name} {spawning.HANDLE_TAKEN_SUFFIX}")
+    joins_as = "" if row.agent_name else catalog.get_definition(row.agent).joins_as
     other_handles = (
         launch.default_handle(other, joins_as, engine_info) for other in others if other.agent == row.agent
     )
@@ -113,82 +115,84 @@ def _with_handle(row: Row, others: Sequence[Row], engine_info: launch.Place, raw
     )
 
 
-def no_folder(root: str) -> Refused | None:
+def check_folder(root: str) -> RowRefusal | None:
     """Return a refusal unless the path is an absolute, printable path to an existing folder."""
     if root.startswith("/") and not root.isprintable():
-        return Refused("no_such_path", f"project_root holds a sign that no row's file can carry: {root}")
+        return RowRefusal("no_such_path", f"project_root holds a sign that no row's file can carry: {root}")
     if not root.startswith("/") or not os.path.lexists(root):
-        return Refused("no_such_path", f"project_root does not exist: {root}")
+        return RowRefusal("no_such_path", f"project_root does not exist: {root}")
     if not os.path.isdir(root):
-        return Refused("not_a_directory", f"project_root is not a directory: {root}")
+        return RowRefusal("not_a_directory", f"project_root is not a directory: {root}")
     return None
 
 
-def _outside(spec: Wanted) -> Refused | None:
+def _check_subfolder(spec: RowSpec) -> RowRefusal | None:
     if not spec.folder:
         return None
-    if refused := no_folder(spec.folder):
+    if refused := check_folder(spec.folder):
         return refused
     inside = f"{os.path.realpath(spec.folder)}/".startswith(f"{os.path.realpath(spec.root)}/")
-    return None if inside else Refused("no_such_path", f"folder is not inside project_root: {spec.folder}")
+    return None if inside else RowRefusal("no_such_path", f"folder is not inside project_root: {spec.folder}")
 
 
-def _folder_taken(root: str, slug: str, existing: Sequence[Row]) -> Refused | None:
+def _check_folder_free(root: str, slug: str, existing: Sequence[Row]) -> RowRefusal | None:
     real = os.path.realpath(root)
     for other in existing:
         if other.slug != slug and os.path.realpath(other.root) == real:
             message = f"project_root is already registered as workspace '{other.label}' (slug '{other.slug}')"
-            return Refused("duplicate_root", message, (("existing", _existing(other)),))
+            return RowRefusal("duplicate_root", message, (("existing", _describe_existing_row(other)),))
     return None
 
 
-def _label_taken(
-    home: Home, environ: Mapping[str, str], engine_info: launch.Place, slug: str, same: Row | None
-) -> Refused | None:
-    if same is not None and same.phase is not Phase.STOPPED:
+def _check_label_free(
+    home: CommHome, environ: Mapping[str, str], engine_info: launch.EnginePaths, slug: str, same: Row | None
+) -> RowRefusal | None:
+    if same is not None and same.phase is not RowPhase.STOPPED:
         phase = same.phase.value
         message = (
             f"workspace '{same.label}' (slug '{slug}') is in use (capsule row, phase '{phase}'): attach to it, or "
             "destroy it before creating it again"
         )
-        return Refused("label_in_use", message, (("existing", {**_existing(same), "phase": phase}),))
-    if same is None and store.Store(home, environ, engine_info.host).has_file(slug):
-        return Refused("label_in_use", f"there is a row's file with the slug '{slug}' that is not understood")
+        return RowRefusal("label_in_use", message, (("existing", {**_describe_existing_row(same), "phase": phase}),))
+    if same is None and store.RowStore(home, environ, engine_info.host).has_file(slug):
+        return RowRefusal("label_in_use", f"there is a row's file with the slug '{slug}' that is not understood")
     return None
 
 
-def _unfit(spec: Wanted, environ: Mapping[str, str]) -> Refused | None:
+def _check_fields(spec: RowSpec, environ: Mapping[str, str]) -> RowRefusal | None:
     if spec.agent_name and not names.is_file_safe(spec.agent_name):
         message = f'invalid agent_name "{spec.agent_name}" (want 1-64 chars of [A-Za-z0-9._-])'
-        return Refused("bad_agent_name", message)
-    if spec.agent and not catalog.is_known(spec.agent, environ):
-        return Refused("bad_agent", f"unknown agent kind '{spec.agent}' (want {' | '.join(catalog.SHIPPED)})")
+        return RowRefusal("bad_agent_name", message)
+    if spec.agent and not catalog.is_known_agent(spec.agent, environ):
+        return RowRefusal("bad_agent", f"unknown agent kind '{spec.agent}' (want {' | '.join(catalog.BUILT_IN)})")
     if spec.arguments and (spec.agent == catalog.SHELL.key or not (spec.agent or spec.autostart_claude)):
-        return Refused("bad_arguments", "a shell takes no arguments")
-    if problem := arguments.problem(catalog.table_of(spec.agent), spec.arguments, from_user=True):
-        return Refused("bad_arguments", problem)
+        return RowRefusal("bad_arguments", "a shell takes no arguments")
+    if problem := arguments.find_argument_error(catalog.get_definition(spec.agent), spec.arguments, from_user=True):
+        return RowRefusal("bad_arguments", problem)
     if spec.runtime not in {"", "capsule"}:
-        return Refused("bad_runtime", f'unknown runtime "{spec.runtime}" (want "capsule" or "")')
+        return RowRefusal("bad_runtime", f'unknown runtime "{spec.runtime}" (want "capsule" or "")')
     if spec.account and not names.is_file_safe(spec.account):
-        return Refused("unknown_account", f"'{spec.account}' is no account's name")
+        return RowRefusal("unknown_account", f"'{spec.account}' is no account's name")
     return None
 
 
-def _cannot_run(home: Home, environ: Mapping[str, str], engine_info: launch.Place, row: Row) -> Refused | None:
+def _check_launchable(
+    home: CommHome, environ: Mapping[str, str], engine_info: launch.EnginePaths, row: Row
+) -> RowRefusal | None:
     try:
-        launch.plan(home, row, environ, engine_info, resumes=False)
-    except launch.NotFound as error:
-        return Refused("unsupported_agent_on_this_host", str(error))
+        launch.plan_launch(home, row, environ, engine_info, resumes=False)
+    except launch.AgentUnavailable as error:
+        return RowRefusal("unsupported_agent_on_this_host", str(error))
     folder = paths.row_folder(environ, row.id)
     if f"{os.path.realpath(folder)}/".startswith(f"{os.path.realpath(row.root).rstrip('/')}/"):
-        return Refused("state_root_inside_project", f"the state root lies inside the project: {folder}")
+        return RowRefusal("state_root_inside_project", f"the state root lies inside the project: {folder}")
     login = launch.account_folder(environ, row.account)
-    if row.account and (not catalog.table_of(row.agent).accounts or not os.path.isdir(login)):
-        return Refused("unknown_account", f"there is no account '{row.account}' for {row.agent}: {login}")
+    if row.account and (not catalog.get_definition(row.agent).accounts or not os.path.isdir(login)):
+        return RowRefusal("unknown_account", f"there is no account '{row.account}' for {row.agent}: {login}")
     return None
 
 
-def _new_id(home: Home, environ: Mapping[str, str], slug: str, taken: set[str], ending: str = "") -> str:
+def _new_row_id(home: CommHome, environ: Mapping[str, str], slug: str, taken: set[str], ending: str = "") -> str:
     """Return an id of the form `ws-<slug>-<hex>` that no row on this machine has ever had.
 
     See docs/reference/socket.md.
@@ -201,5 +205,5 @@ def _new_id(home: Home, environ: Mapping[str, str], slug: str, taken: set[str], 
         number += 1
 
 
-def _existing(row: Row) -> dict[str, str]:
+def _describe_existing_row(row: Row) -> dict[str, str]:
     return {"workspace_id": row.id, "slug": row.slug, "label": row.label}

@@ -12,14 +12,14 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents import arguments, catalog
-from sot_tui.base import config, paths, saved_text, stored_format
+from sot_tui.base import config, paths, stored_format, text_encoding
 from sot_tui.comm import names
 from sot_tui.engine.rows.row import Row
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 FILE_LIMIT = 1 << 18
 """Maximum bytes read from a row file. A real one has a few hundred."""
@@ -27,13 +27,13 @@ _OWN_TABLE = "tui"
 """The TOML table for the keys that only sot-tui writes."""
 
 
-class Store:
+class RowStore:
     """The TOML files that store this machine's rows."""
 
-    def __init__(self, home: Home, environ: Mapping[str, str], host: str) -> None:
+    def __init__(self, home: CommHome, environ: Mapping[str, str], host: str) -> None:
         self._home = home
-        self._folder = paths.row_files(environ, host)
-        self._foreign: dict[str, str] = {}
+        self._folder = paths.row_config_folder(environ, host)
+        self._other_tables: dict[str, str] = {}
         """The TOML tables written by other programs, by slug."""
 
     def load(self) -> tuple[list[Row], list[str]]:
@@ -51,15 +51,15 @@ class Store:
             if slug == name or name.startswith("."):
                 continue
             try:
-                text = saved_text.text(self._home.disk.read_up_to(f"{self._folder}/{name}", FILE_LIMIT))
-                row = parse(text, slug)
+                text = text_encoding.decode_text(self._home.disk.read_up_to(f"{self._folder}/{name}", FILE_LIMIT))
+                row = parse_row(text, slug)
             except (OSError, ValueError) as error:
-                errors.append(f"{self._folder}/{name} is not used: {_why(error)}")
+                errors.append(f"{self._folder}/{name} is not used: {_error_message(error)}")
                 continue
             if any(row.id == other.id for other in rows):
                 errors.append(f"{self._folder}/{name} is not used: it names {row.id}, as another file does")
                 continue
-            self._foreign[slug] = foreign_tables(text)
+            self._other_tables[slug] = extract_other_tables(text)
             rows.append(row)
         return rows, errors
 
@@ -68,8 +68,8 @@ class Store:
         disk = self._home.disk
         paths.make_folder(disk, self._folder)
         path = self._path(row.slug)
-        temp_path = f"{self._folder}/.{row.slug}.{self._home.procs.pid()}.{self._home.procs.serial()}"
-        disk.replace(temp_path, path, text_of(row, self._foreign.get(row.slug, "")).encode())
+        temp_path = f"{self._folder}/.{row.slug}.{self._home.procs.pid()}.{self._home.procs.next_serial()}"
+        disk.replace(temp_path, path, format_row(row, self._other_tables.get(row.slug, "")).encode())
         disk.flush_folder(self._folder)
 
     def remove(self, row: Row) -> None:
@@ -78,7 +78,7 @@ class Store:
             self._home.disk.unlink(self._path(row.slug))
         except FileNotFoundError:
             return
-        self._foreign.pop(row.slug, None)
+        self._other_tables.pop(row.slug, None)
         self._home.disk.flush_folder(self._folder)
 
     def has_file(self, slug: str) -> bool:
@@ -93,53 +93,55 @@ class Store:
         return f"{self._folder}/{slug}.toml"
 
 
-def parse(text: str, slug: str) -> Row:
+def parse_row(text: str, slug: str) -> Row:
     """Parse a row file. Raises ValueError if it is invalid."""
     data = config.parse_toml(text)
     own = data.get(_OWN_TABLE)
     own = own if isinstance(own, dict) else {}
     try:
-        stored_format.check(own)
-    except stored_format.Newer as error:
+        stored_format.check_format(own)
+    except stored_format.NewerFormatError as error:
         raise ValueError(error.strerror) from error
-    command, extra = _words(own, "command"), _words(own, "arguments")
-    row_id = _text(data, "workspace_id")
+    command, extra = _get_string_list(own, "command"), _get_string_list(own, "arguments")
+    row_id = _get_string(data, "workspace_id")
     if not row_id or not names.is_file_safe(row_id):
         raise ValueError("it has no workspace_id")
-    if _text(data, "slug") != slug:
+    if _get_string(data, "slug") != slug:
         raise ValueError(f"its slug is not {slug}")
-    root = _text(data, "project_root")
+    root = _get_string(data, "project_root")
     if not root.startswith("/") or "\0" in root:
         raise ValueError("its project_root is no absolute path")
-    agent = _text(data, "agent") or (catalog.DEFAULT if data.get("autostart_claude") is True else catalog.SHELL).key
+    agent = (
+        _get_string(data, "agent") or (catalog.DEFAULT if data.get("autostart_claude") is True else catalog.SHELL).key
+    )
     if not names.is_file_safe(agent):
         raise ValueError("its agent is no agent's name")
-    program = _text(own, "program")
+    program = _get_string(own, "program")
     # Earlier releases stored `claude --model opus` as a plain command.
-    if agent == catalog.SHELL.key and (table := arguments.agent_of_command(command, catalog.SHIPPED)):
+    if agent == catalog.SHELL.key and (table := arguments.detect_interactive_agent(command, catalog.BUILT_IN)):
         agent, program, extra, command = table.key, command[0], command[1:], ()
     created = data.get("created", 0)
-    handle, name = _text(data, "agent_handle"), _text(data, "agent_name")
+    handle, name = _get_string(data, "agent_handle"), _get_string(data, "agent_name")
     return Row(
         id=row_id,
         slug=slug,
-        label=_text(data, "label") or slug,
+        label=_get_string(data, "label") or slug,
         root=root,
         created=created if isinstance(created, int) else 0,
         agent=agent,
         agent_name=name if names.is_file_safe(name) else "",
         agent_handle=handle if names.is_file_safe(handle) else "",
-        task=_text(data, "task"),
-        account=_text(data, "account"),
+        task=_get_string(data, "task"),
+        account=_get_string(data, "account"),
         command=command,
         arguments=extra,
         program=program,
-        folder=_text(own, "folder"),
-        beside=_text(own, "beside"),
+        folder=_get_string(own, "folder"),
+        beside=_get_string(own, "beside"),
     )
 
 
-def text_of(row: Row, other_tables: str = "") -> str:
+def format_row(row: Row, other_tables: str = "") -> str:
     """Format a row as TOML: the keys in the order of docs/reference/socket.md, then other programs' tables."""
     keys: list[tuple[str, str | bool | int]] = [
         ("workspace_id", row.id),
@@ -156,21 +158,21 @@ def text_of(row: Row, other_tables: str = "") -> str:
         ("agent_handle", row.agent_handle),
         ("account", row.account),
     ]
-    lines = [f"{key} = {_value(value)}" for key, value in keys]
+    lines = [f"{key} = {_format_toml_value(value)}" for key, value in keys]
     lines += ["", f"[{_OWN_TABLE}]", f"{stored_format.KEY} = {stored_format.FORMAT}"]
     lists = (("command", row.command), ("arguments", row.arguments))
-    lines += [f"{key} = [{', '.join(map(_value, strings))}]" for key, strings in lists if strings]
+    lines += [f"{key} = [{', '.join(map(_format_toml_value, strings))}]" for key, strings in lists if strings]
     texts = (("folder", row.folder), ("beside", row.beside), ("program", row.program))
-    lines += [f"{key} = {_value(value)}" for key, value in texts if value]
+    lines += [f"{key} = {_format_toml_value(value)}" for key, value in texts if value]
     return "\n".join([*lines, ""]) + (f"\n{other_tables}" if other_tables else "")
 
 
-def foreign_tables(text: str) -> str:
+def extract_other_tables(text: str) -> str:
     """Return the TOML tables that other programs wrote, verbatim. A table named like one of our keys is dropped."""
-    ours = config.parse_toml(text_of(Row("", "", "", "", 0)))
+    ours = config.parse_toml(format_row(Row("", "", "", "", 0)))
     lines: list[str] = []
     is_other_table, depth = False, 0
-    for line, bare in zip(text.split("\n"), config.bare_toml(text).split("\n"), strict=True):
+    for line, bare in zip(text.split("\n"), config.strip_toml_strings_and_comments(text).split("\n"), strict=True):
         if not depth and bare.lstrip().startswith("["):  # inside brackets, "[" starts a nested array
             is_other_table = config.parse_toml(f"{line}\n").keys().isdisjoint(ours)
         depth += sum(bare.count(bracket) for bracket in "[{") - sum(bare.count(bracket) for bracket in "]}")
@@ -179,7 +181,7 @@ def foreign_tables(text: str) -> str:
     return "\n".join(lines)
 
 
-def one_holder(rows: list[Row], registered: Mapping[str, str]) -> list[Row]:
+def resolve_duplicate_handles(rows: list[Row], registered: Mapping[str, str]) -> list[Row]:
     """Resolve handles that several rows declare: only the row named in the registry keeps the handle.
 
     `registered` maps each handle on this host to its row id in the registry. If it names none of the rows, they all
@@ -197,19 +199,19 @@ def one_holder(rows: list[Row], registered: Mapping[str, str]) -> list[Row]:
     ]
 
 
-def _text(data: dict[str, Any], key: str) -> str:
+def _get_string(data: dict[str, Any], key: str) -> str:
     value = data.get(key, "")
     return value if isinstance(value, str) else ""
 
 
-def _words(table: dict[str, Any], key: str) -> tuple[str, ...]:
+def _get_string_list(table: dict[str, Any], key: str) -> tuple[str, ...]:
     strings = table.get(key, [])
     if not isinstance(strings, list) or not all(isinstance(word, str) for word in strings):
         raise ValueError(f"its {key} is no list of words")
     return tuple(strings)
 
 
-def _value(value: str | bool | int) -> str:
+def _format_toml_value(value: str | bool | int) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, int):
@@ -218,5 +220,5 @@ def _value(value: str | bool | int) -> str:
     return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")
 
 
-def _why(error: OSError | ValueError) -> str:
+def _error_message(error: OSError | ValueError) -> str:
     return (error.strerror or "it could not be read") if isinstance(error, OSError) else str(error)

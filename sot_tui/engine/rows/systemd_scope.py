@@ -13,7 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base import runner
-from sot_tui.base.lean_imports import asked_apart
+from sot_tui.base.lean_imports import evaluate_in_child_process
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -25,7 +25,7 @@ CALL_SECS, MOVE_SECS = 4.0, 2.0
 _CALL = ("--user", "call", "org.freedesktop.systemd1", "/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager")
 
 
-def enter(disk: Disk, clock: Clock, environ: Mapping[str, str], row_id: str) -> None:
+def enter_scope(disk: Disk, clock: Clock, environ: Mapping[str, str], row_id: str) -> None:
     """Move this process into a new scope, if the user has a systemd user manager."""
     runtime = environ.get("XDG_RUNTIME_DIR", "")
     if not runtime or not os.path.exists(f"{runtime}/bus"):
@@ -34,15 +34,15 @@ def enter(disk: Disk, clock: Clock, environ: Mapping[str, str], row_id: str) -> 
     # An inherited bus address may be that of an earlier login.
     bus_env = {key: value for key, value in environ.items() if key != "DBUS_SESSION_BUS_ADDRESS"}
     with suppress(OSError):
-        if "/session-" in _cgroup(disk):
-            _hold_session()
-        if asked_apart(partial(_requested, name, os.getpid(), bus_env)):
+        if "/session-" in _read_cgroup(disk):
+            _keep_login_session_open()
+        if evaluate_in_child_process(partial(_request_scope, name, os.getpid(), bus_env)):
             deadline = clock.monotonic() + MOVE_SECS  # the reply only says that the job is queued
-            while name not in _cgroup(disk) and clock.monotonic() < deadline:
+            while name not in _read_cgroup(disk) and clock.monotonic() < deadline:
                 clock.sleep(0.01)
 
 
-def _requested(name: str, pid: int, environ: Mapping[str, str]) -> bool:
+def _request_scope(name: str, pid: int, environ: Mapping[str, str]) -> bool:
     basic = [f"PIDs au 1 {pid}", "CollectMode s inactive-or-failed"]
     # Newer systemd stops a scope when the kernel kills one process in it; older versions reject the setting.
     with suppress(TimeoutError):
@@ -54,7 +54,7 @@ def _requested(name: str, pid: int, environ: Mapping[str, str]) -> bool:
     return False
 
 
-def _hold_session() -> None:
+def _keep_login_session_open() -> None:
     """Leave a `cat` in the login session until this process ends.
 
     Without lingering, logind stops the user manager and all its scopes once the last session is empty.
@@ -64,5 +64,5 @@ def _hold_session() -> None:
     os.close(reader)
 
 
-def _cgroup(disk: Disk) -> str:
+def _read_cgroup(disk: Disk) -> str:
     return os.fsdecode(disk.read("/proc/self/cgroup"))

@@ -9,15 +9,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.terminal_signs import NO_SIGNS, Signs
+from sot_tui.agents.terminal_status import NO_TERMINAL_STATUS, TerminalStatus
 from sot_tui.base.light_typing import NamedTuple
 
 if TYPE_CHECKING:
     from sot_tui.wake.cells import Cell
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.wake.terminal import ScreenSnapshot
 
 
-class Key(NamedTuple):
+class KeyPress(NamedTuple):
     name: str
     """A name in `keys.NAMED_KEYS` (`enter`, `up`, `f5`, `space`), or the text that the key produces (`a`, `A`, `é`)."""
     ctrl: bool = False
@@ -26,7 +26,7 @@ class Key(NamedTuple):
     """Only for named keys. For other keys, Shift is already reflected in the text."""
 
 
-class Mouse(NamedTuple):
+class MouseInput(NamedTuple):
     what: str
     """`press`, `release` or `move`."""
     column: int
@@ -40,7 +40,7 @@ class Mouse(NamedTuple):
     shift: bool = False
 
 
-class Modes(NamedTuple):
+class InputModes(NamedTuple):
     """The terminal modes, set by the running program, that affect how keys, mouse events and pastes are encoded."""
 
     application_cursor: bool = False
@@ -57,10 +57,10 @@ class Modes(NamedTuple):
     """Whether the alternate screen is active. There, wheel events become arrow keys if mouse reporting is off."""
 
 
-class Snapshot(NamedTuple):
+class TerminalSnapshot(NamedTuple):
     """A terminal's screen, with the state needed to judge whether it is up to date."""
 
-    screen: Screen
+    screen: ScreenSnapshot
     phase: str
     """`starting`, `ready`, `ending` or `ended`."""
     lag: int
@@ -73,10 +73,10 @@ class Snapshot(NamedTuple):
     """The number of inputs so far, excluding those typed to wake the agent."""
     person_s: float | None = None
     """Seconds since the last such input; None if there was none."""
-    signs: Signs = NO_SIGNS
+    signs: TerminalStatus = NO_TERMINAL_STATUS
 
 
-class History(NamedTuple):
+class ScrollbackPage(NamedTuple):
     """A page of a terminal's scrollback."""
 
     first: int
@@ -87,4 +87,4 @@ class History(NamedTuple):
     """The index of the first row in this page."""
     rows: tuple[tuple[Cell, ...], ...]
     wrapped: tuple[int, ...] = ()
-    """Soft-wrap information for each row, as in `Screen.wrapped`; empty if unknown."""
+    """Soft-wrap information for each row, as in `ScreenSnapshot.wrapped`; empty if unknown."""

@@ -13,16 +13,16 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Protocol, Self, TypeVar
 
 from sot_tui.base import config
-from sot_tui.base.errors import Refused
-from sot_tui.engine.executors import Pool
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.fleet import from_registry
 from sot_tui.fleet.values import Fleet
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping
 
-    from sot_tui.comm.home import Home
-    from sot_tui.engine.client import Command, NotLive, Viewer
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.client import Command, TerminalUnavailable, TerminalViewer
 
 T = TypeVar("T")
 
@@ -32,7 +32,7 @@ REFRESH_SECS = 1.0
 """The fleet is also copied this often, because its "last read" times change without a notification."""
 
 
-class Transport(Protocol):
+class EngineTransport(Protocol):
     """An engine as the engine thread sees it: the `Engine` itself, or a `SocketClient`."""
 
     @property
@@ -42,23 +42,23 @@ class Transport(Protocol):
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
         """Call `changed` after each visible change. Return the function that unsubscribes."""
 
-    async def do(self, command: Command[T]) -> T:
+    async def run_command(self, command: Command[T]) -> T:
         """Run a command and return its result."""
 
 
-class Connection:
-    """Implements `engine.client.Client`. It is usable at once: commands wait until there is an engine."""
+class EngineConnection:
+    """Implements `engine.client.EngineClient`. It is usable at once: commands wait until there is an engine."""
 
     def __init__(
         self,
-        home: Home,
+        home: CommHome,
         environ: Mapping[str, str],
         *,
         readonly: bool = False,
-        no_person: Callable[[Home, int], str] | None = None,
+        why_not_user: Callable[[CommHome, int], str] | None = None,
     ) -> None:
         """Tests pass `why_not_user` to replace the check that a window's process belongs to the user."""
-        self._home, self._environ, self._readonly, self._no_person = home, environ, readonly, no_person
+        self._home, self._environ, self._readonly, self._why_not_user = home, environ, readonly, why_not_user
         self.fleet = Fleet(home=home.path)
         """The newest fleet. It is replaced only between callbacks of the UI loop, never during one."""
         self.parting_message = ""
@@ -69,29 +69,29 @@ class Connection:
         """After `start`: done when the connection was closed, or its engine has crashed."""
         self._ui_loop = asyncio.get_running_loop()
         self._listeners: list[Callable[[], None]] = []
-        self._pool = Pool("window", 4)
+        self._pool = GrowingThreadPool("window", 4)
         self._refresh_timer: asyncio.TimerHandle | None = None
         self._closed = False
         self._preview: Fleet | None = None
         # Written by the engine thread, read by both.
-        self._transport: Transport | None = None
+        self._transport: EngineTransport | None = None
         self._notified = False
         # Used on the engine thread only.
         self._loop = asyncio.new_event_loop()
         self._settled, self._available = asyncio.Event(), asyncio.Event()
         self._closing, self._released = asyncio.Event(), asyncio.Event()
         self._finished = False
-        self._unlisten: Callable[[], None] = lambda: None
+        self._unsubscribe: Callable[[], None] = lambda: None
         self._thread = threading.Thread(target=self._run_loop, name="sot-engine", daemon=True)
 
     # -- the UI thread -----------------------------------------------------------------------------------------------
 
-    async def preview(self) -> bool:
+    async def load_preview(self) -> bool:
         """Before `start`: show the registry's handles, since the engine is slow to import. Return whether it did."""
         if not self._readonly:
             home, environ = self._home, self._environ
             self._preview = await self._pool.run(
-                lambda: from_registry.before_engine(home, environ, config.read(environ))
+                lambda: from_registry.build_startup_fleet(home, environ, config.load_config(environ))
             )
         if self._preview is not None:
             self.fleet = self._preview
@@ -102,13 +102,13 @@ class Connection:
         """Start the engine thread if it does not run yet. Return `ended`."""
         if self.ended is None:
             self._thread.start()
-            self.ended = self._submit(self._run())
-            self._refresh()
+            self.ended = self._submit_to_engine_thread(self._run_engine())
+            self._refresh_periodically()
         return self.ended
 
     async def wait_ready(self) -> None:
         """Wait until there is an engine, or none will come."""
-        await self._submit(self._settled.wait())
+        await self._submit_to_engine_thread(self._settled.wait())
 
     async def close(self) -> None:
         """Disconnect, or stop the hosted engine and hand its work over. Raises the error that crashed it, if any."""
@@ -147,31 +147,31 @@ class Connection:
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
-    async def do(self, command: Command[T]) -> T:
+    async def run_command(self, command: Command[T]) -> T:
         """Run a command and return its result."""
-        return await self._submit(self._send(command))
+        return await self._submit_to_engine_thread(self._send_command(command))
 
-    async def viewer(self, row: str) -> Viewer | NotLive:
+    async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open a row's terminal. The viewer talks to the row's own process, so the engine is not involved."""
         await self.wait_ready()
-        from sot_tui.engine.rows.open_terminal import viewer_of  # noqa: PLC0415  (loaded with the engine)
+        from sot_tui.engine.rows.open_terminal import open_row_terminal  # noqa: PLC0415  (loaded with the engine)
 
-        return await viewer_of(self._home.disk, self._environ, row, self._pool.run)
+        return await open_row_terminal(self._home.disk, self._environ, row, self._pool.run)
 
-    def _submit(self, work: Coroutine[object, object, T]) -> asyncio.Future[T]:
+    def _submit_to_engine_thread(self, work: Coroutine[object, object, T]) -> asyncio.Future[T]:
         try:
             return asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, self._loop))
         except RuntimeError:
             work.close()
-            raise Refused("this dashboard is closing") from None
+            raise RefusedError("this dashboard is closing") from None
 
     def _copy_fleet(self) -> None:
         if self._transport is not None:
             self.fleet = self._transport.fleet
 
-    def _refresh(self) -> None:
+    def _refresh_periodically(self) -> None:
         self._copy_fleet()
-        self._refresh_timer = self._ui_loop.call_later(REFRESH_SECS, self._refresh)
+        self._refresh_timer = self._ui_loop.call_later(REFRESH_SECS, self._refresh_periodically)
 
     def _call_listeners(self) -> None:
         self._notified = False  # before the copy, so that no later change is missed
@@ -186,31 +186,36 @@ class Connection:
             asyncio.set_event_loop(self._loop)
             runner.run(self._released.wait())
 
-    async def _run(self) -> None:
+    async def _run_engine(self) -> None:
         try:
             home, environ = self._home, self._environ
-            from sot_tui.engine.upkeep import restart  # noqa: PLC0415  (slow: after the first frame)
-            from sot_tui.engine.window.host_or_client import HostOrClient  # noqa: PLC0415  (see above)
+            from sot_tui.engine.maintenance import restart  # noqa: PLC0415  (slow: after the first frame)
+            from sot_tui.engine.window.host_or_client import EngineProvider  # noqa: PLC0415  (see above)
 
             if not self._readonly:
                 self.upgrade_news = await asyncio.to_thread(restart.upgrade, home, environ)
-            role = HostOrClient(
-                home, environ, self._use, self._closing, readonly=self._readonly, no_person=self._no_person
+            role = EngineProvider(
+                home,
+                environ,
+                self._set_transport,
+                self._closing,
+                readonly=self._readonly,
+                why_not_user=self._why_not_user,
             )
             self.parting_message = await role.run(self._preview)
         finally:
-            self._use(None)
+            self._set_transport(None)
             self._finished = True
             self._settled.set()
 
-    def _use(self, transport: Transport | None) -> None:
+    def _set_transport(self, transport: EngineTransport | None) -> None:
         """Send commands to `transport` from now on. With None they wait, and the last fleet stays on screen."""
-        self._unlisten()
+        self._unsubscribe()
         if transport is None:
-            self._unlisten = lambda: None
+            self._unsubscribe = lambda: None
             self._available.clear()
             return
-        self._transport, self._unlisten = transport, transport.listen(self._notify_ui)
+        self._transport, self._unsubscribe = transport, transport.listen(self._notify_ui)
         self._notify_ui()
         self._available.set()
         self._settled.set()
@@ -222,16 +227,18 @@ class Connection:
             with suppress(RuntimeError):  # the UI loop is closed
                 self._ui_loop.call_soon_threadsafe(self._call_listeners)
 
-    async def _send(self, command: Command[T]) -> T:
+    async def _send_command(self, command: Command[T]) -> T:
         await self._settled.wait()
         if command.is_user_only():
-            from sot_tui.session import person  # noqa: PLC0415  (loaded with the engine)
+            from sot_tui.session import user_check  # noqa: PLC0415  (loaded with the engine)
 
-            if reason := await asyncio.to_thread(person.why_not, self._home, self._environ, self._home.procs.pid()):
+            if reason := await asyncio.to_thread(
+                user_check.user_refusal_reason, self._home, self._environ, self._home.procs.pid()
+            ):
                 return command.failed(f"this dashboard cannot answer: {reason}")
         with suppress(TimeoutError):
             async with asyncio.timeout(0 if self._finished else TAKEOVER_SECS):
                 await self._available.wait()
         if self._transport is None or not self._available.is_set():
             return command.refused("there is no engine")
-        return await self._transport.do(command)
+        return await self._transport.run_command(command)

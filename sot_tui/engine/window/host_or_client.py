@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import processes
 from sot_tui.engine import socket_client
-from sot_tui.engine.duties import until, until_any
-from sot_tui.engine.executors import Pool
-from sot_tui.engine.hand_over import Leaving
-from sot_tui.engine.hosting import Hosting, why_only_look
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.hand_over import DaemonHandover
+from sot_tui.engine.hosting import HostLock, get_read_only_reason
 from sot_tui.engine.service import Engine
-from sot_tui.engine.socket_client import SocketClient, Unserved
-from sot_tui.fleet.values import Stance
+from sot_tui.engine.service_supervisor import wait_for_any_event, wait_for_event
+from sot_tui.engine.socket_client import EngineConnectFailure, EngineSocketClient
+from sot_tui.fleet.values import EngineRole
 from sot_tui.session import ancestry
 from sot_tui.wire import client as wire, daemon_lock
 
@@ -27,36 +27,36 @@ if TYPE_CHECKING:
     import asyncio
     from collections.abc import AsyncIterator, Callable, Mapping
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.fleet.values import Fleet
 
 SETTLE_SECS = 2.0
 """How long the holder of the lock gets to start listening, before this window observes on its own."""
 RACE_SECS = 0.1
 """Pause between attempts to find an engine; a lost one must be replaced within three seconds."""
-AGAIN_SECS = 1.0
+RECONNECT_SECS = 1.0
 """Pause between the connection attempts of a window that only observes."""
 
 
-class HostOrClient:
+class EngineProvider:
     """Provides one window with an engine until `closed` is set. Each new engine is passed to `use`."""
 
     def __init__(
         self,
-        home: Home,
+        home: CommHome,
         environ: Mapping[str, str],
-        use: Callable[[Engine | SocketClient | None], None],
+        use: Callable[[Engine | EngineSocketClient | None], None],
         closed: asyncio.Event,
         *,
         readonly: bool,
-        no_person: Callable[[Home, int], str] | None,
+        why_not_user: Callable[[CommHome, int], str] | None,
     ) -> None:
-        self._home, self._environ, self._use, self._closed = home, environ, use, closed
-        self._no_person = no_person or ancestry.not_a_person
-        read_only_reason = why_only_look(home, asked=readonly) if readonly or no_person is None else ""
-        self._hosting = Hosting(home, environ, read_only_reason)
-        self._pool = Pool("connect", 4)
-        self._leaving = Leaving(home, environ, self._pool.run)
+        self._home, self._environ, self._set_transport, self._closed = home, environ, use, closed
+        self._why_not_user = why_not_user or ancestry.non_user_reason
+        read_only_reason = get_read_only_reason(home, requested=readonly) if readonly or why_not_user is None else ""
+        self._hosting = HostLock(home, environ, read_only_reason)
+        self._pool = GrowingThreadPool("connect", 4)
+        self._handover = DaemonHandover(home, environ, self._pool.run)
         self._last_fleet: Fleet | None = None
 
     async def run(self, initial_fleet: Fleet | None) -> str:
@@ -64,78 +64,78 @@ class HostOrClient:
         self._last_fleet = initial_fleet
         with closing(self._pool):
             try:
-                await self._keep_an_engine()
+                await self._host_or_connect()
             finally:
                 self._hosting.release()
-            await self._leaving.settle()
-        return self._leaving.sentence
+            await self._handover.wait_for_daemon()
+        return self._handover.exit_message
 
-    async def _keep_an_engine(self) -> None:
+    async def _host_or_connect(self) -> None:
         clock = self._home.clock
         deadline = clock.monotonic() + SETTLE_SECS
         while not self._closed.is_set():
-            if (await self._pool.run(self._hosting.settle)).stance is not Stance.VIEWER:
-                async with self._local_engine():
+            if (await self._pool.run(self._hosting.try_to_host)).role is not EngineRole.VIEWER:
+                async with self._run_local_engine():
                     await self._closed.wait()
                 return
-            client: SocketClient | Unserved | None = await self._connect()
-            if isinstance(client, Unserved):
-                if client.yet and not self._hosting.is_served_by_another and clock.monotonic() < deadline:
-                    await until(self._closed, RACE_SECS)
+            client: EngineSocketClient | EngineConnectFailure | None = await self._connect()
+            if isinstance(client, EngineConnectFailure):
+                if client.may_start_soon and not self._hosting.is_served_by_another and clock.monotonic() < deadline:
+                    await wait_for_event(self._closed, RACE_SECS)
                     continue
-                client = await self._observe(client.why)
+                client = await self._run_read_only(client.reason)
             if client is not None:
                 await self._run_as_client(client)
                 deadline = clock.monotonic() + SETTLE_SECS
 
-    async def _connect(self) -> SocketClient | Unserved:
+    async def _connect(self) -> EngineSocketClient | EngineConnectFailure:
         # A stopped host accepts nothing, so retries would fill the backlog of its socket.
-        if stopped := await self._pool.run(self._stopped_host):
-            return Unserved(stopped)
+        if stopped := await self._pool.run(self._describe_stopped_host):
+            return EngineConnectFailure(stopped)
         return await socket_client.connect(self._home, self._environ, self._hosting.path, self._pool.run)
 
-    def _stopped_host(self) -> str | None:
-        pid = daemon_lock.holder(self._home, self._environ).pid
-        return wire.stopped_engine(int(pid)) if pid else None
+    def _describe_stopped_host(self) -> str | None:
+        pid = daemon_lock.find_current_holder(self._home, self._environ).pid
+        return wire.stopped_engine_message(int(pid)) if pid else None
 
     @asynccontextmanager
-    async def _local_engine(self) -> AsyncIterator[Engine]:
+    async def _run_local_engine(self) -> AsyncIterator[Engine]:
         """Run an engine here. If it hosts at the end and no window can take over, hand its work to a daemon."""
         engine = Engine(
-            self._home, self._environ, hosting=self._hosting, last=self._last_fleet, no_person=self._no_person
+            self._home, self._environ, hosting=self._hosting, last=self._last_fleet, why_not_user=self._why_not_user
         )
         async with engine:
-            self._use(engine)
+            self._set_transport(engine)
             try:
                 yield engine
             finally:
-                if engine.fleet.stance is Stance.HOST and not _has_running_window(engine):
-                    await self._leaving.begin(engine.fleet, engine.config.of("on_leave"))
-                self._use(None)
+                if engine.fleet.stance is EngineRole.HOST and not _has_running_window(engine):
+                    await self._handover.start_daemon_if_needed(engine.fleet, engine.config.get_str("on_leave"))
+                self._set_transport(None)
 
-    async def _run_as_client(self, client: SocketClient) -> None:
-        self._hosting.unserved = ""
-        self._use(client)
+    async def _run_as_client(self, client: EngineSocketClient) -> None:
+        self._hosting.rejection_reason = ""
+        self._set_transport(client)
         # Called as the connection breaks, so that no command is sent into it afterwards.
-        client.listen(lambda: self._use(None) if client.lost.is_set() else None)
+        client.listen(lambda: self._set_transport(None) if client.lost.is_set() else None)
         try:
-            await until_any(client.lost, self._closed)
+            await wait_for_any_event(client.lost, self._closed)
             if self._closed.is_set():
-                await self._leaving.leave_to(client.fleet)
+                await self._handover.set_client_exit_message(client.fleet)
         finally:
             await client.close()
-            self._use(None)
+            self._set_transport(None)
             self._last_fleet = client.fleet
 
-    async def _observe(self, reason: str) -> SocketClient | None:
+    async def _run_read_only(self, reason: str) -> EngineSocketClient | None:
         """Run a read-only engine until the host accepts this window. It becomes the host if the lock is released."""
-        self._hosting.unserved = reason
-        async with self._local_engine() as engine:
-            while not await until(self._closed, AGAIN_SECS) and _only_observes(engine):
+        self._hosting.rejection_reason = reason
+        async with self._run_local_engine() as engine:
+            while not await wait_for_event(self._closed, RECONNECT_SECS) and _is_viewer(engine):
                 client = await self._connect()
-                if isinstance(client, Unserved):
-                    self._hosting.unserved = client.why
-                elif _only_observes(engine):
+                if isinstance(client, EngineConnectFailure):
+                    self._hosting.rejection_reason = client.reason
+                elif _is_viewer(engine):
                     return client
                 else:
                     await client.close()
@@ -143,11 +143,11 @@ class HostOrClient:
         return None
 
 
-def _only_observes(engine: Engine) -> bool:
-    return engine.fleet.stance is Stance.VIEWER
+def _is_viewer(engine: Engine) -> bool:
+    return engine.fleet.stance is EngineRole.VIEWER
 
 
 def _has_running_window(engine: Engine) -> bool:
     """Return whether another window can take over the engine; a stopped process cannot."""
-    peers = engine.server.peers() if engine.server else ()
+    peers = engine.server.list_clients() if engine.server else ()
     return any(peer.window and not processes.is_stopped(peer.pid) for peer in peers)

@@ -11,54 +11,59 @@ from typing import TYPE_CHECKING
 
 from sot_tui.notify import engine_pushes
 from sot_tui.notify.decide import BLOCKED
-from sot_tui.notify.decision_log import OVER_LIMIT, Sent
-from sot_tui.notify.quiet_queue import Gate
+from sot_tui.notify.decision_log import OVER_LIMIT, SendResult
+from sot_tui.notify.quiet_queue import HeldPushQueue
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
-    from sot_tui.notify.decide import Notice
-    from sot_tui.notify.sender import Sender
+    from sot_tui.comm.home import CommHome
+    from sot_tui.notify.decide import PushNotification
+    from sot_tui.notify.sender import PushSender
 
 BURST, REFILL_SECS = 50, 5.0
 """Ten below the server's burst limit, because taps and the listener may come from the same IP address."""
-FOR_NEEDS = 25
-DAILY = 150
+RESERVED_FOR_NEEDS = 25
+DAILY_LIMIT = 150
 """After this many pushes in a day, everything except needs goes into an hourly digest."""
 DIGEST_SECS, HOUR_SECS, DAY_SECS = 60, 3600, 86400
 
 
-class Budget:
+class PushRateLimiter:
     """A token bucket for pushes, with a queue for those over the limit. Thread-safe, and may block."""
 
-    def __init__(self, home: Home, state_dir: str, sender: Sender) -> None:
+    def __init__(self, home: CommHome, state_dir: str, sender: PushSender) -> None:
         self._clock, self._sender, self._lock = home.clock, sender, Lock()
-        self._held = Gate(home, state_dir, None, "held-for-limit.jsonl")
-        self._left, self._at = float(BURST), home.clock.now()
-        self._today, self._digest_at = 0, 0.0
+        self._held = HeldPushQueue(home, state_dir, None, "held-for-limit.jsonl")
+        self._tokens, self._refilled_at = float(BURST), home.clock.now()
+        self._sent_today, self._digest_at = 0, 0.0
         self.needs_wait = False
 
-    def spend(self, *, need: bool, digest: bool = False) -> bool:
+    def try_acquire(self, *, need: bool, digest: bool = False) -> bool:
         """Take a token for one push. Return False if the push may not be sent now."""
         with self._lock:
             now = self._clock.now()
-            self._today *= now // DAY_SECS == self._at // DAY_SECS
-            self._left, self._at = min(BURST, self._left + max(0.0, now - self._at) / REFILL_SECS), now
-            is_spare = self._left > FOR_NEEDS and not self.needs_wait and (digest or self._today < DAILY)
-            if self._left < 1 or not (need or is_spare) or self._sender.pause().left(now):
+            self._sent_today *= now // DAY_SECS == self._refilled_at // DAY_SECS
+            self._tokens, self._refilled_at = (
+                min(BURST, self._tokens + max(0.0, now - self._refilled_at) / REFILL_SECS),
+                now,
+            )
+            is_spare = (
+                self._tokens > RESERVED_FOR_NEEDS and not self.needs_wait and (digest or self._sent_today < DAILY_LIMIT)
+            )
+            if self._tokens < 1 or not (need or is_spare) or self._sender.current_pause().seconds_left(now):
                 return False
-            self._left, self._today = self._left - 1, self._today + 1
+            self._tokens, self._sent_today = self._tokens - 1, self._sent_today + 1
             return True
 
-    def post(self, notice: Notice) -> Sent:
+    def send_or_queue(self, notice: PushNotification) -> SendResult:
         """Send a push, or queue it for the digest if the rate limit is reached."""
-        sent = self._sender.send(notice) if self.spend(need=notice.urgency == BLOCKED) else None
-        if sent and (sent.delivered or not self._sender.pause().refusals):
+        sent = self._sender.send(notice) if self.try_acquire(need=notice.urgency == BLOCKED) else None
+        if sent and (sent.delivered or not self._sender.current_pause().refusals):
             return sent
-        return Sent(delivered=False, postponed=OVER_LIMIT if self._held.hold(notice) else "")
+        return SendResult(delivered=False, postponed=OVER_LIMIT if self._held.hold(notice) else "")
 
-    def release(self, host: str) -> None:
+    def send_digest(self, host: str) -> None:
         """Send the queued pushes as a digest, if there are any and the rate limit allows it. Raises OSError."""
-        now, interval = self._clock.now(), HOUR_SECS if self._today >= DAILY else DIGEST_SECS
-        if abs(now - self._digest_at) >= interval and self._held.count() and self.spend(need=False, digest=True):
+        now, interval = self._clock.now(), HOUR_SECS if self._sent_today >= DAILY_LIMIT else DIGEST_SECS
+        if abs(now - self._digest_at) >= interval and self._held.count() and self.try_acquire(need=False, digest=True):
             self._digest_at = now
-            self._held.release(host, self._sender.send, engine_pushes.LIMITED)
+            self._held.send_digest(host, self._sender.send, engine_pushes.LIMITED)

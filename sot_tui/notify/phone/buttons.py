@@ -11,18 +11,18 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents.doors import effects
 from sot_tui.agents.doors.request_form import NO, PERMISSION, QUESTION
-from sot_tui.base.text import visible
+from sot_tui.base.text import sanitize
 from sot_tui.fleet.needs import KEYS
 from sot_tui.notify import text
 from sot_tui.notify.phone.envelope import TEXT_BYTES
-from sot_tui.notify.phone.risk import Approval
+from sot_tui.notify.phone.risk import PhoneApproval
 
 if TYPE_CHECKING:
     from sot_tui.fleet.values import Request
-    from sot_tui.notify.phone.envelope import Envelope
-    from sot_tui.notify.phone.risk import Assessment
+    from sot_tui.notify.phone.envelope import PushEnvelope
+    from sot_tui.notify.phone.risk import RiskAssessment
 
-MOST = 3
+MAX_BUTTONS = 3
 LABEL_CHARS = 40
 ASK_TO_ALLOW, CONFIRM = "Allow…", "Confirm"
 
@@ -35,7 +35,7 @@ _TOO_LONG = "This is too long to show here."
 _ALLOW_AT_DESK = "To allow it, go to your desk."
 
 
-class Content(NamedTuple):
+class PushContent(NamedTuple):
     """The body and button labels of a push."""
 
     body: str
@@ -43,7 +43,9 @@ class Content(NamedTuple):
     """Button labels by answer number. Button `-n` requests the confirmation push for answer `n`."""
 
 
-def compose(request: Request, assessment: Assessment, envelope: Envelope, *, confirming: bool = False) -> Content:
+def build_push_content(
+    request: Request, assessment: RiskAssessment, envelope: PushEnvelope, *, confirming: bool = False
+) -> PushContent:
     """Build the push for a request. With `confirming`, build its confirmation push if it needs one."""
     on_screen = request.door == KEYS
     options = {
@@ -54,11 +56,11 @@ def compose(request: Request, assessment: Assessment, envelope: Envelope, *, con
     lines = (
         [line for line in (item.strip(" │─╌") for item in request.lines) if line] if on_screen else list(request.lines)
     )
-    option_effects = dict(enumerate(request.effects or map(effects.effect_of_label, request.options), 1))
-    if on_screen and effects.ALLOW_ONCE in map(effects.effect_of_label, request.options):
+    option_effects = dict(enumerate(request.effects or map(effects.classify_label, request.options), 1))
+    if on_screen and effects.ALLOW_ONCE in map(effects.classify_label, request.options):
         # A permission dialog that was mistaken for a question must not become a one-tap choice.
         option_effects |= {
-            position: effects.effect_of_label(item)
+            position: effects.classify_label(item)
             for position, item in options.items()
             if option_effects.get(position) == effects.CHOICE
         }
@@ -66,7 +68,9 @@ def compose(request: Request, assessment: Assessment, envelope: Envelope, *, con
         (on_screen or request.effects) and effects.ALLOW_ONCE in option_effects.values()
     )
     if not is_question:
-        first, second = _permission(_joined(lines), _by_effect(request, options, option_effects), assessment, envelope)
+        first, second = _build_permission_pushes(
+            _join_visible_lines(lines), _split_allow_and_deny(request, options, option_effects), assessment, envelope
+        )
         return second if confirming else first
     if not on_screen:
         lines += [f"{number}. {label}" for number, label in enumerate(request.options, 1)]
@@ -76,21 +80,25 @@ def compose(request: Request, assessment: Assessment, envelope: Envelope, *, con
             for position, item in options.items()
             if option_effects.get(position) in {effects.CHOICE, effects.DENY}
         }
-    return _question(request, _joined(lines), options, envelope)
+    return _build_question_push(request, _join_visible_lines(lines), options, envelope)
 
 
-def _question(request: Request, full_text: str, options: dict[int, str], envelope: Envelope) -> Content:
-    labels = _labels({number: f"Only {label}" if request.several else label for number, label in options.items()})
+def _build_question_push(
+    request: Request, full_text: str, options: dict[int, str], envelope: PushEnvelope
+) -> PushContent:
+    labels = _format_button_labels(
+        {number: f"Only {label}" if request.several else label for number, label in options.items()}
+    )
     has_more = request.several or len(labels) < len(request.options)
     body = "\n".join([full_text, *([_MORE_AT_DESK] * has_more if labels else [_AT_DESK])])
     return (
-        Content(body, labels)
+        PushContent(body, labels)
         if envelope.fits(body, labels.values())
-        else _shortened(_TOO_LONG, full_text, {}, envelope)
+        else _build_truncated_push(_TOO_LONG, full_text, {}, envelope)
     )
 
 
-def _by_effect(
+def _split_allow_and_deny(
     request: Request, options: dict[int, str], option_effects: dict[int, str]
 ) -> tuple[dict[int, str], dict[int, str]]:
     """Return the option that allows the request once, if there is one, and the options that refuse it."""
@@ -103,50 +111,54 @@ def _by_effect(
     return dict(allowing[:1] if request.kind in {PERMISSION, QUESTION} else ()), refusing
 
 
-def _permission(
+def _build_permission_pushes(
     full_text: str,
     options: tuple[dict[int, str], dict[int, str]],
-    assessment: Assessment,
-    envelope: Envelope,
-) -> tuple[Content, Content]:
+    assessment: RiskAssessment,
+    envelope: PushEnvelope,
+) -> tuple[PushContent, PushContent]:
     """Return the initial push and the confirmation push. They are the same if no confirmation applies."""
     (allowing, refusing), (approval, reason) = options, assessment
     first_refusal = dict([*refusing.items()][:1])
     # A third button leaves less space for text, so drop it if the Yes button would otherwise be lost.
-    for refusals in (refusing, first_refusal) if allowing and approval is not Approval.DESK_ONLY else ():
-        first = second = Content(full_text, _labels(allowing | refusals))
-        if approval is Approval.CONFIRM:
+    for refusals in (refusing, first_refusal) if allowing and approval is not PhoneApproval.DESK_ONLY else ():
+        first = second = PushContent(full_text, _format_button_labels(allowing | refusals))
+        if approval is PhoneApproval.CONFIRM:
             (number,) = allowing
-            first = Content(f"Takes two taps: {reason}.\n{full_text}", _labels({-number: ASK_TO_ALLOW, **refusals}))
+            first = PushContent(
+                f"Takes two taps: {reason}.\n{full_text}", _format_button_labels({-number: ASK_TO_ALLOW, **refusals})
+            )
             # No comes first, so that tapping the same place twice allows nothing.
-            second = Content(f"Really allow this?\n{full_text}", _labels({**first_refusal, number: CONFIRM}))
+            second = PushContent(
+                f"Really allow this?\n{full_text}", _format_button_labels({**first_refusal, number: CONFIRM})
+            )
         if all(envelope.fits(push.body, push.labels.values()) for push in (first, second)):
             return first, second
     note = _ALLOW_AT_DESK if refusing else ""
     if allowing:
-        is_risky = approval is Approval.DESK_ONLY and reason
+        is_risky = approval is PhoneApproval.DESK_ONLY and reason
         note = f"This is risky ({reason}). {_ALLOW_AT_DESK}" if is_risky else f"{_TOO_LONG} {_ALLOW_AT_DESK}"
-    push = _shortened(note, full_text, _labels(refusing), envelope)
+    push = _build_truncated_push(note, full_text, _format_button_labels(refusing), envelope)
     return push, push
 
 
-def _shortened(note: str, full_text: str, labels: dict[int, str], envelope: Envelope) -> Content:
+def _build_truncated_push(note: str, full_text: str, labels: dict[int, str], envelope: PushEnvelope) -> PushContent:
     """Return a push with the request truncated to what the phone can receive."""
     body = ""
     for size in range(TEXT_BYTES, 0, -50):
-        body = "\n".join(filter(None, (note, text.head(full_text, size), "" if labels else _AT_DESK)))
+        body = "\n".join(filter(None, (note, text.truncate_end(full_text, size), "" if labels else _AT_DESK)))
         if envelope.fits(body, labels.values()):
             break
-    return Content(body, labels)
+    return PushContent(body, labels)
 
 
-def _joined(lines: list[str]) -> str:
+def _join_visible_lines(lines: list[str]) -> str:
     """Join lines, making control characters visible. Text that is cut here is too long for a push anyway."""
-    return "\n".join(visible(line.expandtabs(4), TEXT_BYTES + 1) for line in lines[: TEXT_BYTES + 2])
+    return "\n".join(sanitize(line.expandtabs(4), TEXT_BYTES + 1) for line in lines[: TEXT_BYTES + 2])
 
 
-def _labels(options: dict[int, str]) -> dict[int, str]:
+def _format_button_labels(options: dict[int, str]) -> dict[int, str]:
     return {
-        number: visible(label if len(label) <= LABEL_CHARS else f"{number}. {label}", LABEL_CHARS)
-        for number, label in list(options.items())[:MOST]
+        number: sanitize(label if len(label) <= LABEL_CHARS else f"{number}. {label}", LABEL_CHARS)
+        for number, label in list(options.items())[:MAX_BUTTONS]
     }

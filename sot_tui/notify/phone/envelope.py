@@ -15,7 +15,7 @@ from sot_tui.notify import sender
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from sot_tui.notify.settings import Target
+    from sot_tui.notify.settings import PushTarget
 
 TEXT_BYTES = 950
 """The maximum size of a push's text. Escapes, a third button, a long URL or credentials leave less space."""
@@ -26,11 +26,11 @@ _ALERT_BYTES = 100
 _CODE, _ACTION_ID = "0" * 32, "0" * 10
 
 
-class Envelope(NamedTuple):
+class PushEnvelope(NamedTuple):
     """The title of one push, and the topic to which its buttons post."""
 
     title: str
-    answers: Target
+    answer_topic: PushTarget
     tag: str = ""
     """Such as `#7`. Shown in the title and on the buttons, because a phone may attach buttons to the wrong push."""
 
@@ -39,22 +39,22 @@ class Envelope(NamedTuple):
         """The title, prefixed with the tag."""
         return f"{self.tag} {self.title}".lstrip()
 
-    def header(self, buttons: Iterable[tuple[str, str]]) -> str:
+    def actions_header(self, buttons: Iterable[tuple[str, str]]) -> str:
         """Return ntfy's `Actions` header for labels and their codes."""
-        actions = [self._action(label, code) for label, code in buttons]
+        actions = [self._build_action(label, code) for label, code in buttons]
         # ntfy decodes =?…?= words before it parses the JSON, so a label could add a button of its own.
         return json.dumps(actions).replace("=?", "=\\u003f") if actions else ""
 
     def fits(self, body: str, labels: Iterable[str]) -> bool:
         """Return whether the body reaches the phone untruncated when sent with these buttons."""
-        actions = _as_go_json([{"id": _ACTION_ID, **self._action(label, _CODE)} for label in labels])
+        actions = _as_go_json([{"id": _ACTION_ID, **self._build_action(label, _CODE)} for label in labels])
         alert = body.encode()[:_ALERT_BYTES].decode(errors="ignore")
         size = len(_as_go_json([*2 * [self.heading, body, actions], self.heading, alert]).encode())
         return len(body.encode()) <= TEXT_BYTES and size + _OTHER_FIELDS_BYTES <= FIREBASE_BYTES
 
-    def _action(self, label: str, code: str) -> dict[str, object]:
-        login = {"headers": headers} if (headers := sender.login(self.answers)) else {}
-        action = {"action": "http", "method": "POST", "url": self.answers.url, "clear": True, **login}
+    def _build_action(self, label: str, code: str) -> dict[str, object]:
+        login = {"headers": headers} if (headers := sender.auth_headers(self.answer_topic)) else {}
+        action = {"action": "http", "method": "POST", "url": self.answer_topic.url, "clear": True, **login}
         return {**action, "label": f"{label} ({self.tag})" if self.tag else label, "body": code}
 
 

@@ -9,42 +9,44 @@ from itertools import islice
 from typing import TYPE_CHECKING
 
 from sot_tui.notify.phone import shell_syntax
-from sot_tui.notify.phone.known_programs import LAUNCHERS, PROGRAMS, VARIABLES
-from sot_tui.notify.phone.shell_syntax import UnknownSyntax
+from sot_tui.notify.phone.known_programs import ALLOWED_ASSIGNMENTS, LAUNCHERS, PROGRAMS
+from sot_tui.notify.phone.shell_syntax import UnsupportedShellSyntax
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.notify.phone.project_paths import Project
-    from sot_tui.notify.phone.shell_syntax import Word
+    from sot_tui.notify.phone.project_paths import ProjectPathChecker
+    from sot_tui.notify.phone.shell_syntax import ShellWord
 
-MOST_CHARS, MOST_MATCHES, MOST_FOLDERS = 2000, 500, 8
+MAX_CHARS, MAX_MATCHES, MAX_FOLDERS = 2000, 500, 8
 """Limits on the work for one command. A command that exceeds them is not considered harmless."""
 
-_INSTALLED = re.compile(r"(/usr/bin|/bin|(\./)?(\.?venv/bin|node_modules/\.bin))/(?=[\w.-]+$)")
+_TRUSTED_BIN_PREFIX = re.compile(r"(/usr/bin|/bin|(\./)?(\.?venv/bin|node_modules/\.bin))/(?=[\w.-]+$)")
 
 
-def is_harmless(line: str, folder: str, project: Project, user_allow_list: Sequence[str] = ()) -> bool:
+def is_harmless(line: str, folder: str, project: ProjectPathChecker, user_allow_list: Sequence[str] = ()) -> bool:
     """Return whether a command line that is run in `folder` is known to be harmless."""
     try:
-        return len(line) <= MOST_CHARS and _CommandCheck(folder, project, user_allow_list).accepts_line(line)
-    except UnknownSyntax:
+        return len(line) <= MAX_CHARS and _CommandChecker(folder, project, user_allow_list).accepts_line(line)
+    except UnsupportedShellSyntax:
         return False
 
 
-class _CommandCheck:
-    def __init__(self, folder: str, project: Project, user_allow_list: Sequence[str]) -> None:
-        self._project, self._own_list = project, user_allow_list
+class _CommandChecker:
+    def __init__(self, folder: str, project: ProjectPathChecker, user_allow_list: Sequence[str]) -> None:
+        self._project, self._user_allow_list = project, user_allow_list
         # A `cd` may fail, be skipped or run in a subshell, so each path must be harmless from every folder so far.
         self._folders = {folder}
 
     def accepts_line(self, line: str) -> bool:
         commands = shell_syntax.parse(line)
         return bool(commands) and all(
-            self._accepts(self._expand(words, folder)) for words in commands for folder in sorted(self._folders)
+            self._accepts_command(self._expand_wildcards(words, folder))
+            for words in commands
+            for folder in sorted(self._folders)
         )
 
-    def _expand(self, words: list[Word], folder: str) -> list[str]:
+    def _expand_wildcards(self, words: list[ShellWord], folder: str) -> list[str]:
         """Expand wildcards as the shell will, since a matching file may be a symlink or be named like an option."""
         expanded: list[str] = []
         for word in words:
@@ -52,36 +54,36 @@ class _CommandCheck:
             if word.pattern is not None:
                 # In older shells, .* also matches the parent folder.
                 if re.search(r"(^|/)\.[^/]*[*?]", word.text) or not self._is_allowed_path(word.text):
-                    raise UnknownSyntax(word.text)
-                matches = sorted(islice(glob.iglob(word.pattern, root_dir=folder), MOST_MATCHES))
-                if len(matches) == MOST_MATCHES:
-                    raise UnknownSyntax(word.text)
+                    raise UnsupportedShellSyntax(word.text)
+                matches = sorted(islice(glob.iglob(word.pattern, root_dir=folder), MAX_MATCHES))
+                if len(matches) == MAX_MATCHES:
+                    raise UnsupportedShellSyntax(word.text)
             expanded += matches or [word.text]
         return expanded
 
-    def _accepts(self, words: list[str]) -> bool:
+    def _accepts_command(self, words: list[str]) -> bool:
         if not words:
             return False
-        if any(self._matches_own(entry, words) for entry in self._own_list):
+        if any(self._matches_user_entry(entry, words) for entry in self._user_allow_list):
             return True
-        if prefix := _INSTALLED.match(words[0]):
+        if prefix := _TRUSTED_BIN_PREFIX.match(words[0]):
             words = [words[0][prefix.end() :], *words[1:]]
-        if (inner := self._unwrap(words)) is not None:
-            return self._accepts(inner)
+        if (inner := self._strip_wrapper(words)) is not None:
+            return self._accepts_command(inner)
         match words:
             case ["bash" | "sh" | "zsh", "-c" | "-lc", line]:
                 return self.accepts_line(line)
             case ["cd", target]:
-                return self._enter(target)
+                return self._accepts_cd(target)
             case ["source" | ".", ".venv/bin/activate" | "venv/bin/activate"]:
                 return True
             case _:
-                return self._is_listed(words)
+                return self._is_on_allow_list(words)
 
-    def _unwrap(self, words: list[str]) -> list[str] | None:
+    def _strip_wrapper(self, words: list[str]) -> list[str] | None:
         """Return the command without its first harmless wrapper or leading option; None if it has none."""
         match words:
-            case [first, *rest] if first in {"time", "env", "nice"} or VARIABLES.fullmatch(first):
+            case [first, *rest] if first in {"time", "env", "nice"} or ALLOWED_ASSIGNMENTS.fullmatch(first):
                 return rest
             case ["timeout", seconds, *rest] if re.fullmatch(r"[0-9]+[smh]?", seconds):
                 return rest
@@ -93,14 +95,14 @@ class _CommandCheck:
                 starts = (count for count in (1, 2) if count < len(words))
                 return next((words[at:] for at in starts if words[at] in LAUNCHERS.get(" ".join(words[:at]), ())), None)
 
-    def _is_listed(self, words: list[str]) -> bool:
+    def _is_on_allow_list(self, words: list[str]) -> bool:
         for count in (3, 2, 1):
             name = " ".join(words[:count])
             if name in PROGRAMS and name.split(" ") == words[:count]:
                 return PROGRAMS[name].accepts(words[count:], self._is_allowed_path)
         return False
 
-    def _matches_own(self, entry: str, words: list[str]) -> bool:
+    def _matches_user_entry(self, entry: str, words: list[str]) -> bool:
         try:
             (listed,) = shell_syntax.parse(entry)
         except ValueError:
@@ -111,17 +113,19 @@ class _CommandCheck:
             return words[: len(start) - 1] == start[:-1] and all(map(self._is_allowed_path, more))
         return words == start
 
-    def _enter(self, target: str) -> bool:
+    def _accepts_cd(self, target: str) -> bool:
         joined = [os.path.join(folder, target) for folder in self._folders]
         reached = {resolve(path) for path in joined for resolve in (os.path.normpath, os.path.realpath)}
         self._folders |= reached
-        is_inside = all(self._project.is_readable(path) and not self._project.is_protected(path) for path in reached)
-        return is_inside and not target.startswith(("-", "+")) and len(self._folders) <= MOST_FOLDERS
+        is_inside = all(
+            self._project.is_safe_to_read(path) and not self._project.is_protected(path) for path in reached
+        )
+        return is_inside and not target.startswith(("-", "+")) and len(self._folders) <= MAX_FOLDERS
 
     def _is_allowed_path(self, text: str) -> bool:
         # Many tools read further arguments from @file. Git writes a path as REVISION:path.
         return not text.startswith(("@", "~")) and all(
-            self._project.is_readable(os.path.join(folder, name))
+            self._project.is_safe_to_read(os.path.join(folder, name))
             for folder in self._folders
             for name in {text, *text.split(":")}
         )

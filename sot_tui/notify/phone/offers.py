@@ -10,27 +10,27 @@ import secrets
 from dataclasses import asdict, dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.notify.phone.switch import digest
+from sot_tui.notify.phone.switch import hash_secret
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable
 
-LIFE_SECS = 900
-KEPT = 300
+BUTTON_TTL_SECS = 900
+MAX_OFFERS = 300
 """How many offers are kept, in addition to those whose need is still open."""
-TAGS = 999
-TAPS = 2
+MAX_TAG = 999
+MAX_TAPS = 2
 """Only this many taps per push get a response, so that repeated taps cannot use up the daily push limit."""
 
 USED = "Too late: a button for this was already used."
 GONE = "Too late: this was answered elsewhere, has changed, or is gone."
-EXPIRED = f"Too late: buttons work for {LIFE_SECS // 60} minutes. A new push follows if the agent is online."
+EXPIRED = f"Too late: buttons work for {BUTTON_TTL_SECS // 60} minutes. A new push follows if the agent is online."
 CHANGED = "Not allowed: its files or your list have changed since the push. A new push follows."
-CUT_SHORT = "The daemon stopped while it passed on your answer. If the agent still waits, a new push follows."
+INTERRUPTED = "The daemon stopped while it passed on your answer. If the agent still waits, a new push follows."
 
 
 @dataclass(slots=True)
-class Offer:
+class ButtonOffer:
     """The stored record of one push with buttons."""
 
     need: str
@@ -54,45 +54,47 @@ class Offer:
     """Whether this is a confirmation push."""
 
 
-class Offers:
+class ButtonOfferLedger:
     """The ledger of pushes with buttons. Damaged saved data is discarded, which only disables old buttons."""
 
     def __init__(self, saved: Any) -> None:
         try:
-            self.all = [Offer(**fields) for fields in saved["offers"]]
+            self.all = [ButtonOffer(**fields) for fields in saved["offers"]]
             self.notes = [(str(title), str(note)) for title, note in saved["notes"]]
             """Feedback about taps that has yet to be pushed to the user."""
         except (KeyError, TypeError, ValueError):
             self.all, self.notes = [], []
         for offer in self.all:
             if offer.under_way:
-                self.settle(offer, CUT_SHORT)
+                self.finish_tap(offer, INTERRUPTED)
 
-    def saved(self) -> dict[str, object]:
+    def to_json(self) -> dict[str, object]:
         """Return a copy of the ledger as JSON data."""
         return {"offers": [asdict(offer) for offer in self.all], "notes": list(self.notes)}
 
-    def pushed(self) -> set[str]:
+    def pushed_needs(self) -> set[str]:
         """Return the needs that already have an active push and must not be pushed again."""
         return {offer.need for offer in self.all if offer.stands or offer.under_way}
 
-    def add(self, need: str, title: str, numbers: Iterable[int], now: float) -> tuple[Offer, list[str]]:
+    def add(self, need: str, title: str, numbers: Iterable[int], now: float) -> tuple[ButtonOffer, list[str]]:
         """Record a new push, and return it with a random code for each button."""
-        codes = {new_code(): number for number in numbers}
-        offer = Offer(need, title, now, {digest(code): number for code, number in codes.items()}, sequence=new_code())
+        codes = {new_button_code(): number for number in numbers}
+        offer = ButtonOffer(
+            need, title, now, {hash_secret(code): number for code, number in codes.items()}, sequence=new_button_code()
+        )
         for earlier in self.all:
             if earlier.need == need and earlier.sequence and not earlier.used:  # it may have arrived: replace it
                 offer.sequence, earlier.sequence = earlier.sequence, ""
         self.all.append(offer)
         return offer, list(codes)
 
-    def mark_delivered(self, offer: Offer) -> None:
+    def mark_delivered(self, offer: ButtonOffer) -> None:
         """Record that the server accepted a push."""
         offer.stands = not offer.used
         for earlier in self.all:
             earlier.awaits_confirmation &= earlier is offer or earlier.need != offer.need
 
-    def to_confirm(self) -> set[str]:
+    def needs_to_confirm(self) -> set[str]:
         """Return the needs whose next push is a confirmation."""
         return {offer.need for offer in self.all if offer.awaits_confirmation}
 
@@ -104,43 +106,43 @@ class Offers:
             if offer.sequence and offer.answers and offer.need != need and offer.need in waiting
         ]
         last = next((offer.tag for offer in reversed(self.all) if offer.tag), 1)
-        return last % TAGS + 1 if others or need in self.to_confirm() else 0
+        return last % MAX_TAG + 1 if others or need in self.needs_to_confirm() else 0
 
-    def outdated(self, waiting: Container[str]) -> list[Offer]:
+    def outdated_offers(self, waiting: Container[str]) -> list[ButtonOffer]:
         """Return the pushes to remove from the phone, because a button was used or the request is gone."""
         return [offer for offer in self.all if offer.sequence and (offer.used or offer.need not in waiting)]
 
     def prune(self, waiting: Container[str]) -> None:
         """Drop the oldest offers, except active ones whose request is still pending."""
-        self.all[:-KEPT] = [offer for offer in self.all[:-KEPT] if offer.stands and offer.need in waiting]
+        self.all[:-MAX_OFFERS] = [offer for offer in self.all[:-MAX_OFFERS] if offer.stands and offer.need in waiting]
 
-    def tapped(self, message_id: str, code: str) -> Offer | None:
+    def find_tapped_offer(self, message_id: str, code: str) -> ButtonOffer | None:
         """Return the offer that a button code belongs to, or None if the tap is unknown, replayed or over the limit."""
-        code_hash = digest(code)
+        code_hash = hash_secret(code)
         match = next((offer for offer in self.all if code_hash in offer.answers), None)
-        return match if match and message_id not in match.taps and len(match.taps) < TAPS else None
+        return match if match and message_id not in match.taps and len(match.taps) < MAX_TAPS else None
 
-    def take(self, offer: Offer, message_id: str, waiting: Container[str], now: float) -> str:
+    def accept_tap(self, offer: ButtonOffer, message_id: str, waiting: Container[str], now: float) -> str:
         """Mark an offer as used. Return an error message if the tap is too late, otherwise "".
 
         On success the caller must act on the tap and then call `finish_tap`.
         """
-        is_fresh = abs(now - offer.made) <= LIFE_SECS
+        is_fresh = abs(now - offer.made) <= BUTTON_TTL_SECS
         reason = USED if offer.used else GONE if offer.need not in waiting else "" if is_fresh else EXPIRED
         offer.taps.append(message_id)
         for related in [offer] if reason else [related for related in self.all if related.need == offer.need]:
             related.used, related.stands = True, False
             related.awaits_confirmation &= bool(reason)
-        self.settle(offer, reason)
+        self.finish_tap(offer, reason)
         offer.under_way = not reason
         return reason
 
-    def settle(self, offer: Offer, note: str) -> None:
+    def finish_tap(self, offer: ButtonOffer, note: str) -> None:
         """Finish handling a tap, and queue `note` as feedback for the user unless it is empty."""
         offer.under_way = False
         self.notes += [(offer.title, note)] if note else []
 
 
-def new_code() -> str:
+def new_button_code() -> str:
     """Generate the random secret that a button posts."""
     return secrets.token_hex(16)

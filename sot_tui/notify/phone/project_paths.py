@@ -37,12 +37,12 @@ _PROTECTED_NAME = re.compile(
 )
 _AGENT_SETTINGS = (".claude/settings*.json", ".codex/hooks.json", ".gemini/settings.json", ".mcp.json")
 _INSTRUCTIONS = ("CLAUDE.md", "CLAUDE.local.md", "AGENTS.md", "GEMINI.md")
-_LINK_PLACES = (".claude/*", ".claude/*/*", ".codex/*", ".gemini/*", ".git/hooks/*", ".github/*", ".github/*/*")
+_SYMLINK_GLOBS = (".claude/*", ".claude/*/*", ".codex/*", ".gemini/*", ".git/hooks/*", ".github/*", ".github/*/*")
 _FOLDER_VARIABLES = ("CLAUDE_CONFIG_DIR", "CODEX_HOME", "COPILOT_HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME")
 _FILE_BYTES = 1 << 20
 
 
-class Project:
+class ProjectPathChecker:
     """Checks paths against an agent's project folder, as it is on disk now."""
 
     def __init__(self, root: str, environ: Mapping[str, str]) -> None:
@@ -57,29 +57,29 @@ class Project:
 
     def contains(self, path: str) -> bool:
         """Return whether an absolute path is inside the project once symlinks are resolved."""
-        return self._relative(os.path.realpath(path)) is not None
+        return self._relative_to_root(os.path.realpath(path)) is not None
 
     def holds_credentials(self, path: str) -> bool:
         """Return whether the name of a path, or of its symlink target, suggests credentials."""
-        return any(_CREDENTIALS.search(name) for name in self._names(path))
+        return any(_CREDENTIALS.search(name) for name in self._normalized_names(path))
 
-    def is_readable(self, path: str) -> bool:
+    def is_safe_to_read(self, path: str) -> bool:
         """Return whether a path is inside the project and does not look like credentials."""
         return self.contains(path) and not self.holds_credentials(path)
 
     def is_protected(self, path: str) -> bool:
         """Return whether a path controls agents, hooks, Git, CI, installed tools or sot-tui itself."""
-        if any(_PROTECTED_NAME.fullmatch(part) for name in self._names(path) for part in name.split("/")):
+        if any(_PROTECTED_NAME.fullmatch(part) for name in self._normalized_names(path) for part in name.split("/")):
             return True
-        real = PurePath(_fold(os.path.realpath(path)))
+        real = PurePath(_normalize_name(os.path.realpath(path)))
         has_other_names = os.path.isfile(path) and os.stat(path).st_nlink > 1
         return has_other_names or not path.isprintable() or any(map(real.is_relative_to, self._protected_targets))
 
-    def _names(self, path: str) -> list[str]:
-        spellings = (self._relative(os.path.normpath(path)), self._relative(os.path.realpath(path)))
-        return [_fold(name) for name in spellings if name]
+    def _normalized_names(self, path: str) -> list[str]:
+        spellings = (self._relative_to_root(os.path.normpath(path)), self._relative_to_root(os.path.realpath(path)))
+        return [_normalize_name(name) for name in spellings if name]
 
-    def _relative(self, path: str) -> str | None:
+    def _relative_to_root(self, path: str) -> str | None:
         full_path = PurePath(path)
         for folder in reversed((full_path, *full_path.parents)) if self._real_root else ():
             with suppress(OSError):
@@ -93,31 +93,33 @@ class Project:
         candidates = [paths.settings_file(self._environ), *filter(None, map(self._environ.get, _FOLDER_VARIABLES))]
         for folder in (self._real_root, self._home):
             candidates += [
-                entry for entry in _matches(folder, "*") if _PROTECTED_NAME.fullmatch(_fold(os.path.basename(entry)))
+                entry
+                for entry in _glob_paths(folder, "*")
+                if _PROTECTED_NAME.fullmatch(_normalize_name(os.path.basename(entry)))
             ]
-            candidates += _matches(folder, *_LINK_PLACES, ".config/*", ".config/sot/*")
-            for command in _find_in(_matches(folder, *_AGENT_SETTINGS), r'"command"\s*:\s*"((?:[^"\\]|\\.)*)"'):
+            candidates += _glob_paths(folder, *_SYMLINK_GLOBS, ".config/*", ".config/sot/*")
+            for command in _search_files(_glob_paths(folder, *_AGENT_SETTINGS), r'"command"\s*:\s*"((?:[^"\\]|\\.)*)"'):
                 words = re.findall(r"[\w./-]+\.\w+|[\w.-]*/[\w./-]+", command)
                 names = [*words, *(f"{self._real_root}/{word}" for word in words)]
                 candidates += [name for name in names if os.path.isabs(name) and not os.path.isdir(name)]
-        imports = _find_in(_matches(self._real_root, *_INSTRUCTIONS), r"(?<!\S)@([\w./-]*\w)")
+        imports = _search_files(_glob_paths(self._real_root, *_INSTRUCTIONS), r"(?<!\S)@([\w./-]*\w)")
         candidates += [os.path.join(self._real_root, name) for name in imports]
         targets = {os.path.realpath(path) for path in candidates}
         # A worktree may itself be below a protected folder, such as .claude/worktrees.
-        return [_fold(target) for target in targets if self._relative(target)]
+        return [_normalize_name(target) for target in targets if self._relative_to_root(target)]
 
 
-def _fold(name: str) -> str:
+def _normalize_name(name: str) -> str:
     return unicodedata.normalize("NFKC", name).casefold()
 
 
-def _matches(folder: str, *patterns: str) -> list[str]:
+def _glob_paths(folder: str, *patterns: str) -> list[str]:
     return [
         f"{folder}/{name}" for pattern in patterns for name in glob.iglob(pattern, root_dir=folder, include_hidden=True)
     ]
 
 
-def _find_in(files: list[str], pattern: str) -> Iterator[str]:
+def _search_files(files: list[str], pattern: str) -> Iterator[str]:
     """Yield the matches in each file; raises OSError for one that cannot be read."""
     for file in filter(os.path.isfile, files):
         yield from re.findall(pattern, Disk().read_up_to(file, _FILE_BYTES).decode(errors="replace"))

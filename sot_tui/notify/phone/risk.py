@@ -15,14 +15,14 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.fleet.values import Request
-    from sot_tui.notify.phone.project_paths import Project
+    from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
 
-MOST_CHARS = 10_000
+MAX_CHARS = 10_000
 """A longer request is not assessed, since it cannot fit in a push."""
 
 
-class Approval(Enum):
+class PhoneApproval(Enum):
     """What it takes to allow a request from the phone."""
 
     ONE_TAP = "one tap"
@@ -30,37 +30,40 @@ class Approval(Enum):
     DESK_ONLY = "no Yes"
 
 
-class Assessment(NamedTuple):
+class RiskAssessment(NamedTuple):
     """The approval that a request needs, with the reason to show in its push."""
 
-    approval: Approval
+    approval: PhoneApproval
     reason: str = ""
 
 
-_HARMLESS = Assessment(Approval.ONE_TAP)
-_UNKNOWN = Assessment(Approval.CONFIRM, "not known to be harmless")
-_ESCALATES = Assessment(Approval.CONFIRM, "it asks for more rights")
+_HARMLESS = RiskAssessment(PhoneApproval.ONE_TAP)
+_UNKNOWN = RiskAssessment(PhoneApproval.CONFIRM, "not known to be harmless")
+_ESCALATES = RiskAssessment(PhoneApproval.CONFIRM, "it asks for more rights")
 _EDIT_DIALOG = re.compile(
     r"(?m)^(Do you want to (make this edit|create|overwrite) |Would you like to make the following)"
 )
 
 
-def assess(request: Request, project: Project, user_allow_list: Sequence[str] = ()) -> Assessment:
+def assess_risk(request: Request, project: ProjectPathChecker, user_allow_list: Sequence[str] = ()) -> RiskAssessment:
     """Assess a permission request. This reads the disk, so it may block."""
-    if sum(map(len, (request.command, *request.lines))) > MOST_CHARS:
-        return Assessment(Approval.DESK_ONLY)
+    if sum(map(len, (request.command, *request.lines))) > MAX_CHARS:
+        return RiskAssessment(PhoneApproval.DESK_ONLY)
     try:
         if request.action in {"edit", "read"} and request.paths:
             return _assess_files(request, project)
         if request.action == "command" and request.command:
             return _assess_command(request, project, user_allow_list)
         text = _dialog_text(request) if request.door == KEYS else "\n".join(request.lines)
-        return _refuse(warning_signs.in_words(text), is_outside=warning_signs.leaves_project(text, project.root))
+        return _assess_warning_signs(
+            warning_signs.find_risky_keywords(text),
+            is_outside=warning_signs.mentions_outside_project(text, project.root),
+        )
     except (OSError, ValueError, RecursionError):
-        return Assessment(Approval.DESK_ONLY, "its paths could not be checked")
+        return RiskAssessment(PhoneApproval.DESK_ONLY, "its paths could not be checked")
 
 
-def _assess_files(request: Request, project: Project) -> Assessment:
+def _assess_files(request: Request, project: ProjectPathChecker) -> RiskAssessment:
     files = [os.path.join(request.folder, path) for path in request.paths]
     if not all(map(os.path.isabs, files)):
         return _UNKNOWN
@@ -70,31 +73,31 @@ def _assess_files(request: Request, project: Project) -> Assessment:
     files += [os.path.normpath(path) for path in files]
     is_outside = any(path.startswith("~") for path in request.paths) or not all(map(project.contains, files))
     if signs or is_outside:
-        return _refuse(signs, is_outside=is_outside)
+        return _assess_warning_signs(signs, is_outside=is_outside)
     if request.action == "edit" and any(map(project.is_protected, files)):
-        return Assessment(Approval.CONFIRM, "it changes settings, instructions, hooks, Git or CI")
+        return RiskAssessment(PhoneApproval.CONFIRM, "it changes settings, instructions, hooks, Git or CI")
     return _ESCALATES if request.escalates else _UNKNOWN if project.includes_home else _HARMLESS
 
 
-def _assess_command(request: Request, project: Project, user_allow_list: Sequence[str]) -> Assessment:
+def _assess_command(request: Request, project: ProjectPathChecker, user_allow_list: Sequence[str]) -> RiskAssessment:
     command, folder = request.command, request.folder
-    is_placed = os.path.isabs(folder) and project.is_readable(folder) and not project.includes_home
+    is_placed = os.path.isabs(folder) and project.is_safe_to_read(folder) and not project.includes_home
     may_be_harmless = is_placed and not request.escalates
     if may_be_harmless and harmless_commands.is_harmless(command, folder, project):
         return _HARMLESS
-    signs = warning_signs.in_words("\n".join((command, *request.lines)))
-    is_outside = warning_signs.leaves_project(command, project.root, folder)
+    signs = warning_signs.find_risky_keywords("\n".join((command, *request.lines)))
+    is_outside = warning_signs.mentions_outside_project(command, project.root, folder)
     if signs or is_outside:
-        return _refuse(signs, is_outside=is_outside)
+        return _assess_warning_signs(signs, is_outside=is_outside)
     if may_be_harmless and harmless_commands.is_harmless(command, folder, project, user_allow_list):
         return _HARMLESS
     return _ESCALATES if request.escalates else _UNKNOWN
 
 
-def _refuse(signs: list[str], *, is_outside: bool) -> Assessment:
+def _assess_warning_signs(signs: list[str], *, is_outside: bool) -> RiskAssessment:
     """Forbid approval from the phone if there is any warning sign. Otherwise require a confirmation."""
     reasons = signs + [OUTSIDE] * is_outside
-    return Assessment(Approval.DESK_ONLY, ", ".join(reasons)) if reasons else _UNKNOWN
+    return RiskAssessment(PhoneApproval.DESK_ONLY, ", ".join(reasons)) if reasons else _UNKNOWN
 
 
 def _dialog_text(request: Request) -> str:

@@ -1,7 +1,7 @@
 """Splits a shell command line into simple commands, for the small grammar that sh, bash and zsh read alike.
 
 It understands quoting, `*` and `?`, the separators `&&`, `||`, `|`, `;` and newline, and redirections that only merge
-or discard output. Everything else raises `UnknownSyntax`: expansions, substitutions, subshells, here-documents,
+or discard output. Everything else raises `UnsupportedShellSyntax`: expansions, substitutions, subshells, here-documents,
 comments, background jobs and redirections to files.
 """
 
@@ -11,7 +11,7 @@ import glob
 import re
 from typing import NamedTuple
 
-_BLANK = re.compile(r"[ \t]+")
+_SPACES = re.compile(r"[ \t]+")
 _SEPARATOR = re.compile(r"&&|\|\||\|(?!&)|;|\n")
 _REDIRECTION = re.compile(
     r"([12]?>&[12]|([12]?>|<) ?/dev/null)(?=[ \t\n;|]|&&|\Z)"
@@ -27,11 +27,11 @@ _WORD_PART = re.compile(
 )
 
 
-class UnknownSyntax(ValueError):
+class UnsupportedShellSyntax(ValueError):
     """The command line uses shell syntax that this parser does not support."""
 
 
-class Word(NamedTuple):
+class ShellWord(NamedTuple):
     """A shell word with its quotes removed."""
 
     text: str
@@ -39,14 +39,14 @@ class Word(NamedTuple):
     """The pattern for `glob`, if the word has an unquoted wildcard."""
 
 
-def parse(line: str) -> list[list[Word]]:
+def parse(line: str) -> list[list[ShellWord]]:
     """Return the words of each simple command; raises UnknownSyntax."""
     if not line.replace("\n", " ").replace("\t", " ").isprintable():
-        raise UnknownSyntax("invisible character")
-    commands: list[list[Word]] = [[]]
+        raise UnsupportedShellSyntax("invisible character")
+    commands: list[list[ShellWord]] = [[]]
     position = 0
     while position < len(line):
-        if match := _BLANK.match(line, position) or _REDIRECTION.match(line, position):
+        if match := _SPACES.match(line, position) or _REDIRECTION.match(line, position):
             position = match.end()
         elif match := _SEPARATOR.match(line, position):
             commands.append([])
@@ -57,7 +57,7 @@ def parse(line: str) -> list[list[Word]]:
     return [words for words in commands if words]
 
 
-def _read_word(line: str, start: int) -> tuple[Word, int]:
+def _read_word(line: str, start: int) -> tuple[ShellWord, int]:
     text, pattern, has_wildcard, position = "", "", False, start
     while match := _WORD_PART.match(line, position):
         kind = match.lastgroup or ""
@@ -68,5 +68,5 @@ def _read_word(line: str, start: int) -> tuple[Word, int]:
         position = match.end()
     # zsh expands =name to the path of a program, and a number before > is a file descriptor.
     if position == start or text.startswith("=") or (text.isdigit() and line.startswith(("<", ">"), position)):
-        raise UnknownSyntax(line[start])
-    return Word(text, pattern if has_wildcard else None), position
+        raise UnsupportedShellSyntax(line[start])
+    return ShellWord(text, pattern if has_wildcard else None), position

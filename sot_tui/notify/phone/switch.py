@@ -12,14 +12,14 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import Home
-    from sot_tui.notify.settings import Target
+    from sot_tui.comm.home import CommHome
+    from sot_tui.notify.settings import PushTarget
 
-PREFIX = "sot-answers-"
+ANSWER_TOPIC_PREFIX = "sot-answers-"
 """The prefix of every answer topic, so that one access rule on the server covers them all."""
 
 
-class Switch(NamedTuple):
+class PhoneAnswerSettings(NamedTuple):
     """The user's stored consent and settings for answering from the phone."""
 
     pushes: str
@@ -30,36 +30,38 @@ class Switch(NamedTuple):
     """The hash of the test button's code."""
     share_login: bool = False
 
-    def answers(self, pushes: Target) -> Target:
+    def answer_topic(self, pushes: PushTarget) -> PushTarget:
         """Return the answer topic, which uses the push topic's server and credentials."""
         parts = urlsplit(pushes.url)
         path = f"{parts.path.rstrip('/').rpartition('/')[0]}/{self.topic}"
         login = "&".join(pair for pair in parts.query.split("&") if pair.startswith("auth"))
         return pushes._replace(url=parts._replace(path=path, query=login, fragment="").geturl())
 
-    def for_buttons(self, pushes: Target) -> Target:
+    def button_topic(self, pushes: PushTarget) -> PushTarget:
         """Return the answer topic to embed in buttons.
 
         Anyone who reads a push can see it, so credentials are left out unless the user agreed to share them.
         """
-        with_login = self.answers(pushes)
+        with_login = self.answer_topic(pushes)
         parts = urlsplit(with_login.url)
         bare = parts._replace(netloc=parts.netloc.rpartition("@")[2], query="").geturl()
         return with_login if self.share_login else with_login._replace(url=bare, token="")
 
 
-def digest(secret: object) -> str:
+def hash_secret(secret: object) -> str:
     """Return a short hash to store in place of a secret."""
     return sha256(ascii(secret).encode()).hexdigest()[:32]
 
 
-def file(environ: Mapping[str, str]) -> str:
-    return f"{paths.own_state(environ)}/answers.json"
+def settings_path(environ: Mapping[str, str]) -> str:
+    return f"{paths.tui_state_folder(environ)}/answers.json"
 
 
-def read(home: Home, environ: Mapping[str, str], pushes: Target | None) -> Switch | None:
+def read(home: CommHome, environ: Mapping[str, str], pushes: PushTarget | None) -> PhoneAnswerSettings | None:
     """Return the stored settings if phone answers are enabled for this topic. An unreadable file means disabled."""
-    match JsonFile(home.disk, file(environ)).fields_or_empty():
+    match JsonFile(home.disk, settings_path(environ)).fields_or_empty():
         case {"pushes": str(of), "topic": str(topic), "trial": str(trial), "share_login": bool(share_login)}:
-            return Switch(of, topic, trial, share_login) if pushes and of == digest(pushes.url) else None
+            return (
+                PhoneAnswerSettings(of, topic, trial, share_login) if pushes and of == hash_secret(pushes.url) else None
+            )
     return None

@@ -10,7 +10,7 @@ import re
 
 CREDENTIALS, OUTSIDE, DELETE = "credentials", "outside the project", "delete"
 
-_WORDS = {
+_RISKY_KEYWORDS = {
     DELETE: r"\b(rm\w{0,4}|rimraf|del|shred|unlink\w*|trash|mkfs|wipe\w*|erase|drop(db)?|truncate|dd|flush(all|db))\b"
     r"|delet|remove|destroy|purge|prune|uninstall|\bgit\b.* (clean|restore|clear|-d|checkout (.* )?(--|\.))(\s|$)"
     r"|\bpush\b.* :\S|\bdown\b.* (-v|--volumes)",
@@ -22,7 +22,7 @@ _WORDS = {
     r"|\b(printenv|gpg|ssh-\w+|(gh|gcloud) auth|(docker|npm|az) login)\b|\benv *($|[|>])|://[^\s/]+:[^\s/]+@|ntfy-url"
     r"|\$\{?\w*_(key|pass|pat)\b|\bexport -p|\bcurl\b.* (-u|--user)\b",
 }
-_ELSEWHERE = (
+_OUTSIDE_HINTS = (
     r"\$\{?(HOME|TMPDIR|OLDPWD|XDG_)|\$\{?\w+\}?/|--global|\b(ssh|scp|crontab|systemctl) |\bcd( -)? *($|[;&])"
     r"|\b(p?npm|bun)\b.* -g\b|\brsync\b.* \S+:"
 )
@@ -33,19 +33,19 @@ _ROOT = "'"
 """A placeholder for the project's path. It is unambiguous because quotes have been removed from the text."""
 
 
-def in_words(text: str) -> list[str]:
+def find_risky_keywords(text: str) -> list[str]:
     """Return the categories of risky keywords in a text: delete, force or credentials."""
-    text = _unquoted(text)
-    return [kind for kind, signs in _WORDS.items() if re.search(signs, text, re.IGNORECASE | re.MULTILINE)]
+    text = _strip_quotes(text)
+    return [kind for kind, signs in _RISKY_KEYWORDS.items() if re.search(signs, text, re.IGNORECASE | re.MULTILINE)]
 
 
-def leaves_project(text: str, project: str, folder: str = "") -> bool:
+def mentions_outside_project(text: str, project: str, folder: str = "") -> bool:
     """Return whether a text mentions a location outside the project.
 
     Relative paths start in `folder`, and symlinks are followed.
     """
-    text = _unquoted(text)
-    if not project.rstrip("/") or re.search(_ELSEWHERE, text, re.MULTILINE):
+    text = _strip_quotes(text)
+    if not project.rstrip("/") or re.search(_OUTSIDE_HINTS, text, re.MULTILINE):
         return True
     root = os.path.realpath(project)
     text = re.sub(rf"(?<![\w./]){re.escape(project)}(?![^\s/;])", _ROOT, text)  # the path may contain spaces
@@ -57,6 +57,6 @@ def leaves_project(text: str, project: str, folder: str = "") -> bool:
     )
 
 
-def _unquoted(text: str) -> str:
+def _strip_quotes(text: str) -> str:
     text += "\n" + re.sub(r"\\\n(  \| )?", "", text)  # also as a shell joins its lines
     return re.sub(r"[\"'\\]", "", text).replace("\t", " ")

@@ -6,111 +6,119 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.base.errors import told_by
-from sot_tui.engine.client import HEAD_CHARS, OpenMail
+from sot_tui.base.errors import describe_error
+from sot_tui.engine.client import HEAD_CHARS, ReadInbox
 from sot_tui.screens import show
-from sot_tui.screens.changes.git_watch import off_loop
-from sot_tui.screens.messages import letters
+from sot_tui.screens.changes.git_watch import run_in_daemon_thread
+from sot_tui.screens.messages import message_list
 from sot_tui.screens.prompts.sending import describe_sent, send_text
 from sot_tui.work import review
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.screens.desk import Desk
-    from sot_tui.work.changes import Facts
-    from sot_tui.work.review import Comment, Review
+    from sot_tui.screens.window_state import WindowState
+    from sot_tui.work.changes import GitSnapshot
+    from sot_tui.work.review import CodeReview, ReviewComment
 
-_PROMPT = "prompt:"
-"""Prefix of a prompt id in `Comment.sent`. Without this prefix, the field holds the digest of a message."""
+_PROMPT_PREFIX = "prompt:"
+"""Prefix of a prompt id in `ReviewComment.sent`. Without this prefix, the field holds the digest of a message."""
 
 
-class Comments:
+class ReviewComments:
     """The comments of one review. `by_id` holds them oldest first."""
 
-    def __init__(self, desk: Desk, store: Review) -> None:
-        self._desk, self._review = desk, store
-        self.all: dict[str, Comment] = {}
+    def __init__(self, window_state: WindowState, store: CodeReview) -> None:
+        self._window_state, self._review = window_state, store
+        self.by_id: dict[str, ReviewComment] = {}
         self._unsaved: dict[str, Callable[[], None]] = {}
-        self._saving: asyncio.Task[None] | None = None
-        self._fates: dict[str, str] = {}
-        self.sending: asyncio.Task[None] | None = None
+        self._save_task: asyncio.Task[None] | None = None
+        self._delivery_status: dict[str, str] = {}
+        self.send_task: asyncio.Task[None] | None = None
 
     @property
-    def ready(self) -> list[Comment]:
+    def ready_to_send(self) -> list[ReviewComment]:
         """The comments that are finished and not yet sent."""
-        return [comment for comment in self.all.values() if not comment.sent and not comment.draft]
+        return [comment for comment in self.by_id.values() if not comment.sent and not comment.draft]
 
     @property
     def is_sending(self) -> bool:
-        return self.sending is not None and not self.sending.done()
+        return self.send_task is not None and not self.send_task.done()
 
-    def state(self, comment: Comment) -> str:
+    def status_label(self, comment: ReviewComment) -> str:
         """Return a comment's status label, such as "Draft", "Queued" or "Delivered"."""
-        if comment.sent.startswith(_PROMPT):
-            queued = {prompt.id for queue in self._desk.fleet.queues.values() for prompt in queue.prompts}
-            return "Queued" if comment.sent.removeprefix(_PROMPT) in queued else "Sent"
+        if comment.sent.startswith(_PROMPT_PREFIX):
+            queued = {prompt.id for queue in self._window_state.fleet.queues.values() for prompt in queue.prompts}
+            return "Queued" if comment.sent.removeprefix(_PROMPT_PREFIX) in queued else "Sent"
         return (
-            self._fates.get(comment.sent, "Delivered") if comment.sent else "Draft" if comment.draft else "Not sent yet"
+            self._delivery_status.get(comment.sent, "Delivered")
+            if comment.sent
+            else "Draft"
+            if comment.draft
+            else "Not sent yet"
         )
 
-    def put(self, comment: Comment) -> None:
+    def save_comment(self, comment: ReviewComment) -> None:
         """Add or replace a comment, and save it in the background."""
-        self.all[comment.id] = comment
-        self._queue(comment.id, partial(self._review.keep, comment))
+        self.by_id[comment.id] = comment
+        self._queue_write(comment.id, partial(self._review.save_comment, comment))
 
-    def saw(self, facts: Facts) -> None:
+    def mark_seen(self, facts: GitSnapshot) -> None:
         """Record which version of the changes the user has seen, through the same save queue as comments."""
-        self._queue("seen", partial(self._review.saw, facts))
+        self._queue_write("seen", partial(self._review.mark_seen, facts))
 
-    def _queue(self, key: str, write: Callable[[], None]) -> None:
+    def _queue_write(self, key: str, write: Callable[[], None]) -> None:
         self._unsaved[key] = write
-        if self._saving is None or self._saving.done():
-            self._saving = asyncio.create_task(self._save())
+        if self._save_task is None or self._save_task.done():
+            self._save_task = asyncio.create_task(self._flush_writes())
 
-    def drop(self, comment: Comment) -> None:
-        self.put(comment._replace(text=""))
-        del self.all[comment.id]
+    def delete_comment(self, comment: ReviewComment) -> None:
+        self.save_comment(comment._replace(text=""))
+        del self.by_id[comment.id]
 
-    async def _save(self) -> None:
+    async def _flush_writes(self) -> None:
         while self._unsaved:
             key = min(self._unsaved)  # comments first
             write = self._unsaved[key]
             try:
-                await off_loop(write)
+                await run_in_daemon_thread(write)
             except OSError as error:
-                self._desk.refuse(f"Not saved: {told_by(error)}. Send or copy your comments before you leave")
+                self._window_state.show_error(
+                    f"Not saved: {describe_error(error)}. Send or copy your comments before you leave"
+                )
                 return
             if self._unsaved[key] is write:
                 del self._unsaved[key]
 
-    async def settle(self) -> None:
+    async def flush(self) -> None:
         """Wait for any send in progress and for all pending saves."""
-        if self.sending:
-            await asyncio.wait([self.sending])
-        if self._saving:
-            await self._saving
-        await self._save()
+        if self.send_task:
+            await asyncio.wait([self.send_task])
+        if self._save_task:
+            await self._save_task
+        await self._flush_writes()
 
     async def send(self, recipient: str, name: str) -> None:
         """Send the finished comments. On success, delete the comments of the previous round."""
-        ready = self.ready
-        text = review.message(ready)
-        outcome = await send_text(self._desk, recipient, text, " ".join(comment.id for comment in ready))
+        ready = self.ready_to_send
+        text = review.format_comments(ready)
+        outcome = await send_text(self._window_state, recipient, text, " ".join(comment.id for comment in ready))
         if not outcome.good:
-            self._desk.refuse(f"Your comments are kept. Not sent: {outcome.sentence}")
+            self._window_state.show_error(f"Your comments are kept. Not sent: {outcome.sentence}")
             return
-        sent = _PROMPT + outcome.id if outcome.id else review.digest(text[:HEAD_CHARS])
-        for comment in list(self.all.values()):
+        sent = _PROMPT_PREFIX + outcome.id if outcome.id else review.short_hash(text[:HEAD_CHARS])
+        for comment in list(self.by_id.values()):
             if comment.sent:
-                self.drop(comment)
+                self.delete_comment(comment)
             elif comment in ready:
-                self.put(comment._replace(sent=sent))
-        self._desk.tell(describe_sent(outcome, show.counted(len(ready), "comment"), name))
-        await self.follow(recipient)
+                self.save_comment(comment._replace(sent=sent))
+        self._window_state.show_success(describe_sent(outcome, show.pluralize(len(ready), "comment"), name))
+        await self.update_delivery_status(recipient)
 
-    async def follow(self, handle: str) -> None:
+    async def update_delivery_status(self, handle: str) -> None:
         """Read the agent's inbox to update the delivery status of comments that were sent as a message."""
-        if any(comment.sent and not comment.sent.startswith(_PROMPT) for comment in self.all.values()):
-            page = await self._desk.client.do(OpenMail(handle))
-            self._fates |= {review.digest(message.text): letters.known(message) for message in page.letters}
+        if any(comment.sent and not comment.sent.startswith(_PROMPT_PREFIX) for comment in self.by_id.values()):
+            page = await self._window_state.client.run_command(ReadInbox(handle))
+            self._delivery_status |= {
+                review.short_hash(message.text): message_list.describe_delivery(message) for message in page.letters
+            }

@@ -6,10 +6,10 @@ import os
 import re
 import shlex
 
-from sot_tui.screens.messages.editor import words_of
+from sot_tui.screens.messages.editor import split_editor_command
 
 _PLACEHOLDER = re.compile(r"\{(file|line|base|folder)\}")
-_AT_LINE = {
+_GOTO_LINE_ARGS = {
     **dict.fromkeys(("code", "code-insiders", "codium", "cursor", "windsurf"), ("--goto", "{file}:{line}")),
     **dict.fromkeys(("subl", "zed", "hx", "helix"), ("{file}:{line}",)),
     **dict.fromkeys(("idea", "pycharm", "kate", "mate"), ("--line", "{line}", "{file}")),
@@ -19,16 +19,16 @@ _PAGERS = ("delta", "diff-so-fancy")
 """Viewers that read a diff from stdin."""
 
 
-def command(editor: str, viewer: str, **values: str) -> list[str] | str:
+def build_open_command(editor: str, viewer: str, **values: str) -> list[str] | str:
     """Return the arguments to run in the checkout's root folder, or an error message."""
-    argv = words_of(viewer or editor)
+    argv = split_editor_command(viewer or editor)
     if isinstance(argv, str):
         return argv
     program, is_bare = os.path.basename(argv[0]), not any(map(_PLACEHOLDER.search, argv))
     if is_bare and not viewer:
         if not os.path.lexists(values["file"]):
             return "That file no longer exists"
-        argv += _AT_LINE.get(program, ("+{line}", "{file}"))
+        argv += _GOTO_LINE_ARGS.get(program, ("+{line}", "{file}"))
     elif is_bare and program in _PAGERS:
         pager = f"{shlex.join(argv)} {'--paging=always' if program == 'delta' else '| less'}"
         argv = ["env", f"GIT_PAGER={pager}", "LESS=R", "git", "-p", "diff-index", "-p", "-M", "{base}", "--"]

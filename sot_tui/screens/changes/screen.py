@@ -15,22 +15,22 @@ from textual.containers import Container, Vertical
 from textual.content import Content
 from textual.widgets import TextArea
 
-from sot_tui.base.errors import SotError, told_by
-from sot_tui.fleet.values import Stance
+from sot_tui.base.errors import SotError, describe_error
+from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where
-from sot_tui.screens.base_screen import MEDIUM_FROM, OPENING, WIDE_FROM, Place
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import MEDIUM_FROM, OPENING, WIDE_FROM, BaseScreen
 from sot_tui.screens.changes import editor_command
-from sot_tui.screens.changes.comments import Comments
-from sot_tui.screens.changes.diff_view import HEAD, DiffView
-from sot_tui.screens.changes.file_list import FileList
-from sot_tui.screens.changes.git_watch import off_loop
-from sot_tui.screens.dialogs.confirm import Confirm
+from sot_tui.screens.changes.comments import ReviewComments
+from sot_tui.screens.changes.diff_view import HEADER_ROW, DiffView
+from sot_tui.screens.changes.file_list import ChangedFileList
+from sot_tui.screens.changes.git_watch import run_in_daemon_thread
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.merge import MergeDialog
 from sot_tui.screens.messages import editor
 from sot_tui.screens.prompts.field import SubmitField
-from sot_tui.screens.prompts.recipients import recipient_of
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.prompts.recipients import recipient_for_agent
+from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
 from sot_tui.work import changes, diff, review, summary
 
@@ -38,100 +38,102 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.events import ScreenResume
 
-    from sot_tui.screens.desk import Desk
-    from sot_tui.work.review import Comment, Compared
+    from sot_tui.screens.window_state import WindowState
+    from sot_tui.work.review import ReviewComment, ReviewDiff
 
-_ABOUT_CODE = frozenset({"comment", "range", "fold", "open_outside", "next_change", "previous_change"})
-_MOST_ROWS, _SLOW_SECS, _SOON_SECS = 8, 0.08, 0.15
+_NEEDS_DIFF = frozenset({"comment", "range", "fold", "open_outside", "next_change", "previous_change"})
+_MAX_EDITOR_ROWS, _SLOW_SECS, _FIRST_PAINT_WAIT_SECS = 8, 0.08, 0.15
 
 
-class ChangesScreen(Place[None]):
+class ChangesScreen(BaseScreen[None]):
     """Shows an agent's diff for review. `key` identifies the agent in the list."""
 
-    WHERE = Where.CHANGES
+    WHERE = KeyContext.CHANGES
     OFFERS = True
     AUTO_FOCUS = "#diff"
 
-    def __init__(self, desk: Desk, key: str, name: str, folder: str) -> None:
-        super().__init__(desk)
-        self._key, self._called, self._folder = key, name, folder
-        self._review = review.Review(os.environ, folder, writes=desk.fleet.stance is Stance.HOST)
-        self.comments, self.files = Comments(desk, self._review), FileList()
-        self.diff = DiffView(lambda blob: self._review.lines(self._shown.facts, blob), self._written)
-        self._field = SubmitField(Where.COMMENT, id="comment")
-        self._shown = review.Compared(changes.Facts(0.0), "", (), {}, "Reading the changes …")
-        self._view, self._writing, self._loading_lock = review.SINCE_SEEN, "", asyncio.Lock()
+    def __init__(self, window_state: WindowState, key: str, name: str, folder: str) -> None:
+        super().__init__(window_state)
+        self._key, self._agent_name, self._folder = key, name, folder
+        self._review = review.CodeReview(os.environ, folder, writes=window_state.fleet.stance is EngineRole.HOST)
+        self.comments, self.files = ReviewComments(window_state, self._review), ChangedFileList()
+        self.diff = DiffView(
+            lambda blob: self._review.read_blob_lines(self._comparison.snapshot, blob), self._wrap_comment
+        )
+        self._field = SubmitField(KeyContext.COMMENT, id="comment")
+        self._comparison = review.ReviewDiff(changes.GitSnapshot(0.0), "", (), {}, "Reading the changes …")
+        self._view, self._editing_id, self._loading_lock = review.SINCE_SEEN, "", asyncio.Lock()
         self._was_shown = False
-        self._followed: object = None
-        self._laid_for = self._readings = 0
-        self._first = asyncio.create_task(self._open())  # git runs while the screen is built
+        self._last_delivery_state: object = None
+        self._layout_width = self._reload_count = 0
+        self._initial_load = asyncio.create_task(self._load_initial_diff())  # git runs while the screen is built
 
     def compose(self) -> ComposeResult:
-        yield LockBanner(self.desk)
-        above = (show.Buttons(id="changes-views"), show.Words(id="changes-facts"), show.Words(id="changes-note"))
+        yield LockBanner(self.window_state)
+        above = (show.Buttons(id="changes-views"), show.SafeText(id="changes-facts"), show.SafeText(id="changes-note"))
         yield Container(
-            Vertical(show.Words(id="changes-name"), self.files, id="changes-side"),
+            Vertical(show.SafeText(id="changes-name"), self.files, id="changes-side"),
             Vertical(*above, Container(self.diff, self._field, id="changes-code")),
             id="changes",
         )
-        yield MessageLine(self.desk)
-        yield KeyLine(Where.CHANGES)
+        yield MessageLine(self.window_state)
+        yield KeyLine(KeyContext.CHANGES)
 
     # -- loading -------------------------------------------------------------------------------------------------------
 
-    async def _open(self) -> Compared:
+    async def _load_initial_diff(self) -> ReviewDiff:
         """Load the comments and the first diff.
 
         In a large repository, start with the files already known to have changed. A full scan follows.
         """
         try:
-            comments, damaged = await off_loop(self._review.open)
+            comments, damaged = await run_in_daemon_thread(self._review.open)
         except OSError as error:
-            comments, damaged = [], [told_by(error)]
-        self.comments.all = {comment.id: comment for comment in comments}
-        self.desk.refuse("".join(f"Comments could not be read: {path}" for path in damaged[:1]))
-        last = self.desk.git.facts.get(self._folder) if self.desk.git else None
-        if last and last.files and last.took > _SLOW_SECS:
-            quick = await off_loop(lambda: self._compare(self._review.read(last)))
+            comments, damaged = [], [describe_error(error)]
+        self.comments.by_id = {comment.id: comment for comment in comments}
+        self.window_state.show_error("".join(f"Comments could not be read: {path}" for path in damaged[:1]))
+        last = self.window_state.git.facts.get(self._folder) if self.window_state.git else None
+        if last and last.files and last.status_secs > _SLOW_SECS:
+            quick = await run_in_daemon_thread(lambda: self._build_comparison(self._review.take_snapshot(last)))
             if quick.files:
                 return quick
-        return await off_loop(lambda: self._compare(self._review.read()))
+        return await run_in_daemon_thread(lambda: self._build_comparison(self._review.take_snapshot()))
 
-    def _compare(self, facts: changes.Facts) -> Compared:
+    def _build_comparison(self, facts: changes.GitSnapshot) -> ReviewDiff:
         try:
-            return self._review.compare(facts, self._view)
+            return self._review.build_diff(facts, self._view)
         except SotError as error:
-            return review.Compared(facts, "", (), {}, f"{self._folder}: {error.sentence}")
+            return review.ReviewDiff(facts, "", (), {}, f"{self._folder}: {error.message}")
 
     async def on_mount(self) -> None:
         """Start loading, and wait briefly for the result to avoid painting an empty screen first."""
-        self.watch(self.diff, "scroll_y", self._place_field, init=False)
+        self.watch(self.diff, "scroll_y", self._position_comment_editor, init=False)
         self.time_passed()
-        self._begin()
-        await asyncio.wait([self._first], timeout=_SOON_SECS)
+        self._show_initial_diff()
+        await asyncio.wait([self._initial_load], timeout=_FIRST_PAINT_WAIT_SECS)
 
     @work(group=OPENING, exit_on_error=False)
-    async def _begin(self) -> None:
-        self._take(await asyncio.shield(self._first))
+    async def _show_initial_diff(self) -> None:
+        self._show_comparison(await asyncio.shield(self._initial_load))
         self.call_after_refresh(self.action_reload)
 
     @work(group="changes", exit_on_error=False)
-    async def action_reload(self, *, asked: bool = True) -> None:
+    async def action_reload(self, *, by_user: bool = True) -> None:
         """Reload the changes from git. If several reloads are waiting, only the last one runs."""
-        self._readings = request = self._readings + 1
+        self._reload_count = request = self._reload_count + 1
         async with self._loading_lock:
-            if request != self._readings:
+            if request != self._reload_count:
                 return
-            facts, previous = await off_loop(self._review.read), self._shown.facts
-            if self.desk.git:
-                self.desk.git.take(self._folder, facts)
-            if self._shown.old and _version(facts) == _version(previous):
-                self._shown = self._shown._replace(facts=facts)
-                self._saw(asked=asked)
+            facts, previous = await run_in_daemon_thread(self._review.take_snapshot), self._comparison.snapshot
+            if self.window_state.git:
+                self.window_state.git.store_status(self._folder, facts)
+            if self._comparison.old and _diff_cache_key(facts) == _diff_cache_key(previous):
+                self._comparison = self._comparison._replace(snapshot=facts)
+                self._mark_seen(by_user=by_user)
             else:
-                comparison = await off_loop(self._compare, facts)
-                if not (self._writing or self.diff.range_from):
-                    self._take(comparison, asked=asked)
+                comparison = await run_in_daemon_thread(self._build_comparison, facts)
+                if not (self._editing_id or self.diff.range_from):
+                    self._show_comparison(comparison, by_user=by_user)
         self.fleet_changed()
 
     @work(group=OPENING, exit_on_error=False)
@@ -139,64 +141,66 @@ class ChangesScreen(Place[None]):
         """Switch to the next comparison tab, or to the one with the given number."""
         async with self._loading_lock:
             self._view = (int(number) - 1 if number else self._view + 1) % 3
-            self._take(await off_loop(self._compare, self._shown.facts))
+            self._show_comparison(await run_in_daemon_thread(self._build_comparison, self._comparison.snapshot))
 
-    def _take(self, comparison: Compared, *, asked: bool = True) -> None:
+    def _show_comparison(self, comparison: ReviewDiff, *, by_user: bool = True) -> None:
         """Display a comparison, keeping the cursor on the same line of code."""
         self.action_typed("back")
-        view, spot, row = self.diff, self.diff.spot, self.diff.row(self.diff.spot)
-        path, above = view.files[spot.file].path if spot else "", view.at - view.scroll_offset.y
-        self._shown, view.files, view.rows, view.range_from, view.spots = (
+        view, spot, row = self.diff, self.diff.cursor_row, self.diff.diff_row_at(self.diff.cursor_row)
+        path, above = view.files[spot.file].path if spot else "", view.cursor_index - view.scroll_offset.y
+        self._comparison, view.files, view.rows, view.range_from, view.screen_rows = (
             comparison,
             comparison.files,
             comparison.rows,
             None,
             [],
         )
-        self._lay_out()
+        self._rewrap_diff()
         if path in comparison.rows:
             rows = enumerate(comparison.rows[path])
             near = (at for at, item in rows if row and (item.new >= row.new if row.new else item.old >= row.old))
-            view.go(view.find(list(comparison.rows).index(path), next(near, HEAD)), above)
+            view.move_cursor(view.find_screen_row(list(comparison.rows).index(path), next(near, HEADER_ROW)), above)
         elif comparison.files:
             changed = (at for at, item in enumerate(comparison.rows[comparison.files[0].path]) if item.sign in "+-")
-            view.go(view.find(0, next(changed, HEAD)), len(view.spots))
-        self._saw(asked=asked)
+            view.move_cursor(view.find_screen_row(0, next(changed, HEADER_ROW)), len(view.screen_rows))
+        self._mark_seen(by_user=by_user)
         self.time_passed()
 
-    def _saw(self, *, asked: bool = True) -> None:
-        if asked and self._shown.old and self._view != review.UNCOMMITTED:
-            self.comments.saw(self._shown.facts)
+    def _mark_seen(self, *, by_user: bool = True) -> None:
+        if by_user and self._comparison.old and self._view != review.UNCOMMITTED:
+            self.comments.mark_seen(self._comparison.snapshot)
 
     def fleet_changed(self) -> None:
         """Update the delivery status of sent comments, and reload if the agent has made new changes."""
-        fleet, line = self.desk.fleet, self.desk.line(self._key)
-        if not self.is_open or not self._shown.facts.at:
+        fleet, line = self.window_state.fleet, self.window_state.find_entry(self._key)
+        if not self.is_open or not self._comparison.snapshot.at:
             return
-        if line and self._followed != (now := (fleet.mail_of(line.one.handle), fleet.events, line.state, fleet.queues)):
-            self._followed = now
-            self._follow(line.one.handle)
-        facts = self.desk.git.facts.get(self._folder) if self.desk.git else None
-        busy = self._writing or self.diff.range_from or self._loading_lock.locked()
-        if facts and facts.at > self._shown.facts.at and not busy:
-            self.action_reload(asked=False)
+        if line and self._last_delivery_state != (
+            now := (fleet.get_mail(line.agent.handle), fleet.events, line.state, fleet.queues)
+        ):
+            self._last_delivery_state = now
+            self._update_delivery_status(line.agent.handle)
+        facts = self.window_state.git.facts.get(self._folder) if self.window_state.git else None
+        busy = self._editing_id or self.diff.range_from or self._loading_lock.locked()
+        if facts and facts.at > self._comparison.snapshot.at and not busy:
+            self.action_reload(by_user=False)
         self.time_passed()
 
     @work(group="follow", exclusive=True, exit_on_error=False)
-    async def _follow(self, handle: str) -> None:
-        await self.comments.follow(handle)
+    async def _update_delivery_status(self, handle: str) -> None:
+        await self.comments.update_delivery_status(handle)
         self._show_comments()
 
     async def on_unmount(self) -> None:
         """Save the comments, however the screen was closed."""
-        self._first.cancel()
-        await self.comments.settle()
-        await off_loop(self._review.close)
+        self._initial_load.cancel()
+        await self.comments.flush()
+        await run_in_daemon_thread(self._review.close)
 
     # -- display -------------------------------------------------------------------------------------------------------
 
     @property
-    def _side(self) -> int:
+    def _sidebar_width(self) -> int:
         """The sidebar's width in cells, or 0 in a narrow window, where it is stacked above the diff."""
         return 39 if self.app.size.width >= WIDE_FROM else 25 if self.app.size.width >= MEDIUM_FROM else 0
 
@@ -204,30 +208,41 @@ class ChangesScreen(Place[None]):
         """Update the headers above the file list and the diff."""
         if not self.diff.is_attached:
             return
-        (facts, old, files, _, note), now, width = self._shown, self.desk.now(), self.app.size.width
-        plus, minus = summary.size(*changes.totals(files))
+        (facts, old, files, _, note), now, width = self._comparison, self.window_state.now(), self.app.size.width
+        plus, minus = summary.format_line_counts(*changes.line_totals(files))
         size = Content.assemble((f" {plus}", "$state-done"), (f" {minus:>3}", "$state-error"))
-        name = show.fit(show.plain(self._called), (self._side or width + 1) - 3 - len(size))
-        self.put("changes-name", Content.styled(name, "b") + size)
+        name = show.fit_to_width(show.sanitize(self._agent_name), (self._sidebar_width or width + 1) - 3 - len(size))
+        self.set_text("changes-name", Content.styled(name, "b") + size)
         base = facts.base if facts.ahead is not None else ""
         names = ["Since I last looked", f"All since {base}" if base else "All", "Not committed"]
-        if len("   ".join(names)) > width - self._side - 2:
+        if len("   ".join(names)) > width - self._sidebar_width - 2:
             names[1] = "All"
-        tabs = (show.words(name, "b u" if at == self._view else "$faint") for at, name in enumerate(names))
-        self.piece("changes-views", show.Buttons).offer([(tab, f"view('{at}')") for at, tab in enumerate(tabs, 1)], 3)
-        about = (facts.where.branch, *facts.notes, *summary.standing(facts), f"updated {summary.ago(facts.at, now)}")
-        self.put("changes-facts", show.words(" · ".join(filter(None, about)) if old else "", "$faint"))
+        tabs = (show.safe_content(name, "b u" if at == self._view else "$faint") for at, name in enumerate(names))
+        self.get_part("changes-views", show.Buttons).set_buttons(
+            [(tab, f"view('{at}')") for at, tab in enumerate(tabs, 1)], 3
+        )
+        about = (
+            facts.work_tree.branch,
+            *facts.notes,
+            *summary.describe_branch_status(facts),
+            f"updated {summary.format_age(facts.at, now)}",
+        )
+        self.set_text("changes-facts", show.safe_content(" · ".join(filter(None, about)) if old else "", "$faint"))
         if old and not files:
             note = f"Nothing has changed since {base}" if base else "Everything is committed"
             if self._view == review.UNCOMMITTED:
                 note = "Everything is committed"
             elif self._view == review.SINCE_SEEN and old == self._review.seen.tree:
-                note = f"Nothing has changed since you last looked, {summary.ago(self._review.seen.at, now)}"
+                note = f"Nothing has changed since you last looked, {summary.format_age(self._review.seen.at, now)}"
                 note += ". Press tab to see all changes" * bool(facts.files)
-        answer = self.desk.git.answer(facts) if self.desk.git else None
-        pull = summary.pull(facts, answer, now, whole=True) if answer and answer.of(facts.where) else ""
-        self.piece("changes-note", show.Words).display = bool(pull or note)
-        self.put("changes-note", Content("\n").join(map(show.words, filter(None, (pull, note)))))
+        answer = self.window_state.git.cached_pull_requests(facts) if self.window_state.git else None
+        pull = (
+            summary.describe_pull_request(facts, answer, now, detailed=True)
+            if answer and answer.find_for_checkout(facts.work_tree)
+            else ""
+        )
+        self.get_part("changes-note", show.SafeText).display = bool(pull or note)
+        self.set_text("changes-note", Content("\n").join(map(show.safe_content, filter(None, (pull, note)))))
 
     def on_screen_resume(self, event: ScreenResume) -> None:
         """Skip Textual's redundant style refresh when the screen first opens."""
@@ -235,58 +250,63 @@ class ChangesScreen(Place[None]):
         self._was_shown = True
 
     def on_resize(self) -> None:
-        if self._laid_for != self.app.size.width:
-            self._lay_out()
+        if self._layout_width != self.app.size.width:
+            self._rewrap_diff()
             self.time_passed()
 
-    def _lay_out(self) -> None:
-        self._laid_for = self.app.size.width
-        self.diff.lay_out(self._laid_for - self._side)
+    def _rewrap_diff(self) -> None:
+        self._layout_width = self.app.size.width
+        self.diff.wrap_code(self._layout_width - self._sidebar_width)
         self._show_comments()
 
     def _show_comments(self) -> None:
         if self.diff.is_attached:
-            self.diff.place(list(self.comments.all.values()))
-            self.files.fill(self.diff.files, self.comments, self._writing)
-            self._place_field()
-            self.show_keys()
+            self.diff.place_comments(list(self.comments.by_id.values()))
+            self.files.populate(self.diff.files, self.comments, self._editing_id)
+            self._position_comment_editor()
+            self.update_key_line()
 
-    def _written(self, key: str, width: int) -> list[str]:
+    def _wrap_comment(self, key: str, width: int) -> list[str]:
         """Return the wrapped rows of a comment. While it is being edited, return blank rows for the input to cover."""
-        comment = self.comments.all.get(key, review.Comment())
-        rows = [row for line in comment.text.split("\n") for row in show.folded(show.paragraph(line), width - 2)]
-        if key == self._writing:
-            return [f"Your comment on {comment.lines}", *[""] * min(len(rows), _MOST_ROWS)]
-        return [*show.folded(f"Your comment on {comment.lines} · {self.comments.state(comment)}", width), *rows]
+        comment = self.comments.by_id.get(key, review.ReviewComment())
+        rows = [
+            row for line in comment.text.split("\n") for row in show.wrap_text(show.sanitize_long_line(line), width - 2)
+        ]
+        if key == self._editing_id:
+            return [f"Your comment on {comment.line_range}", *[""] * min(len(rows), _MAX_EDITOR_ROWS)]
+        return [
+            *show.wrap_text(f"Your comment on {comment.line_range} · {self.comments.status_label(comment)}", width),
+            *rows,
+        ]
 
-    def _place_field(self) -> None:
-        if rows := self.diff.rows_of(self._writing)[1:]:
-            self._field.styles.offset = (self.diff.margin, rows[0] - self.diff.scroll_offset.y)
-            self._field.styles.width, self._field.styles.height = self.diff.room, len(rows)
+    def _position_comment_editor(self) -> None:
+        if rows := self.diff.comment_row_indices(self._editing_id)[1:]:
+            self._field.styles.offset = (self.diff.gutter_width, rows[0] - self.diff.scroll_offset.y)
+            self._field.styles.width, self._field.styles.height = self.diff.code_width, len(rows)
 
     # -- navigation ----------------------------------------------------------------------------------------------------
 
-    @on(Lines.Moved, "#diff")
-    def _cursor_moved(self) -> None:
-        if self.diff.spot and self.focused is not self.files:
-            self.files.select(f"file:{self.diff.spot.file}")
+    @on(LineList.Moved, "#diff")
+    def _sync_sidebar_to_cursor(self) -> None:
+        if self.diff.cursor_row and self.focused is not self.files:
+            self.files.select(f"file:{self.diff.cursor_row.file}")
 
-    @on(Lines.Moved, "#files")
-    def _file_chosen(self, event: Lines.Moved) -> None:
+    @on(LineList.Moved, "#files")
+    def _scroll_to_sidebar_selection(self, event: LineList.Moved) -> None:
         kind, _, target = event.key.partition(":")
         if self.focused is self.files and kind in {"file", "folder"}:
-            self.diff.go(self.diff.find(int(target), HEAD), 0)
-        elif self.focused is self.files and (rows := self.diff.rows_of(target)):
-            self.diff.go(rows[0], self.diff.size.height // 2)
+            self.diff.move_cursor(self.diff.find_screen_row(int(target), HEADER_ROW), 0)
+        elif self.focused is self.files and (rows := self.diff.comment_row_indices(target)):
+            self.diff.move_cursor(rows[0], self.diff.size.height // 2)
 
-    @on(Lines.Clicked, "#diff")
-    def _clicked(self) -> None:
-        if (row := self.diff.row(self.diff.spot)) and row.sign == diff.FOLD:
+    @on(LineList.Clicked, "#diff")
+    def _handle_click(self) -> None:
+        if (row := self.diff.diff_row_at(self.diff.cursor_row)) and row.sign == diff.FOLD:
             self.action_fold()
 
-    @on(Lines.Opened, "#diff")
-    async def _clicked_twice(self) -> None:
-        await self.action_act("comment" if self.diff.chosen() or self._comment() else "fold")
+    @on(LineList.Opened, "#diff")
+    async def _handle_double_click(self) -> None:
+        await self.action_act("comment" if self.diff.selected_code_rows() or self._selected_comment() else "fold")
 
     def action_to_files(self) -> None:
         self.set_focus(self.files)
@@ -296,8 +316,8 @@ class ChangesScreen(Place[None]):
 
     def action_next_change(self, direction: int = 1) -> None:
         self.action_to_diff()
-        if not self.diff.to_change(direction):
-            self.desk.tell(f"That was the {'last' if direction > 0 else 'first'} change")
+        if not self.diff.jump_to_change(direction):
+            self.window_state.show_success(f"That was the {'last' if direction > 0 else 'first'} change")
 
     def action_previous_change(self) -> None:
         self.action_next_change(-1)
@@ -305,23 +325,23 @@ class ChangesScreen(Place[None]):
     @work(group=OPENING, exit_on_error=False)
     async def action_fold(self) -> None:
         """Expand hidden context lines or, on a file header, collapse or expand the file."""
-        view, spot, row = self.diff, self.diff.spot, self.diff.row(self.diff.spot)
+        view, spot, row = self.diff, self.diff.cursor_row, self.diff.diff_row_at(self.diff.cursor_row)
         if spot is None or self.focused is self.files:
             self.action_to_diff()
         elif row and row.sign == diff.FOLD:
             file, rows = view.files[spot.file], view.rows[view.files[spot.file].path]
-            lines = await off_loop(self._review.lines, self._shown.facts, file.blobs[1])
-            rows[:] = [new for old in rows for new in (diff.unfolded(row, lines) if old is row else [old])]
+            lines = await run_in_daemon_thread(self._review.read_blob_lines, self._comparison.snapshot, file.blobs[1])
+            rows[:] = [new for old in rows for new in (diff.expand_fold(row, lines) if old is row else [old])]
             view.range_from = None
-            self._lay_out()
-        elif spot.row == HEAD:
-            view.closed ^= {view.files[spot.file].path}
-            self._lay_out()
+            self._rewrap_diff()
+        elif spot.row == HEADER_ROW:
+            view.collapsed ^= {view.files[spot.file].path}
+            self._rewrap_diff()
 
     def action_range(self) -> None:
         """Start a range selection at the cursor, or cancel the current one."""
         self.action_to_diff()
-        self.diff.range_from = None if self.diff.range_from else self.diff.spot
+        self.diff.range_from = None if self.diff.range_from else self.diff.cursor_row
         self.diff.repaint()
 
     def action_back(self) -> None:
@@ -329,84 +349,98 @@ class ChangesScreen(Place[None]):
         if self.diff.range_from:
             self.action_range()
             return
-        if count := sum(not comment.sent for comment in self.comments.all.values()) * (not self.comments.is_sending):
-            self.desk.tell(f"{show.counted(count, 'comment')} for {self._called} not sent yet. Press f to go on")
+        if count := sum(not comment.sent for comment in self.comments.by_id.values()) * (not self.comments.is_sending):
+            self.window_state.show_success(
+                f"{show.pluralize(count, 'comment')} for {self._agent_name} not sent yet. Press f to go on"
+            )
         self.dismiss()
 
     # -- available actions ---------------------------------------------------------------------------------------------
 
-    def why_not(self, name: str) -> str:
-        line = self.desk.line(self._key)
+    def refusal_reason(self, name: str) -> str:
+        line = self.window_state.find_entry(self._key)
         reasons = {
-            "There are no changes here": name in _ABOUT_CODE and not self.diff.files,
-            "Select a comment first": name == "delete" and not self._comment(),
-            "No comment is ready. Press c to write or finish one": name in {"send", "copy"} and not self.comments.ready,
-            f"{self._called} is no longer in the list": name in {"send", "merge"} and line is None,
-            f"{self._called} cannot get messages until it runs sot-tui join. Press y to copy the comments": (
-                name == "send" and line and not recipient_of(self.desk.fleet, line)
+            "There are no changes here": name in _NEEDS_DIFF and not self.diff.files,
+            "Select a comment first": name == "delete" and not self._selected_comment(),
+            "No comment is ready. Press c to write or finish one": name in {"send", "copy"}
+            and not self.comments.ready_to_send,
+            f"{self._agent_name} is no longer in the list": name in {"send", "merge"} and line is None,
+            f"{self._agent_name} cannot get messages until it runs sot-tui join. Press y to copy the comments": (
+                name == "send" and line and not recipient_for_agent(self.window_state.fleet, line)
             ),
             "Your comments are being sent": name == "send" and self.comments.is_sending,
         }
-        return super().why_not(name) or next((reason for reason, applies in reasons.items() if applies), "")
+        return super().refusal_reason(name) or next((reason for reason, applies in reasons.items() if applies), "")
 
-    def offers(self, name: str) -> bool:
+    def should_show_key(self, name: str) -> bool:
         """Show the hint for Enter only where it collapses or expands something."""
-        return super().offers(name) and not (name == "fold" and self.diff.chosen())
+        return super().should_show_key(name) and not (name == "fold" and self.diff.selected_code_rows())
 
-    def typing(self) -> Where | None:
+    def typing_context(self) -> KeyContext | None:
         """Use the comment editor's keys while a comment is being written."""
-        return Where.COMMENT if self._writing else None
+        return KeyContext.COMMENT if self._editing_id else None
 
     @work(group="outside", exit_on_error=False)
     async def action_open_outside(self) -> None:
         """Open the line under the cursor in the external editor or diff viewer."""
-        facts, (path, line) = self._shown.facts, self.diff.place_in_file()
-        base = facts.where.head if self._view == review.UNCOMMITTED and facts.where.head else facts.fork
-        values = {"file": f"{facts.where.top}/{path}", "line": str(line), "base": base, "folder": facts.where.top}
-        argv = await off_loop(lambda: editor_command.command(self.desk.editor, self.desk.viewer, **values))
-        self.desk.refuse(argv if isinstance(argv, str) else await editor.run(self.app, argv, facts.where.top))
-        self.action_reload(asked=False)
+        facts, (path, line) = self._comparison.snapshot, self.diff.cursor_location()
+        base = facts.work_tree.head if self._view == review.UNCOMMITTED and facts.work_tree.head else facts.fork
+        values = {
+            "file": f"{facts.work_tree.top}/{path}",
+            "line": str(line),
+            "base": base,
+            "folder": facts.work_tree.top,
+        }
+        argv = await run_in_daemon_thread(
+            lambda: editor_command.build_open_command(self.window_state.editor, self.window_state.viewer, **values)
+        )
+        self.window_state.show_error(
+            argv if isinstance(argv, str) else await editor.run_in_terminal(self.app, argv, facts.work_tree.top)
+        )
+        self.action_reload(by_user=False)
 
     def action_merge(self) -> None:
-        self.app.push_screen(MergeDialog(self.desk, self._key))
+        self.app.push_screen(MergeDialog(self.window_state, self._key))
 
     # -- comments ------------------------------------------------------------------------------------------------------
 
-    def _comment(self) -> Comment | None:
+    def _selected_comment(self) -> ReviewComment | None:
         if self.focused is self.files:
-            return self.comments.all.get((self.files.selected or "").partition(":")[2])
-        return self.comments.all.get(self.diff.spot.comment) if self.diff.spot else None
+            return self.comments.by_id.get((self.files.selected or "").partition(":")[2])
+        return self.comments.by_id.get(self.diff.cursor_row.comment) if self.diff.cursor_row else None
 
     def action_comment(self) -> None:
         """Start a comment on the current line or range, or edit the unsent comment that is already there."""
-        view, comment = self.diff, None if self.diff.range_from else self._comment()
+        view, comment = self.diff, None if self.diff.range_from else self._selected_comment()
         if comment is None or comment.sent:
-            if not view.chosen():
-                self.desk.refuse("Select lines of code in one file first")
+            if not view.selected_code_rows():
+                self.window_state.show_error("Select lines of code in one file first")
                 return
-            new = review.comment_on(view.place_in_file()[0], view.chosen())
-            comment = next((old for old in self.comments.all.values() if not old.sent and old[1:6] == new[1:6]), new)
+            new = review.new_comment(view.cursor_location()[0], view.selected_code_rows())
+            comment = next((old for old in self.comments.by_id.values() if not old.sent and old[1:6] == new[1:6]), new)
         if comment.path not in view.rows:
-            self.desk.refuse("That file is not in this view. Press tab for another")
+            self.window_state.show_error("That file is not in this view. Press tab for another")
             return
-        self.comments.all[comment.id], self._writing, view.range_from = comment, comment.id, None
-        self._field.load_text(show.written(comment.text))
+        self.comments.by_id[comment.id], self._editing_id, view.range_from = comment, comment.id, None
+        self._field.load_text(show.sanitize_for_editing(comment.text))
         self._field.move_cursor(self._field.document.end)
         self._field.display = True
         self.set_focus(self._field, scroll_visible=False)
-        self._typed()
+        self._handle_comment_edit()
 
     @on(TextArea.Changed)
-    def _typed(self) -> None:
-        if self._writing:
-            self.comments.put(self.comments.all[self._writing]._replace(text=self._field.text))
-            if len(self.diff.rows_of(self._writing)) != len(self._written(self._writing, self.diff.room)):
+    def _handle_comment_edit(self) -> None:
+        if self._editing_id:
+            self.comments.save_comment(self.comments.by_id[self._editing_id]._replace(text=self._field.text))
+            if len(self.diff.comment_row_indices(self._editing_id)) != len(
+                self._wrap_comment(self._editing_id, self.diff.code_width)
+            ):
                 self._show_comments()
-            self.diff.go(self.diff.rows_of(self._writing)[-1])
-            self._place_field()
+            self.diff.move_cursor(self.diff.comment_row_indices(self._editing_id)[-1])
+            self._position_comment_editor()
 
     @on(SubmitField.Acted)
-    async def _ended(self, event: SubmitField.Acted) -> None:
+    async def _handle_editor_action(self, event: SubmitField.Acted) -> None:
         self.action_typed(event.action)
         if event.action == "send":
             await self.action_act("send")
@@ -420,10 +454,10 @@ class ChangesScreen(Place[None]):
         """Run an action of the comment editor: insert a newline, or finish editing."""
         if name == "new_line":
             self._field.insert("\n")
-        elif self._writing:
-            comment, self._writing = self.comments.all[self._writing], ""
+        elif self._editing_id:
+            comment, self._editing_id = self.comments.by_id[self._editing_id], ""
             comment = comment._replace(text=self._field.text, draft=comment.draft and name == "back")
-            (self.comments.put if comment.text.strip() else self.comments.drop)(comment)
+            (self.comments.save_comment if comment.text.strip() else self.comments.delete_comment)(comment)
             if self.focused is self._field:
                 self.action_to_diff()
             self._field.display = False
@@ -433,29 +467,31 @@ class ChangesScreen(Place[None]):
     @work(group="delete", exit_on_error=False)
     async def action_delete(self) -> None:
         """Delete the selected comment, after confirmation."""
-        comment = self._comment()
+        comment = self._selected_comment()
         if comment is None:
             return
-        if await self.wait_for(Confirm(self.desk, "Delete this comment?", (("Comment", comment.text),), "Delete")):
-            self.comments.drop(comment)
+        if await self.push_and_wait(
+            ConfirmDialog(self.window_state, "Delete this comment?", (("Comment", comment.text),), "Delete")
+        ):
+            self.comments.delete_comment(comment)
             self._show_comments()
 
     def action_copy(self) -> None:
         """Copy the comments as the message that would be sent."""
-        self.app.copy_to_clipboard(show.written(review.message(self.comments.ready)))
-        self.desk.tell(show.copied("the comments"))
+        self.app.copy_to_clipboard(show.sanitize_for_editing(review.format_comments(self.comments.ready_to_send)))
+        self.window_state.show_success(show.copied_message("the comments"))
 
     @work(group="send", exit_on_error=False)
     async def action_send(self) -> None:
         """Send the comments. Sending continues if the screen is closed."""
-        if line := self.desk.line(self._key):
-            self._saw()
-            self.comments.sending = asyncio.create_task(
-                self.comments.send(recipient_of(self.desk.fleet, line), line.name)
+        if line := self.window_state.find_entry(self._key):
+            self._mark_seen()
+            self.comments.send_task = asyncio.create_task(
+                self.comments.send(recipient_for_agent(self.window_state.fleet, line), line.name)
             )
-            await asyncio.shield(self.comments.sending)
+            await asyncio.shield(self.comments.send_task)
             self._show_comments()
 
 
-def _version(facts: changes.Facts) -> object:
-    return facts.tree, facts.fork, facts.where.head, facts.unread
+def _diff_cache_key(facts: changes.GitSnapshot) -> object:
+    return facts.tree, facts.fork, facts.work_tree.head, facts.omitted

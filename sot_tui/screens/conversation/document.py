@@ -10,45 +10,54 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts.reading import logs
-from sot_tui.agents.transcripts.reading.entries import ANSWER, NOTE, RESULT, Entry, Excerpt, LogReplacedError
-from sot_tui.screens.conversation.rendering import BLANK, Renderer
-from sot_tui.screens.conversation.values import Frame
-from sot_tui.screens.conversation.window import Block, Key, Window
+from sot_tui.agents.transcripts.reading.entries import (
+    ANSWER,
+    NOTE,
+    RESULT,
+    InMemoryTranscript,
+    LogReplacedError,
+    TranscriptEntry,
+)
+from sot_tui.screens.conversation.rendering import BLANK, EntryRenderer
+from sot_tui.screens.conversation.values import ConversationFrame
+from sot_tui.screens.conversation.window import ConversationBlock, EntryKey, LogWindow
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from textual.strip import Strip
 
-    from sot_tui.screens.conversation.values import Look, Transcript
+    from sot_tui.screens.conversation.values import RenderOptions, Transcript
 
 SLICE_SECS = 0.04
 """Time budget for one frame. When it runs out, a partial frame is returned."""
-EMPTY = "Nothing has been said yet."
-_MARKS = str.maketrans("", "", "*`")
+EMPTY_NOTICE = "Nothing has been said yet."
+_STRIP_MARKDOWN = str.maketrans("", "", "*`")
 
 
-def _searchable(text: str) -> str:
+def _normalize_for_search(text: str) -> str:
     """Normalize text for searching: lowercase it, collapse whitespace and drop Markdown emphasis and code marks."""
-    return " ".join(text.lower().translate(_MARKS).split())
+    return " ".join(text.lower().translate(_STRIP_MARKDOWN).split())
 
 
-class Document:
+class ConversationDocument:
     """The scroll position, search state and rendered lines of one open conversation."""
 
-    def __init__(self, transcript: Transcript, options: Look) -> None:
-        self._transcript, self._look = transcript, options
+    def __init__(self, transcript: Transcript, options: RenderOptions) -> None:
+        self._transcript, self._options = transcript, options
         agent, path, conversation = transcript[:3]
-        self._window = Window(logs.open_log(agent, path, conversation) if path else Excerpt(transcript.excerpt))
-        self._renderer = Renderer(options, transcript.speaker)
-        self._rendered: dict[Block, list[Strip]] = {}
-        self._follows = True
-        self._key: Key = (0, 0)
+        self._window = LogWindow(
+            logs.open_transcript(agent, path, conversation) if path else InMemoryTranscript(transcript.excerpt)
+        )
+        self._renderer = EntryRenderer(options, transcript.speaker)
+        self._rendered: dict[ConversationBlock, list[Strip]] = {}
+        self._is_following = True
+        self._key: EntryKey = (0, 0)
         self._offset = 0
-        self._visible: list[tuple[Block, int]] = []
+        self._visible: list[tuple[ConversationBlock, int]] = []
         """For each visible line, its block and its index within that block."""
-        self._words, self._query = transcript.words, ""
-        self._match: tuple[Key, int] | None = None
+        self._search_terms, self._query = transcript.search_terms, ""
+        self._match: tuple[EntryKey, int] | None = None
         self._search_state = ""
         self._task: Iterator[None] | None = self._open_at_line() if transcript.line else None
         """The jump or search in progress: a generator that yields after each page of the log."""
@@ -61,28 +70,28 @@ class Document:
 
     # -- commands ------------------------------------------------------------------------------------------------------
 
-    def restyle(self, options: Look) -> None:
+    def set_render_options(self, options: RenderOptions) -> None:
         """Apply a new size or theme, and discard the rendered lines if they are affected."""
-        if (options.width, options.styles) != (self._look.width, self._look.styles):
-            self._renderer, self._rendered = Renderer(options, self._transcript.speaker), {}
-        self._look = options
+        if (options.width, options.styles) != (self._options.width, self._options.styles):
+            self._renderer, self._rendered = EntryRenderer(options, self._transcript.speaker), {}
+        self._options = options
 
     def scroll(self, lines: int) -> None:
         """Scroll down, or up for a negative number."""
-        if self._follows and lines < 0:
-            self.frame()
-            self._follows = not self._window.blocks
+        if self._is_following and lines < 0:
+            self.render_frame()
+            self._is_following = not self._window.blocks
         self._offset += lines
 
     def go_to_start(self) -> None:
         self._window.move_to(0)
-        self._follows, self._key, self._offset, self._task = False, (0, 0), 0, None
+        self._is_following, self._key, self._offset, self._task = False, (0, 0), 0, None
 
     def go_to_end(self) -> None:
         """Scroll to the last message, and follow new messages as they arrive."""
         if self._window.has_later:
             self._window.move_to(None)
-        self._follows, self._task = True, None
+        self._is_following, self._task = True, None
 
     def unfold_all(self, *, unfolded: bool) -> None:
         self._window.unfold_all(unfolded=unfolded)
@@ -90,47 +99,47 @@ class Document:
     def toggle_at(self, y: int) -> None:
         """Expand or collapse the group of tool calls whose summary is on visible line `y`."""
         if y < len(self._visible) and self._visible[y][0].group and self._visible[y][1] == 0:
-            self._window.toggle(self._visible[y][0])
-            self._follows = False
+            self._window.toggle_group(self._visible[y][0])
+            self._is_following = False
 
     # -- searching -----------------------------------------------------------------------------------------------------
 
     def search(self, query: str) -> None:
         """Go to the last match in the whole conversation. An empty query ends the search."""
-        self._query, self._match, self._task, self._search_state = _searchable(query), None, None, ""
-        self._words = (self._query,) if self._query else ()
+        self._query, self._match, self._task, self._search_state = _normalize_for_search(query), None, None, ""
+        self._search_terms = (self._query,) if self._query else ()
         self.next_match(-1)
 
     def next_match(self, direction: int) -> None:
         """Go to the next match, or to the previous one for -1."""
         if self._query and self._task is None:
-            self._task, self._search_state = self._find(direction), "Searching …"
+            self._task, self._search_state = self._find_next_match(direction), "Searching …"
 
-    def _find(self, direction: int) -> Iterator[None]:
+    def _find_next_match(self, direction: int) -> Iterator[None]:
         key, line = self._match or (None, 0)
         if key is not None:
-            self._load(key)
+            self._ensure_loaded(key)
             further = [y for y in self._matching_lines(key)[::direction] if (y - line) * direction > 0]
             if further:
                 self._show_match(key, further[0])
                 return
-        for entry in self._entries_from(key, direction):
+        for entry in self._iter_entries_from(key, direction):
             if entry is None:
                 yield
-            elif entry.kind != RESULT and self._query in _searchable(f"{entry.verb} {entry.text}"):
-                self._load(entry.key)
-                block = self._block(entry.key)
+            elif entry.kind != RESULT and self._query in _normalize_for_search(f"{entry.verb} {entry.text}"):
+                self._ensure_loaded(entry.key)
+                block = self._block_for_key(entry.key)
                 if block.group and not block.is_open:
-                    self._window.toggle(block)
-                if self._block(entry.key).entry.key == entry.key:  # else it repeats an earlier entry
+                    self._window.toggle_group(block)
+                if self._block_for_key(entry.key).entry.key == entry.key:  # else it repeats an earlier entry
                     self._show_match(entry.key, self._matching_lines(entry.key)[::direction][0])
                     return
         self._search_state = "No more matches" if self._match else "No matches"
 
-    def _entries_from(self, key: Key | None, direction: int) -> Iterator[Entry | None]:
+    def _iter_entries_from(self, key: EntryKey | None, direction: int) -> Iterator[TranscriptEntry | None]:
         """Yield the log entries after a key (or before it, for direction -1), and None after each page."""
         log = self._window.log
-        page = log.before(None) if key is None else log.after(key[0])
+        page = log.page_before(None) if key is None else log.page_after(key[0])
         if key is None and direction > 0:
             return
         while True:
@@ -140,7 +149,7 @@ class Document:
             if not (page.has_more if direction > 0 else page.start > 0):
                 return
             yield None
-            page = log.after(page.end) if direction > 0 else log.before(page.start)
+            page = log.page_after(page.end) if direction > 0 else log.page_before(page.start)
 
     def _open_at_line(self) -> Iterator[None]:
         key = (logs.position_of_line(self._transcript.path, self._transcript.line), 0)
@@ -152,90 +161,96 @@ class Document:
             key = self._window.blocks[0].entry.key
             self._show_match(key, self._matching_lines(key)[0])
 
-    def _load(self, key: Key) -> None:
-        if not self._window.holds(key):
+    def _ensure_loaded(self, key: EntryKey) -> None:
+        if not self._window.is_loaded(key):
             self._window.move_to(key[0])
             self._window.load_later()
-            self._follows, self._key, self._offset, self._visible = False, key, 0, []
+            self._is_following, self._key, self._offset, self._visible = False, key, 0, []
         if not self._window.blocks:
             raise LogReplacedError
 
-    def _block(self, key: Key) -> Block:
-        return self._window.blocks[self._window.index_of(key)]
+    def _block_for_key(self, key: EntryKey) -> ConversationBlock:
+        return self._window.blocks[self._window.block_index(key)]
 
-    def _matching_lines(self, key: Key) -> list[int]:
+    def _matching_lines(self, key: EntryKey) -> list[int]:
         """Return the indices of a block's lines that match the search. A wrapped phrase matches by its first word."""
-        block = self._block(key)
-        texts = list(enumerate(_searchable(line.text) for line in self._lines(block)))
+        block = self._block_for_key(key)
+        texts = list(enumerate(_normalize_for_search(line.text) for line in self._render_block(block)))
         texts = texts[1:] if block.group or not (block.is_open or block.entry.kind == NOTE) else texts  # skip heading
-        for needle in (*self._words[:1], *" ".join(self._words).split()[:1]):
+        for needle in (*self._search_terms[:1], *" ".join(self._search_terms).split()[:1]):
             if lines := [y for y, text in texts if needle in text]:
                 return lines
         return [0]
 
-    def _show_match(self, key: Key, line: int) -> None:
+    def _show_match(self, key: EntryKey, line: int) -> None:
         self._match, self._search_state = (key, line), ""
         if not any(block.entry.key == key and y == line for block, y in self._visible):
-            self._follows, self._key, self._offset = False, key, line - self._look.height // 2
+            self._is_following, self._key, self._offset = False, key, line - self._options.height // 2
 
     # -- drawing -------------------------------------------------------------------------------------------------------
 
-    def frame(self) -> Frame:
+    def render_frame(self) -> ConversationFrame:
         """Load new log entries, continue any search, and return the visible lines."""
         self._deadline = monotonic() + SLICE_SECS
         try:
-            return self._frame()
+            return self._build_frame()
         except OSError as error:
             self._window.move_to(None)
-            self._follows, self._task, self._match, self._visible, self._search_state = True, None, None, [], ""
+            self._is_following, self._task, self._match, self._visible, self._search_state = True, None, None, [], ""
             if isinstance(error, LogReplacedError):
-                return Frame(is_partial=True)
+                return ConversationFrame(is_partial=True)
             is_missing = isinstance(error, FileNotFoundError)
-            return self._notice(f"Its log {'is missing' if is_missing else f'cannot be read: {error.strerror}'}.")
+            return self._notice_frame(f"Its log {'is missing' if is_missing else f'cannot be read: {error.strerror}'}.")
 
-    def _frame(self) -> Frame:
-        window, height = self._window, self._look.height
+    def _build_frame(self) -> ConversationFrame:
+        window, height = self._window, self._options.height
         while self._task is not None and monotonic() < self._deadline:
             if next(self._task, True):
                 self._task = None
         if self._task is not None and self._task is self._opening:
-            return Frame(is_partial=True)
-        if self._follows:
+            return ConversationFrame(is_partial=True)
+        if self._is_following:
             window.load_later()
             if window.has_later:  # so much was appended that it is quicker to start at the end again
                 window.move_to(None)
         elif not window.has_later:
             window.load_later()
-        is_complete = self._follows or self._fill(height)
-        if not self._follows and is_complete and len(self._visible) <= height and not window.has_later:
-            self._follows = True
-        if self._follows:
-            is_complete = self._fill_from_end(height)
+        is_complete = self._is_following or self._fill_viewport(height)
+        if not self._is_following and is_complete and len(self._visible) <= height and not window.has_later:
+            self._is_following = True
+        if self._is_following:
+            is_complete = self._fill_viewport_from_end(height)
         is_partial = not is_complete or self._task is not None
         if not window.blocks:
-            return Frame(is_partial=True) if is_partial else self._notice(EMPTY)
+            return ConversationFrame(is_partial=True) if is_partial else self._notice_frame(EMPTY_NOTICE)
         del self._visible[height:]
-        lines = tuple(self._lines(block)[y] for block, y in self._visible)
+        lines = tuple(self._render_block(block)[y] for block, y in self._visible)
         if is_complete:
-            self._trim()
+            self._evict_offscreen_blocks()
         positions = [(block.entry.key, y) for block, y in self._visible]
         match_line = positions.index(self._match) if self._query and self._match in positions else None
         answer = next((block.entry.text for block, _ in reversed(self._visible) if block.entry.kind == ANSWER), "")
-        return Frame(lines, self._follows, answer, self._words, match_line, self._search_state, is_partial)
+        return ConversationFrame(
+            lines, self._is_following, answer, self._search_terms, match_line, self._search_state, is_partial
+        )
 
-    def _notice(self, text: str) -> Frame:
+    def _notice_frame(self, text: str) -> ConversationFrame:
         state = "No matches" if self._query else ""
-        return Frame(tuple(self._renderer.message(Entry(NOTE, text))), search_state=state)
+        return ConversationFrame(tuple(self._renderer.render_message(TranscriptEntry(NOTE, text))), search_state=state)
 
-    def _lines(self, block: Block) -> list[Strip]:
+    def _render_block(self, block: ConversationBlock) -> list[Strip]:
         if block not in self._rendered:
-            lines = [self._renderer.summary(block.group, block.failures, is_open=block.is_open)] if block.group else []
+            lines = (
+                [self._renderer.render_call_summary(block.group, block.failures, is_open=block.is_open)]
+                if block.group
+                else []
+            )
             if block.is_open:
-                lines += self._renderer.call(block.entry, block.result)
-            self._rendered[block] = (lines or self._renderer.message(block.entry)) + [BLANK] * block.is_last
+                lines += self._renderer.render_tool_call(block.entry, block.result)
+            self._rendered[block] = (lines or self._renderer.render_message(block.entry)) + [BLANK] * block.is_last
         return self._rendered[block]
 
-    def _fill_from_end(self, height: int) -> bool:
+    def _fill_viewport_from_end(self, height: int) -> bool:
         """Collect the visible lines with the log's last line at the bottom. Return False if time ran out."""
         window = self._window
         while not window.blocks and window.has_earlier:
@@ -246,16 +261,16 @@ class Document:
             self._visible = []
             return True
         last = window.blocks[-1]
-        self._key, self._offset = last.entry.key, len(self._lines(last)) - 1 - height
-        return self._fill(height, reads_on=False)
+        self._key, self._offset = last.entry.key, len(self._render_block(last)) - 1 - height
+        return self._fill_viewport(height, load_later=False)
 
-    def _fill(self, height: int, *, reads_on: bool = True) -> bool:
+    def _fill_viewport(self, height: int, *, load_later: bool = True) -> bool:
         """Collect the visible lines, plus one if the log continues. Return False if time ran out."""
         window = self._window
         while True:
-            index, offset, self._visible = self._resolve()
+            index, offset, self._visible = self._resolve_scroll_position()
             needs_earlier = offset < 0 and window.has_earlier
-            needs_later = reads_on and len(self._visible) <= height
+            needs_later = load_later and len(self._visible) <= height
             if needs_earlier or (needs_later and window.has_later):
                 if monotonic() > self._deadline:
                     return False
@@ -265,27 +280,29 @@ class Document:
                 self._key, self._offset = window.blocks[index].entry.key, max(0, offset)
             return True
 
-    def _resolve(self) -> tuple[int, int, list[tuple[Block, int]]]:
+    def _resolve_scroll_position(self) -> tuple[int, int, list[tuple[ConversationBlock, int]]]:
         """Return the top block's index, the line offset within it, and the loaded lines from there down."""
         blocks = self._window.blocks
-        index, offset = self._window.index_of(self._key), self._offset
+        index, offset = self._window.block_index(self._key), self._offset
         while offset < 0 and index > 0:
             index -= 1
-            offset += len(self._lines(blocks[index]))
-        while index < len(blocks) - 1 and offset >= len(self._lines(blocks[index])):
-            offset -= len(self._lines(blocks[index]))
+            offset += len(self._render_block(blocks[index]))
+        while index < len(blocks) - 1 and offset >= len(self._render_block(blocks[index])):
+            offset -= len(self._render_block(blocks[index]))
             index += 1
-        lines: list[tuple[Block, int]] = []
+        lines: list[tuple[ConversationBlock, int]] = []
         for number in range(index, len(blocks)):
             block, first = blocks[number], max(0, offset) if number == index else 0
-            count = len(self._lines(block)) - (number == len(blocks) - 1)  # no empty line after the last
-            lines += [(block, y) for y in range(first, min(count, first + self._look.height + 1 - len(lines)))]
-            if len(lines) > self._look.height:
+            count = len(self._render_block(block)) - (number == len(blocks) - 1)  # no empty line after the last
+            lines += [(block, y) for y in range(first, min(count, first + self._options.height + 1 - len(lines)))]
+            if len(lines) > self._options.height:
                 break
         return index, offset, lines
 
-    def _trim(self) -> None:
+    def _evict_offscreen_blocks(self) -> None:
         window = self._window
         if self._visible:
-            window.trim(window.index_of(self._visible[0][0].entry.key), window.index_of(self._visible[-1][0].entry.key))
+            window.trim(
+                window.block_index(self._visible[0][0].entry.key), window.block_index(self._visible[-1][0].entry.key)
+            )
         self._rendered = {block: self._rendered[block] for block in window.blocks if block in self._rendered}

@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 
     from rich.console import ConsoleOptions, RenderResult
 
-    from sot_tui.agents.transcripts.reading.entries import Entry
-    from sot_tui.screens.conversation.values import Look
+    from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
+    from sot_tui.screens.conversation.values import RenderOptions
 
 MARKDOWN_CHARS, MARKDOWN_TOKENS = 30_000, 5000
 """Size limits for Markdown. A larger message would take seconds to render, so it is shown as plain text."""
@@ -37,11 +37,11 @@ BLANK = Strip([], 0)
 _NOUNS = {entries.READ: "file", entries.EDITED: "file", entries.RAN: "command", entries.SEARCHED: "time"}
 
 
-class _Heading(markdown.Heading):
+class _LeftAlignedHeading(markdown.Heading):
     LEVEL_ALIGN: ClassVar = {}
 
 
-class _Code(markdown.CodeBlock):
+class _ThemedCodeBlock(markdown.CodeBlock):
     def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
         roles = {Keyword: "keyword", String: "literal", Number: "literal", Comment: "note"}
         roles |= {Generic.Inserted: "added", Generic.Deleted: "failed"}
@@ -50,7 +50,7 @@ class _Code(markdown.CodeBlock):
         yield Syntax(code, self.lexer_name, theme=theme, word_wrap=True, padding=(0, 0, 0, len(INDENT)))
 
 
-class _Table(markdown.TableElement):
+class _CompactTable(markdown.TableElement):
     def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
         for table in super().__rich_console__(console, options):
             if isinstance(table, Table):
@@ -60,14 +60,14 @@ class _Table(markdown.TableElement):
             yield table
 
 
-class _Markdown(markdown.Markdown):
+class _ChatMarkdown(markdown.Markdown):
     """Markdown as in a chat: line breaks are kept, and HTML and images are shown as text."""
 
     elements: ClassVar = markdown.Markdown.elements | {
-        "heading_open": _Heading,
-        "fence": _Code,
-        "code_block": _Code,
-        "table_open": _Table,
+        "heading_open": _LeftAlignedHeading,
+        "fence": _ThemedCodeBlock,
+        "code_block": _ThemedCodeBlock,
+        "table_open": _CompactTable,
     }
 
     def __init__(self, text: str) -> None:
@@ -82,87 +82,93 @@ class _Markdown(markdown.Markdown):
                     token.type, token.tag, token.nesting, token.children = "text", "", 0, None
                 elif token.type == "softbreak":
                     token.type = "hardbreak"
-                token.content = _inert(token.content)  # the parser has decoded entities such as &#x202e;
+                token.content = _sanitize_text(token.content)  # the parser has decoded entities such as &#x202e;
 
 
-def _inert(text: str) -> str:
-    return "\n".join(map(show.paragraph, text.replace("\r\n", "\n").split("\n")))
+def _sanitize_text(text: str) -> str:
+    return "\n".join(map(show.sanitize_long_line, text.replace("\r\n", "\n").split("\n")))
 
 
 def warm_up() -> None:
     """Preload the Markdown parser and syntax highlighter, so that the first message renders quickly."""
-    _Markdown("*a* [b](c)\n\n- `d`")
+    _ChatMarkdown("*a* [b](c)\n\n- `d`")
     Syntax("", "python").highlight("pass")
 
 
-class Renderer:
+class EntryRenderer:
     """Renders conversation entries for one width and theme."""
 
-    def __init__(self, options: Look, speaker: str) -> None:
-        self._room, self._styles = max(4, options.width - len(INDENT)), options.styles
+    def __init__(self, options: RenderOptions, speaker: str) -> None:
+        self._width, self._styles = max(4, options.width - len(INDENT)), options.styles
         self._speakers = {entries.PROMPT: "You", entries.ANSWER: speaker, entries.MAIL: "Message"}
-        self._console = Console(file=StringIO(), width=self._room, theme=_theme(options.styles), legacy_windows=False)
+        self._console = Console(
+            file=StringIO(), width=self._width, theme=_build_theme(options.styles), legacy_windows=False
+        )
 
-    def message(self, entry: Entry) -> list[Strip]:
+    def render_message(self, entry: TranscriptEntry) -> list[Strip]:
         """Render a message under a heading with its speaker and time. A note has no heading."""
         if entry.kind == entries.NOTE:
-            return self._plain(entry.text, "failed" if entry.failed else "note")
+            return self._render_plain_text(entry.text, "failed" if entry.failed else "note")
         name = Segment(self._speakers[entry.kind], self._styles["agent" if entry.kind == entries.ANSWER else "you"])
-        heading = Strip([name, Segment(_clock_time(entry.at), self._styles["note"])])
-        body = [Strip([Segment(INDENT), *line]) for line in self.markdown(entry.text)]
-        return [heading, *(body or self._plain(entry.text))]
+        heading = Strip([name, Segment(_format_time_suffix(entry.at), self._styles["note"])])
+        body = [Strip([Segment(INDENT), *line]) for line in self.render_markdown(entry.text)]
+        return [heading, *(body or self._render_plain_text(entry.text))]
 
-    def markdown(self, text: str) -> list[list[Segment]]:
+    def render_markdown(self, text: str) -> list[list[Segment]]:
         """Render Markdown without indent. Returns no lines for a text that is too large."""
-        parsed = _Markdown(_inert(text)) if len(text) <= MARKDOWN_CHARS else None
+        parsed = _ChatMarkdown(_sanitize_text(text)) if len(text) <= MARKDOWN_CHARS else None
         if parsed is None or len(parsed.parsed) > MARKDOWN_TOKENS:
             return []
         lines = self._console.render_lines(parsed, pad=False)
         filled = [number for number, line in enumerate(lines) if any(segment.text.strip() for segment in line)]
         return lines[filled[0] : filled[-1] + 1] if filled else []
 
-    def summary(self, calls: Sequence[Entry], failures: int, *, is_open: bool) -> Strip:
+    def render_call_summary(self, calls: Sequence[TranscriptEntry], failures: int, *, is_open: bool) -> Strip:
         """Render consecutive tool calls as one line, such as "▸ Read 4 files · Ran pytest -q"."""
         subjects: dict[str, list[str]] = {}
         for call in calls:
             has_files = _NOUNS.get(call.verb) == "file"
             known = subjects.setdefault(call.verb, [])
             known += [path for path in call.text.split("\n") if path not in known] if has_files else [call.text]
-        described = " · ".join(starmap(_describe, subjects.items()))
-        text = f"▾ {show.counted(len(calls), 'tool call')}" if is_open else f"▸ {described}"
+        described = " · ".join(starmap(_describe_calls, subjects.items()))
+        text = f"▾ {show.pluralize(len(calls), 'tool call')}" if is_open else f"▸ {described}"
         failed = f" · {failures} failed" if failures else ""
-        text = show.fit(show.plain(text), self._room - len(failed)).rstrip()
+        text = show.fit_to_width(show.sanitize(text), self._width - len(failed)).rstrip()
         return Strip([Segment(INDENT + text, self._styles["tool"]), Segment(failed, self._styles["failed"])])
 
-    def call(self, call: Entry, result: Entry | None) -> list[Strip]:
+    def render_tool_call(self, call: TranscriptEntry, result: TranscriptEntry | None) -> list[Strip]:
         """Render an expanded tool call, with the first and last lines of its output."""
-        lines = self._plain(f"{call.verb} {call.text}", "failed" if result and result.failed else "", depth=2)
-        output = self._plain(result.text, "note", depth=3) if result and result.text.strip() else []
+        lines = self._render_plain_text(
+            f"{call.verb} {call.text}", "failed" if result and result.failed else "", depth=2
+        )
+        output = self._render_plain_text(result.text, "note", depth=3) if result and result.text.strip() else []
         if len(output) > OUTPUT_LINES + 1:
-            output[OUTPUT_LINES // 2 : -OUTPUT_LINES // 2] = self._plain("…", "note", depth=3)
+            output[OUTPUT_LINES // 2 : -OUTPUT_LINES // 2] = self._render_plain_text("…", "note", depth=3)
         return lines + output
 
-    def _plain(self, text: str, role: str = "", depth: int = 1) -> list[Strip]:
-        width, style = self._room - len(INDENT) * (depth - 1), self._styles.get(role)
-        lines = (line for paragraph in _inert(text.rstrip()).split("\n") for line in show.folded(paragraph, width))
+    def _render_plain_text(self, text: str, role: str = "", depth: int = 1) -> list[Strip]:
+        width, style = self._width - len(INDENT) * (depth - 1), self._styles.get(role)
+        lines = (
+            line for paragraph in _sanitize_text(text.rstrip()).split("\n") for line in show.wrap_text(paragraph, width)
+        )
         return [Strip([Segment(INDENT * depth + line, style)]) for line in lines]
 
 
-def _describe(verb: str, subjects: list[str]) -> str:
+def _describe_calls(verb: str, subjects: list[str]) -> str:
     if len(subjects) > 1:
-        return f"{verb} {show.counted(len(subjects), _NOUNS.get(verb, 'tool'))}"
+        return f"{verb} {show.pluralize(len(subjects), _NOUNS.get(verb, 'tool'))}"
     subject = os.path.basename(subjects[0]) if _NOUNS.get(verb) == "file" else subjects[0]
     return " ".join([verb, *subject.split()])
 
 
-def _clock_time(at: float) -> str:
+def _format_time_suffix(at: float) -> str:
     if not at:
         return ""
     local = time.localtime(at)
     return time.strftime(", %H:%M" if local[:3] == time.localtime()[:3] else ", %Y-%m-%d %H:%M", local)
 
 
-def _theme(styles: Mapping[str, Style]) -> Theme:
+def _build_theme(styles: Mapping[str, Style]) -> Theme:
     bold, note = Style(bold=True), styles["note"]
     markdown_styles = {f"h{level}": bold for level in range(2, 7)} | {
         "code": styles["literal"],

@@ -15,8 +15,8 @@ if TYPE_CHECKING:
     from rich.style import Style
     from textual.strip import Strip
 
-    from sot_tui.agents.transcripts.reading.entries import Entry
-    from sot_tui.fleet.glance import Line
+    from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
 
 
@@ -26,28 +26,28 @@ class Transcript(NamedTuple):
     agent: str
     path: str = ""
     id: str = ""
-    excerpt: tuple[Entry, ...] = ()
+    excerpt: tuple[TranscriptEntry, ...] = ()
     """Entries to show, from the top, instead of reading a log file."""
     line: int = 0
     """The line of the log file to open at, or 0 for the end."""
-    words: tuple[str, ...] = ()
+    search_terms: tuple[str, ...] = ()
     """Lowercase words to highlight."""
 
     @property
     def speaker(self) -> str:
         """The agent's display name, shown above its answers."""
-        return catalog.table_of(self.agent).name
+        return catalog.get_definition(self.agent).name
 
 
-def transcript_of(fleet: Fleet, line: Line | None) -> Transcript | None:
+def transcript_for_agent(fleet: Fleet, line: AgentListEntry | None) -> Transcript | None:
     """Return an agent's conversation, or None if it has no log in a supported format."""
-    session = rules.session_of(fleet, line.one) if line else None
-    if session is None or not session.transcript or not logs.is_readable(session.agent):
+    session = rules.find_session(fleet, line.agent) if line else None
+    if session is None or not session.transcript or not logs.has_transcript_reader(session.agent):
         return None
     return Transcript(session.agent, session.transcript, session.id)
 
 
-class Look(NamedTuple):
+class RenderOptions(NamedTuple):
     """The size and styles that a conversation is rendered for."""
 
     width: int
@@ -55,14 +55,14 @@ class Look(NamedTuple):
     styles: Mapping[str, Style]
 
 
-class Frame(NamedTuple):
+class ConversationFrame(NamedTuple):
     """The rendered lines that are currently visible, with the scroll and search state."""
 
     lines: tuple[Strip, ...] = ()
     at_end: bool = True
     answer: str = ""
     """The Markdown source of the last visible answer."""
-    words: tuple[str, ...] = ()
+    search_terms: tuple[str, ...] = ()
     match_line: int | None = None
     """Index of the line with the current search match."""
     search_state: str = ""

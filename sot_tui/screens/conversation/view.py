@@ -17,8 +17,8 @@ from textual.strip import Strip
 from textual.widget import Widget
 
 from sot_tui.screens import actions, show
-from sot_tui.screens.conversation.values import Frame, Look
-from sot_tui.screens.widgets.step_keys import StepKeys
+from sot_tui.screens.conversation.values import ConversationFrame, RenderOptions
+from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -28,10 +28,10 @@ if TYPE_CHECKING:
     from textual.selection import Selection
     from textual.timer import Timer
 
-    from sot_tui.screens.conversation.document import Document
+    from sot_tui.screens.conversation.document import ConversationDocument
     from sot_tui.screens.conversation.values import Transcript
 
-    Command = Callable[[Document], object]
+    Command = Callable[[ConversationDocument], object]
 
 POLL_SECS, PRELOAD_SECS = 0.5, 1.0
 WHEEL_LINES = 3
@@ -43,16 +43,16 @@ _WITHOUT_COLOUR = {
 }
 
 
-def _run(
-    document: Document | None, transcript: Transcript, options: Look, commands: list[Command]
-) -> tuple[Document, Frame]:
-    from sot_tui.screens.conversation.document import Document  # noqa: PLC0415  (too slow to import at startup)
+def _apply_commands_and_render(
+    document: ConversationDocument | None, transcript: Transcript, options: RenderOptions, commands: list[Command]
+) -> tuple[ConversationDocument, ConversationFrame]:
+    from sot_tui.screens.conversation.document import ConversationDocument  # noqa: PLC0415  (too slow to import at startup)
 
-    document = document or Document(transcript, options)
-    document.restyle(options)
+    document = document or ConversationDocument(transcript, options)
+    document.set_render_options(options)
     for command in commands:
         command(document)
-    return document, document.frame()
+    return document, document.render_frame()
 
 
 def _load_renderer() -> None:
@@ -61,10 +61,10 @@ def _load_renderer() -> None:
     rendering.warm_up()
 
 
-class ConversationView(StepKeys, Widget, can_focus=True):
+class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
     """A conversation, newest at the bottom. It follows new messages unless the user has scrolled up."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [*actions.bindings(actions.Where.LINES)]
+    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LINES)]
     COMPONENT_CLASSES: ClassVar[set[str]] = {f"conversation--{role}" for role in (*_ROLES, *_WITHOUT_COLOUR)}
     DEFAULT_CSS = """
     ConversationView { height: 1fr; width: 1fr; }
@@ -90,27 +90,27 @@ class ConversationView(StepKeys, Widget, can_focus=True):
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  (Textual's own name)
         super().__init__(id=id)
         self.transcript: Transcript | None = None
-        self.frame = Frame()
+        self.frame = ConversationFrame()
         self.unfolded = False
-        self._document: Document | None = None
+        self._document: ConversationDocument | None = None
         self._commands: list[Command] = []
         self._is_stale = self._is_updating = self._is_preloaded = False
         self._role_styles: dict[str, Style] = {}
-        self._poll: Timer | None = None
+        self._poll_timer: Timer | None = None
 
     def show(self, transcript: Transcript | None, *, is_growing: bool = False) -> None:
         """Show a conversation, or check the current one for new messages. With `is_growing`, keep polling its log."""
         if transcript != self.transcript:
             self.transcript, self._document, self._commands = transcript, None, []
-            self._set_frame(Frame())
+            self._set_frame(ConversationFrame())
             if unfolded := self.unfolded:
                 self._commands.append(lambda document: document.unfold_all(unfolded=unfolded))
         if transcript and is_growing:
-            self._poll = self._poll or self.set_interval(POLL_SECS, self._request)
-        elif self._poll:
-            self._poll.stop()
-            self._poll = None
-        self._request()
+            self._poll_timer = self._poll_timer or self.set_interval(POLL_SECS, self._request_frame)
+        elif self._poll_timer:
+            self._poll_timer.stop()
+            self._poll_timer = None
+        self._request_frame()
 
     def preload(self) -> None:
         """Import the Markdown renderer in the background after a delay, so the first conversation opens quickly."""
@@ -118,22 +118,24 @@ class ConversationView(StepKeys, Widget, can_focus=True):
             self._is_preloaded = True
             self.set_timer(PRELOAD_SECS, lambda: self.run_worker(_load_renderer, thread=True, exit_on_error=False))
 
-    def _request(self, *commands: Command) -> None:
+    def _request_frame(self, *commands: Command) -> None:
         if self.transcript is None:
             return
         self._commands += commands
         self._is_stale = True
         if not self._is_updating:
             self._is_updating = True
-            self._update()
+            self._process_commands()
 
     @work(exit_on_error=False)
-    async def _update(self) -> None:
+    async def _process_commands(self) -> None:
         try:
             while self._is_stale and (transcript := self.transcript) and self.size.area:
                 self._is_stale, commands, self._commands = False, self._commands, []
-                options, before = Look(*self.size, self._styles_by_role()), self._document
-                document, frame = await asyncio.to_thread(_run, before, transcript, options, commands)
+                options, before = RenderOptions(*self.size, self._styles_by_role()), self._document
+                document, frame = await asyncio.to_thread(
+                    _apply_commands_and_render, before, transcript, options, commands
+                )
                 if transcript is self.transcript and before is self._document:
                     self._document = document
                     self._is_stale |= frame.is_partial
@@ -141,7 +143,7 @@ class ConversationView(StepKeys, Widget, can_focus=True):
         finally:
             self._is_updating = False
 
-    def _set_frame(self, frame: Frame) -> None:
+    def _set_frame(self, frame: ConversationFrame) -> None:
         before, self.frame = self.frame, frame
         if frame != before:
             if self.is_attached and self.text_selection is not None and frame.lines[:1] != before.lines[:1]:
@@ -161,10 +163,10 @@ class ConversationView(StepKeys, Widget, can_focus=True):
         """Render again with the new theme's colours."""
         super().notify_style_update()
         self._role_styles = {}
-        self._request()
+        self._request_frame()
 
     def on_resize(self) -> None:
-        self._request()
+        self._request_frame()
 
     on_show = on_resize
 
@@ -181,16 +183,18 @@ class ConversationView(StepKeys, Widget, can_focus=True):
             return Strip.blank(width, base)
         line = self.frame.lines[y].apply_style(base)
         text = line.text
-        for start, end, role in self._highlights(text, y):
-            left, right = show.width(text[:start]), show.width(text[:end])
+        for start, end, role in self._highlight_spans(text, y):
+            left, right = show.cell_width(text[:start]), show.cell_width(text[:end])
             highlight = self._styles_by_role()[role]
             marked = [part._replace(style=(part.style or base) + highlight) for part in line.crop(left, right)]
             line = Strip.join([line.crop(0, left), Strip(marked), line.crop(right)])
         return line.adjust_cell_length(width, base).apply_offsets(0, y)
 
-    def _highlights(self, text: str, y: int) -> list[tuple[int, int, str]]:
+    def _highlight_spans(self, text: str, y: int) -> list[tuple[int, int, str]]:
         role = "current" if y == self.frame.match_line else "match"
-        matches = (match for word in self.frame.words for match in re.finditer(re.escape(word), text, re.IGNORECASE))
+        matches = (
+            match for word in self.frame.search_terms for match in re.finditer(re.escape(word), text, re.IGNORECASE)
+        )
         spans = [(match.start(), match.end(), role) for match in matches]
         if self.text_selection is not None and (span := self.text_selection.get_span(y)):
             spans.append((span[0], len(text) if span[1] == -1 else span[1], "selected"))
@@ -213,7 +217,7 @@ class ConversationView(StepKeys, Widget, can_focus=True):
     @property
     def text_to_copy(self) -> str:
         """The selected text, or else the source of the last visible answer, or else all visible text."""
-        return self.selected_text or show.written(self.frame.answer) or self.text
+        return self.selected_text or show.sanitize_for_editing(self.frame.answer) or self.text
 
     # -- keys and mouse ------------------------------------------------------------------------------------------------
 
@@ -221,13 +225,13 @@ class ConversationView(StepKeys, Widget, can_focus=True):
         """Scroll down, or up for a negative number."""
         if lines > 0 and self.frame.at_end and not self._commands:
             self.post_message(self.ScrolledPastEnd())
-        self._request(lambda document: document.scroll(lines))
+        self._request_frame(lambda document: document.scroll(lines))
 
     def action_first(self) -> None:
-        self._request(lambda document: document.go_to_start())
+        self._request_frame(lambda document: document.go_to_start())
 
     def action_last(self) -> None:
-        self._request(lambda document: document.go_to_end())
+        self._request_frame(lambda document: document.go_to_end())
 
     def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
         event.stop()
@@ -240,16 +244,16 @@ class ConversationView(StepKeys, Widget, can_focus=True):
     def on_click(self, event: events.Click) -> None:
         """Unfold or fold the tool calls that were clicked."""
         if not self.selected_text and (offset := event.get_content_offset(self)):
-            self._request(lambda document: document.toggle_at(offset.y))
+            self._request_frame(lambda document: document.toggle_at(offset.y))
 
     def toggle_tool_calls(self) -> None:
         unfolded = self.unfolded = not self.unfolded
-        self._request(lambda document: document.unfold_all(unfolded=unfolded))
+        self._request_frame(lambda document: document.unfold_all(unfolded=unfolded))
 
     def search(self, query: str) -> None:
         """Go to the last match. An empty query ends the search."""
-        self._request(lambda document: document.search(query))
+        self._request_frame(lambda document: document.search(query))
 
     def next_match(self, direction: int) -> None:
         """Go to the next match, or to the previous one for -1."""
-        self._request(lambda document: document.next_match(direction))
+        self._request_frame(lambda document: document.next_match(direction))

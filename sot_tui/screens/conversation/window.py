@@ -6,15 +6,15 @@ from bisect import bisect_right
 from itertools import groupby
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.transcripts.reading.entries import CALL, RESULT, with_outcome
+from sot_tui.agents.transcripts.reading.entries import CALL, RESULT, apply_call_outcome
 from sot_tui.base.light_typing import NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from sot_tui.agents.transcripts.reading.entries import Entry, Log, Page
+    from sot_tui.agents.transcripts.reading.entries import TranscriptEntry, TranscriptPage, TranscriptReader
 
-Key = tuple[int, int]
+EntryKey = tuple[int, int]
 
 MARGIN_BLOCKS = 30
 """Number of blocks kept in memory above and below the visible ones."""
@@ -22,30 +22,30 @@ GROUP_CALLS = 100
 """Maximum tool calls per collapsed group, so that drawing one summary line never needs the whole log."""
 
 
-class Block(NamedTuple):
+class ConversationBlock(NamedTuple):
     """A unit of display: a message, a collapsed group of tool calls, or one call of an expanded group."""
 
-    entry: Entry
-    group: tuple[Entry, ...] = ()
+    entry: TranscriptEntry
+    group: tuple[TranscriptEntry, ...] = ()
     """The tool calls summarized in this block's first line, if any."""
     failures: int = 0
     is_open: bool = False
-    result: Entry | None = None
+    result: TranscriptEntry | None = None
     is_last: bool = True
     """Whether a blank line follows this block."""
 
 
-class Window:
+class LogWindow:
     """The part of a conversation log that is in memory. It grows by pages and is trimmed around the visible blocks."""
 
-    def __init__(self, log: Log) -> None:
+    def __init__(self, log: TranscriptReader) -> None:
         self.log = log
-        self.blocks: list[Block] = []
+        self.blocks: list[ConversationBlock] = []
         self.has_earlier, self.has_later = True, False
         self.unfolded = False
-        self._toggled: set[Key] = set()
+        self._toggled: set[EntryKey] = set()
         """Keys of the calls whose group the user has toggled away from the `unfolded` default."""
-        self._entries: dict[Key, Entry] = {}
+        self._entries: dict[EntryKey, TranscriptEntry] = {}
         self._start: int | None = None
         self._end: int | None = None
 
@@ -55,27 +55,27 @@ class Window:
         self._start = self._end = position
         self.has_earlier, self.has_later = position != 0, position is not None
 
-    def holds(self, key: Key) -> bool:
+    def is_loaded(self, key: EntryKey) -> bool:
         return key in self._entries
 
     def load_earlier(self) -> None:
         """Load the page of the log that precedes the loaded entries."""
-        page = self.log.before(self._start)
+        page = self.log.page_before(self._start)
         self._start, self.has_earlier = page.start, page.has_more
         self._end = page.end if self._end is None else self._end
-        self._add(page)
+        self._add_page(page)
 
     def load_later(self) -> None:
         """Load the page of the log that follows the loaded entries."""
         if self._end is not None:
-            page = self.log.after(self._end)
+            page = self.log.page_after(self._end)
             self._end, self.has_later = page.end, page.has_more
-            self._add(page)
+            self._add_page(page)
 
-    def _add(self, page: Page) -> None:
+    def _add_page(self, page: TranscriptPage) -> None:
         if page.entries:
             self._entries.update((entry.key, entry) for entry in page.entries)
-            self._regroup()
+            self._rebuild_blocks()
 
     def trim(self, first: int, last: int) -> None:
         """Drop entries far from the blocks `first` to `last`. A log record is kept or dropped as a whole."""
@@ -90,24 +90,24 @@ class Window:
                 self._entries = {key: entry for key, entry in self._entries.items() if key[0] < end}
                 self._end, self.has_later = end, True
         if len(self._entries) != before:
-            self._regroup()
+            self._rebuild_blocks()
 
-    def index_of(self, key: Key) -> int:
+    def block_index(self, key: EntryKey) -> int:
         """Return the index of the block that shows an entry."""
         return max(0, bisect_right(self.blocks, key, key=lambda block: block.entry.key) - 1)
 
     def unfold_all(self, *, unfolded: bool) -> None:
         self.unfolded, self._toggled = unfolded, set()
-        self._regroup()
+        self._rebuild_blocks()
 
-    def toggle(self, block: Block) -> None:
+    def toggle_group(self, block: ConversationBlock) -> None:
         """Expand or collapse the group of tool calls that starts at a block."""
         keys = {call.key for call in block.group}
         self._toggled = self._toggled - keys if self._toggled & keys else self._toggled | keys
-        self._regroup()
+        self._rebuild_blocks()
 
-    def _regroup(self) -> None:
-        latest: dict[object, Entry] = {}
+    def _rebuild_blocks(self) -> None:
+        latest: dict[object, TranscriptEntry] = {}
         for key, entry in sorted(self._entries.items()):
             name = (entry.kind, entry.id) if entry.id else key
             latest[name] = entry._replace(key=latest[name].key) if name in latest else entry
@@ -115,16 +115,20 @@ class Window:
         self.blocks = []
         for is_call, run in groupby(shown, lambda entry: entry.kind == CALL):
             entries = tuple(run)
-            self.blocks += self._call_blocks(entries, latest) if is_call else map(Block, entries)
+            self.blocks += self._group_tool_calls(entries, latest) if is_call else map(ConversationBlock, entries)
 
-    def _call_blocks(self, calls: tuple[Entry, ...], latest: dict[object, Entry]) -> Iterator[Block]:
+    def _group_tool_calls(
+        self, calls: tuple[TranscriptEntry, ...], latest: dict[object, TranscriptEntry]
+    ) -> Iterator[ConversationBlock]:
         for start in range(0, len(calls), GROUP_CALLS):
             group = calls[start : start + GROUP_CALLS]
             results = [latest.get((RESULT, call.id)) for call in group]
-            group = tuple(map(with_outcome, group, results))
+            group = tuple(map(apply_call_outcome, group, results))
             failures = sum(result.failed for result in results if result)
             if self.unfolded == any(call.key in self._toggled for call in group):
-                yield Block(group[0], group, failures)
+                yield ConversationBlock(group[0], group, failures)
                 continue
             for call, result in zip(group, results, strict=True):
-                yield Block(call, group if call is group[0] else (), failures, True, result, call is group[-1])
+                yield ConversationBlock(
+                    call, group if call is group[0] else (), failures, True, result, call is group[-1]
+                )

@@ -11,60 +11,69 @@ from textual.containers import Vertical
 from sot_tui.agents import catalog
 from sot_tui.fleet import state as rules, usage
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where
+from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.widgets.lines import Lines, Piece
+from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.status_lines import KeyLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.fleet.glance import Line
-    from sot_tui.screens.desk import Desk
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.window_state import WindowState
 
 
 class AccountPicker(Dialog[str]):
     """Returns the chosen account's name, or an empty string if cancelled. The first account is the default."""
 
-    WHERE = Where.ACCOUNT
+    WHERE = KeyContext.ACCOUNT
     DEFAULT_CSS = """
     AccountPicker > Vertical.frame { max-width: 72; height: 12; }
     AccountPicker #accounts { height: 1fr; margin-top: 1; }
     """
 
-    def __init__(self, desk: Desk, line: Line, accounts: tuple[str, ...]) -> None:
-        super().__init__(desk)
+    def __init__(self, window_state: WindowState, line: AgentListEntry, accounts: tuple[str, ...]) -> None:
+        super().__init__(window_state)
         self._line, self._accounts = line, accounts
-        session, plans = rules.session_of(desk.fleet, line.one), usage.fullest(desk.fleet, desk.now())
-        self._current = self._called(session.account) if session else ""
-        self._left = {self._called(plan.account): plans[plan] for plan in plans if plan.agent == catalog.DEFAULT.key}
+        session, plans = (
+            rules.find_session(window_state.fleet, line.agent),
+            usage.most_used_windows(window_state.fleet, window_state.now()),
+        )
+        self._current = self._account_name(session.account) if session else ""
+        self._usage_by_account = {
+            self._account_name(plan.account): plans[plan] for plan in plans if plan.agent == catalog.DEFAULT.key
+        }
 
-    def _called(self, folder: str) -> str:
+    def _account_name(self, folder: str) -> str:
         return os.path.basename(folder) or self._accounts[0]
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.Words(show.words(f"Account for {self._line.name}", "b"))
-            yield Lines(self._drawn, id="accounts")
-            yield KeyLine(Where.ACCOUNT)
+            yield show.SafeText(show.safe_content(f"Account for {self._line.name}", "b"))
+            yield LineList(self._paint_entry, id="accounts")
+            yield KeyLine(KeyContext.ACCOUNT)
 
-    def _drawn(self, name: str, width: int, selected: bool) -> tuple[Piece, ...]:
-        usage_text = usage.window_words(self._left[name], self.desk.now()) if name in self._left else "usage not known"
-        label = show.fit(show.plain(name) + " (now)" * (name == self._current), 16)
+    def _paint_entry(self, name: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+        usage_text = (
+            usage.format_window_usage(self._usage_by_account[name], self.window_state.now())
+            if name in self._usage_by_account
+            else "usage not known"
+        )
+        label = show.fit_to_width(show.sanitize(name) + " (now)" * (name == self._current), 16)
         return (
-            Piece("▌ " if selected else "  ", "bar"),
-            Piece(label),
-            Piece(show.fit(f" {usage_text}", width - 18), "dim"),
+            LineSpan("▌ " if selected else "  ", "bar"),
+            LineSpan(label),
+            LineSpan(show.fit_to_width(f" {usage_text}", width - 18), "dim"),
         )
 
     def on_mount(self) -> None:
         """Preselect the first account other than the current one, which is assumed to be the default if unknown."""
         other = next(name for name in self._accounts if name != (self._current or self._accounts[0]))
-        self.piece("accounts", Lines).show(self._accounts, first=other)
+        self.get_part("accounts", LineList).show(self._accounts, first=other)
 
-    @on(Lines.Opened)
+    @on(LineList.Opened)
     def action_keep(self) -> None:
-        self.dismiss(self.piece("accounts", Lines).selected)
+        self.dismiss(self.get_part("accounts", LineList).selected)
 
     def action_back(self) -> None:
         self.dismiss("")

@@ -10,74 +10,74 @@ from textual.content import Content
 from textual.widgets import Button
 
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where
+from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.widgets.status_lines import KeyLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.window_state import WindowState
 
-_MOST_CELLS = 72
+_MAX_WIDTH = 72
 """Maximum width of the dialog; must match the style sheet."""
-_MOST_LINES = 4
+_MAX_LINES = 4
 """Maximum number of lines for each listed consequence."""
 
 
-class Confirm(Dialog[int]):
+class ConfirmDialog(Dialog[int]):
     """Returns 1 for the main action, 2 for the alternative action, and 0 if cancelled."""
 
-    WHERE = Where.CONFIRM
+    WHERE = KeyContext.CONFIRM
     AUTO_FOCUS = "#confirm-no"
 
     def __init__(
         self,
-        desk: Desk,
+        window_state: WindowState,
         question: str,
         lines: tuple[tuple[str, str], ...],
         verb: str,
         other_verb: str = "",
         *,
-        ends_nothing: bool = False,
+        focus_confirm: bool = False,
     ) -> None:
         """`other_verb` labels an optional second action. With `focus_confirm`, for harmless actions, Enter confirms."""
-        super().__init__(desk)
+        super().__init__(window_state)
         self._question, self._lines, self._verb, self._other_verb = question, lines, verb, other_verb
-        self._ends_nothing = ends_nothing
+        self._focus_confirm = focus_confirm
 
     def compose(self) -> ComposeResult:
         with Vertical(id="confirm"):
-            yield show.Words(show.words(self._question, "b"), id="confirm-question")
-            yield show.Words(id="confirm-lines")
+            yield show.SafeText(show.safe_content(self._question, "b"), id="confirm-question")
+            yield show.SafeText(id="confirm-lines")
             with Horizontal(id="confirm-buttons", classes="three" if self._other_verb else ""):
                 yield Button(Content("Cancel"), id="confirm-no", compact=True)
                 yield Button(Content(self._verb), id="confirm-yes", variant="error", compact=True)
                 if self._other_verb:
                     yield Button(Content(self._other_verb), id="confirm-other", variant="error", compact=True)
-            yield KeyLine(Where.CONFIRM)
+            yield KeyLine(KeyContext.CONFIRM)
 
     def on_mount(self) -> None:
         self.on_resize()
-        if self._ends_nothing:
-            self.set_focus(self.piece("confirm-yes", Button))
+        if self._focus_confirm:
+            self.set_focus(self.get_part("confirm-yes", Button))
 
     def on_resize(self) -> None:
-        width = self.room(_MOST_CELLS)
-        label_cells = max(show.width(label) for label, _ in self._lines) + 2
-        rows = [show.hang(label, text, width, label_cells, _MOST_LINES) for label, text in self._lines]
-        self.put("confirm-lines", Content("\n").join(rows))
+        width = self.usable_width(_MAX_WIDTH)
+        label_cells = max(show.cell_width(label) for label, _ in self._lines) + 2
+        rows = [show.hanging_indent(label, text, width, label_cells, _MAX_LINES) for label, text in self._lines]
+        self.set_text("confirm-lines", Content("\n").join(rows))
 
     @on(Button.Pressed, "#confirm-no")
     def action_back(self) -> None:
         self.dismiss(0)
 
     @on(Button.Pressed, "#confirm-yes")
-    def _yes(self) -> None:
+    def _choose_main_action(self) -> None:
         self.dismiss(1)
 
     @on(Button.Pressed, "#confirm-other")
-    def _other_yes(self) -> None:
+    def _choose_other_action(self) -> None:
         self.dismiss(2)
 
     def action_keep(self) -> None:

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 from textual.containers import VerticalScroll
 from textual.content import Content
 
-from sot_tui.fleet import explanation, glance, state as rules
+from sot_tui.fleet import explanation, overview, state as rules
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where
+from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.list import wording
 from sot_tui.screens.widgets.status_lines import KeyLine
@@ -17,46 +17,52 @@ from sot_tui.screens.widgets.status_lines import KeyLine
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.window_state import WindowState
 
-_MOST_CELLS, _LABEL_CELLS, _MOST_LINES = 90, 11, 12
+_MAX_WIDTH, _LABEL_CELLS, _MAX_LINES = 90, 11, 12
 
 
-class Details(Dialog[None]):
+class AgentDetailsDialog(Dialog[None]):
     """Shows one agent's details and keeps them up to date."""
 
-    WHERE = Where.DETAILS
+    WHERE = KeyContext.DETAILS
 
-    def __init__(self, desk: Desk, key: str) -> None:
-        super().__init__(desk)
+    def __init__(self, window_state: WindowState, key: str) -> None:
+        super().__init__(window_state)
         self._key = key
 
     def compose(self) -> ComposeResult:
         with VerticalScroll(classes="frame"):
-            yield show.Words(id="details")
-            yield KeyLine(Where.DETAILS)
+            yield show.SafeText(id="details")
+            yield KeyLine(KeyContext.DETAILS)
 
     def time_passed(self) -> None:
-        fleet, now, line = self.desk.fleet, self.desk.now(), self.desk.line(self._key)
+        fleet, now, line = self.window_state.fleet, self.window_state.now(), self.window_state.find_entry(self._key)
         if line is None:
-            self.put("details", Content("It is no longer in the list.\n"))
+            self.set_text("details", Content("It is no longer in the list.\n"))
             return
-        agent, width = line.one, self.room(_MOST_CELLS) - 1
+        agent, width = line.agent, self.usable_width(_MAX_WIDTH) - 1
         facts = [
-            ("status", wording.status(fleet, line, now)),
+            ("status", wording.format_status(fleet, line, now)),
             ("your note", line.mark.note),
-            ("address", "" if agent.label else rules.named(agent)),
-            ("agent", line.label.runs if line.label.agent else ""),
+            ("address", "" if agent.label else rules.format_agent_name(agent)),
+            ("agent", line.label.kind_and_location if line.label.agent else ""),
             ("machine", agent.host),
-            *(self.desk.git.details(line) if self.desk.git else ()),
-            ("needs you", glance.reason(line.why) if line.why else ""),
-            *(fact for fact in explanation.explain(fleet, agent, now) if fact.label not in {"needs you", "set aside"}),
+            *(self.window_state.git.format_details(line) if self.window_state.git else ()),
+            ("needs you", overview.describe_need(line.why) if line.why else ""),
+            *(
+                fact
+                for fact in explanation.explain_agent(fleet, agent, now)
+                if fact.label not in {"needs you", "set aside"}
+            ),
         ]
         rows = [
-            show.hang(explanation.display_label(label).capitalize(), text, width, _LABEL_CELLS, _MOST_LINES)
+            show.hanging_indent(explanation.display_label(label).capitalize(), text, width, _LABEL_CELLS, _MAX_LINES)
             for label, text in facts
             if text
         ]
-        self.put("details", Content("\n").join([show.words(line.label.heading, "b"), Content(""), *rows, Content("")]))
+        self.set_text(
+            "details", Content("\n").join([show.safe_content(line.label.heading, "b"), Content(""), *rows, Content("")])
+        )
 
     on_resize = fleet_changed = time_passed

@@ -8,26 +8,26 @@ from textual.containers import VerticalScroll
 from textual.content import Content
 from textual.geometry import Spacing
 
-from sot_tui.fleet.glance import WORDS
+from sot_tui.fleet.overview import STATE_LABELS
 from sot_tui.fleet.values import State
 from sot_tui.screens import actions, show
-from sot_tui.screens.actions import Where
+from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.terminal.own_keys import spoken
+from sot_tui.screens.terminal.reserved_keys import format_key
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.events import Click
 
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.window_state import WindowState
 
 _KEY_CELLS = 14
-_MOST_CELLS, _FRAME_CELLS = 84, 6
+_MAX_WIDTH, _FRAME_CELLS = 84, 6
 """The dialog's maximum width, as in the style sheet, and the part of it used by border, padding and scrollbar."""
-_MOST_LINES = 4
+_MAX_LINES = 4
 _BORDER = Spacing.all(1)
 _GROUPS = {
-    Where.NAV: {
+    KeyContext.NAV: {
         "Keys to watch agents": "switch_view look to_terminal tool_calls zoom wall details",
         "Keys to review work": "clear_done unclear finished conversations shell",
         "Keys to manage agents": "queue run_again go_on account away",
@@ -35,19 +35,19 @@ _GROUPS = {
         "Keys for messages": "open_mail compose broadcast unsent copy",
         "Keys for setup and troubleshooting": "hooks pushes events locks recover",
     },
-    Where.CHANGES: {
+    KeyContext.CHANGES: {
         "Keys to move around": "next_change previous_change to_files to_diff fold open_outside reload",
         "Keys to manage comments": "range delete copy",
         "Keys for troubleshooting": "recover",
     },
-    Where.MAIL: {
+    KeyContext.MAIL: {
         "Keys to find messages": "search threads sent unsent pane_left pane_right reload",
         "Keys to share messages": "broadcast copy open_outside",
         "Keys for troubleshooting": "recover",
     },
 }
 """Action names by task, for the screens with many keys. The common actions are in no group, and are listed first."""
-_MEANING = {
+_STATE_DESCRIPTIONS = {
     State.BLOCKED: "It is waiting for your answer.",
     State.ERROR: "Its turn failed, or it crashed.",
     State.LIMITED: "Your plan's limit has stopped it.",
@@ -68,22 +68,27 @@ _MEANING = {
 class HelpScreen(Dialog[None]):
     """Lists the keys and symbols of the screen that it was opened from."""
 
-    WHERE = Where.HELP
+    WHERE = KeyContext.HELP
     AUTO_FOCUS = "#help"
 
     def __init__(
-        self, desk: Desk, below: Where, signs: tuple[tuple[str, str], ...] = (), *, states: bool = True
+        self,
+        window_state: WindowState,
+        below: KeyContext,
+        signs: tuple[tuple[str, str], ...] = (),
+        *,
+        states: bool = True,
     ) -> None:
         """`signs` pairs the screen's symbols with their meanings. `states` adds a legend of agent status symbols."""
-        super().__init__(desk)
+        super().__init__(window_state)
         self._below = below
         self._signs, self._states = signs, states
-        self._calls: dict[str, str] = {}
+        self._click_actions: dict[str, str] = {}
         """The action to run on a click, keyed by the first line of its help entry."""
 
     def compose(self) -> ComposeResult:
         with VerticalScroll(id="help"):
-            yield show.Words(id="help-text")
+            yield show.SafeText(id="help-text")
 
     def on_mount(self) -> None:
         frame = self.query_one("#help", VerticalScroll)
@@ -92,59 +97,63 @@ class HelpScreen(Dialog[None]):
         self.on_resize()
 
     def on_resize(self) -> None:
-        self.put("help-text", self._text())
+        self.set_text("help-text", self._build_help_text())
 
     def on_click(self, event: Click) -> None:
         """Run the action of the clicked key. A click on or outside the border closes the dialog."""
-        text = self.piece("help-text", show.Words)
+        text = self.get_part("help-text", show.SafeText)
         x, y = event.screen_offset - text.content_region.offset
         line = "".join(str(text.content).split("\n")[y : y + 1])
         if not self.query_one("#help", VerticalScroll).region.shrink(_BORDER).contains_point(event.screen_offset):
             self.dismiss()
-        elif x < _KEY_CELLS + 2 and line in self._calls:
+        elif x < _KEY_CELLS + 2 and line in self._click_actions:
             self.dismiss()
-            self.app.call_later(self.app.run_action, self._calls[line])
+            self.app.call_later(self.app.run_action, self._click_actions[line])
 
-    def _text(self) -> Content:
+    def _build_help_text(self) -> Content:
         lines = [Content.styled(f"Keys {self._below.value}", "b")]
-        unlisted = {action.name: action for action in actions.of(self._below)}
+        unlisted = {action.name: action for action in actions.actions_in(self._below)}
         groups = {
-            heading: [self._key_line(unlisted.pop(name)) for name in names.split()]
+            heading: [self._format_action_entry(unlisted.pop(name)) for name in names.split()]
             for heading, names in _GROUPS.get(self._below, {}).items()
         }
-        lines += map(self._key_line, unlisted.values())
-        keys = self.desk.keys
-        if keys.leaving and self._states:
+        lines += map(self._format_action_entry, unlisted.values())
+        keys = self.window_state.keys
+        if keys.leave_keys and self._states:
             leave = "Stop typing in a terminal. Press it twice to send it there."
-            lines.insert(3, self._line(" ".join(map(spoken, keys.leaving)), leave, "b $accent"))
+            lines.insert(3, self._format_entry(" ".join(map(format_key, keys.leave_keys)), leave, "b $accent"))
         if keys.next_need_key:
             next_need = "Go to the next agent who needs you, from anywhere."
-            lines.append(self._line(spoken(keys.next_need_key), next_need, "b $accent"))
+            lines.append(self._format_entry(format_key(keys.next_need_key), next_need, "b $accent"))
         if groups:
             groups["Keys for the dashboard"] = []  # heads the keys that work everywhere, added below
         for heading, entries in groups.items():
             lines += [Content(""), Content.styled(heading, "b"), *entries]
         if self._below in actions.DIALOGS:
-            lines.append(self._key_line(actions.named(Where.EVERYWHERE, "command_palette")))
+            lines.append(self._format_action_entry(actions.find_action(KeyContext.EVERYWHERE, "command_palette")))
         else:
-            lines += [self._key_line(action) for action in actions.of(Where.EVERYWHERE)]
+            lines += [self._format_action_entry(action) for action in actions.actions_in(KeyContext.EVERYWHERE)]
             lines += [Content(""), Content.styled("Keys in a list", "b")]
-            lines += [self._key_line(action) for action in actions.of(Where.LINES)]
+            lines += [self._format_action_entry(action) for action in actions.actions_in(KeyContext.LINES)]
         if self._signs:
             lines += [Content(""), Content.styled("Signs here", "b")]
-            lines += [self._line(sign, meaning, "b $foreground") for sign, meaning in self._signs]
+            lines += [self._format_entry(sign, meaning, "b $foreground") for sign, meaning in self._signs]
         if self._states:
             lines += [Content(""), Content.styled("Shapes of agents", "b")]
-        for state, meaning in _MEANING.items() if self._states else ():
-            lines.append(self._line(f"{show.SHAPES[state]} {WORDS[state]}", meaning, f"$state-{show.PARTS[state]}"))
+        for state, meaning in _STATE_DESCRIPTIONS.items() if self._states else ():
+            lines.append(
+                self._format_entry(
+                    f"{show.STATE_SYMBOLS[state]} {STATE_LABELS[state]}", meaning, f"$state-{show.STATE_STYLES[state]}"
+                )
+            )
         return Content("\n").join(lines)
 
-    def _key_line(self, action: actions.Action) -> Content:
-        entry = self._line(actions.spoken_keys(action), action.help, "b $accent")
-        if not action.each and action.where is not Where.LINES:
-            self._calls[entry.plain.partition("\n")[0]] = actions.call_from_anywhere(action)
+    def _format_action_entry(self, action: actions.UserAction) -> Content:
+        entry = self._format_entry(actions.format_keys(action), action.help, "b $accent")
+        if not action.takes_key and action.where is not KeyContext.LINES:
+            self._click_actions[entry.plain.partition("\n")[0]] = actions.qualified_action_string(action)
         return entry
 
-    def _line(self, label: str, text: str, style: str) -> Content:
-        width = min(_MOST_CELLS, self.app.size.width * 9 // 10) - _FRAME_CELLS
-        return show.hang(f"  {label}", text, width, _KEY_CELLS + 2, _MOST_LINES, style)
+    def _format_entry(self, label: str, text: str, style: str) -> Content:
+        width = min(_MAX_WIDTH, self.app.size.width * 9 // 10) - _FRAME_CELLS
+        return show.hanging_indent(f"  {label}", text, width, _KEY_CELLS + 2, _MAX_LINES, style)

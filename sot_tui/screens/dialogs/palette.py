@@ -14,8 +14,8 @@ from textual.command import CommandPalette, DiscoveryHit, Hit, Provider
 from textual.content import Content
 
 from sot_tui.screens import actions, show
-from sot_tui.screens.actions import Where
-from sot_tui.screens.base_screen import Dialog, Place
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import BaseScreen, Dialog
 from sot_tui.screens.list import wording
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.widgets.top_bar import TopBar
@@ -26,102 +26,106 @@ if TYPE_CHECKING:
     from textual.app import App, ComposeResult
     from textual.command import Hits
 
-    from sot_tui.screens.actions import Action
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.actions import UserAction
+    from sot_tui.screens.window_state import WindowState
 _NOT_NOW = "Not now: "
-_TOLD_SCORE = 0.01
+_DESCRIPTION_MATCH_SCORE = 0.01
 """Score of a match in the description; lower than that of any match in a name."""
 _NAMES = {"compose": "new message", "broadcast": "to all", "recover": "clear lock"}
 """Display names for actions that have no key hint label and whose internal name is unsuitable."""
-DISCOVERED = 60
+MAX_INITIAL_AGENTS = 60
 """Maximum number of agents listed before anything is typed; about as many as one user runs."""
 
 
-class Palette(CommandPalette):
+class DashboardPalette(CommandPalette):
     """Textual's command palette with the dashboard's top bar above it."""
 
-    def __init__(self, desk: Desk) -> None:
-        super().__init__([Everything], placeholder="Find an action or an agent …", id="--command-palette")
-        self._top = TopBar(desk, lambda: False)
+    def __init__(self, window_state: WindowState) -> None:
+        super().__init__([ActionAndAgentProvider], placeholder="Find an action or an agent …", id="--command-palette")
+        self._top = TopBar(window_state, lambda: False)
 
     def compose(self) -> ComposeResult:
         """Add the top bar, and refresh it every second."""
-        self.set_interval(1.0, self._top.tell)
+        self.set_interval(1.0, self._top.update_text)
         yield self._top
         yield from super().compose()
 
 
-class Everything(Provider):
+class ActionAndAgentProvider(Provider):
     """Supplies the palette with the current screen's actions and the agents to jump to."""
 
     async def discover(self) -> Hits:
         """List the actions and then the agents, with unavailable actions last."""
         # Textual sorts hits by their hidden text, so number them to keep this order.
         for number, (name, run, description) in enumerate(
-            sorted(self._all(DISCOVERED), key=lambda entry: entry[2].startswith(_NOT_NOW))
+            sorted(self._iter_entries(MAX_INITIAL_AGENTS), key=lambda entry: entry[2].startswith(_NOT_NOW))
         ):
-            yield DiscoveryHit(_prompt(show.words(name), description), run, f"{number:05}")
+            yield DiscoveryHit(_format_entry(show.safe_content(name), description), run, f"{number:05}")
 
     async def search(self, query: str) -> Hits:
         """Yield fuzzy matches on names and, with a lower score, substring matches on descriptions."""
         matcher = self.matcher(query)
-        for name, run, description in self._all(None):
+        for name, run, description in self._iter_entries(None):
             score, offsets = matcher.fuzzy_search.match(query, name)
             if score > 0:
-                label = show.words(name)
+                label = show.safe_content(name)
                 for offset in offsets:
                     label = label.stylize(self.match_style or "b", offset, offset + 1)
-                yield Hit(score, _prompt(label, description), run, name)
+                yield Hit(score, _format_entry(label, description), run, name)
             elif query.casefold() in description.casefold():
-                yield Hit(_TOLD_SCORE, _prompt(show.words(name), description), run, name)
+                yield Hit(_DESCRIPTION_MATCH_SCORE, _format_entry(show.safe_content(name), description), run, name)
 
-    def _all(self, max_agents: int | None) -> Iterator[tuple[str, Callable[[], None], str]]:
+    def _iter_entries(self, max_agents: int | None) -> Iterator[tuple[str, Callable[[], None], str]]:
         """Yield (name, callback, description) for each action and agent. All text is sanitized."""
         screen = self.screen
-        if not isinstance(screen, Place):
+        if not isinstance(screen, BaseScreen):
             return
-        screen_actions = actions.of(screen.where)
+        screen_actions = actions.actions_in(screen.active_context)
         names = {action.name for action in screen_actions}
         for action in (
             *screen_actions,
-            *(general for general in actions.of(Where.EVERYWHERE) if general.name not in names),
+            *(general for general in actions.actions_in(KeyContext.EVERYWHERE) if general.name not in names),
         ):
-            if action.each:
+            if action.takes_key:
                 continue  # it has several keys, and the palette cannot know which one is meant
-            yield f"{_name(action)}  ({actions.spoken_keys(action)})", self._runner(action), _about(screen, action)
+            yield (
+                f"{_action_display_name(action)}  ({actions.format_keys(action)})",
+                self._make_action_callback(action),
+                _describe_action(screen, action),
+            )
         if not isinstance(screen, Dialog):
-            desk = screen.desk
-            for key, line in list(desk.glance.lines.items())[:max_agents]:
-                name = line.label.heading if line.one.label else f"{line.label.heading}  @{key}"
+            window_state = screen.window_state
+            for key, line in list(window_state.overview.entries.items())[:max_agents]:
+                name = line.label.heading if line.agent.label else f"{line.label.heading}  @{key}"
                 yield (
-                    show.plain(name),
-                    partial(_go_to, screen, key),
-                    show.plain(wording.status(desk.fleet, line, desk.now())),
+                    show.sanitize(name),
+                    partial(_go_to_agent, screen, key),
+                    show.sanitize(wording.format_status(window_state.fleet, line, window_state.now())),
                 )
 
-    def _runner(self, action: Action) -> Callable[[], None]:
-        return partial(_run, self.app, actions.call_from_anywhere(action))
+    def _make_action_callback(self, action: UserAction) -> Callable[[], None]:
+        return partial(_run_action, self.app, actions.qualified_action_string(action))
 
 
-def _prompt(name: Content, description: str) -> Content:
+def _format_entry(name: Content, description: str) -> Content:
     """Build a palette entry as `Content`, because the palette would parse a string as markup."""
-    return Content("\n").join([name, show.words(description, "not bold $faint")])
+    return Content("\n").join([name, show.safe_content(description, "not bold $faint")])
 
 
-def _name(action: Action) -> str:
+def _action_display_name(action: UserAction) -> str:
     return action.label or _NAMES.get(action.name) or action.name.replace("_", " ")
 
 
-def _about(screen: Place[object], action: Action) -> str:
-    reason = screen.why_not(action.name) if action.where is screen.where else ""
-    return _NOT_NOW + show.plain(reason) if reason else action.help
+def _describe_action(screen: BaseScreen[object], action: UserAction) -> str:
+    reason = screen.refusal_reason(action.name) if action.where is screen.active_context else ""
+    return _NOT_NOW + show.sanitize(reason) if reason else action.help
 
 
-def _run(app: App[object], call: str) -> None:
+def _run_action(app: App[object], call: str) -> None:
     app.run_worker(app.run_action(call), exit_on_error=False)
 
 
-def _go_to(screen: Place[object], handle: str) -> None:
+def _go_to_agent(screen: BaseScreen[object], handle: str) -> None:
     nav = screen.app.screen_stack[0]
     if isinstance(nav, NavScreen):
         nav.go_to(handle)

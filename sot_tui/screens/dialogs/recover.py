@@ -15,135 +15,146 @@ from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.widgets import Button
 
-from sot_tui.base.clock import age_text
-from sot_tui.engine.client import ANOTHER_WRITER, LookAtLock, Outcome, Recover, Recovery, RestWrites
-from sot_tui.fleet.values import LockPhase, LockState, Stance
+from sot_tui.base.clock import format_age
+from sot_tui.engine.client import (
+    ANOTHER_WRITER,
+    CommandOutcome,
+    InspectRegistryLock,
+    LockRecoveryStatus,
+    PauseRegistryWrites,
+    RecoverLock,
+)
+from sot_tui.fleet.values import EngineRole, LockPhase, LockState
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where
+from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.widgets.status_lines import KeyLine, labelled
+from sot_tui.screens.widgets.status_lines import KeyLine, labelled_actions
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.window_state import WindowState
 
 _LABEL_CELLS = 8
 _FIELD_LINES = 4
-_MOST_CELLS = 92
+_MAX_WIDTH = 92
 
 
-class RecoverDialog(Dialog[None]):
+class LockRecoveryDialog(Dialog[None]):
     """Shows one holder of the registry lock, until this dialog or another process clears the lock."""
 
-    WHERE = Where.RECOVER
+    WHERE = KeyContext.RECOVER
     AUTO_FOCUS = "#recover-cancel"
 
-    def __init__(self, desk: Desk, lock: LockState) -> None:
-        super().__init__(desk)
+    def __init__(self, window_state: WindowState, lock: LockState) -> None:
+        super().__init__(window_state)
         self._lock = lock
         self._busy = False
-        self._over = ""
+        self._final_message = ""
         """The message shown once the lock has been released or has changed hands; empty until then."""
 
     def compose(self) -> ComposeResult:
         with Vertical(id="recover"):
-            yield show.Words(id="recover-title")
-            yield show.Words(id="recover-record")
-            yield show.Words(id="recover-what")
+            yield show.SafeText(id="recover-title")
+            yield show.SafeText(id="recover-record")
+            yield show.SafeText(id="recover-what")
             with Horizontal(id="recover-buttons"):
                 yield Button(Content("Cancel"), id="recover-cancel", compact=True)
                 yield Button(Content("Clear lock"), id="recover-go", variant="error", compact=True)
-            yield KeyLine(Where.RECOVER)
+            yield KeyLine(KeyContext.RECOVER)
 
     def on_mount(self) -> None:
         """Show the lock, pause the engine's own registry writes, and inspect the lock again."""
-        self._show()
-        self._rest()
-        self._look()
+        self._update_display()
+        self._pause_registry_writes()
+        self._inspect_lock()
 
     def on_unmount(self) -> None:
         """Resume the engine's registry writes, however the dialog was closed."""
-        self.app.run_worker(self.desk.client.do(RestWrites(rest=False)), group="rest", exit_on_error=False)
+        self.app.run_worker(
+            self.window_state.client.run_command(PauseRegistryWrites(rest=False)), group="rest", exit_on_error=False
+        )
 
     @work(group="rest", exit_on_error=False)
-    async def _rest(self) -> None:
-        await self.desk.client.do(RestWrites(rest=True))
+    async def _pause_registry_writes(self) -> None:
+        await self.window_state.client.run_command(PauseRegistryWrites(rest=True))
 
     def fleet_changed(self) -> None:
         """Report when another process has released or taken over the lock."""
-        self._seen(self.desk.fleet.lock)
+        self._handle_lock_state(self.window_state.fleet.lock)
 
     def time_passed(self) -> None:
         """Refresh the lock's age."""
         if self.is_open:
-            self._show()
+            self._update_display()
 
     @work(group="look", exclusive=True, exit_on_error=False)
-    async def _look(self) -> None:
-        self._seen(await self.desk.client.do(LookAtLock()))
+    async def _inspect_lock(self) -> None:
+        self._handle_lock_state(await self.window_state.client.run_command(InspectRegistryLock()))
 
-    def _seen(self, lock: LockState) -> None:
+    def _handle_lock_state(self, lock: LockState) -> None:
         if self._busy or not self.is_open or lock.phase is LockPhase.UNKNOWN:
             return
         if lock.phase is LockPhase.FREE:
-            self._end(f"{ANOTHER_WRITER}: the address book is no longer locked")
+            self._show_final_message(f"{ANOTHER_WRITER}: the address book is no longer locked")
         elif (lock.phase, lock.record) == (self._lock.phase, self._lock.record):
-            if not self._over:
+            if not self._final_message:
                 self._lock = lock
-                self._show()
+                self._update_display()
         else:
-            self._end(f"{ANOTHER_WRITER}: {lock.holder or 'another program'} took the lock after that")
+            self._show_final_message(f"{ANOTHER_WRITER}: {lock.holder or 'another program'} took the lock after that")
 
-    def _end(self, message: str) -> None:
-        self._over = message
-        self._show()
-        self.piece("recover-cancel", Button).focus()
+    def _show_final_message(self, message: str) -> None:
+        self._final_message = message
+        self._update_display()
+        self.get_part("recover-cancel", Button).focus()
 
     # -- display -------------------------------------------------------------------------------------------------------
 
-    def _show(self) -> None:
+    def _update_display(self) -> None:
         lock = self._lock
-        can_clear = self._can()
+        can_clear = self._can_clear_lock()
         title = "Clear the dead lock on the address book?" if can_clear else "Address book lock"
-        self.put("recover-title", Content.styled(title, "b"))
+        self.set_text("recover-title", Content.styled(title, "b"))
         fields = [
             ("holder", lock.holder or lock.phase.value),
             ("proof", lock.verdict or "none"),
-            ("age", f"{lock.grip} for {age_text(lock.held_s(self.desk.now()))}"),
+            ("age", f"{lock.status_word} for {format_age(lock.held_seconds(self.window_state.now()))}"),
             ("record", lock.record or "unreadable"),
         ]
-        width = self.room(_MOST_CELLS)
-        lines = [show.hang(label, value, width, _LABEL_CELLS, _FIELD_LINES) for label, value in fields]
-        self.put("recover-record", Content("\n").join(lines))
-        self.put("recover-what", self._what())
-        clear_button, cancel = self.piece("recover-go", Button), self.piece("recover-cancel", Button)
+        width = self.usable_width(_MAX_WIDTH)
+        lines = [show.hanging_indent(label, value, width, _LABEL_CELLS, _FIELD_LINES) for label, value in fields]
+        self.set_text("recover-record", Content("\n").join(lines))
+        self.set_text("recover-what", self._format_explanation())
+        clear_button, cancel = self.get_part("recover-go", Button), self.get_part("recover-cancel", Button)
         clear_button.display = can_clear
         clear_button.disabled = self._busy
         cancel.label = Content("Cancel" if can_clear else "Close")
-        self.piece("keys", KeyLine).show(
-            action for action in labelled(Where.RECOVER) if can_clear or action.name != "recover"
+        self.get_part("keys", KeyLine).show(
+            action for action in labelled_actions(KeyContext.RECOVER) if can_clear or action.name != "recover"
         )
 
-    def _what(self) -> Content:
-        if self._over:
-            return show.words(self._over, "b $state-done")
+    def _format_explanation(self) -> Content:
+        if self._final_message:
+            return show.safe_content(self._final_message, "b $state-done")
         if self._busy:
             return Content.styled("Checking again …", "$state-working")
-        if self._can():
+        if self._can_clear_lock():
             return Content(
                 "This checks again that the holder is dead, waits one second, and removes the lock if it "
                 "still names this holder. No data is touched. Any agent's next status update would clear it too."
             )
-        return Content("\n").join([Content.styled("It cannot be cleared from here.", "b"), show.words(self._step())])
+        return Content("\n").join(
+            [Content.styled("It cannot be cleared from here.", "b"), show.safe_content(self._next_step_advice())]
+        )
 
-    def _can(self) -> bool:
+    def _can_clear_lock(self) -> bool:
         """Return whether the holder is proven dead and this window may clear its lock."""
-        return self._lock.dead and not self._over and self.desk.fleet.stance is Stance.HOST
+        return self._lock.dead and not self._final_message and self.window_state.fleet.stance is EngineRole.HOST
 
-    def _step(self) -> str:
+    def _next_step_advice(self) -> str:
         if self._lock.dead:
-            return self.desk.fleet.stance_why
+            return self.window_state.fleet.stance_why
         return self._lock.recovery or "look again"
 
     # -- actions -------------------------------------------------------------------------------------------------------
@@ -156,25 +167,27 @@ class RecoverDialog(Dialog[None]):
     @on(Button.Pressed, "#recover-go")
     def action_recover(self) -> None:
         """Ask the engine to check the holder again and clear the lock. Does nothing unless it is proven dead."""
-        if self._can() and not self._busy:
+        if self._can_clear_lock() and not self._busy:
             self._busy = True
-            self._show()
-            self.app.run_worker(self._recover(), group="recover", exit_on_error=False)
+            self._update_display()
+            self.app.run_worker(self._clear_lock(), group="recover", exit_on_error=False)
 
-    async def _recover(self) -> None:
+    async def _clear_lock(self) -> None:
         try:
-            answer = await self.desk.client.do(Recover(self._lock.record))
+            answer = await self.window_state.client.run_command(RecoverLock(self._lock.record))
         finally:
             self._busy = False
-        self.desk.say(Outcome(good=answer.what is not Recovery.REFUSED, sentence=answer.sentence))
+        self.window_state.show_outcome(
+            CommandOutcome(good=answer.what is not LockRecoveryStatus.REFUSED, sentence=answer.sentence)
+        )
         if not self.is_open:
             return
-        if answer.what is Recovery.CLEARED:
+        if answer.what is LockRecoveryStatus.CLEARED:
             self.dismiss()
-        elif answer.what is Recovery.ANOTHER:
-            self._end(answer.sentence)
+        elif answer.what is LockRecoveryStatus.ANOTHER:
+            self._show_final_message(answer.sentence)
         else:
             # The second check did not prove the holder dead. Show the reason in place of the button.
             self._lock = self._lock._replace(dead=False, recovery=answer.sentence)
-            self._show()
-            self.piece("recover-cancel", Button).focus()
+            self._update_display()
+            self.get_part("recover-cancel", Button).focus()

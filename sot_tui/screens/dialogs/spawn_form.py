@@ -11,36 +11,36 @@ from itertools import count
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import arguments, catalog
-from sot_tui.base.typed_values import command as command_words, path
+from sot_tui.base.user_input import parse_path, split_command as command_words
 from sot_tui.engine.client import CreateRow
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import Folders, RowDone
+    from sot_tui.engine.client import FolderSuggestions, StartRowResult
     from sot_tui.fleet.values import Fleet
 
 HERE, WORKTREE = "here", "worktree"
-TAKEN = frozenset({"duplicate_root", "label_in_use", "handle_in_use"})
+FOLDER_IN_USE_CODES = frozenset({"duplicate_root", "label_in_use", "handle_in_use"})
 """Error codes which mean that the folder already has an agent."""
 
 
-def full_path(text: str) -> str:
+def to_absolute_path(text: str) -> str:
     """Make a typed path absolute. The daemon cannot do this, because its working directory is different."""
     try:
-        resolved = path(text, os.environ, os.getcwd())
+        resolved = parse_path(text, os.environ, os.getcwd())
     except OSError:  # the working directory was deleted
-        resolved = path(text, os.environ)
+        resolved = parse_path(text, os.environ)
     return os.path.normpath(resolved) if text.strip() in {".", ".."} else resolved.replace("/./", "/")
 
 
-class Missing(NamedTuple):
+class FormError(NamedTuple):
     """An error message for the form, and the field that caused it."""
 
     field: str
-    words: str
+    message: str
 
 
 @dataclass(slots=True)
-class Form:
+class StartAgentForm:
     """The values entered in the "Start an agent" form."""
 
     folder: str = ""
@@ -63,12 +63,12 @@ class Form:
         """Whether the chosen program is an agent rather than a shell or a command."""
         return self.agent not in {catalog.SHELL.key, "command"}
 
-    def propose_agent(self, folders: Folders) -> None:
+    def propose_agent(self, folders: FolderSuggestions) -> None:
         """Preselect the project's last used agent, if it is still installed and the user has not chosen one."""
         if not self.chose_agent and folders.last_agent in dict(folders.agents):
             self.agent = folders.last_agent
 
-    def arguments(self, folders: Folders) -> str:
+    def arguments_text(self, folders: FolderSuggestions) -> str:
         """Return the extra arguments for the chosen agent: the typed ones, or else those remembered for the project."""
         return self.typed_arguments.get(self.agent, shlex.join(dict(folders.arguments).get(self.agent, ())))
 
@@ -86,38 +86,38 @@ class Form:
         used = {row.root.rpartition("-wt-")[2] for row in fleet.rows.values()}
         return "-".join(words[:3]) or next(name for name in map(str, count(2)) if name not in used)
 
-    def wish(self, folders: Folders) -> CreateRow | Missing:
+    def build_request(self, folders: FolderSuggestions) -> CreateRow | FormError:
         """Validate the form and return the command that starts the agent, or the first error."""
         command: tuple[str, ...] = ()
         if not self.folder.strip():
-            return Missing("folder", "Choose a folder first")
+            return FormError("folder", "Choose a folder first")
         if self.agent == "command":
             try:
                 command = tuple(command_words(self.command, os.environ))
             except ValueError as error:
-                return Missing("command", f"Check the command: {error}")
+                return FormError("command", f"Check the command: {error}")
             if not command:
-                return Missing("command", "Type the command to run")
-            if self.task.strip() and not arguments.agent_of_command(command, catalog.SHIPPED):
-                return Missing("task", "This command is not a known agent, so it cannot take a task. Leave it empty")
+                return FormError("command", "Type the command to run")
+            if self.task.strip() and not arguments.detect_interactive_agent(command, catalog.BUILT_IN):
+                return FormError("task", "This command is not a known agent, so it cannot take a task. Leave it empty")
         try:
-            extra = tuple(command_words(self.arguments(folders), os.environ)) if self.is_agent else ()
+            extra = tuple(command_words(self.arguments_text(folders), os.environ)) if self.is_agent else ()
         except ValueError as error:
-            return Missing("arguments", f"Check the arguments: {error}")
+            return FormError("arguments", f"Check the arguments: {error}")
         if self.agent == "none" and self.task.strip():
-            return Missing("task", "A shell cannot take a task. Leave it empty, or choose an agent")
+            return FormError("task", "A shell cannot take a task. Leave it empty, or choose an agent")
         return CreateRow(
             "",
-            full_path(self.folder).rstrip("/") or "/",
+            to_absolute_path(self.folder).rstrip("/") or "/",
             "none" if self.agent == "command" else self.agent,
             task=self.task.strip(),
-            account=self.account.strip() if catalog.table_of(self.agent).accounts else "",
+            account=self.account.strip() if catalog.get_definition(self.agent).accounts else "",
             command=command,
             arguments=extra,
         )
 
 
-def refusal(result: RowDone, request: CreateRow, occupant: str, *, in_git: bool) -> Missing:
+def explain_start_failure(result: StartRowResult, request: CreateRow, occupant: str, *, in_git: bool) -> FormError:
     """Turn the engine's error into a form error. Unknown error codes keep the engine's message."""
     program = "command" if request.command else "agent"
     missing, searched, _ = result.sentence.partition(" not found (searched")
@@ -132,10 +132,10 @@ def refusal(result: RowDone, request: CreateRow, occupant: str, *, in_git: bool)
         "bad_arguments": ("command" if request.command else "arguments", f"Check the arguments: {result.sentence}"),
         "bad_agent": ("agent", f"There is no agent named {request.agent}"),
         "unsupported_agent_on_this_host": (program, not_found if searched else result.sentence),
-    }.get(result.code, ("folder" if result.code in TAKEN else "", f"Not started: {result.sentence}"))
+    }.get(result.code, ("folder" if result.code in FOLDER_IN_USE_CODES else "", f"Not started: {result.sentence}"))
     if result.worktree:
-        return Missing(field, f"{message}. The worktree was created; ^s tries again there")
-    if result.code in TAKEN and occupant:
+        return FormError(field, f"{message}. The worktree was created; ^s tries again there")
+    if result.code in FOLDER_IN_USE_CODES and occupant:
         field, other = ("where", "a new worktree") if in_git else ("folder", "another folder")
         message = f"This folder is in use by {occupant}. Start in {other}, or remove {occupant} from the list first (x)"
-    return Missing(field, message)
+    return FormError(field, message)

@@ -8,11 +8,11 @@ from textual import on
 from textual.containers import Vertical
 from textual.content import Content
 
-from sot_tui.fleet.own_marks import SCREEN
+from sot_tui.fleet.user_marks import SCREEN
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where
+from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.widgets.lines import Lines, Piece
+from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.status_lines import KeyLine
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 class ThemePicker(Dialog[None]):
     """Lists the available themes, with sot-tui's own first."""
 
-    WHERE = Where.THEME
+    WHERE = KeyContext.THEME
     DEFAULT_CSS = """
     ThemePicker { background: transparent; }
     ThemePicker > Vertical.frame { max-width: 32; height: 16; }
@@ -31,27 +31,29 @@ class ThemePicker(Dialog[None]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.Words(Content.styled("Theme", "b"))
-            yield Lines(lambda name, _, chosen: (Piece("▌ " if chosen else "  ", "bar"), Piece(name)), id="themes")
-            yield KeyLine(Where.THEME)
+            yield show.SafeText(Content.styled("Theme", "b"))
+            yield LineList(
+                lambda name, _, chosen: (LineSpan("▌ " if chosen else "  ", "bar"), LineSpan(name)), id="themes"
+            )
+            yield KeyLine(KeyContext.THEME)
 
     def on_mount(self) -> None:
-        self._kept = self.app.theme
+        self._original_theme = self.app.theme
         names = sorted(self.app.available_themes, key=lambda name: (not name.startswith("sot-"), name))
-        self.piece("themes", Lines).show(names, first=self._kept)
+        self.get_part("themes", LineList).show(names, first=self._original_theme)
 
-    @on(Lines.Moved)
-    def _preview(self, event: Lines.Moved) -> None:
+    @on(LineList.Moved)
+    def _preview_theme(self, event: LineList.Moved) -> None:
         if self.is_open:
             self.app.theme = event.key
 
-    @on(Lines.Opened)
+    @on(LineList.Opened)
     def action_keep(self) -> None:
         """Save the previewed theme. It applies until the `theme` setting is changed."""
-        self.desk.mark(SCREEN, theme=self.app.theme, instead_of=self.desk.set_theme)
+        self.window_state.update_marks(SCREEN, theme=self.app.theme, instead_of=self.window_state.configured_theme)
         self.dismiss()
 
     def action_back(self) -> None:
         """Restore the previous theme and close."""
-        self.app.theme = self._kept
+        self.app.theme = self._original_theme
         self.dismiss()

@@ -14,19 +14,19 @@ from textual.containers import Vertical
 from textual.content import Content
 from textual.widgets import Input
 
-from sot_tui.agents.transcripts.reading.entries import NOTE, Entry
-from sot_tui.comm.home import home_here
+from sot_tui.agents.transcripts.reading.entries import NOTE, TranscriptEntry
+from sot_tui.comm.home import current_home
 from sot_tui.history import search, wording
-from sot_tui.history.files import Archive
+from sot_tui.history.files import TranscriptArchive
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where
-from sot_tui.screens.base_screen import OPENING, Place
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import OPENING, BaseScreen
 from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.history import resuming
-from sot_tui.screens.widgets.field import Field
-from sot_tui.screens.widgets.lines import Lines, Piece
-from sot_tui.screens.widgets.split_view import Split
+from sot_tui.screens.widgets.field import TextField
+from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.split_view import SplitView
 from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine
 
 if TYPE_CHECKING:
@@ -34,131 +34,136 @@ if TYPE_CHECKING:
 
     from textual.app import ComposeResult
 
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.window_state import WindowState
 
-TYPING_SECS = 0.12
+DEBOUNCE_SECS = 0.12
 
 
-class Browser(Place[None]):
+class HistoryBrowser(BaseScreen[None]):
     """A history screen. `terminal` is the terminal size for a resumed agent; `go_to` selects an agent in the list."""
 
-    WHERE = Where.HISTORY
+    WHERE = KeyContext.HISTORY
     OFFERS = True
     NAME: ClassVar[str]
     HEADING: ClassVar[str]
     HINT: ClassVar[str]
 
-    def __init__(self, desk: Desk, terminal: tuple[int, int], go_to: Callable[[str], None]) -> None:
-        super().__init__(desk)
+    def __init__(self, window_state: WindowState, terminal: tuple[int, int], go_to: Callable[[str], None]) -> None:
+        super().__init__(window_state)
         self.terminal, self.go_to = terminal, go_to
-        self.hits: dict[str, search.Hit] = {}
-        self.words: tuple[str, ...] = ()
+        self.hits: dict[str, search.ConversationHit] = {}
+        self.search_terms: tuple[str, ...] = ()
         self.shows_headless = False
         self._is_starting = False
 
     def compose(self) -> ComposeResult:
         """Use the same widget ids as the message screens, to share their style sheet."""
-        yield show.Words(id="mail-title")
-        field = Field(id="search-words", placeholder=self.HINT, compact=True, max_length=200)
-        field.keys, field.ending = frozenset({"enter", "down"}), self._leave_field
+        yield show.SafeText(id="mail-title")
+        field = TextField(id="search-words", placeholder=self.HINT, compact=True, max_length=200)
+        field.intercepted_keys, field.key_handler = frozenset({"enter", "down"}), self._leave_field
         yield field
-        with Split(id="mail"):
-            yield Lines(self.paint, id="index")
+        with SplitView(id="mail"):
+            yield LineList(self.paint_result, id="index")
             with Vertical(id="letter"):
-                yield show.Words(id="letter-head")
+                yield show.SafeText(id="letter-head")
                 yield ConversationView(id="letter-text")
-        yield MessageLine(self.desk)
-        yield KeyLine(Where.HISTORY)
+        yield MessageLine(self.window_state)
+        yield KeyLine(KeyContext.HISTORY)
 
     # -- hooks for subclasses ------------------------------------------------------------------------------------------
 
-    async def fill(self, archive: Archive) -> None:
+    async def load_results(self, archive: TranscriptArchive) -> None:
         """Search the archive for the current terms and fill the result list."""
         raise NotImplementedError
 
-    def transcript_of(self, key: str) -> Transcript:
+    def transcript_for_key(self, key: str) -> Transcript:
         """Return the transcript to preview for a result."""
         raise NotImplementedError
 
-    def paint(self, key: str, width: int, selected: bool) -> tuple[Piece, ...]:
+    def paint_result(self, key: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
         """Return the spans of one entry in the result list."""
         raise NotImplementedError
 
     # -- display -------------------------------------------------------------------------------------------------------
 
     @property
-    def lines(self) -> Lines:
-        return self.piece("index", Lines)
+    def result_list(self) -> LineList:
+        return self.get_part("index", LineList)
 
     @property
     def preview(self) -> ConversationView:
-        return self.piece("letter-text", ConversationView)
+        return self.get_part("letter-text", ConversationView)
 
     def show_note(self, text: str) -> None:
         """Show a notice in the preview pane instead of a conversation."""
-        self.preview.show(Transcript("", excerpt=(Entry(NOTE, text),)))
+        self.preview.show(Transcript("", excerpt=(TranscriptEntry(NOTE, text),)))
 
-    def entitle(self, state: str, hidden: int = 0) -> None:
+    def show_title(self, state: str, hidden: int = 0) -> None:
         """Show the search status and the number of hidden headless runs in the title."""
-        state += f" · {show.counted(hidden, 'headless run')} hidden" if hidden else ""
-        self.put("mail-title", show.ours(" [b]$name[/]  [$faint]$state[/]", name=self.HEADING, state=state))
+        state += f" · {show.pluralize(hidden, 'headless run')} hidden" if hidden else ""
+        self.set_text("mail-title", show.from_markup(" [b]$name[/]  [$faint]$state[/]", name=self.HEADING, state=state))
 
     def on_mount(self) -> None:
         self.action_reload()
 
     def action_reload(self) -> None:
-        self._begin(0)
+        self._restart_search(0)
 
     @on(Input.Changed)
-    def _typed(self, event: Input.Changed) -> None:
-        if (terms := search.words_in(event.value)) != self.words:
-            self.words = terms
-            self._begin(TYPING_SECS)
+    def _handle_query_change(self, event: Input.Changed) -> None:
+        if (terms := search.parse_query(event.value)) != self.search_terms:
+            self.search_terms = terms
+            self._restart_search(DEBOUNCE_SECS)
 
-    def _begin(self, delay: float) -> None:
+    def _restart_search(self, delay: float) -> None:
         self.hits = {}  # clear now, so that a quick Enter cannot resume a result of the previous search
-        self.lines.show(())
+        self.result_list.show(())
         self.preview.show(None)
-        self.entitle("searching …")
+        self.show_title("searching …")
         self._show_selected()
-        self._fill(delay)
+        self._search_after_delay(delay)
 
     @work(group="fill", exclusive=True, exit_on_error=False)
-    async def _fill(self, delay: float) -> None:
+    async def _search_after_delay(self, delay: float) -> None:
         await asyncio.sleep(delay)
-        with Archive(self.desk.home or home_here(), os.environ) as archive:
-            await self.fill(archive)
-        self.desk.refuse(archive.note())
+        with TranscriptArchive(self.window_state.home or current_home(), os.environ) as archive:
+            await self.load_results(archive)
+        self.window_state.show_error(archive.describe_skipped())
 
-    @on(Lines.Moved)
+    @on(LineList.Moved)
     def _show_selected(self) -> None:
-        key, head = self.lines.selected or "", Content("")
+        key, head = self.result_list.selected or "", Content("")
         if hit := self.hits.get(key):
-            agent, now = hit.file.source.format.table.name, " · open now" * bool(resuming.open_in(self.desk, hit))
+            agent, now = (
+                hit.file.source.format.table.name,
+                " · open now" * bool(resuming.find_open_session(self.window_state, hit)),
+            )
             template = "[b]$agent[/]$now [$faint]$id[/]\n[$second]$folder[/]"
-            head = show.ours(template, agent=agent, now=now, id=hit.file.id, folder=wording.path(hit.folder)[-200:])
-        self.put("letter-head", head)
+            head = show.from_markup(
+                template, agent=agent, now=now, id=hit.file.id, folder=wording.abbreviate_home(hit.folder)[-200:]
+            )
+        self.set_text("letter-head", head)
         if key:
-            self.preview.show(self.transcript_of(key))
+            self.preview.show(self.transcript_for_key(key))
 
     # -- actions -------------------------------------------------------------------------------------------------------
 
-    def why_not(self, name: str) -> str:
-        if reason := super().why_not(name):
+    def refusal_reason(self, name: str) -> str:
+        if reason := super().refusal_reason(name):
             return reason
-        if name in {"take_up", "fork", "copy"} and self.lines.selected not in self.hits:
+        if name in {"take_up", "fork", "copy"} and self.result_list.selected not in self.hits:
             return "Select a conversation first"
         if name in {"take_up", "fork"} and self._is_starting:
             return "Starting …"
         return "You are there already" if name == self.NAME else ""
 
-    def typing(self) -> Where | None:
+    def typing_context(self) -> KeyContext | None:
         """Use the text-entry keys while the search field has focus."""
-        return Where.WORDS if isinstance(self.focused, Field) else None
+        return KeyContext.WORDS if isinstance(self.focused, TextField) else None
 
     def on_descendant_focus(self) -> None:
         """Let the preview fill a narrow screen while it has focus."""
-        self.piece("mail", Split).set_class(self.focused is self.preview, "reading")
+        self.get_part("mail", SplitView).set_class(self.focused is self.preview, "reading")
 
     def _leave_field(self, _key: str) -> bool:
         self.action_pane_left()
@@ -169,11 +174,11 @@ class Browser(Place[None]):
         (self.action_pane_left if name == "keep" else self.action_back)()
 
     def action_search(self) -> None:
-        self.set_focus(self.piece("search-words", Field))
+        self.set_focus(self.get_part("search-words", TextField))
 
     def action_pane_left(self) -> None:
-        self.piece("mail", Split).remove_class("reading")
-        self.set_focus(self.lines)
+        self.get_part("mail", SplitView).remove_class("reading")
+        self.set_focus(self.result_list)
 
     def action_pane_right(self) -> None:
         self.set_focus(self.preview)
@@ -185,14 +190,14 @@ class Browser(Place[None]):
     def action_finished(self) -> None:
         """Switch between the conversations screen and the finished work screen."""
         self.dismiss()
-        self.desk.open.history(self.terminal, self.go_to, finished=self.NAME != "finished")
+        self.window_state.open.open_history(self.terminal, self.go_to, finished=self.NAME != "finished")
 
     action_conversations = action_finished
 
     def action_headless(self) -> None:
         """Show or hide headless runs, which were started by scripts."""
         self.shows_headless = not self.shows_headless
-        self._begin(0)
+        self._restart_search(0)
 
     def action_tool_calls(self) -> None:
         self.preview.toggle_tool_calls()
@@ -201,16 +206,16 @@ class Browser(Place[None]):
         """Copy the text selected with the mouse in the preview."""
         if text := self.preview.selected_text:
             self.app.copy_to_clipboard(text)
-            self.desk.tell(show.copied(show.counted(len(text), "character")))
+            self.window_state.show_success(show.copied_message(show.pluralize(len(text), "character")))
 
     def action_copy(self) -> None:
         """Copy the selected conversation's id."""
-        conversation = self.hits[self.lines.selected or ""].file.id
+        conversation = self.hits[self.result_list.selected or ""].file.id
         self.app.copy_to_clipboard(conversation)
-        self.desk.tell(show.copied(conversation))
+        self.window_state.show_success(show.copied_message(conversation))
 
-    @on(Lines.Opened)
-    async def _opened(self) -> None:
+    @on(LineList.Opened)
+    async def _handle_double_click(self) -> None:
         await self.action_act("take_up")
 
     def action_fork(self) -> None:
@@ -219,13 +224,13 @@ class Browser(Place[None]):
     def action_take_up(self, *, fork: bool = False) -> None:
         """Resume or fork the selected conversation. The app owns the worker, so it outlives this screen."""
         self._is_starting = True
-        hit = self.hits[self.lines.selected or ""]
-        self.app.run_worker(self._start(hit, fork=fork), group=OPENING, exit_on_error=False)
+        hit = self.hits[self.result_list.selected or ""]
+        self.app.run_worker(self._resume_conversation(hit, fork=fork), group=OPENING, exit_on_error=False)
 
-    async def _start(self, hit: search.Hit, *, fork: bool) -> None:
+    async def _resume_conversation(self, hit: search.ConversationHit, *, fork: bool) -> None:
         try:
-            if (key := await resuming.start(self, hit, self.terminal, fork=fork)) and self.is_open:
+            if (key := await resuming.resume_conversation(self, hit, self.terminal, fork=fork)) and self.is_open:
                 self.go_to(key)
         finally:
             self._is_starting = False
-            self.show_keys()
+            self.update_key_line()

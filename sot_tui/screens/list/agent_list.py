@@ -12,246 +12,264 @@ from typing import TYPE_CHECKING
 from textual import events, on
 from textual.message import Message
 
-from sot_tui.fleet import glance, state as rules, usage
-from sot_tui.fleet.glance import Section
-from sot_tui.fleet.prompts import queue_of
-from sot_tui.fleet.values import MailCount, Reading, State
+from sot_tui.fleet import overview, state as rules, usage
+from sot_tui.fleet.overview import ListSection
+from sot_tui.fleet.prompts import get_prompt_queue
+from sot_tui.fleet.values import MailCountStatus, RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.list import columns, layout, wording
-from sot_tui.screens.list.columns import Heading, Height
-from sot_tui.screens.list.layout import Kind, Slot
-from sot_tui.screens.prompts.wording import queue_count
-from sot_tui.screens.widgets.lines import Lines, Piece
+from sot_tui.screens.list.columns import EntryHeading, EntryHeight
+from sot_tui.screens.list.layout import ListRow, ListRowKind
+from sot_tui.screens.prompts.wording import format_queue_count
+from sot_tui.screens.widgets.lines import LineList, LineSpan
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from sot_tui.fleet.glance import Line, Place
-    from sot_tui.screens.desk import Desk
+    from sot_tui.fleet.overview import AgentListEntry, SortKey
+    from sot_tui.screens.window_state import WindowState
 
-STILL_SECS = 3.0
+HOLD_SECS = 3.0
 """How long entries keep their positions after the cursor or pointer has moved."""
-_FULL_PLACE_FROM = 100
+_FULL_LOCATION_FROM = 100
 """From this width on, a single-row entry shows its location in full."""
-_LEAST_LAST_WORDS = 10
+_MIN_SUMMARY_CELLS = 10
 _AT_REST = frozenset({State.IDLE, State.ENDED})
 _LONG_SECS = 3600
-_LINES = frozenset({Kind.LINE, Kind.FIRST, Kind.SECOND})
+_LINES = frozenset({ListRowKind.LINE, ListRowKind.FIRST, ListRowKind.SECOND})
 
 
-def _cells(pieces: Sequence[Piece]) -> int:
+def _total_width(pieces: Sequence[LineSpan]) -> int:
     return sum(len(piece.text) for piece in pieces)
 
 
-def _title_style(line: Line) -> str:
-    return "dim" if line.place[0] is Section.QUIET else ""
+def _title_style(line: AgentListEntry) -> str:
+    return "dim" if line.sort_key[0] is ListSection.QUIET else ""
 
 
-def _words_style(line: Line) -> str:
+def _summary_style(line: AgentListEntry) -> str:
     return "" if line.why else _title_style(line) or "second"
 
 
-def _heading_pieces(line: Line, heading: Heading, cells: int) -> list[Piece]:
-    name, title = heading.fit(cells)
+def _heading_pieces(line: AgentListEntry, heading: EntryHeading, cells: int) -> list[LineSpan]:
+    name, title = heading.fit_to_width(cells)
     name_style = ("blocked" if line.state is State.BLOCKED else "strong") if line.why else _title_style(line)
-    return [Piece(name, name_style), Piece(title, _title_style(line))]
+    return [LineSpan(name, name_style), LineSpan(title, _title_style(line))]
 
 
-class AgentList(Lines):
+class AgentList(LineList):
     """The list of agents, filled by `set_entries`. It collapses entries that do not fit, and has no scrollbar."""
 
     class Counted(Message):
         """Posted when the user clicks a section heading."""
 
-        def __init__(self, section: Section) -> None:
+        def __init__(self, section: ListSection) -> None:
             super().__init__()
             self.section = section
 
-    def __init__(self, desk: Desk) -> None:
+    def __init__(self, window_state: WindowState) -> None:
         super().__init__(lambda *_: (), id="fleet")
-        self._desk = desk
-        self._lines: dict[str, Line] = {}
-        self._places: dict[str, Place] = {}
-        self._ordered: list[Slot] = []
-        self._slots: list[Slot] = []
-        self._arranger = layout.Rows()
-        self._heights: dict[str, Height] = {}
+        self._window_state = window_state
+        self._lines: dict[str, AgentListEntry] = {}
+        self._sort_keys: dict[str, SortKey] = {}
+        self._ordered: list[ListRow] = []
+        self._slots: list[ListRow] = []
+        self._arranger = layout.RowArranger()
+        self._heights: dict[str, EntryHeight] = {}
         """The desired height of each entry that needs more than one row."""
         self._longest, self._any_title = 0, False
         self._stepped_at = self._pointed_at = float("-inf")
 
-    def place(self, lines: Sequence[Line], first: str = "") -> None:
+    def set_entries(self, lines: Sequence[AgentListEntry], first: str = "") -> None:
         """Show these entries. If the selected one is gone, select `first`."""
-        self._lines = {line.one.handle: line for line in lines}
-        previous, self._places = self._places, {key: line.place for key, line in self._lines.items()}
-        self._places |= {key: previous[key] for key in self._held(previous) if key in self._places}
-        if previous != self._places:
-            order = sorted(self._places, key=self._places.__getitem__)
-            self._ordered = [Slot(Kind.LINE, self._places[key][0], key) for key in order]
-        self._longest = max((show.width(line.label.heading) for line in lines), default=0)
+        self._lines = {line.agent.handle: line for line in lines}
+        previous, self._sort_keys = self._sort_keys, {key: line.sort_key for key, line in self._lines.items()}
+        self._sort_keys |= {key: previous[key] for key in self._keys_to_hold(previous) if key in self._sort_keys}
+        if previous != self._sort_keys:
+            order = sorted(self._sort_keys, key=self._sort_keys.__getitem__)
+            self._ordered = [ListRow(ListRowKind.LINE, self._sort_keys[key][0], key) for key in order]
+        self._longest = max((show.cell_width(line.label.heading) for line in lines), default=0)
         self._any_title = any(line.label.title for line in lines)
-        self._arranger.uncounted = self._desk.fleet.operator
-        old_positions = self._stands
+        self._arranger.uncounted = self._window_state.fleet.operator
+        old_positions = self._layout_snapshot
         self.show([slot.key for slot in self._ordered], first)
-        if previous != self._places or self._wanted_heights() != self._heights:
-            self._keep_in_sight()
-            self._have_moved(old_positions)
+        if previous != self._sort_keys or self._wanted_heights() != self._heights:
+            self._scroll_to_selection()
+            self._record_layout_change(old_positions)
             self.repaint()
 
-    def _held(self, previous: dict[str, Place]) -> list[str]:
+    def _keys_to_hold(self, previous: dict[str, SortKey]) -> list[str]:
         key = self.selected
-        if monotonic() - self._pointed_at < STILL_SECS:
+        if monotonic() - self._pointed_at < HOLD_SECS:
             return list(previous)
         if key is None or key not in previous:
             return []
-        return [key] if previous[key][0] is Section.NEEDS or monotonic() - self._stepped_at < STILL_SECS else []
+        return [key] if previous[key][0] is ListSection.NEEDS or monotonic() - self._stepped_at < HOLD_SECS else []
 
     @property
-    def is_held(self) -> bool:
+    def has_held_entries(self) -> bool:
         """Whether any entry is being held away from its sorted position."""
-        return any(line.place != self._places[key] for key, line in self._lines.items())
+        return any(line.sort_key != self._sort_keys[key] for key, line in self._lines.items())
 
-    def let_go(self) -> None:
+    def release_held_entries(self) -> None:
         """Let held entries move to their sorted positions, after the user has asked for a reorder."""
         self._stepped_at = self._pointed_at = float("-inf")
 
     # -- rows ----------------------------------------------------------------------------------------------------------
 
     @property
-    def _rows(self) -> Sequence[str | None]:
+    def _row_keys(self) -> Sequence[str | None]:
         return [slot.key if slot.kind in _LINES else None for slot in self._slots]
 
-    def _measure(self) -> None:
+    def _update_virtual_size(self) -> None:
         """Do nothing: this list is never taller than its area."""
 
-    def _keep_in_sight(self) -> None:
+    def _scroll_to_selection(self) -> None:
         narrow = self.size.width < layout.BELOW_FROM
         heights = self._heights = self._wanted_heights()
         lines = [slot._replace(rows=sum(heights[slot.key])) if slot.key in heights else slot for slot in self._ordered]
         self._slots = self._arranger.arrange(lines, self.size.height, self.selected, narrow=narrow)
-        self._stands = self._stand()
+        self._layout_snapshot = self._snapshot_layout()
 
-    def _wanted_heights(self) -> dict[str, Height]:
+    def _wanted_heights(self) -> dict[str, EntryHeight]:
         """Return the heights of the entries that need more than one row."""
         if len(self._lines) >= self.size.height:
             return {}
-        if monotonic() - self._pointed_at < STILL_SECS:
+        if monotonic() - self._pointed_at < HOLD_SECS:
             return self._heights
-        return {key: height for key, line in self._lines.items() if (height := self._height_of(line))}
+        return {key: height for key, line in self._lines.items() if (height := self._entry_height(line))}
 
-    def _height_of(self, line: Line) -> Height | None:
+    def _entry_height(self, line: AgentListEntry) -> EntryHeight | None:
         """Return an entry's height, or None for one row. Only a need's summary counts: others change too often."""
         label, room = line.label, self.size.width - 4
         if not label.title and not line.why:
             return None
-        text, first_room = self._words(line) if line.why else "", room - _cells(self._tail(line))
-        if not label.title and show.width(f"{label.name}  {text}") <= first_room:
+        text, first_room = (
+            self._summary_text(line) if line.why else "",
+            room - _total_width(self._render_counts_and_age(line)),
+        )
+        if not label.title and show.cell_width(f"{label.name}  {text}") <= first_room:
             return None
         is_wide = self.size.width >= layout.BELOW_FROM
-        wraps = is_wide and bool(label.title) and show.width(f"{label.heading}  {label.runs}") > first_room
+        wraps = (
+            is_wide
+            and bool(label.title)
+            and show.cell_width(f"{label.heading}  {label.kind_and_location}") > first_room
+        )
         if line.mark.name:  # the user chose this name, so it gets a row of its own rather than be cut
-            pin, place = " *" * line.mark.pinned, label.runs if is_wide else label.agent
-            wraps = show.width(f"{label.heading}{pin}  {place}".rstrip()) > first_room
-        word_rows = len(list(show.folded(text, room - _cells(self._size_of(line))))) if text else 1
-        return Height(1 + wraps, min(word_rows, layout.MOST_WORD_ROWS))
+            pin, place = " *" * line.mark.pinned, label.kind_and_location if is_wide else label.agent
+            wraps = show.cell_width(f"{label.heading}{pin}  {place}".rstrip()) > first_room
+        word_rows = len(list(show.wrap_text(text, room - _total_width(self._render_diff_stat(line))))) if text else 1
+        return EntryHeight(1 + wraps, min(word_rows, layout.MAX_SUMMARY_ROWS))
 
-    def _slot(self, row: int) -> Slot:
+    def _slot_at(self, row: int) -> ListRow:
         return self._slots[row] if 0 <= row < len(self._slots) else layout.EMPTY
 
-    def _pieces_at(self, row: int, width: int) -> tuple[str | None, tuple[Piece, ...]]:
-        slot = self._slot(row)
+    def _key_and_spans_at(self, row: int, width: int) -> tuple[str | None, tuple[LineSpan, ...]]:
+        slot = self._slot_at(row)
         if slot.kind not in _LINES or slot.key not in self._lines:
-            text = show.fit(f"{'   ' if slot.kind is Kind.FOLD else ' '}{slot.words}", width)
-            return None, (Piece(text, "blocked" if slot.section is Section.NEEDS else "dim"),)
-        pieces = self._drawn(row, slot, width - 1)
-        if self._desk.fleet.registry.reading is Reading.UNREADABLE:  # showing the last good list
-            pieces = [Piece(piece.text, "dim") for piece in pieces]
+            text = show.fit_to_width(f"{'   ' if slot.kind is ListRowKind.FOLD else ' '}{slot.text}", width)
+            return None, (LineSpan(text, "blocked" if slot.section is ListSection.NEEDS else "dim"),)
+        pieces = self._render_entry_row(row, slot, width - 1)
+        if self._window_state.fleet.registry.reading is RegistryReadStatus.UNREADABLE:  # showing the last good list
+            pieces = [LineSpan(piece.text, "dim") for piece in pieces]
         return slot.key, tuple(pieces)
 
-    def _drawn(self, row: int, slot: Slot, width: int) -> list[Piece]:
+    def _render_entry_row(self, row: int, slot: ListRow, width: int) -> list[LineSpan]:
         """Render one row of an entry in exactly `width` cells, whatever untrusted text it contains."""
         line, wanted = self._lines[slot.key], self._heights.get(slot.key)
-        bar = Piece("▌" if slot.key == self.selected and self.has_focus else " ", "bar")
+        bar = LineSpan("▌" if slot.key == self.selected and self.has_focus else " ", "bar")
         heading_rows = wanted.heading if wanted and sum(wanted) == slot.rows else 1
         if slot.part >= heading_rows:
-            size, rows = self._size_of(line), slot.rows - heading_rows
-            room = width - 3 - _cells(size)
-            summary = columns.wrapped(self._words(line), room, rows)[slot.part - heading_rows]
-            last = size if slot.part == slot.rows - 1 else [Piece(" " * _cells(size))]
-            return [bar, Piece(f"  {show.fit(summary, room)}", _words_style(line)), *last]
-        name = show.plain(self._called(row - slot.part, line))
-        title, pin = show.plain(line.label.title), " *" * line.mark.pinned
-        heading = Heading(name, title + pin) if title else Heading(name + pin, "")
-        tail, narrow = self._tail(line), self.size.width < layout.BELOW_FROM
-        tail[-1:-1] = self._size_of(line) if slot.kind is Kind.LINE and not narrow else []
-        room = width - 3 - _cells(tail)
-        if slot.kind is Kind.LINE:
-            middle = self._one_row(line, heading, room, width)
+            size, rows = self._render_diff_stat(line), slot.rows - heading_rows
+            room = width - 3 - _total_width(size)
+            summary = columns.wrap_into_rows(self._summary_text(line), room, rows)[slot.part - heading_rows]
+            last = size if slot.part == slot.rows - 1 else [LineSpan(" " * _total_width(size))]
+            return [bar, LineSpan(f"  {show.fit_to_width(summary, room)}", _summary_style(line)), *last]
+        name = show.sanitize(self._display_name(row - slot.part, line))
+        title, pin = show.sanitize(line.label.title), " *" * line.mark.pinned
+        heading = EntryHeading(name, title + pin) if title else EntryHeading(name + pin, "")
+        tail, narrow = self._render_counts_and_age(line), self.size.width < layout.BELOW_FROM
+        tail[-1:-1] = self._render_diff_stat(line) if slot.kind is ListRowKind.LINE and not narrow else []
+        room = width - 3 - _total_width(tail)
+        if slot.kind is ListRowKind.LINE:
+            middle = self._render_single_row(line, heading, room, width)
         elif heading_rows > 1 and not slot.part:
             middle = _heading_pieces(line, columns.split_title(heading, room, keep_whole=bool(line.mark.name))[0], room)
         elif heading_rows > 1:
             rest = columns.split_title(heading, room, keep_whole=bool(line.mark.name))[1]
-            location = columns.place_beside_heading(line.label, Heading(rest, ""), width - 3, narrow=narrow)
-            text = show.fit(rest, width - 3 - show.width(location))
-            return [bar, Piece(f"  {text}", _title_style(line)), Piece(location, "dim")]
+            location = columns.location_beside_heading(line.label, EntryHeading(rest, ""), width - 3, narrow=narrow)
+            text = show.fit_to_width(rest, width - 3 - show.cell_width(location))
+            return [bar, LineSpan(f"  {text}", _title_style(line)), LineSpan(location, "dim")]
         else:
-            location = columns.place_beside_heading(line.label, heading, room, narrow=narrow)
-            middle = [*_heading_pieces(line, heading, room - show.width(location)), Piece(location, "dim")]
-        marked = Piece("+" if glance.identity(self._desk.fleet, line.one) in self._desk.marked else " ", "count")
-        return [bar, Piece(*wording.sign(line)), marked, *middle, *tail]
+            location = columns.location_beside_heading(line.label, heading, room, narrow=narrow)
+            middle = [*_heading_pieces(line, heading, room - show.cell_width(location)), LineSpan(location, "dim")]
+        marked = LineSpan(
+            "+" if overview.identity(self._window_state.fleet, line.agent) in self._window_state.marked else " ",
+            "count",
+        )
+        return [bar, LineSpan(*wording.state_symbol(line)), marked, *middle, *tail]
 
-    def _one_row(self, line: Line, heading: Heading, room: int, width: int) -> list[Piece]:
+    def _render_single_row(self, line: AgentListEntry, heading: EntryHeading, room: int, width: int) -> list[LineSpan]:
         """Render heading, summary and location side by side, in `room` of the row's `width` cells."""
-        summary, location, narrow = self._words(line), "", self.size.width < layout.BELOW_FROM
-        column = columns.common_column(self._longest, width, titled=self._any_title)
+        summary, location, narrow = self._summary_text(line), "", self.size.width < layout.BELOW_FROM
+        column = columns.shared_heading_width(self._longest, width, titled=self._any_title)
         if not narrow:
-            briefly, asks = width < _FULL_PLACE_FROM, line.state is State.BLOCKED
+            briefly, asks = width < _FULL_LOCATION_FROM, line.state is State.BLOCKED
             beside = room - (min(column, heading.width + 1) if asks else column)
-            location = columns.place_beside_words(line.label, summary, beside, briefly=briefly, asks=asks)
-            room -= show.width(location)
+            location = columns.location_beside_summary(line.label, summary, beside, briefly=briefly, asks=asks)
+            room -= show.cell_width(location)
         elif heading.title and not line.why and line.state in _AT_REST:  # the title is more useful than an old summary
-            summary = summary if heading.width + _LEAST_LAST_WORDS <= room else ""
+            summary = summary if heading.width + _MIN_SUMMARY_CELLS <= room else ""
             column = max(column, heading.width + 1)
         cells = min(room, columns.heading_cells(heading, summary, column, room, narrow=narrow))
-        shown = Piece(show.fit(f" {summary}", room - cells), _words_style(line))
-        return [*_heading_pieces(line, heading, cells), shown, Piece(location, "dim")]
+        shown = LineSpan(show.fit_to_width(f" {summary}", room - cells), _summary_style(line))
+        return [*_heading_pieces(line, heading, cells), shown, LineSpan(location, "dim")]
 
-    def _words(self, line: Line) -> str:
-        answered = self._desk.answered_at(line.one.handle) is not None
-        return show.plain(wording.summary(self._desk.fleet, line, self._desk.now(), answered=answered))
+    def _summary_text(self, line: AgentListEntry) -> str:
+        answered = self._window_state.answered_at(line.agent.handle) is not None
+        return show.sanitize(
+            wording.format_summary(self._window_state.fleet, line, self._window_state.now(), answered=answered)
+        )
 
-    def _size_of(self, line: Line) -> list[Piece]:
+    def _render_diff_stat(self, line: AgentListEntry) -> list[LineSpan]:
         """Render the number of lines that an agent has added and removed."""
-        return self._desk.git.tail(line) if self._desk.git and line.state is not State.BLOCKED else []
+        return (
+            self._window_state.git.format_list_suffix(line)
+            if self._window_state.git and line.state is not State.BLOCKED
+            else []
+        )
 
-    def _tail(self, line: Line) -> list[Piece]:
+    def _render_counts_and_age(self, line: AgentListEntry) -> list[LineSpan]:
         """Render the end of an entry: queued prompts, unread messages and age, as far as they fit."""
         narrow = self.size.width < layout.BELOW_FROM
-        fleet, now = self._desk.fleet, self._desk.now()
-        mail, since = fleet.mail_of(line.one.handle), rules.derive(fleet, line.one, now).since
-        context = usage.full_context(rules.session_of(fleet, line.one), short=narrow)
-        tail = [Piece(context, "strong")] if context else []
-        if (queue := queue_of(fleet, line.one)).prompts:
-            tail.append(Piece(f" {queue_count(queue, narrow=narrow)}", "strong" if queue.paused else "second"))
-        if mail.trust is MailCount.FAULT:
-            tail.append(Piece(" !" if narrow else " inbox unreadable", "warn"))
+        fleet, now = self._window_state.fleet, self._window_state.now()
+        mail, since = fleet.get_mail(line.agent.handle), rules.display_status(fleet, line.agent, now).since
+        context = usage.format_high_context(rules.find_session(fleet, line.agent), short=narrow)
+        tail = [LineSpan(context, "strong")] if context else []
+        if (queue := get_prompt_queue(fleet, line.agent)).prompts:
+            tail.append(
+                LineSpan(f" {format_queue_count(queue, narrow=narrow)}", "strong" if queue.paused else "second")
+            )
+        if mail.trust is MailCountStatus.FAULT:
+            tail.append(LineSpan(" !" if narrow else " inbox unreadable", "warn"))
         elif mail.unread and not narrow and line.state not in {State.YOU, State.STALE}:
-            tail.append(Piece(f" {mail.unread:,}{'?' * (mail.trust is MailCount.BUSY)} unread", "dim"))
-        long = since is not None and line.place[0] is Section.WORKING and now - since >= _LONG_SECS
+            tail.append(LineSpan(f" {mail.unread:,}{'?' * (mail.trust is MailCountStatus.BUSY)} unread", "dim"))
+        long = since is not None and line.sort_key[0] is ListSection.WORKING and now - since >= _LONG_SECS
         if since is not None and (line.why or long or not narrow):
-            tail.append(Piece(f" {show.age(since, now):>3}", "dim"))
+            tail.append(LineSpan(f" {show.format_age(since, now):>3}", "dim"))
         return tail
 
-    def _called(self, row: int, line: Line) -> str:
+    def _display_name(self, row: int, line: AgentListEntry) -> str:
         """Return an entry's name. A worktree listed directly below its repository is drawn as a tree branch."""
         project, _, branch = line.name.partition("/")
-        if not branch or not project or self._slot(row).section is Section.NEEDS:
+        if not branch or not project or self._slot_at(row).section is ListSection.NEEDS:
             return line.name
 
         def names(rows: range) -> Iterator[str]:
             """Yield the name of each entry in these rows, and an empty string for any other row."""
-            for slot in map(self._slot, rows):
-                if slot.kind is not Kind.SECOND:
+            for slot in map(self._slot_at, rows):
+                if slot.kind is not ListRowKind.SECOND:
                     yield self._lines[slot.key].name if slot.kind in _LINES and slot.key in self._lines else ""
 
         if next(name for name in names(range(row - 1, -2, -1)) if not name.startswith(f"{project}/")) != project:
@@ -268,7 +286,7 @@ class AgentList(Lines):
 
     @on(events.MouseMove)
     @on(events.MouseDown)
-    def _pointed(self) -> None:
+    def _hold_under_pointer(self) -> None:
         self._pointed_at = monotonic()
 
     def on_leave(self) -> None:
@@ -285,10 +303,10 @@ class AgentList(Lines):
 
     def on_click(self, event: events.Click) -> None:
         """Filter by the clicked section heading, or expand the clicked group of hidden entries."""
-        slot = self._slot(event.y)
-        if slot.kind in {Kind.HEADING, Kind.FOLD}:
+        slot = self._slot_at(event.y)
+        if slot.kind in {ListRowKind.HEADING, ListRowKind.FOLD}:
             event.prevent_default()
-            self._first_hit = None
+            self._first_click_key = None
             self.select(slot.key)
-        if slot.kind is Kind.HEADING:
+        if slot.kind is ListRowKind.HEADING:
             self.post_message(self.Counted(slot.section))

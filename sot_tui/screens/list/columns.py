@@ -13,16 +13,16 @@ from sot_tui.fleet.labels import SEPARATOR
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.labels import Label
+    from sot_tui.fleet.labels import AgentLabel
 
 _NAME_CELLS = 13
 _ROOMY_FROM = 58
-_LEAST_TITLE_CELLS = 5
-_LEAST_HEADING_CELLS, _LEAST_WORDS_CELLS = 18, 24
+_MIN_TITLE_CELLS = 5
+_MIN_HEADING_CELLS, _MIN_SUMMARY_CELLS = 18, 24
 """The widths that heading and summary keep before the kind of agent is dropped."""
 
 
-class Heading(NamedTuple):
+class EntryHeading(NamedTuple):
     """An agent's sanitised name and title."""
 
     name: str
@@ -31,59 +31,63 @@ class Heading(NamedTuple):
     @property
     def width(self) -> int:
         """The untruncated width in cells."""
-        return show.width(self.name) + (len(SEPARATOR) + show.width(self.title) if self.title else 0)
+        return show.cell_width(self.name) + (len(SEPARATOR) + show.cell_width(self.title) if self.title else 0)
 
-    def fit(self, cells: int) -> tuple[str, str]:
+    def fit_to_width(self, cells: int) -> tuple[str, str]:
         """Return the name and the title in exactly `cells` cells. A title is dropped rather than cut to a stub."""
-        rest = cells - show.width(self.name)
-        if not self.title or (self.width > cells and rest < len(SEPARATOR) + _LEAST_TITLE_CELLS):
-            return show.fit(self.name, cells), ""
-        return self.name, show.fit(SEPARATOR + self.title, rest)
+        rest = cells - show.cell_width(self.name)
+        if not self.title or (self.width > cells and rest < len(SEPARATOR) + _MIN_TITLE_CELLS):
+            return show.fit_to_width(self.name, cells), ""
+        return self.name, show.fit_to_width(SEPARATOR + self.title, rest)
 
 
-class Height(NamedTuple):
+class EntryHeight(NamedTuple):
     """The number of rows that a list entry needs for its heading, and for its summary below that."""
 
     heading: int
     words: int
 
 
-def split_title(heading: Heading, room: int, *, keep_whole: bool) -> tuple[Heading, str]:
+def split_title(heading: EntryHeading, room: int, *, keep_whole: bool) -> tuple[EntryHeading, str]:
     """Return the part of a heading that fits in one row, and the rest of its title, which may be all of it."""
-    if keep_whole and show.width(heading.title) <= room:
+    if keep_whole and show.cell_width(heading.title) <= room:
         return heading._replace(title=""), heading.title
-    start, rest = wrapped(heading.title, room - show.width(heading.name) - len(SEPARATOR), 2)
+    start, rest = wrap_into_rows(heading.title, room - show.cell_width(heading.name) - len(SEPARATOR), 2)
     return heading._replace(title=start), rest
 
 
-def place_beside_heading(label: Label, heading: Heading, room: int, *, narrow: bool) -> str:
+def location_beside_heading(label: AgentLabel, heading: EntryHeading, room: int, *, narrow: bool) -> str:
     """Return the agent kind and location, with leading spaces, for the first row of a multi-row entry."""
     free = room - heading.width
-    forms = ((label.runs, 0 if narrow else free), (label.runs_briefly, free))
-    return _first_that_fits(*forms, (label.agent if narrow else label.runs_briefly, room - _LEAST_HEADING_CELLS))
+    forms = ((label.kind_and_location, 0 if narrow else free), (label.short_kind_and_location, free))
+    return _first_that_fits(
+        *forms, (label.agent if narrow else label.short_kind_and_location, room - _MIN_HEADING_CELLS)
+    )
 
 
-def place_beside_words(label: Label, summary: str, room: int, *, briefly: bool, asks: bool) -> str:
+def location_beside_summary(label: AgentLabel, summary: str, room: int, *, briefly: bool, asks: bool) -> str:
     """Return the agent kind and location for a single-row entry, if they fit. A question is never cut for them."""
-    cells = show.width(summary) + 1
-    reserved = cells if asks else min(cells, _LEAST_WORDS_CELLS)
-    return _first_that_fits((label.runs, 0 if briefly else room - cells), (label.runs_briefly, room - reserved))
+    cells = show.cell_width(summary) + 1
+    reserved = cells if asks else min(cells, _MIN_SUMMARY_CELLS)
+    return _first_that_fits(
+        (label.kind_and_location, 0 if briefly else room - cells), (label.short_kind_and_location, room - reserved)
+    )
 
 
 def _first_that_fits(*forms: tuple[str, int]) -> str:
-    texts = ((f"  {show.plain(form)}", cells) for form, cells in forms if form)
-    return next((text for text, cells in texts if show.width(text) <= cells), "")
+    texts = ((f"  {show.sanitize(form)}", cells) for form, cells in forms if form)
+    return next((text for text, cells in texts if show.cell_width(text) <= cells), "")
 
 
-def common_column(longest: int, width: int, *, titled: bool) -> int:
+def shared_heading_width(longest: int, width: int, *, titled: bool) -> int:
     """Return the heading width shared by single-row entries, so that their summaries line up."""
     share = width * 2 // 5 if width > _ROOMY_FROM else width * 5 // 9 if titled else width // 3
     return max(_NAME_CELLS, min(longest + 1, share))
 
 
-def heading_cells(heading: Heading, summary: str, column: int, room: int, *, narrow: bool) -> int:
+def heading_cells(heading: EntryHeading, summary: str, column: int, room: int, *, narrow: bool) -> int:
     """Return a heading's width: the shared column, unless heading or summary can use space that the other leaves."""
-    free = room - show.width(summary) - 2
+    free = room - show.cell_width(summary) - 2
     if heading.width >= column:
         return max(column, min(heading.width + 1, free))
     if narrow and free < heading.width:  # the summary is truncated either way, so short names keep their own column
@@ -91,10 +95,10 @@ def heading_cells(heading: Heading, summary: str, column: int, room: int, *, nar
     return max(heading.width + 1, min(column, free + 1))
 
 
-def wrapped(text: str, cells: int, rows: int) -> list[str]:
+def wrap_into_rows(text: str, cells: int, rows: int) -> list[str]:
     """Wrap text into exactly `rows` rows. The last row holds all the rest, untruncated."""
     lines = []
     for _ in range(rows - 1):
-        lines.append(next(show.folded(text, cells)))
+        lines.append(next(show.wrap_text(text, cells)))
         text = text[len(lines[-1]) :].lstrip()
     return [*lines, text]

@@ -7,7 +7,7 @@ import os
 import shlex
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import Outcome
+from sot_tui.engine.client import CommandOutcome
 from sot_tui.session import tmux_jump
 
 if TYPE_CHECKING:
@@ -16,31 +16,31 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
 
 
-def directions(name: str, session: Session) -> str:
+def attach_instructions(name: str, session: Session) -> str:
     """Return a message on where a session runs, with the command to attach to it if there is one."""
     command = session.attach or (shlex.join(tmux_jump.attach_command(session)) if tmux_jump.has_pane(session) else "")
     where = f"{name} runs in {session.place or session.terminal or 'another terminal'}"
     return f"{where}. To attach: {command}" if command else where
 
 
-def can_jump(app: App[None], session: Session) -> bool:
+def can_jump_to_pane(app: App[None], session: Session) -> bool:
     """Return whether this window can switch to a session's tmux pane. A browser has no terminal to switch."""
     return tmux_jump.has_pane(session) and not session.attach and not session.elsewhere and not app.is_web
 
 
-async def jump(app: App[None], name: str, session: Session) -> Outcome:
+async def jump_to_pane(app: App[None], name: str, session: Session) -> CommandOutcome:
     """Go to a session's pane. Outside tmux this attaches, and returns when the user detaches."""
     from sot_tui.screens.messages import editor  # noqa: PLC0415  (too slow for the first frame)
 
     is_same_server = tmux_jump.is_same_server(session, os.environ)
     if os.environ.get("TMUX") and not is_same_server:  # tmux does not nest clients unless it is forced to
-        return Outcome(good=False, sentence=directions(name, session))
+        return CommandOutcome(good=False, sentence=attach_instructions(name, session))
     try:
-        await asyncio.to_thread(tmux_jump.select, session)
+        await asyncio.to_thread(tmux_jump.select_pane, session)
         if is_same_server:
             await asyncio.to_thread(tmux_jump.switch_client, session)
-        elif await editor.run(app, tmux_jump.attach_command(session)):
-            return Outcome(good=False, sentence=directions(name, session))
+        elif await editor.run_in_terminal(app, tmux_jump.attach_command(session)):
+            return CommandOutcome(good=False, sentence=attach_instructions(name, session))
     except tmux_jump.TmuxError as error:
-        return Outcome(good=False, sentence=f"Cannot go to {name}: {error}")
-    return Outcome(good=True)
+        return CommandOutcome(good=False, sentence=f"Cannot go to {name}: {error}")
+    return CommandOutcome(good=True)

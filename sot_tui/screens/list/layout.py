@@ -12,7 +12,7 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet.glance import Section
+from sot_tui.fleet.overview import ListSection
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -22,16 +22,16 @@ BELOW_FROM, BESIDE_FROM = 60, 120
 PANEL_ROWS = 6
 _LIST_CELLS, _TERMINAL_CELLS = (38, 78), 120
 _TALL_ROWS, _PANEL_FROM = 36, 50
-_LEAST = (20, 5)
+_MIN_TERMINAL_SIZE = (20, 5)
 """The minimum terminal size. Agents draw nothing useful in less."""
 _SCROLLED_ROWS = 3
-MOST_WORD_ROWS = 3
+MAX_SUMMARY_ROWS = 3
 """The maximum number of rows for a need's summary."""
 _ROW_LIMITS = ((5, 3, 3), (4, 2, 2), (4, 2, 1), (2, 2, 1))
 """Maximum rows per entry in each section while groups are separated by blank rows. The most generous comes first."""
 
 
-class Shape(NamedTuple):
+class WindowSplit(NamedTuple):
     """How the window is divided between the agent list and the terminal pane."""
 
     kind: str
@@ -39,37 +39,37 @@ class Shape(NamedTuple):
     list_cells: int = 0
     """The list's width if it is beside the terminal, or its height if it is above."""
     panel: bool = False
-    roomy: bool = True
+    has_typing_room: bool = True
     """Whether the pane is large enough to type in. If not, typing uses the full screen."""
 
-    def while_prompting(self) -> Shape:
+    def while_prompting(self) -> WindowSplit:
         """Return the layout to use while the prompt box is open: in a short window the list yields rows to the pane."""
-        is_low = self.kind == "below" and not self.roomy
+        is_low = self.kind == "below" and not self.has_typing_room
         return self._replace(list_cells=min(self.list_cells, _SCROLLED_ROWS)) if is_low else self
 
-    def terminal(self, width: int, height: int) -> tuple[int, int]:
+    def terminal_size(self, width: int, height: int) -> tuple[int, int]:
         """Return the size of a terminal being typed into, given the combined size of list and pane."""
         if self.kind == "beside":
             width, height = width - self.list_cells - 2, height - PANEL_ROWS * self.panel
-        elif self.kind == "below" and self.roomy:
+        elif self.kind == "below" and self.has_typing_room:
             width, height = width - 1, height - self.list_cells
-        return max(_LEAST[0], width), max(_LEAST[1], height - 1)  # one row is the pane's header
+        return max(_MIN_TERMINAL_SIZE[0], width), max(_MIN_TERMINAL_SIZE[1], height - 1)  # one row is the pane's header
 
 
-def shape(width: int, height: int, lines: int, needs: int) -> Shape:
+def choose_split(width: int, height: int, lines: int, needs: int) -> WindowSplit:
     """Choose the layout for a window with `lines` list entries. A short pane shrinks to fit `needs` of them."""
     if width >= BESIDE_FROM:
         cells = max(_LIST_CELLS[0], min(_LIST_CELLS[1], width - _TERMINAL_CELLS - 2))
-        return Shape("beside", cells, panel=height >= _PANEL_FROM and cells >= BELOW_FROM)
+        return WindowSplit("beside", cells, panel=height >= _PANEL_FROM and cells >= BELOW_FROM)
     if width < BELOW_FROM:
-        return Shape("alone", roomy=False)
+        return WindowSplit("alone", has_typing_room=False)
     if height >= _TALL_ROWS:
-        return Shape("below", height * 2 // 5)
+        return WindowSplit("below", height * 2 // 5)
     max_rows = max((height - 4) // 2, min(needs + _SCROLLED_ROWS, height - 9))
-    return Shape("below", max(1, min(lines + 3, max_rows)), roomy=False)
+    return WindowSplit("below", max(1, min(lines + 3, max_rows)), has_typing_room=False)
 
 
-class Kind(Enum):
+class ListRowKind(Enum):
     """The kind of a row in the agent list."""
 
     EMPTY = auto()
@@ -81,54 +81,57 @@ class Kind(Enum):
     FOLD = auto()
 
 
-class Slot(NamedTuple):
+class ListRow(NamedTuple):
     """One screen row of the agent list."""
 
-    kind: Kind
-    section: Section = Section.QUIET
+    kind: ListRowKind
+    section: ListSection = ListSection.QUIET
     key: str = ""
     """The key of the row's entry. For a collapsed group, that of the nearest hidden entry."""
-    words: str = ""
+    text: str = ""
     rows: int = 1
     """The number of rows that the entry wants or, once arranged, has."""
     part: int = 0
     """The index of this row within its entry."""
 
 
-EMPTY = Slot(Kind.EMPTY)
+EMPTY = ListRow(ListRowKind.EMPTY)
 
 
-def _spread(sections: Sequence[list[Slot]], height: int) -> list[Slot]:
+def _best_arrangement(sections: Sequence[list[ListRow]], height: int) -> list[ListRow]:
     """Return the most spacious arrangement in which all entries fit."""
     for limits in _ROW_LIMITS:
-        if len(slots := _arranged(sections, limits, spaced=True)) < height:
+        if len(slots := _arrange_with_limits(sections, limits, spaced=True)) < height:
             return slots
     needs, working, quiet = sections
     if any(line.rows > 1 for line in working):
-        groups = (_arranged([needs], [2], spaced=False), _arranged([working, quiet], [2, 1], spaced=False))
+        groups = (
+            _arrange_with_limits([needs], [2], spaced=False),
+            _arrange_with_limits([working, quiet], [2, 1], spaced=False),
+        )
         if len(slots := [slot for group in groups if group for slot in (EMPTY, *group)]) <= height:
             return slots
-    if len(slots := _arranged(sections, (4, 1, 1), spaced=True)) < height:
+    if len(slots := _arrange_with_limits(sections, (4, 1, 1), spaced=True)) < height:
         return slots
-    compact = _arranged(sections, (2, 1, 1), spaced=False)
+    compact = _arrange_with_limits(sections, (2, 1, 1), spaced=False)
     limits = (2, 1, 1) if len(compact) <= height else (1, 1, 1)
-    spaced = _arranged(sections, limits, spaced=True)
-    return spaced if len(spaced) < height else _arranged(sections, limits, spaced=False)
+    spaced = _arrange_with_limits(sections, limits, spaced=True)
+    return spaced if len(spaced) < height else _arrange_with_limits(sections, limits, spaced=False)
 
 
-def _arranged(sections: Sequence[list[Slot]], limits: Sequence[int], *, spaced: bool) -> list[Slot]:
-    slots: list[Slot] = []
+def _arrange_with_limits(sections: Sequence[list[ListRow]], limits: Sequence[int], *, spaced: bool) -> list[ListRow]:
+    slots: list[ListRow] = []
     for section, limit in zip(sections, limits, strict=True):
         for at, line in enumerate(section):
             rows = min(line.rows, limit)
-            if spaced and (at == 0 or (line.section is Section.NEEDS and max(rows, slots[-1].rows) > 1)):
+            if spaced and (at == 0 or (line.section is ListSection.NEEDS and max(rows, slots[-1].rows) > 1)):
                 slots.append(EMPTY)
-            slots.append(line._replace(kind=Kind.FIRST if rows > 1 else line.kind, rows=rows))
-            slots += (line._replace(kind=Kind.SECOND, rows=rows, part=part) for part in range(1, rows))
+            slots.append(line._replace(kind=ListRowKind.FIRST if rows > 1 else line.kind, rows=rows))
+            slots += (line._replace(kind=ListRowKind.SECOND, rows=rows, part=part) for part in range(1, rows))
     return slots
 
 
-class Rows:
+class RowArranger:
     """Assigns list entries to screen rows, and remembers the scroll position of each part of the list."""
 
     def __init__(self) -> None:
@@ -136,24 +139,26 @@ class Rows:
         self.uncounted = ""
         """The key of the user's own entry, which is not counted as an agent."""
 
-    def arrange(self, lines: Sequence[Slot], height: int, selected: str | None, *, narrow: bool) -> list[Slot]:
+    def arrange(self, lines: Sequence[ListRow], height: int, selected: str | None, *, narrow: bool) -> list[ListRow]:
         """Return at most `height` rows, including those of the selected entry."""
-        needs, working, quiet = ([line for line in lines if line.section is section] for section in Section)
+        needs, working, quiet = ([line for line in lines if line.section is section] for section in ListSection)
         for part in (working, quiet):
             if count := sum(line.key != self.uncounted for line in part):
-                part.insert(0, Slot(Kind.HEADING, part[0].section, words=f"{count} {part[0].section.name.lower()}"))
+                part.insert(
+                    0, ListRow(ListRowKind.HEADING, part[0].section, text=f"{count} {part[0].section.name.lower()}")
+                )
         rest = working + quiet
         if len(needs) + len(rest) <= height:
             needs = [need._replace(rows=max(need.rows, 1 + narrow)) for need in needs]
-            return _spread((needs, working, quiet), height)
+            return _best_arrangement((needs, working, quiet), height)
         if any(need.key == selected for need in needs):
             self._tops["rest"] = 0
-            return self._window("needs", needs + rest, height, selected)
+            return self._visible_rows("needs", needs + rest, height, selected)
         self._tops["needs"] = 0
-        pinned = self._window("needs", needs, max(min(1, height - 1), height - _SCROLLED_ROWS), None)
-        return pinned + self._window("rest", rest, height - len(pinned), selected)
+        pinned = self._visible_rows("needs", needs, max(min(1, height - 1), height - _SCROLLED_ROWS), None)
+        return pinned + self._visible_rows("rest", rest, height - len(pinned), selected)
 
-    def _window(self, part: str, slots: list[Slot], room: int, selected: str | None) -> list[Slot]:
+    def _visible_rows(self, part: str, slots: list[ListRow], room: int, selected: str | None) -> list[ListRow]:
         if len(slots) <= room or room <= 0:
             return slots[: max(0, room)]
         at = next((at for at, slot in enumerate(slots) if slot.key == selected), 0)
@@ -162,18 +167,22 @@ class Rows:
         top = self._tops[part] = max(0, min(max(self._tops[part], at - room + 2), at - 1, len(slots) - room))
         shown = slots[top : top + room]
         if top:
-            shown[0] = self._fold(slots[top::-1], "↑")
+            shown[0] = self._collapsed_row(slots[top::-1], "↑")
         if top + room < len(slots):
-            last = room - 1 - (room > 1 and shown[-2].kind is Kind.HEADING)  # never show a heading without an entry
-            shown[last:] = [self._fold(slots[top + last :], "↓")]
+            last = (
+                room - 1 - (room > 1 and shown[-2].kind is ListRowKind.HEADING)
+            )  # never show a heading without an entry
+            shown[last:] = [self._collapsed_row(slots[top + last :], "↓")]
         return shown
 
-    def _fold(self, hidden: list[Slot], arrow: str) -> Slot:
+    def _collapsed_row(self, hidden: list[ListRow], arrow: str) -> ListRow:
         counts = Counter(slot.section for slot in hidden if slot.key and slot.key != self.uncounted)
         parts = []
         for section, count in sorted(counts.items()):
             more = "more " if section is hidden[0].section and hidden[0].key else ""
-            label = f"need{'s' * (count == 1)} you" if section is Section.NEEDS else section.name.lower()
+            label = f"need{'s' * (count == 1)} you" if section is ListSection.NEEDS else section.name.lower()
             parts.append(f"{count} {more}{label}")
         nearest = next((slot.key for slot in hidden if slot.key), "")
-        return Slot(Kind.FOLD, min(counts, default=Section.QUIET), nearest, f"{' · '.join(parts) or 'more'} {arrow}")
+        return ListRow(
+            ListRowKind.FOLD, min(counts, default=ListSection.QUIET), nearest, f"{' · '.join(parts) or 'more'} {arrow}"
+        )

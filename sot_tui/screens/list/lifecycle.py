@@ -4,63 +4,83 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import EndRow, Leave, OpenShell, ResumeLine, ResumeRow
+from sot_tui.engine.client import EndRow, GetResumeCommand, OpenShell, RemoveStaleHandle, ResumeRow
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import State
-from sot_tui.screens.dialogs.confirm import Confirm
-from sot_tui.screens.dialogs.spawn import SpawnScreen
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.dialogs.spawn import StartAgentDialog
 from sot_tui.screens.list import wording
-from sot_tui.screens.list.terminal_focus import Origin
+from sot_tui.screens.list.terminal_focus import ReturnTarget
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.fleet.glance import Line
-    from sot_tui.screens.base_screen import Place
-    from sot_tui.screens.desk import Desk
-    from sot_tui.screens.list.selection import Selection
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.base_screen import BaseScreen
+    from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.list.terminal_focus import TerminalFocus
+    from sot_tui.screens.window_state import WindowState
 
 
-async def start_agent(screen: Place[None], selection: Selection, size: tuple[int, int]) -> None:
+async def start_agent(screen: BaseScreen[None], selection: AgentSelection, size: tuple[int, int]) -> None:
     """Open the start form in the selected agent's project, and select the agent that it starts."""
     line = selection.line
-    root = line.one.root if line and line.state is not State.YOU and rules.is_here(screen.desk.fleet, line.one) else ""
-    if row := await screen.wait_for(SpawnScreen(screen.desk, root, size)):
+    root = (
+        line.agent.root
+        if line and line.state is not State.YOU and rules.is_local(screen.window_state.fleet, line.agent)
+        else ""
+    )
+    if row := await screen.push_and_wait(StartAgentDialog(screen.window_state, root, size)):
         selection.select(rules.row_key(row))
 
 
-async def open_shell(desk: Desk, selection: Selection, focus: TerminalFocus, size: tuple[int, int]) -> None:
+async def open_shell(
+    window_state: WindowState, selection: AgentSelection, focus: TerminalFocus, size: tuple[int, int]
+) -> None:
     """Open a shell in the selected agent's folder, and focus it."""
-    agent, origin = selection.require().one, Origin(line=selection.identity)
-    row = rules.row_of(desk.fleet, agent)
-    outcome = await desk.client.do(OpenShell((row.beside or row.id) if row else agent.root, size))
-    if outcome.good and await desk.listed(outcome.row):
-        focus.go_to(rules.row_key(outcome.row))
-        focus.enter(origin=origin)
+    agent, origin = selection.require_entry().agent, ReturnTarget(line=selection.identity)
+    row = rules.find_row(window_state.fleet, agent)
+    outcome = await window_state.client.run_command(OpenShell((row.beside or row.id) if row else agent.root, size))
+    if outcome.good and await window_state.wait_until_listed(outcome.row):
+        focus.go_to_entry(rules.row_key(outcome.row))
+        focus.enter_terminal(origin=origin)
     else:
-        focus.drop_typing()
-        desk.refuse(outcome.sentence)
+        focus.ignore_keys_until_pause()
+        window_state.show_error(outcome.sentence)
 
 
-async def end(screen: Place[None], line: Line) -> None:
+async def end_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:
     """End an agent, or remove one that has ended or is offline. Asks first."""
-    desk, row = screen.desk, rules.row_of(screen.desk.fleet, line.one)
-    verbs = ("End", "End and remove") if row is not None and not rules.end_of(row) else ("Remove",)
-    facts = wording.ending(desk.fleet, line, desk.now())
-    if choice := await screen.wait_for(Confirm(desk, f"{verbs[0]} {line.label.heading}?", facts, *verbs)):
+    window_state, row = screen.window_state, rules.find_row(screen.window_state.fleet, line.agent)
+    verbs = ("End", "End and remove") if row is not None and not rules.describe_row_end(row) else ("Remove",)
+    facts = wording.describe_end_effects(window_state.fleet, line, window_state.now())
+    if choice := await screen.push_and_wait(
+        ConfirmDialog(window_state, f"{verbs[0]} {line.label.heading}?", facts, *verbs)
+    ):
         remove = choice == len(verbs)
-        outcome = await desk.client.do(EndRow(row.id, remove) if row else Leave(line.one.handle))
-        desk.report(outcome, f"Removed {line.name}" if remove else f"Ended {line.name}. Press a to run it again")
+        outcome = await window_state.client.run_command(
+            EndRow(row.id, remove) if row else RemoveStaleHandle(line.agent.handle)
+        )
+        window_state.report_outcome(
+            outcome, f"Removed {line.name}" if remove else f"Ended {line.name}. Press a to run it again"
+        )
 
 
-async def run_again(screen: Place[None], line: Line, size: Callable[[], tuple[int, int]]) -> None:
+async def run_again(screen: BaseScreen[None], line: AgentListEntry, size: Callable[[], tuple[int, int]]) -> None:
     """Run an ended agent again, after showing its command. The window may be resized meanwhile."""
-    desk = screen.desk
-    if row := rules.row_of(desk.fleet, line.one):
-        command = await desk.client.do(ResumeLine(row.id))
-        facts = (("Command", command.text), ("Folder", row.folder or row.root), ("Last run", wording.ended(row)))
+    window_state = screen.window_state
+    if row := rules.find_row(window_state.fleet, line.agent):
+        command = await window_state.client.run_command(GetResumeCommand(row.id))
+        facts = (
+            ("Command", command.text),
+            ("Folder", row.folder or row.root),
+            ("Last run", wording.describe_exit(row)),
+        )
         if command.fault:
-            desk.refuse(f"{line.name}: {command.fault}")
-        elif await screen.wait_for(Confirm(desk, f"Run {line.name} again?", facts, "Run", ends_nothing=True)):
-            desk.report(await desk.client.do(ResumeRow(row.id, size())), f"{line.name} is running again")
+            window_state.show_error(f"{line.name}: {command.fault}")
+        elif await screen.push_and_wait(
+            ConfirmDialog(window_state, f"Run {line.name} again?", facts, "Run", focus_confirm=True)
+        ):
+            window_state.report_outcome(
+                await window_state.client.run_command(ResumeRow(row.id, size())), f"{line.name} is running again"
+            )

@@ -4,68 +4,70 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import ClearDone
-from sot_tui.fleet import glance, state as rules
-from sot_tui.fleet.values import Stance
+from sot_tui.engine.client import MarkTurnSeen
+from sot_tui.fleet import overview, state as rules
+from sot_tui.fleet.values import EngineRole
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.glance import Line
-    from sot_tui.screens.base_screen import Place
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.base_screen import BaseScreen
 
 
 class SeenMarks:
     """Remembers the agents that this window has marked as seen."""
 
-    def __init__(self, screen: Place[None]) -> None:
-        self._screen, self._desk = screen, screen.desk
+    def __init__(self, screen: BaseScreen[None]) -> None:
+        self._screen, self._window_state = screen, screen.window_state
         self._history: list[str] = []
-        self._last_message = self._desk.said
+        self._last_message = self._window_state.last_outcome
 
-    def has_unseen(self, line: Line) -> bool:
+    def has_unseen(self, line: AgentListEntry) -> bool:
         """Return whether an agent has finished work that the user has not seen."""
-        return line.mark.unseen or rules.has_done(self._desk.fleet, line.one, self._desk.now())
+        return line.mark.unseen or rules.has_unseen_result(
+            self._window_state.fleet, line.agent, self._window_state.now()
+        )
 
     @property
     def can_undo(self) -> bool:
         """Whether the agent that was marked last is still listed."""
-        return bool(self._history and self._desk.line(self._history[-1]))
+        return bool(self._history and self._window_state.find_entry(self._history[-1]))
 
     @property
-    def is_latest_news(self) -> bool:
+    def is_latest_message(self) -> bool:
         """Whether the message line has shown nothing else since the last mark."""
-        return self._desk.said is self._last_message
+        return self._window_state.last_outcome is self._last_message
 
-    def mark(self, line: Line | None, *, explicit: bool = True) -> None:
+    def mark_seen(self, line: AgentListEntry | None, *, explicit: bool = True) -> None:
         """Mark an agent's work as seen. Unless `explicit`, skip agents that this window cannot mark."""
-        fleet = self._desk.fleet
+        fleet = self._window_state.fleet
         if (
             line
             and self.has_unseen(line)
-            and (explicit or (fleet.stance is Stance.HOST and rules.is_here(fleet, line.one)))
+            and (explicit or (fleet.stance is EngineRole.HOST and rules.is_local(fleet, line.agent)))
         ):
-            self._screen.start_worker(lambda: self._mark(line, explicit=explicit))
+            self._screen.start_worker(lambda: self._apply_seen_mark(line, explicit=explicit))
 
-    async def _mark(self, line: Line, *, explicit: bool) -> None:
-        desk, identity = self._desk, glance.identity(self._desk.fleet, line.one)
+    async def _apply_seen_mark(self, line: AgentListEntry, *, explicit: bool) -> None:
+        window_state, identity = self._window_state, overview.identity(self._window_state.fleet, line.agent)
         self._history = [*(other for other in self._history if other != identity), identity]
         if line.mark.unseen:
-            desk.mark(identity, unseen=False)
-        if rules.has_done(desk.fleet, line.one, desk.now()):
-            outcome = await desk.client.do(ClearDone(line.one.handle))
+            window_state.update_marks(identity, unseen=False)
+        if rules.has_unseen_result(window_state.fleet, line.agent, window_state.now()):
+            outcome = await window_state.client.run_command(MarkTurnSeen(line.agent.handle))
             if not outcome.good:
                 self._history = [other for other in self._history if other != identity]
             if not (
-                outcome.good and rules.is_here(desk.fleet, line.one)
+                outcome.good and rules.is_local(window_state.fleet, line.agent)
             ):  # for another machine, this is only a request
-                desk.say(outcome)
+                window_state.show_outcome(outcome)
                 return
         if explicit and identity in self._history:
-            desk.tell(f"Marked {line.name} as seen")
-        self._last_message = desk.said
-        self._screen.show_keys()
+            window_state.show_success(f"Marked {line.name} as seen")
+        self._last_message = window_state.last_outcome
+        self._screen.update_key_line()
 
     def undo(self) -> str:
         """Undo the last mark, and return the agent's identity. The registry's `done` is never set again."""
         identity = self._history.pop()
-        self._desk.mark(identity, unseen=True)
+        self._window_state.update_marks(identity, unseen=True)
         return identity

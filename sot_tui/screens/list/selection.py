@@ -5,8 +5,8 @@ from __future__ import annotations
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from sot_tui.fleet import filters, glance, state as rules
-from sot_tui.fleet.values import Stance
+from sot_tui.fleet import filters, overview, state as rules
+from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.list import layout
 from sot_tui.screens.list.agent_list import AgentList
@@ -16,22 +16,24 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.glance import Line
-    from sot_tui.screens.desk import Desk
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.window_state import WindowState
 
 _FOLLOW_TOP_SECS = 3.0
 """How long the selection follows the top entry at startup, while terminals, sessions and mail are still being read."""
 
 
-class Selection:
+class AgentSelection:
     """Tracks the selected agent. `on_move` is called when the user selects another one.
 
     `in_use` returns the agent that the user is typing to or reading, which no filter may hide.
     """
 
-    def __init__(self, desk: Desk, *, on_move: Callable[[], None], in_use: Callable[[], Line | None]) -> None:
-        self._desk, self._on_move, self._in_use = desk, on_move, in_use
-        self.lines = AgentList(desk)
+    def __init__(
+        self, window_state: WindowState, *, on_move: Callable[[], None], in_use: Callable[[], AgentListEntry | None]
+    ) -> None:
+        self._window_state, self._on_move, self._in_use = window_state, on_move, in_use
+        self.lines = AgentList(window_state)
         self.filter = FilterLine("fleet", id="filter")
         self.identity = ""
         """A stable id for the selected agent. It survives a change of key, as when a session joins in its terminal."""
@@ -45,10 +47,10 @@ class Selection:
         return self.lines.selected
 
     @property
-    def line(self) -> Line | None:
-        return self._desk.line(self.key) or self._desk.line(self.identity)
+    def line(self) -> AgentListEntry | None:
+        return self._window_state.find_entry(self.key) or self._window_state.find_entry(self.identity)
 
-    def require(self) -> Line:
+    def require_entry(self) -> AgentListEntry:
         """Return the selected entry. Raises LookupError if nothing is selected."""
         if self.line is None:
             raise LookupError("nothing is selected")
@@ -57,24 +59,26 @@ class Selection:
     @property
     def outside_session(self) -> Session | None:
         """The selected agent's session, if it runs in a terminal outside the dashboard."""
-        fleet, line = self._desk.fleet, self.line
-        return rules.session_of(fleet, line.one) if line and not rules.row_of(fleet, line.one) else None
+        fleet, line = self._window_state.fleet, self.line
+        return rules.find_session(fleet, line.agent) if line and not rules.find_row(fleet, line.agent) else None
 
     def can_type(self) -> bool:
         """Return whether the selected agent has a terminal that this window may type into."""
-        row = self.line and rules.row_of(self._desk.fleet, self.line.one)
-        return row is not None and not rules.end_of(row) and self._desk.fleet.stance is Stance.HOST
+        row = self.line and rules.find_row(self._window_state.fleet, self.line.agent)
+        return (
+            row is not None and not rules.describe_row_end(row) and self._window_state.fleet.stance is EngineRole.HOST
+        )
 
     @property
-    def marked(self) -> list[Line]:
+    def marked(self) -> list[AgentListEntry]:
         """The entries that the user has marked with `+`."""
-        return [line for line in map(self._desk.line, self._desk.marked) if line]
+        return [line for line in map(self._window_state.find_entry, self._window_state.marked) if line]
 
     def toggle_mark(self) -> None:
-        self._desk.marked ^= {self.identity}
+        self._window_state.marked ^= {self.identity}
         self.lines.repaint()
-        count = len(self._desk.marked)
-        self._desk.tell(
+        count = len(self._window_state.marked)
+        self._window_state.show_success(
             f"{count} marked: r writes to them, w shows them, esc unmarks" if count else "Nothing is marked"
         )
 
@@ -82,13 +86,13 @@ class Selection:
         if self.filter.display:
             self.filter.clear()
         else:
-            self._desk.marked.clear()
+            self._window_state.marked.clear()
             self.lines.repaint()
 
-    def sync(self) -> Line | None:
+    def sync_with_cursor(self) -> AgentListEntry | None:
         """Update `identity` from the entry under the cursor, and return that entry."""
-        line = self._desk.line(self.key)
-        self.identity = glance.identity(self._desk.fleet, line.one) if line else ""
+        line = self._window_state.find_entry(self.key)
+        self.identity = overview.identity(self._window_state.fleet, line.agent) if line else ""
         return line
 
     def stop_following_top(self) -> None:
@@ -97,59 +101,61 @@ class Selection:
 
     def refresh(self) -> None:
         """Fill the list with the entries that match the filter."""
-        fleet, everyone, in_use = self._desk.fleet, self._desk.glance.lines, self._in_use()
+        fleet, everyone, in_use = self._window_state.fleet, self._window_state.overview.entries, self._in_use()
         previous = in_use or self.line
-        shown = filters.filtered(fleet, everyone.values(), self.filter.text, self._desk.now())
+        shown = filters.filter_entries(fleet, everyone.values(), self.filter.text, self._window_state.now())
         if in_use is not None and in_use not in shown:
             shown.append(in_use)
-        self.lines.place(shown, previous.one.handle if previous else "")
+        self.lines.set_entries(shown, previous.agent.handle if previous else "")
         if shown and monotonic() < self._follows_top_until:
-            self.lines.select(shown[0].one.handle)
-            if shown[0].one.handle != fleet.operator:
+            self.lines.select(shown[0].agent.handle)
+            if shown[0].agent.handle != fleet.operator:
                 self._follows_top_until = min(self._follows_top_until, monotonic() + _FOLLOW_TOP_SECS)
-        if previous is None or previous.one.handle != self.key:
+        if previous is None or previous.agent.handle != self.key:
             self.by_user = False
         if self.filter.display:
             self._show_match_count(shown, len(everyone))
 
-    def _show_match_count(self, shown: list[Line], total: int) -> None:
-        hidden = self._desk.glance.needs - glance.in_need(shown)
-        text = f"{len(shown)} of {total}" + (f" · {show.counted(hidden, 'need')} hidden" if hidden else "")
-        error = filters.no_fields(self.filter.text)
+    def _show_match_count(self, shown: list[AgentListEntry], total: int) -> None:
+        hidden = self._window_state.overview.needs - overview.count_needing_user(shown)
+        text = f"{len(shown)} of {total}" + (f" · {show.pluralize(hidden, 'need')} hidden" if hidden else "")
+        error = filters.unknown_field_warning(self.filter.text)
         if self.lines.screen.size.width >= layout.BELOW_FROM:
             text = error or f"{text} · esc shows all"
-        self.filter.say(show.words(text, "$error" if error else "$state-blocked" if hidden else "$second"))
+        self.filter.show_count(
+            show.safe_content(text, "$error" if error else "$state-blocked" if hidden else "$second")
+        )
 
     def cursor_moved(self) -> None:
         """Update the selection after the list's cursor has moved."""
-        line = self._desk.line(self.key)
-        if line is not None and glance.identity(self._desk.fleet, line.one) != self.identity:
+        line = self._window_state.find_entry(self.key)
+        if line is not None and overview.identity(self._window_state.fleet, line.agent) != self.identity:
             self.by_user = True
             self.stop_following_top()
-            if self.lines.is_held:
+            if self.lines.has_held_entries:
                 self.refresh()
             self._on_move()
 
     def select(self, key: str) -> None:
         """Select an entry by its key or identity, and clear a filter that hides it."""
-        if line := self._desk.line(key):
+        if line := self._window_state.find_entry(key):
             self.stop_following_top()
             self.refresh()
-            if line.one.handle not in self.lines.keys:
+            if line.agent.handle not in self.lines.keys:
                 self.filter.clear()
                 self.refresh()
-            self.lines.select(line.one.handle)
+            self.lines.select(line.agent.handle)
             self.cursor_moved()
 
     def select_exact_match(self) -> None:
         """Select the entry whose full name equals the filter text, if there is one."""
-        lines = self._desk.glance.lines
+        lines = self._window_state.overview.entries
         if named := [key for key in self.lines.keys if key in lines and lines[key].name == self.filter.text]:
             self.select(named[0])
 
     def next_need(self, *, shown_only: bool, after_this: bool = True) -> str:
         """Return the key of the next agent that needs the user, wrapping around. Empty if there is none."""
-        lines = self._desk.glance.lines
+        lines = self._window_state.overview.entries
         keys = [key for key in (self.lines.keys if shown_only else lines) if key in lines]
         start = keys.index(self.key) + 1 if after_this and self.key in keys else 0
         return next((key for key in keys[start:] + keys[:start] if lines[key].why), "")

@@ -7,23 +7,23 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet import glance
+from sot_tui.fleet import overview
 from sot_tui.fleet.values import State
 from sot_tui.screens.base_screen import Dialog
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.screens.base_screen import Place
-    from sot_tui.screens.list.cockpit import Cockpit
+    from sot_tui.screens.base_screen import BaseScreen
+    from sot_tui.screens.list.main_layout import MainLayout
     from sot_tui.screens.list.seen import SeenMarks
-    from sot_tui.screens.list.selection import Selection
+    from sot_tui.screens.list.selection import AgentSelection
 
 PAUSE_SECS = 0.7
 """After a pause in typing this long, the user has noticed that the terminal is gone."""
 
 
-class Origin(NamedTuple):
+class ReturnTarget(NamedTuple):
     """Where to go on leaving a terminal: the entry that a shell was opened from, or the wall with these agents."""
 
     line: str = ""
@@ -34,13 +34,18 @@ class TerminalFocus:
     """Tracks which terminal has the focus. `redraw` updates the pane."""
 
     def __init__(
-        self, screen: Place[None], selection: Selection, cockpit: Cockpit, seen: SeenMarks, redraw: Callable[[], None]
+        self,
+        screen: BaseScreen[None],
+        selection: AgentSelection,
+        cockpit: MainLayout,
+        seen: SeenMarks,
+        redraw: Callable[[], None],
     ) -> None:
-        self._screen, self._desk, self._selection = screen, screen.desk, selection
+        self._screen, self._window_state, self._selection = screen, screen.window_state, selection
         self._cockpit, self._pane, self._seen, self._redraw = cockpit, cockpit.pane, seen, redraw
         self.agent = ""
         """The identity of the agent whose terminal has the focus. Empty while the list has it."""
-        self.origin = Origin()
+        self.origin = ReturnTarget()
         self.ignores_keys_until = 0.0
         self._was_done = False
 
@@ -49,19 +54,21 @@ class TerminalFocus:
         """Whether keys go to an agent."""
         return self._pane.view.typing and self._screen.is_active
 
-    def drop_typing(self) -> None:
+    def ignore_keys_until_pause(self) -> None:
         """Ignore keys until the user pauses. Their terminal is gone, and in the list they would be commands."""
         self.ignores_keys_until = monotonic() + PAUSE_SECS
 
-    def enter(self, *, types: bool = True, full_screen: bool = False, origin: Origin | None = None) -> None:
+    def enter_terminal(
+        self, *, types: bool = True, full_screen: bool = False, origin: ReturnTarget | None = None
+    ) -> None:
         """Focus the selected terminal. If it cannot be typed into, focus it for reading."""
         cockpit, pane, view = self._cockpit, self._pane, self._pane.view
-        cockpit.prompt_bar.act("back")
+        cockpit.prompt_bar.run_box_action("back")
         self._selection.stop_following_top()
-        cockpit.full_screen = full_screen or cockpit.full_screen or not cockpit.shape.roomy
+        cockpit.full_screen = full_screen or cockpit.full_screen or not cockpit.window_split.has_typing_room
         self.agent, self._was_done = self._selection.identity, True
-        self._seen.mark(self._selection.line, explicit=False)
-        view.try_again()
+        self._seen.mark_seen(self._selection.line, explicit=False)
+        view.retry_connection()
         pane.close_search()
         pane.add_class("entered")
         view.can_focus = pane.conversation.can_focus = True
@@ -69,62 +76,64 @@ class TerminalFocus:
         self._redraw()
         if self.agent:
             self._screen.set_focus(pane.body)
-        self._screen.said()
+        self._screen.update_status_lines()
         self.origin = origin or self.origin
 
     def toggle_full_screen(self) -> None:
         """Switch the terminal between the full screen and its pane."""
         full_screen, self._cockpit.full_screen = not self._cockpit.full_screen, False
-        self.enter(types=self._pane.view.typing or not self.agent, full_screen=full_screen)
+        self.enter_terminal(types=self._pane.view.typing or not self.agent, full_screen=full_screen)
 
-    def to_list(self) -> None:
+    def focus_list(self) -> None:
         """Take the focus from the terminal, if one has it, and give it to the list."""
         if self.agent:
             pane = self._pane
-            self.agent, self.origin, self._cockpit.full_screen = "", Origin(), False
+            self.agent, self.origin, self._cockpit.full_screen = "", ReturnTarget(), False
             pane.close_search()
             pane.remove_class("entered")
             pane.view.can_focus = pane.conversation.can_focus = pane.view.typing = False
             pane.view.action_last()
             self._redraw()
             self._screen.set_focus(self._selection.lines)
-            self._screen.said()
+            self._screen.update_status_lines()
 
-    def leave(self) -> None:
+    def leave_terminal(self) -> None:
         """Leave the terminal, and return to the entry or wall that the user came from."""
         origin = self.origin
-        self.to_list()
+        self.focus_list()
         self._selection.select(origin.line)
         if origin.wall:
             self.open_wall(origin.wall)
 
-    def go_to(self, key: str) -> None:
+    def go_to_entry(self, key: str) -> None:
         """Close every screen above the list, and select an entry. Drafts and forms are kept."""
         for screen in self._screen.app.screen_stack[:0:-1]:
             (screen.action_back if isinstance(screen, Dialog) else screen.dismiss)()
-        self._cockpit.prompt_bar.act("back")
-        self.to_list()
+        self._cockpit.prompt_bar.run_box_action("back")
+        self.focus_list()
         self._screen.set_focus(self._selection.lines)
         self._selection.select(key)
 
     def go_to_next_need(self) -> None:
         """Go to the next agent that needs the user, from any screen. If there is none, stay."""
         if key := self._selection.next_need(shown_only=False, after_this=self._screen.is_active):
-            self.go_to(key)
+            self.go_to_entry(key)
         else:
-            self._desk.tell(glance.needs_words(0))
+            self._window_state.show_success(overview.format_needs_count(0))
 
     def open_wall(self, previous: tuple[str, ...] = ()) -> None:
         """Show several terminals side by side, and enter the one that the user picks."""
         from sot_tui.screens.terminal.wall import WallScreen  # noqa: PLC0415  (not in the first frame)
 
         def enter_picked(picked: tuple[str, list[str]] | None) -> None:
-            if picked and self._desk.line(picked[0]):
+            if picked and self._window_state.find_entry(picked[0]):
                 self._selection.select(picked[0])
-                self.enter(origin=Origin(wall=tuple(picked[1])))
+                self.enter_terminal(origin=ReturnTarget(wall=tuple(picked[1])))
 
-        self.to_list()
-        self._screen.app.push_screen(WallScreen(self._desk, self._selection.identity, list(previous)), enter_picked)
+        self.focus_list()
+        self._screen.app.push_screen(
+            WallScreen(self._window_state, self._selection.identity, list(previous)), enter_picked
+        )
 
     def pane_updated(self) -> None:
         """Leave a terminal that is gone, else keep it focused and sized to the pane."""
@@ -134,21 +143,21 @@ class TerminalFocus:
         has_moved = selection.identity != self.agent
         if has_moved or (view.typing and not (selection.can_type() and (view.is_live or view.is_opening))):
             if view.typing and not (has_moved and selection.by_user):
-                self.drop_typing()
+                self.ignore_keys_until_pause()
                 is_silent = not has_moved and selection.can_type()
-                self._desk.tell(
+                self._window_state.show_success(
                     "That terminal does not answer. Press enter to try again"
                     if is_silent
                     else "That terminal has closed"
                 )
-            self.leave()
+            self.leave_terminal()
             return
         if screen.focused in {None, view, pane.conversation} - {pane.body}:
             screen.set_focus(pane.body)
         if view.typing:
-            owner = f"{self._desk.fleet.operator or 'a dashboard'} (window {os.getpid()})"
-            view.claim(self._cockpit.terminal_size(filtered=selection.filter.display), owner)
-        is_done = selection.require().state is State.DONE
+            owner = f"{self._window_state.fleet.operator or 'a dashboard'} (window {os.getpid()})"
+            view.claim_size(self._cockpit.terminal_size(filtered=selection.filter.display), owner)
+        is_done = selection.require_entry().state is State.DONE
         if is_done and not self._was_done and screen.is_active and screen.app.app_focus:
-            self._seen.mark(selection.line, explicit=False)  # the user watched the turn end
+            self._seen.mark_seen(selection.line, explicit=False)  # the user watched the turn end
         self._was_done = is_done

@@ -15,106 +15,110 @@ from textual.events import Paste
 from textual.message import Message
 from textual.widgets import Button, Input, TextArea
 
-from sot_tui.base.text import visible_lines
+from sot_tui.base.text import sanitize_lines
 from sot_tui.comm.names import is_handle
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where
+from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.dialogs.confirm import Confirm
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list import wording
 from sot_tui.screens.messages import editor
-from sot_tui.screens.messages.drafts import TO_ALL, Draft, slot_of_handle, slot_of_reply, slot_of_several
-from sot_tui.screens.widgets.field import Field
-from sot_tui.screens.widgets.lines import Lines, Piece
+from sot_tui.screens.messages.drafts import BROADCAST_SLOT, Draft, slot_for_handle, slot_for_handles, slot_for_reply
+from sot_tui.screens.widgets.field import TextField
+from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.status_lines import KeyLine
-from sot_tui.screens.widgets.suggestions import Completion
+from sot_tui.screens.widgets.suggestions import Autocomplete
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.timer import Timer
 
-    from sot_tui.engine.client import Letter
+    from sot_tui.engine.client import InboxMessage
     from sot_tui.fleet.values import Fleet
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.window_state import WindowState
 
 PASTE_LIMIT = 100_000
 """Maximum characters per paste. There are better ways to give an agent a whole file."""
-CUT = f"Only the first {PASTE_LIMIT:,} characters were pasted. To send a whole file, use sot-tui send --file"
-KEEP_SECS = 0.5
+PASTE_TRUNCATED_MESSAGE = (
+    f"Only the first {PASTE_LIMIT:,} characters were pasted. To send a whole file, use sot-tui send --file"
+)
+AUTOSAVE_SECS = 0.5
 """Delay between the last keystroke and saving the draft. A crash loses at most this much typing."""
 QUOTE_LINES = 30
 """Maximum number of lines quoted in a reply."""
 ABOUT_CHARS = 200
 """Maximum length of the "In reply to" line."""
-_KNOWN_LINES = 5
+_SUGGESTION_LINES = 5
 _HANDLE_CELLS = 30
 
 
-def write_to(desk: Desk, handle: str, note: str = "") -> ComposeScreen:
-    return ComposeScreen(desk, desk.drafts.open(Draft(slot_of_handle(handle), handle)), note)
+def compose_to_handle(window_state: WindowState, handle: str, note: str = "") -> ComposeScreen:
+    return ComposeScreen(window_state, window_state.drafts.open(Draft(slot_for_handle(handle), handle)), note)
 
 
-def answer(desk: Desk, handle: str, question: str) -> ComposeScreen:
+def compose_answer(window_state: WindowState, handle: str, question: str) -> ComposeScreen:
     """Return a compose dialog that quotes an agent's question."""
-    quote = "\n".join(f"> {show.paragraph(line)}".rstrip() for line in question.split("\n"))
+    quote = "\n".join(f"> {show.sanitize_long_line(line)}".rstrip() for line in question.split("\n"))
     text = f"@{handle} asks:\n{quote}\n\n"
-    draft = Draft(slot_of_handle(handle), handle, text, question.split("\n", 1)[0][:ABOUT_CHARS], prefill=text)
-    return ComposeScreen(desk, desk.drafts.open(draft))
+    draft = Draft(slot_for_handle(handle), handle, text, question.split("\n", 1)[0][:ABOUT_CHARS], prefill=text)
+    return ComposeScreen(window_state, window_state.drafts.open(draft))
 
 
-def anew(desk: Desk) -> ComposeScreen:
+def compose_new_message(window_state: WindowState) -> ComposeScreen:
     """Return a compose dialog with no recipient filled in."""
-    return ComposeScreen(desk, desk.drafts.open(Draft(slot_of_handle(""))))
+    return ComposeScreen(window_state, window_state.drafts.open(Draft(slot_for_handle(""))))
 
 
-def reply(desk: Desk, message: Letter) -> ComposeScreen:
+def compose_reply(window_state: WindowState, message: InboxMessage) -> ComposeScreen:
     """Return a compose dialog that quotes the message being replied to."""
-    text = quoted(message)
+    text = quote_message(message)
     about = message.text.lstrip("\n").split("\n", 1)[0][:ABOUT_CHARS]
-    draft = Draft(slot_of_reply(message), message.sender, text, about, prefill=text)
-    return ComposeScreen(desk, desk.drafts.open(draft))
+    draft = Draft(slot_for_reply(message), message.sender, text, about, prefill=text)
+    return ComposeScreen(window_state, window_state.drafts.open(draft))
 
 
-def to_all(desk: Desk) -> ComposeScreen:
-    return ComposeScreen(desk, desk.drafts.open(Draft(TO_ALL, to_all=True)))
+def compose_broadcast(window_state: WindowState) -> ComposeScreen:
+    return ComposeScreen(window_state, window_state.drafts.open(Draft(BROADCAST_SLOT, to_all=True)))
 
 
-def to_several(desk: Desk, handles: tuple[str, ...], note: str = "") -> ComposeScreen:
+def compose_to_several(window_state: WindowState, handles: tuple[str, ...], note: str = "") -> ComposeScreen:
     """Return a compose dialog that sends the same message to each of several handles."""
-    return ComposeScreen(desk, desk.drafts.open(Draft(slot_of_several(handles), to_all=True, left=handles)), note)
+    return ComposeScreen(
+        window_state, window_state.drafts.open(Draft(slot_for_handles(handles), to_all=True, recipients=handles)), note
+    )
 
 
-def quoted(message: Letter) -> str:
+def quote_message(message: InboxMessage) -> str:
     """Return the start of a reply: an attribution line, then the original text with `>` before each line."""
     lines = message.text.replace("\r\n", "\n").rstrip("\n").split("\n")
-    quote = [f"> {show.paragraph(line)}".rstrip() for line in lines[:QUOTE_LINES]]
-    if len(lines) > QUOTE_LINES or not message.whole:
+    quote = [f"> {show.sanitize_long_line(line)}".rstrip() for line in lines[:QUOTE_LINES]]
+    if len(lines) > QUOTE_LINES or not message.is_complete:
         quote.append("> […]")
-    when = f" at {show.plain(message.at)}" if message.at else ""
+    when = f" at {show.sanitize(message.at)}" if message.at else ""
     return "\n".join([f"@{message.sender} wrote{when}:", *quote, "", ""])
 
 
-def receivers(fleet: Fleet, draft: Draft) -> list[str]:
+def broadcast_recipients(fleet: Fleet, draft: Draft) -> list[str]:
     """Return the handles that a broadcast goes to: those not reached yet, or else everyone but the operator."""
-    return list(draft.left) or [handle for handle in fleet.agents if handle != fleet.operator]
+    return list(draft.recipients) or [handle for handle in fleet.agents if handle != fleet.operator]
 
 
-def fault_of(draft: Draft) -> str:
+def validate_draft(draft: Draft) -> str:
     """Return why a draft cannot be sent, or an empty string if it is valid."""
     if not draft.to_all and not is_handle(draft.to):
         return "Not sent: choose a recipient first"
     return "" if draft.text.strip() else "Not sent: the message is empty"
 
 
-class Writing(TextArea):
+class SanitizedTextArea(TextArea):
     """A text area that strips control characters from pasted text and limits its length."""
 
     class Cut(Message):
         """Posted when a paste was truncated to `PASTE_LIMIT`."""
 
     async def _on_paste(self, event: Paste) -> None:
-        clean = visible_lines(event.text.replace("\r", "\n") if "\n" not in event.text else event.text, PASTE_LIMIT)
+        clean = sanitize_lines(event.text.replace("\r", "\n") if "\n" not in event.text else event.text, PASTE_LIMIT)
         await super()._on_paste(Paste(clean[:PASTE_LIMIT]))
         if max(len(clean), len(event.text)) > PASTE_LIMIT:
             self.post_message(self.Cut())
@@ -125,73 +129,80 @@ class Writing(TextArea):
 class ComposeScreen(Dialog[None]):
     """Edits one draft until it is sent or the dialog is closed."""
 
-    WHERE = Where.COMPOSE
+    WHERE = KeyContext.COMPOSE
     AUTO_FOCUS = ""
 
-    def __init__(self, desk: Desk, draft: Draft, note: str = "") -> None:
+    def __init__(self, window_state: WindowState, draft: Draft, note: str = "") -> None:
         """`note` is shown above the text, unless the message is a reply."""
-        super().__init__(desk)
+        super().__init__(window_state)
         self._draft, self._note = draft, note
-        self._asked_for_receiver = not draft.to
-        self._keeping: Timer | None = None
-        self._fault = ""
+        self._needs_recipient = not draft.to
+        self._autosave_timer: Timer | None = None
+        self._error = ""
         """A validation or editor error to display; empty if there is none."""
 
     def compose(self) -> ComposeResult:
         with Vertical(id="compose"):
-            yield show.Words(id="compose-title")
-            yield Field(value=self._draft.to, id="compose-to", restrict=r"[@A-Za-z0-9._-]*", max_length=65)
-            yield Lines(self._paint_known, id="compose-known")
-            yield show.Words(id="compose-live")
-            yield show.Words(id="compose-about")
-            yield Writing(self._draft.text, id="compose-text", show_line_numbers=False)
-            yield show.Words(id="compose-result")
+            yield show.SafeText(id="compose-title")
+            yield TextField(value=self._draft.to, id="compose-to", restrict=r"[@A-Za-z0-9._-]*", max_length=65)
+            yield LineList(self._paint_suggestion, id="compose-known")
+            yield show.SafeText(id="compose-live")
+            yield show.SafeText(id="compose-about")
+            yield SanitizedTextArea(self._draft.text, id="compose-text", show_line_numbers=False)
+            yield show.SafeText(id="compose-result")
             with Horizontal(id="compose-buttons"):
                 yield Button(Content("Send"), id="compose-send", variant="primary", compact=True)
                 yield Button(Content("Save draft"), id="compose-close", compact=True)
-            yield KeyLine(Where.COMPOSE)
+            yield KeyLine(KeyContext.COMPOSE)
 
     def on_mount(self) -> None:
         """Restore the draft, and focus the recipient field if it is empty, otherwise the text."""
-        draft, recipient_field = self._draft, self.piece("compose-to", Field)
-        draft.writing = True
-        recipient_field.keys, recipient_field.ending = frozenset({"tab", "enter", "up", "down"}), self._receiver_key
+        draft, recipient_field = self._draft, self.get_part("compose-to", TextField)
+        draft.is_editing = True
+        recipient_field.intercepted_keys, recipient_field.key_handler = (
+            frozenset({"tab", "enter", "up", "down"}),
+            self._handle_recipient_key,
+        )
         recipient_field.border_title = Content("To")
         recipient_field.display = not draft.to_all
-        self._known = Completion(recipient_field, self.piece("compose-known", Lines), self._taken)
-        text_area = self.piece("compose-text", Writing)
+        self._suggestions = Autocomplete(
+            recipient_field, self.get_part("compose-known", LineList), self._accept_recipient
+        )
+        text_area = self.get_part("compose-text", SanitizedTextArea)
         text_area.border_title = Content("Message")
-        self.put("compose-title", self._title())
-        about = self.piece("compose-about", show.Words)
+        self.set_text("compose-title", self._format_title())
+        about = self.get_part("compose-about", show.SafeText)
         about.display = bool(draft.about or self._note)
-        about.say(show.words(f"In reply to: {draft.about}" if draft.about else self._note, "$faint"))
+        about.set_content(show.safe_content(f"In reply to: {draft.about}" if draft.about else self._note, "$faint"))
         text_area.move_cursor(text_area.document.end)
         # Set focus synchronously, so that a key that is already queued goes to the right field.
-        self.set_focus(recipient_field if self._asked_for_receiver and not draft.to_all else text_area)
+        self.set_focus(recipient_field if self._needs_recipient and not draft.to_all else text_area)
         self.fleet_changed()
         self._show_result()
 
-    def _title(self) -> Content:
+    def _format_title(self) -> Content:
         draft = self._draft
         if draft.to_several:
-            return Content.styled(f"Write to {show.counted(len(draft.left), 'agent')}", "b")
+            return Content.styled(f"Write to {show.pluralize(len(draft.recipients), 'agent')}", "b")
         if draft.to_all:
             return Content.styled("Write to all agents", "b")
         prefix = "Reply to" if draft.about else "Write to"
         return (
-            show.ours("[b]$what @$to[/]", what=prefix, to=draft.to) if draft.to else Content.styled("New message", "b")
+            show.from_markup("[b]$what @$to[/]", what=prefix, to=draft.to)
+            if draft.to
+            else Content.styled("New message", "b")
         )
 
     def on_unmount(self) -> None:
         """Save the draft, however the dialog was closed."""
-        self._draft.writing = False
-        self.app.run_worker(self.desk.drafts.keep(self._draft), group="keep", exit_on_error=False)
+        self._draft.is_editing = False
+        self.app.run_worker(self.window_state.drafts.save(self._draft), group="keep", exit_on_error=False)
 
     def fleet_changed(self) -> None:
         """Update the address suggestions and the recipient's online status."""
         if self.is_open:
-            self._show_known()
-            self.put("compose-live", self._live_words())
+            self._show_suggestions()
+            self.set_text("compose-live", self._format_recipient_status())
 
     def time_passed(self) -> None:
         """Recheck the recipient, who may go offline while the user writes."""
@@ -199,56 +210,64 @@ class ComposeScreen(Dialog[None]):
 
     # -- recipient -----------------------------------------------------------------------------------------------------
 
-    def _live_words(self) -> Content:
-        fleet, now = self.desk.fleet, self.desk.now()
+    def _format_recipient_status(self) -> Content:
+        fleet, now = self.window_state.fleet, self.window_state.now()
         if self._draft.to_several:
-            return show.words(", ".join(f"@{handle}" for handle in self._draft.left), "$second")
+            return show.safe_content(", ".join(f"@{handle}" for handle in self._draft.recipients), "$second")
         if self._draft.to_all:
-            return _all_words(fleet, receivers(fleet, self._draft), now, again=bool(self._draft.left))
-        to = _handle(self.piece("compose-to", Input).value)
-        if self._known.is_open:
-            return show.words("Press tab to accept the selected address", "$faint")
+            return _format_broadcast_status(
+                fleet, broadcast_recipients(fleet, self._draft), now, again=bool(self._draft.recipients)
+            )
+        to = _parse_handle(self.get_part("compose-to", Input).value)
+        if self._suggestions.is_open:
+            return show.safe_content("Press tab to accept the selected address", "$faint")
         if not to:
             return Content(" ")
         agent = fleet.agents.get(to)
         if to == fleet.operator:
-            return show.words("This is your own address", "$warning")
+            return show.safe_content("This is your own address", "$warning")
         if agent is None:
-            return show.words(f"@{to} is not known here; other machines will be tried", "$warning")
+            return show.safe_content(f"@{to} is not known here; other machines will be tried", "$warning")
         if not rules.is_live(fleet, agent, now):
-            return show.words(f"@{to} is offline and cannot get messages", "$warning")
-        return show.words(f"@{to} is online", "$state-done")
+            return show.safe_content(f"@{to} is offline and cannot get messages", "$warning")
+        return show.safe_content(f"@{to} is online", "$state-done")
 
-    def _list_now(self) -> None:
+    def _sync_recipient_field(self) -> None:
         """Update the suggestions from the field's current value, without waiting for its `Changed` event."""
-        self._draft.to = _handle(self.piece("compose-to", Input).value)
-        self._show_known()
+        self._draft.to = _parse_handle(self.get_part("compose-to", Input).value)
+        self._show_suggestions()
 
-    def _show_known(self) -> None:
+    def _show_suggestions(self) -> None:
         """Suggest online handles while the recipient field has focus."""
-        field = self.piece("compose-to", Input)
-        typed = _handle(field.value)
-        matches = completions(self.desk.fleet, typed, self.desk.now()) if field.has_focus else []
-        self._known.show([] if matches == [typed] else matches, _KNOWN_LINES)
+        field = self.get_part("compose-to", Input)
+        typed = _parse_handle(field.value)
+        matches = complete_handle(self.window_state.fleet, typed, self.window_state.now()) if field.has_focus else []
+        self._suggestions.show([] if matches == [typed] else matches, _SUGGESTION_LINES)
 
-    def _paint_known(self, handle: str, width: int, selected: bool) -> tuple[Piece, ...]:
-        fleet, now = self.desk.fleet, self.desk.now()
-        line = self.desk.line(handle)
+    def _paint_suggestion(self, handle: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+        fleet, now = self.window_state.fleet, self.window_state.now()
+        line = self.window_state.find_entry(handle)
         if line is None:
             return ()
         name_width = min(_HANDLE_CELLS, max(8, width // 2))
         return (
-            Piece("▌ " if selected else "  ", "bar"),
-            Piece(show.fit(show.plain(handle), name_width), "strong" if selected else ""),
-            Piece("  " + show.fit(show.plain(wording.status(fleet, line, now)), max(0, width - name_width - 5)), "dim"),
-            Piece(" "),
+            LineSpan("▌ " if selected else "  ", "bar"),
+            LineSpan(show.fit_to_width(show.sanitize(handle), name_width), "strong" if selected else ""),
+            LineSpan(
+                "  "
+                + show.fit_to_width(
+                    show.sanitize(wording.format_status(fleet, line, now)), max(0, width - name_width - 5)
+                ),
+                "dim",
+            ),
+            LineSpan(" "),
         )
 
     def on_descendant_focus(self) -> None:
         """Show or hide the suggestions as the recipient field gains or loses focus."""
         self.fleet_changed()
 
-    def _receiver_key(self, key: str) -> bool:
+    def _handle_recipient_key(self, key: str) -> bool:
         """Handle Up, Down, Tab and Enter in the recipient field."""
         match key:
             case "up":
@@ -258,89 +277,89 @@ class ComposeScreen(Dialog[None]):
             case "tab":
                 self.action_complete()
             case _:
-                self._list_now()
-                if self._draft.to not in self.desk.fleet.agents:
-                    self._known.take()
-                self.set_focus(self.piece("compose-text", Writing))
+                self._sync_recipient_field()
+                if self._draft.to not in self.window_state.fleet.agents:
+                    self._suggestions.accept_selected()
+                self.set_focus(self.get_part("compose-text", SanitizedTextArea))
         return True
 
     def action_known_up(self) -> None:
-        self._known.up()
+        self._suggestions.select_previous()
 
     def action_known_down(self) -> None:
-        self._known.down()
+        self._suggestions.select_next()
 
     def action_complete(self) -> None:
         """Accept the selected suggestion or, if there is none, move to the next field."""
-        self._list_now()
-        if not self._known.take():
+        self._sync_recipient_field()
+        if not self._suggestions.accept_selected():
             self.focus_next()
 
-    def _taken(self, handle: str) -> str:
+    def _accept_recipient(self, handle: str) -> str:
         self._draft.to = handle
         return handle
 
-    @on(Lines.Clicked, "#compose-known")
-    def _known_clicked(self) -> None:
-        self._known.take_clicked()
+    @on(LineList.Clicked, "#compose-known")
+    def _accept_clicked_suggestion(self) -> None:
+        self._suggestions.accept_clicked()
 
     @on(Input.Changed, "#compose-to")
-    def _receiver_changed(self, event: Input.Changed) -> None:
-        self._draft.to = _handle(event.value)
+    def _handle_recipient_change(self, event: Input.Changed) -> None:
+        self._draft.to = _parse_handle(event.value)
         self.fleet_changed()
-        self._keep_soon()
+        self._schedule_autosave()
 
     # -- message text --------------------------------------------------------------------------------------------------
 
     @on(TextArea.Changed, "#compose-text")
-    def _text_changed(self, event: TextArea.Changed) -> None:
+    def _handle_text_change(self, event: TextArea.Changed) -> None:
         self._draft.text = event.text_area.text
-        self._keep_soon()
+        self._schedule_autosave()
 
-    @on(Writing.Cut)
-    def _paste_cut(self) -> None:
-        self._say_fault(CUT)
+    @on(SanitizedTextArea.Cut)
+    def _warn_paste_truncated(self) -> None:
+        self._show_error(PASTE_TRUNCATED_MESSAGE)
 
-    def _keep_soon(self) -> None:
-        if self._keeping is not None:
-            self._keeping.stop()
-        self._keeping = self.set_timer(KEEP_SECS, self._keep)
+    def _schedule_autosave(self) -> None:
+        if self._autosave_timer is not None:
+            self._autosave_timer.stop()
+        self._autosave_timer = self.set_timer(AUTOSAVE_SECS, self._save_draft)
 
     @work(group="keep", exit_on_error=False)
-    async def _keep(self) -> None:
-        await self.desk.drafts.keep(self._draft)
+    async def _save_draft(self) -> None:
+        await self.window_state.drafts.save(self._draft)
 
     @work(group="editor", exclusive=True, exit_on_error=False)
     async def action_open_outside(self) -> None:
         """Edit the draft in the user's external editor."""
-        text, error = await editor.edit_text(self.app, self.desk, self._draft.text)
-        text_area = self.piece("compose-text", Writing)
+        text, error = await editor.edit_text(self.app, self.window_state, self._draft.text)
+        text_area = self.get_part("compose-text", SanitizedTextArea)
         text_area.text = text
         text_area.move_cursor(text_area.document.end)
-        self._say_fault(error)
+        self._show_error(error)
 
     # -- sending -------------------------------------------------------------------------------------------------------
 
     def _show_result(self) -> None:
-        result = self.piece("compose-result", show.Words)
-        error = self._fault or self._draft.refused
+        result = self.get_part("compose-result", show.SafeText)
+        error = self._error or self._draft.send_error
         result.display = self._draft.sending or bool(error)
         if self._draft.sending:
-            result.say(Content.styled("Sending …", "$faint"))
+            result.set_content(Content.styled("Sending …", "$faint"))
         else:
-            result.say(Content("\n").join([show.words(line, "b $error") for line in error.split("\n")]))
+            result.set_content(Content("\n").join([show.safe_content(line, "b $error") for line in error.split("\n")]))
 
-    def _say_fault(self, error: str) -> None:
-        self._fault = error
+    def _show_error(self, error: str) -> None:
+        self._error = error
         if self.is_open:
             self._show_result()
 
     @on(Button.Pressed, "#compose-close")
     def action_back(self) -> None:
         """Close the dialog, and delete the draft if it is empty."""
-        if self._draft.empty and not self._draft.sending:
-            self.app.run_worker(self.desk.drafts.drop(self._draft), group="keep", exit_on_error=False)
-        self._draft.writing = False  # set now, because the screen below is shown before this one unmounts
+        if self._draft.is_empty and not self._draft.sending:
+            self.app.run_worker(self.window_state.drafts.delete(self._draft), group="keep", exit_on_error=False)
+        self._draft.is_editing = False  # set now, because the screen below is shown before this one unmounts
         self.dismiss()
 
     @on(Button.Pressed, "#compose-send")
@@ -348,42 +367,42 @@ class ComposeScreen(Dialog[None]):
         draft = self._draft
         if draft.sending:
             return
-        self._say_fault(fault_of(draft))
-        if self._fault:
+        self._show_error(validate_draft(draft))
+        if self._error:
             return
         if draft.to_all and not draft.to_several:
-            self._ask_and_send()
+            self._confirm_and_broadcast()
         else:
             # The app owns the worker, so that closing this dialog does not cancel the send.
-            self.app.run_worker(self._send(), group="send", exit_on_error=False)
+            self.app.run_worker(self._send_draft(), group="send", exit_on_error=False)
 
     @work(group="ask", exclusive=True, exit_on_error=False)
-    async def _ask_and_send(self) -> None:
-        fleet, now = self.desk.fleet, self.desk.now()
-        recipients = receivers(fleet, self._draft)
+    async def _confirm_and_broadcast(self) -> None:
+        fleet, now = self.window_state.fleet, self.window_state.now()
+        recipients = broadcast_recipients(fleet, self._draft)
         if not recipients:
-            self._say_fault("Not sent: there is nobody to write to")
+            self._show_error("Not sent: there is nobody to write to")
             return
-        question = f"Send this to {show.counted(len(recipients), 'agent')}?"
+        question = f"Send this to {show.pluralize(len(recipients), 'agent')}?"
         offline = [handle for handle in recipients if not _is_live(fleet, handle, now)]
         lines = [("Online", f"{len(recipients) - len(offline)} will get it")]
         if offline:
             lines.append(("Offline", f"{len(offline)} will not ({', '.join(offline)})"))
-        if await self.wait_for(Confirm(self.desk, question, tuple(lines), "Send to all")):
-            self.app.run_worker(self._send(), group="send", exit_on_error=False)
+        if await self.push_and_wait(ConfirmDialog(self.window_state, question, tuple(lines), "Send to all")):
+            self.app.run_worker(self._send_draft(), group="send", exit_on_error=False)
 
-    async def _send(self) -> None:
-        sending = self.desk.drafts.send(self._draft)
+    async def _send_draft(self) -> None:
+        sending = self.window_state.drafts.send(self._draft)
         self.call_later(self._show_result)
         succeeded = await sending
         if self.is_open:
             self._show_result()
             self.fleet_changed()
-        if succeeded and self.is_current and self.desk.drafts.get(self._draft.slot) is not self._draft:
+        if succeeded and self.is_current and self.window_state.drafts.get(self._draft.slot) is not self._draft:
             self.dismiss()
 
 
-def completions(fleet: Fleet, typed: str, now: float) -> list[str]:
+def complete_handle(fleet: Fleet, typed: str, now: float) -> list[str]:
     """Return the online handles that contain the typed text, prefix matches first."""
     query = typed.lower()
     matches = [
@@ -394,13 +413,13 @@ def completions(fleet: Fleet, typed: str, now: float) -> list[str]:
     return sorted(matches, key=lambda handle: (not handle.lower().startswith(query), handle.lower(), handle))
 
 
-def _all_words(fleet: Fleet, recipients: list[str], now: float, *, again: bool) -> Content:
+def _format_broadcast_status(fleet: Fleet, recipients: list[str], now: float, *, again: bool) -> Content:
     offline = sum(not _is_live(fleet, handle, now) for handle in recipients)
-    who = f"To {show.counted(len(recipients), 'remaining agent' if again else 'agent')}"
+    who = f"To {show.pluralize(len(recipients), 'remaining agent' if again else 'agent')}"
     if not offline:
-        return show.words(f"{who}, all online", "$state-done")
+        return show.safe_content(f"{who}, all online", "$state-done")
     are = "is" if offline == 1 else "are"
-    return show.words(f"{who} · {offline} {are} offline and will not get it", "$warning")
+    return show.safe_content(f"{who} · {offline} {are} offline and will not get it", "$warning")
 
 
 def _is_live(fleet: Fleet, handle: str, now: float) -> bool:
@@ -408,6 +427,6 @@ def _is_live(fleet: Fleet, handle: str, now: float) -> bool:
     return agent is not None and rules.is_live(fleet, agent, now)
 
 
-def _handle(typed: str) -> str:
+def _parse_handle(typed: str) -> str:
     """Strip whitespace and an optional leading `@` from a typed handle."""
     return typed.strip().removeprefix("@")

@@ -14,45 +14,45 @@ import zlib
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.names import is_handle
 from sot_tui.engine.client import (
     UNSENT_PROMPT,
-    Broadcast,
-    BroadcastDone,
-    DropDraft,
-    KeepDraft,
-    KeptDraft,
+    BroadcastResult,
+    CommandOutcome,
+    DeleteDraft,
     LoadDrafts,
-    Outcome,
-    Send,
+    SavedDraft,
+    SaveDraft,
+    SendBroadcast,
+    SendMessage,
 )
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.engine.client import Client, Letter
+    from sot_tui.engine.client import EngineClient, InboxMessage
 
-TO_ALL = "all"
+BROADCAST_SLOT = "all"
 """The draft slot for a broadcast."""
 
 
-def slot_of_handle(handle: str) -> str:
+def slot_for_handle(handle: str) -> str:
     """Return the draft slot for a message to a handle. The empty slot is for a message with no recipient yet."""
     return f"to:{handle}" if handle else ""
 
 
-def slot_of_reply(message: Letter) -> str:
+def slot_for_reply(message: InboxMessage) -> str:
     return f"re:{message.inbox}:{message.line}:{message.mark}"
 
 
-def slot_of_several(handles: tuple[str, ...]) -> str:
+def slot_for_handles(handles: tuple[str, ...]) -> str:
     return f"{_SEVERAL}{zlib.crc32(' '.join(sorted(handles)).encode())}"
 
 
 _SEVERAL, _PROMPT, _EDIT = "several:", "prompt:", "prompt-edit:"
-_OF = "#"
+_WINDOW_SEPARATOR = "#"
 """Separates the slot from the window id in a stored draft's name. Slot names do not contain it."""
 _SENT_ELSEWHERE = "Not sent: another window has already sent or deleted it. Send again if you still want to"
 
@@ -66,29 +66,29 @@ class Draft:
     text: str = ""
     about: str = ""
     """One line of context: the message being replied to, or the agent that a prompt was written for."""
-    refused: str = ""
+    send_error: str = ""
     """Errors from the last send attempt, one line per failed recipient. Empty before the first attempt."""
     to_all: bool = False
-    left: tuple[str, ...] = ()
+    recipients: tuple[str, ...] = ()
     """A prompt's recipients, or the handles that a broadcast has not reached (empty before the first attempt)."""
     reached: int = 0
     """How many recipients the last broadcast attempt reached."""
     prefill: str = ""
     """The initial text. The draft is not saved until its text differs from this."""
     sending: bool = False
-    writing: bool = False
+    is_editing: bool = False
     """Whether the draft is open for editing. An open draft is listed as unsent only if sending it failed."""
-    at: str = ""
+    saved_at: str = ""
     """Timestamp of the last save."""
-    kept: KeptDraft | None = None
+    stored: SavedDraft | None = None
     """The version on disk, or None if the draft has not been saved."""
     name: str = ""
     """The name under which the draft is stored."""
 
     @property
-    def empty(self) -> bool:
+    def is_empty(self) -> bool:
         """Whether the draft has no text that the user wrote."""
-        return not self.text.strip() or (self.text.strip() == self.prefill.strip() and not self.refused)
+        return not self.text.strip() or (self.text.strip() == self.prefill.strip() and not self.send_error)
 
     @property
     def to_several(self) -> bool:
@@ -100,143 +100,152 @@ class Draft:
         return self.slot.startswith((_PROMPT, _EDIT, UNSENT_PROMPT))
 
     @property
-    def source(self) -> str:
+    def source_id(self) -> str:
         """An id for this draft that is the same in every window and after a restart."""
-        return self.slot.rstrip(_OF)
+        return self.slot.rstrip(_WINDOW_SEPARATOR)
 
-    def frozen(self) -> KeptDraft:
+    def to_record(self) -> SavedDraft:
         """Return the immutable record that the engine stores."""
-        return KeptDraft(self.name or self.slot, self.to, self.text, self.about, self.refused, self.to_all, self.left)
+        return SavedDraft(
+            self.name or self.slot, self.to, self.text, self.about, self.send_error, self.to_all, self.recipients
+        )
 
 
-class DraftBox:
+class DraftStore:
     """Loads, saves and sends the drafts of one dashboard window."""
 
     def __init__(
-        self, client: Client, report: Callable[[Outcome], None], on_filed: Callable[[str], None] = lambda _: None
+        self,
+        client: EngineClient,
+        report: Callable[[CommandOutcome], None],
+        on_filed: Callable[[str], None] = lambda _: None,
     ) -> None:
         """`report` shows an outcome to the user. `on_filed` is called with the recipient of each filed message."""
         self._client = client
-        self._say, self._filed = report, on_filed
+        self._report, self._filed_callback = report, on_filed
         self._by_slot: dict[str, Draft] = {}
-        self._window = os.urandom(4).hex()
-        self._in_order = asyncio.Lock()
+        self._window_id = os.urandom(4).hex()
+        self._storage_lock = asyncio.Lock()
         """Serializes saving, deleting and checking drafts, because commands on the socket can overtake each other."""
-        self._dropping: set[str] = set()
+        self._deleting: set[str] = set()
 
     def get(self, slot: str) -> Draft | None:
         return self._by_slot.get(slot)
 
     def open(self, fresh: Draft) -> Draft:
         """Return the existing draft in `fresh`'s slot, or register and return `fresh` if the slot is free."""
-        fresh.name = f"{fresh.slot}{_OF}{self._window}"
+        fresh.name = f"{fresh.slot}{_WINDOW_SEPARATOR}{self._window_id}"
         return self._by_slot.setdefault(fresh.slot, fresh)
 
     def open_prompt(self, recipients: tuple[str, ...]) -> Draft:
         """Return the newest unsent prompt for exactly these recipients, else an empty one."""
-        for draft in self.unsent():
-            is_pending_edit = draft.slot.startswith(_EDIT) and not draft.refused
-            if draft.is_prompt and draft.left == recipients and not is_pending_edit:
+        for draft in self.list_unsent():
+            is_pending_edit = draft.slot.startswith(_EDIT) and not draft.send_error
+            if draft.is_prompt and draft.recipients == recipients and not is_pending_edit:
                 return draft
         return self._new_prompt(recipients)
 
     def open_edit(self, prompt_id: str, recipient: str, text: str) -> Draft:
         """Return the unfinished edit of a queued prompt, else a new one that starts with its text."""
-        return self.open(Draft(f"{_EDIT}{prompt_id}", text=text, prefill=text, left=(recipient,)))
+        return self.open(Draft(f"{_EDIT}{prompt_id}", text=text, prefill=text, recipients=(recipient,)))
 
-    async def readdress(self, draft: Draft, recipient: str) -> Draft:
+    async def convert_to_prompt(self, draft: Draft, recipient: str) -> Draft:
         """Turn any draft into a prompt for one recipient. The old one is removed once the new one is on disk."""
-        if draft.is_prompt and draft.left == (recipient,):
+        if draft.is_prompt and draft.recipients == (recipient,):
             return draft
         prompt = self._new_prompt((recipient,))
         prompt.text = draft.text
-        await self.keep(prompt)
-        if prompt.kept is not None:
-            await self.drop(draft)
+        await self.save(prompt)
+        if prompt.stored is not None:
+            await self.delete(draft)
         return prompt
 
     def _new_prompt(self, recipients: tuple[str, ...]) -> Draft:
         # The random slot goes into the prompt's id, so the same text can be sent again as a new prompt.
-        return self.open(Draft(f"{_PROMPT}{os.urandom(8).hex()}", left=recipients))
+        return self.open(Draft(f"{_PROMPT}{os.urandom(8).hex()}", recipients=recipients))
 
-    def unsent(self) -> list[Draft]:
+    def list_unsent(self) -> list[Draft]:
         """Return the unsent drafts: failed ones first, then unfinished ones, each newest first."""
         written = (
-            draft for draft in self._by_slot.values() if not draft.empty and not (draft.is_prompt and draft.sending)
+            draft for draft in self._by_slot.values() if not draft.is_empty and not (draft.is_prompt and draft.sending)
         )
-        listed = [draft for draft in written if draft.refused or not draft.writing]
-        return sorted(listed, key=lambda draft: (bool(draft.refused), draft.at), reverse=True)
+        listed = [draft for draft in written if draft.send_error or not draft.is_editing]
+        return sorted(listed, key=lambda draft: (bool(draft.send_error), draft.saved_at), reverse=True)
 
     # -- storage -------------------------------------------------------------------------------------------------------
 
-    async def load(self, *, again: bool = False) -> None:
+    async def load(self, *, reload: bool = False) -> None:
         """Load the drafts that any window has stored. With `reload`, also drop those sent or deleted elsewhere."""
-        idle = {draft.name: draft.kept for draft in self._by_slot.values() if not (draft.writing or draft.sending)}
+        idle = {draft.name: draft.stored for draft in self._by_slot.values() if not (draft.is_editing or draft.sending)}
         # A draft that is sent during the request may still be in the response, and must not reappear.
-        names = self._dropping | {draft.name for draft in self._by_slot.values()}
-        loaded = await self._client.do(LoadDrafts())
+        names = self._deleting | {draft.name for draft in self._by_slot.values()}
+        loaded = await self._client.run_command(LoadDrafts())
         names |= {draft.name for draft in self._by_slot.values()}
         for stored in loaded.drafts:
             if stored.slot not in names:
-                slot = stored.slot.partition(_OF)[0]
+                slot = stored.slot.partition(_WINDOW_SEPARATOR)[0]
                 while slot in self._by_slot:  # another draft already has this slot
-                    slot += _OF
+                    slot += _WINDOW_SEPARATOR
                 to = stored.to if is_handle(stored.to) else ""
-                text = show.written(stored.text)
+                text = show.sanitize_for_editing(stored.text)
                 draft = Draft(
                     slot, to, text, stored.about, stored.refused, stored.to_all, stored.left, name=stored.slot
                 )
-                draft.at, draft.kept = stored.at, replace(stored, at="")
+                draft.saved_at, draft.stored = stored.at, replace(stored, at="")
                 self._by_slot[slot] = draft
-        if not again:
+        if not reload:
             for error in loaded.faults:
-                self._say(Outcome(good=False, sentence=error))
+                self._report(CommandOutcome(good=False, sentence=error))
         elif not loaded.faults:
             stored_names = {stored.slot for stored in loaded.drafts}
             for draft in list(self._by_slot.values()):
                 is_unchanged = (
-                    draft.kept is not None and draft.kept is idle.get(draft.name) and draft.kept == draft.frozen()
+                    draft.stored is not None
+                    and draft.stored is idle.get(draft.name)
+                    and draft.stored == draft.to_record()
                 )
                 if is_unchanged and draft.name not in stored_names:
                     del self._by_slot[draft.slot]
 
-    async def keep(self, draft: Draft) -> None:
+    async def save(self, draft: Draft) -> None:
         """Save a draft, unless it is unchanged, empty or already sent."""
-        record = draft.frozen()
-        if record == draft.kept or draft.empty or self._by_slot.get(draft.slot) is not draft:
+        record = draft.to_record()
+        if record == draft.stored or draft.is_empty or self._by_slot.get(draft.slot) is not draft:
             return
-        previous_name = "" if draft.kept is None or draft.name.endswith(f"{_OF}{self._window}") else draft.name
+        previous_name = (
+            "" if draft.stored is None or draft.name.endswith(f"{_WINDOW_SEPARATOR}{self._window_id}") else draft.name
+        )
         if previous_name:  # another window's draft was edited here: store it under this window's name
-            draft.name = f"{draft.slot}{_OF}{self._window}"
-            record = draft.frozen()
-        draft.kept, draft.at = record, stamp(self._client.now())
-        async with self._in_order:
-            outcome = await self._client.do(KeepDraft(record))
+            draft.name = f"{draft.slot}{_WINDOW_SEPARATOR}{self._window_id}"
+            record = draft.to_record()
+        draft.stored, draft.saved_at = record, format_timestamp(self._client.now())
+        async with self._storage_lock:
+            outcome = await self._client.run_command(SaveDraft(record))
         if outcome.good and previous_name:
-            outcome = await self._remove(previous_name)
+            outcome = await self._delete_stored(previous_name)
         if not outcome.good:
-            draft.kept = None
-            self._say(outcome)
+            draft.stored = None
+            self._report(outcome)
 
-    async def drop(self, draft: Draft) -> None:
+    async def delete(self, draft: Draft) -> None:
         if self._by_slot.get(draft.slot) is draft:
             del self._by_slot[draft.slot]
-        if draft.kept is not None:
-            draft.kept = None
-            self._say(await self._remove(draft.name))
+        if draft.stored is not None:
+            draft.stored = None
+            self._report(await self._delete_stored(draft.name))
 
-    async def _remove(self, name: str) -> Outcome:
-        self._dropping.add(name)
+    async def _delete_stored(self, name: str) -> CommandOutcome:
+        self._deleting.add(name)
         try:
-            async with self._in_order:
-                return await self._client.do(DropDraft(name))
+            async with self._storage_lock:
+                return await self._client.run_command(DeleteDraft(name))
         finally:
-            self._dropping.discard(name)
+            self._deleting.discard(name)
 
-    async def settle(self) -> None:
+    async def save_all(self) -> None:
         """Save all unsaved drafts. Called when the dashboard exits."""
         for draft in list(self._by_slot.values()):
-            await self.keep(draft)
+            await self.save(draft)
 
     # -- sending -----------------------------------------------------------------------------------------------------
 
@@ -245,22 +254,22 @@ class DraftBox:
         if draft.sending:
             return False
         if await self.was_handled_elsewhere(draft):
-            self._say(Outcome(good=False, sentence=draft.refused))
+            self._report(CommandOutcome(good=False, sentence=draft.send_error))
             return False
-        sent_text, draft.sending, draft.refused = draft.text, True, ""
+        sent_text, draft.sending, draft.send_error = draft.text, True, ""
         try:
-            succeeded, summary, errors = await (self._send_to_all(draft) if draft.to_all else self._send(draft))
+            succeeded, summary, errors = await (self._send_to_all(draft) if draft.to_all else self._send_to_one(draft))
         finally:
             draft.sending = False
         if succeeded and draft.text == sent_text:
-            await self.drop(draft)
+            await self.delete(draft)
         else:
-            draft.refused = "\n".join(errors)
-            await self.keep(draft)
+            draft.send_error = "\n".join(errors)
+            await self.save(draft)
         # A partly delivered broadcast counts as a success. The draft keeps the recipients it did not reach.
         is_partial = draft.to_all and not succeeded and draft.reached > 0
-        self._say(
-            Outcome(
+        self._report(
+            CommandOutcome(
                 succeeded or is_partial, f"{summary} Press u for those it did not reach." if is_partial else summary
             )
         )
@@ -268,36 +277,38 @@ class DraftBox:
 
     async def was_handled_elsewhere(self, draft: Draft) -> bool:
         """Return whether another window has sent or deleted the draft. If so, fail it once; a retry sends it."""
-        if draft.kept is None:
+        if draft.stored is None:
             return False
-        async with self._in_order:
-            loaded = await self._client.do(LoadDrafts())
+        async with self._storage_lock:
+            loaded = await self._client.run_command(LoadDrafts())
         if loaded.faults or draft.name in {stored.slot for stored in loaded.drafts}:
             return False
-        draft.kept, draft.refused = None, _SENT_ELSEWHERE
+        draft.stored, draft.send_error = None, _SENT_ELSEWHERE
         return True
 
-    async def _send(self, draft: Draft) -> tuple[bool, str, list[str]]:
-        outcome = await self._client.do(Send(draft.to, draft.text))
+    async def _send_to_one(self, draft: Draft) -> tuple[bool, str, list[str]]:
+        outcome = await self._client.run_command(SendMessage(draft.to, draft.text))
         if outcome.good:
-            self._filed(draft.to)
+            self._filed_callback(draft.to)
             return True, f"Delivered to @{draft.to}", []
         return False, outcome.sentence, [outcome.sentence]
 
     async def _send_to_all(self, draft: Draft) -> tuple[bool, str, list[str]]:
         result = await (
-            self._send_to_each(draft) if draft.to_several else self._client.do(Broadcast(draft.text, draft.left))
+            self._send_to_each(draft)
+            if draft.to_several
+            else self._client.run_command(SendBroadcast(draft.text, draft.recipients))
         )
-        draft.left, draft.reached = result.left, result.reached
+        draft.recipients, draft.reached = result.left, result.reached
         tried = result.reached + len(result.failed)
-        summary = f"Delivered to {result.reached} of {show.counted(tried, 'agent')}." if tried else result.sentence
+        summary = f"Delivered to {result.reached} of {show.pluralize(tried, 'agent')}." if tried else result.sentence
         return result.good, summary, [] if result.good else [summary, *result.failed]
 
-    async def _send_to_each(self, draft: Draft) -> BroadcastDone:
-        text, recipients, failed = draft.text, draft.left, {}
+    async def _send_to_each(self, draft: Draft) -> BroadcastResult:
+        text, recipients, failed = draft.text, draft.recipients, {}
         for handle in recipients:
-            outcome = await self._client.do(Send(handle, text))
+            outcome = await self._client.run_command(SendMessage(handle, text))
             if not outcome.good:
                 failed[handle] = outcome.sentence
         reached = len(recipients) - len(failed)
-        return BroadcastDone(not failed, "", tuple(failed.values()), tuple(failed) or recipients, reached)
+        return BroadcastResult(not failed, "", tuple(failed.values()), tuple(failed) or recipients, reached)

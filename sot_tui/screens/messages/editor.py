@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 
 from textual.app import SuspendNotSupported
 
-from sot_tui.base import typed_values
-from sot_tui.engine.client import LayOut, TakeUp
+from sot_tui.base import user_input
+from sot_tui.engine.client import CollectEditorFile, CreateEditorFile
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
@@ -25,62 +25,62 @@ if TYPE_CHECKING:
 
     from textual.app import App
 
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.window_state import WindowState
 
-WAKE_SECS = 0.2
+STOP_POLL_SECS = 0.2
 """How often to check whether the editor process has been stopped."""
 
 
-def words_of(command: str) -> list[str] | str:
+def split_editor_command(command: str) -> list[str] | str:
     """Split the editor command into arguments. Return an error message if it is empty or malformed."""
-    expanded = typed_values.path(command, os.environ)
+    expanded = user_input.parse_path(command, os.environ)
     if os.path.isabs(expanded) and os.path.isfile(expanded):  # the path may contain spaces
         return [expanded]
     try:
-        argv = typed_values.command(command, os.environ)
+        argv = user_input.split_command(command, os.environ)
     except ValueError as error:
         return f"the editor's command cannot be split into words ({error}): {command}"
     return argv or "No editor is set. Set VISUAL, EDITOR or the setting `editor`"
 
 
-async def edit(app: App[None], command: str, path: str) -> str:
+async def edit_file(app: App[None], command: str, path: str) -> str:
     """Open a file in the editor and wait for it to exit. Return an error message, or an empty string."""
-    argv = words_of(command)
-    return argv if isinstance(argv, str) else await run(app, [*argv, path])
+    argv = split_editor_command(command)
+    return argv if isinstance(argv, str) else await run_in_terminal(app, [*argv, path])
 
 
-async def edit_text(app: App[None], desk: Desk, text: str) -> tuple[str, str]:
+async def edit_text(app: App[None], window_state: WindowState, text: str) -> tuple[str, str]:
     """Edit text in the external editor. Return the new text (or the original, if unreadable) and any error."""
-    editor_file = await desk.client.do(LayOut(text))
+    editor_file = await window_state.client.run_command(CreateEditorFile(text))
     if editor_file.fault:
         return text, editor_file.fault
-    error = await edit(app, desk.editor, editor_file.path)
-    body = await desk.client.do(TakeUp(editor_file))
-    return text if body.fault else show.written(body.text), error or body.fault
+    error = await edit_file(app, window_state.editor, editor_file.path)
+    body = await window_state.client.run_command(CollectEditorFile(editor_file))
+    return text if body.fault else show.sanitize_for_editing(body.text), error or body.fault
 
 
-async def run(app: App[None], argv: list[str], folder: str | None = None) -> str:
+async def run_in_terminal(app: App[None], argv: list[str], folder: str | None = None) -> str:
     """Suspend the dashboard and run a program in its terminal. Return an error message, or an empty string."""
     try:
-        with _unmoved(), app.batch_update(), app.suspend():
-            terminal = _terminal()
-            error = await _run(argv, terminal, folder)
-            if terminal is not None and _is_gone(terminal):
+        with _ignore_sigquit(), app.batch_update(), app.suspend():
+            terminal = _find_terminal_fd()
+            error = await _run_in_foreground(argv, terminal, folder)
+            if terminal is not None and _is_terminal_closed(terminal):
                 app.exit()  # the hangup signal went to the editor instead of this process
             return error
     except SuspendNotSupported:
         return "An editor cannot be opened from this window"
 
 
-async def _run(argv: list[str], terminal: int | None, folder: str | None) -> str:
+async def _run_in_foreground(argv: list[str], terminal: int | None, folder: str | None) -> str:
     try:
         process = await asyncio.create_subprocess_exec(*argv, cwd=folder, process_group=None if terminal is None else 0)
     except (OSError, ValueError) as error:
         return f"{argv[0]} could not be started: {getattr(error, 'strerror', None) or error}"
     try:
         if terminal is not None:
-            _give(terminal, process.pid)
-        watch = asyncio.ensure_future(_keep_awake(process))
+            _set_foreground_group(terminal, process.pid)
+        watch = asyncio.ensure_future(_resume_whenever_stopped(process))
         try:
             code = await process.wait()
         finally:
@@ -91,28 +91,28 @@ async def _run(argv: list[str], terminal: int | None, folder: str | None) -> str
         raise
     finally:
         if terminal is not None:
-            _give(terminal, os.getpgrp())
+            _set_foreground_group(terminal, os.getpgrp())
     return "" if code == 0 else f"{argv[0]} ended with {code}" if code > 0 else f"{argv[0]} was ended by a signal"
 
 
 @contextmanager
-def _unmoved() -> Iterator[None]:
+def _ignore_sigquit() -> Iterator[None]:
     """Ignore SIGQUIT, which the quit key sends to this process just before and after the editor owns the terminal.
 
     Uses a handler rather than SIG_IGN, which the editor would inherit. SIGINT still exits the dashboard cleanly.
     """
-    previous = signal.signal(signal.SIGQUIT, _go_on)
+    previous = signal.signal(signal.SIGQUIT, _noop_signal_handler)
     try:
         yield
     finally:
         signal.signal(signal.SIGQUIT, previous)
 
 
-def _go_on(*_: object) -> None:
+def _noop_signal_handler(*_: object) -> None:
     """Do nothing. Unlike SIG_IGN, this handler is not inherited by child programs."""
 
 
-def _terminal() -> int | None:
+def _find_terminal_fd() -> int | None:
     """Return the terminal's file descriptor, or None if this process is not in the foreground of a terminal."""
     for descriptor in (0, 2):
         with suppress(OSError):
@@ -121,7 +121,7 @@ def _terminal() -> int | None:
     return None
 
 
-def _is_gone(terminal: int) -> bool:
+def _is_terminal_closed(terminal: int) -> bool:
     try:
         os.tcgetpgrp(terminal)
     except OSError:
@@ -129,7 +129,7 @@ def _is_gone(terminal: int) -> bool:
     return False
 
 
-def _give(terminal: int, group: int) -> None:
+def _set_foreground_group(terminal: int, group: int) -> None:
     """Make a process group the terminal's foreground group."""
     # A background process may do this only with SIGTTOU blocked. Blocking affects this thread alone, whereas SIG_IGN
     # would be inherited by whatever the engine thread starts meanwhile.
@@ -141,14 +141,14 @@ def _give(terminal: int, group: int) -> None:
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
 
-async def _keep_awake(process: Process) -> None:
+async def _resume_whenever_stopped(process: Process) -> None:
     """Resume the editor whenever it stops, whether by Ctrl+Z or by reading the terminal before it owned it."""
     while True:
-        await asyncio.sleep(WAKE_SECS)
-        _wake(process.pid)
+        await asyncio.sleep(STOP_POLL_SECS)
+        _resume_if_stopped(process.pid)
 
 
-def _wake(pid: int) -> None:
+def _resume_if_stopped(pid: int) -> None:
     with suppress(OSError):  # the process has exited
         if os.waitid(os.P_PID, pid, os.WSTOPPED | os.WNOHANG) is not None:
             os.killpg(pid, signal.SIGCONT)

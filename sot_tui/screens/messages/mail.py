@@ -13,68 +13,68 @@ from typing import TYPE_CHECKING
 
 from textual import work
 
-from sot_tui.engine.client import Kind, Listed, OpenMail, Page
-from sot_tui.fleet.values import Stance
+from sot_tui.engine.client import AdvanceCursor, MessageKind, MessagePage, ReadInbox
+from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.base_screen import MEDIUM_FROM
-from sot_tui.screens.messages.letters import LettersScreen
-from sot_tui.screens.widgets.lines import Lines, Numbered
+from sot_tui.screens.messages.message_list import MessageListScreen
+from sot_tui.screens.widgets.lines import LineList, NumberedKeys
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import Letter
-    from sot_tui.screens.desk import Desk
+    from sot_tui.engine.client import InboxMessage
+    from sot_tui.screens.window_state import WindowState
 
-AGAIN_SECS = 2.0
+RETRY_SECS = 2.0
 """Delay before retrying a locked inbox; the same as the engine's tick."""
-PAGE_LETTERS = 256
+PAGE_SIZE = 256
 """Messages loaded per request: a few screenfuls."""
-KEPT_LETTERS = 20_000
+MAX_CACHED_MESSAGES = 20_000
 """Maximum messages kept in memory. Those far from the selection are dropped and reloaded on demand."""
 
 
-class MailScreen(LettersScreen):
+class InboxScreen(MessageListScreen):
     """Lists the messages in one handle's inbox, newest last."""
 
-    def __init__(self, desk: Desk, handle: str, *, at: int = 0) -> None:
-        super().__init__(desk)
+    def __init__(self, window_state: WindowState, handle: str, *, at: int = 0) -> None:
+        super().__init__(window_state)
         self.handle = handle
-        self._at = at
+        self._initial_line = at
         """The line to select initially, or 0 to choose one from the unread messages."""
-        self._looked = False
-        self._page = Page(handle)
-        self._letters: dict[int, Letter] = {}
+        self._has_loaded = False
+        self._page = MessagePage(handle)
+        self._messages: dict[int, InboxMessage] = {}
         self._missing: set[int] = set()
         self._fetching = False
-        self._gone: set[int] = set()
+        self._unavailable: set[int] = set()
         """Lines that were requested but not returned. They are requested again after the next reload."""
         self._listed_up_to = 0
-        self._read_for: object = None
+        self._counts_at_load: object = None
 
     @property
-    def own(self) -> bool:
-        return self.handle == self.desk.fleet.operator
+    def is_own_inbox(self) -> bool:
+        return self.handle == self.window_state.fleet.operator
 
     @property
-    def _polls(self) -> bool:
+    def _advances_cursor(self) -> bool:
         """Whether reading this inbox advances its cursor."""
-        return self.own and self.desk.fleet.stance is Stance.HOST
+        return self.is_own_inbox and self.window_state.fleet.stance is EngineRole.HOST
 
-    def owner(self) -> str:
+    def owner_handle(self) -> str:
         return self.handle
 
-    def signs(self) -> tuple[tuple[str, str], ...]:
+    def symbol_legend(self) -> tuple[tuple[str, str], ...]:
         """Return the symbols for this inbox: new or opened in the user's own, read or unread in an agent's."""
-        yours, others = super().signs()[:2], super().signs()[2:]
-        return yours if self.own else others
+        yours, others = super().symbol_legend()[:2], super().symbol_legend()[2:]
+        return yours if self.is_own_inbox else others
 
-    def why_not(self, name: str) -> str:
+    def refusal_reason(self, name: str) -> str:
         if name == "next_need":
-            return "" if self._new_for_you() else "You have no unread messages here"
-        return "" if name == "pane_left" else super().why_not(name)
+            return "" if self._unopened_lines() else "You have no unread messages here"
+        return "" if name == "pane_left" else super().refusal_reason(name)
 
     def action_pane_left(self) -> None:
         """Move from the reading pane to the list, or from the list back to the agents."""
-        if self.piece("index", Lines).has_focus:
+        if self.get_part("index", LineList).has_focus:
             self.dismiss()
         else:
             super().action_pane_left()
@@ -82,90 +82,90 @@ class MailScreen(LettersScreen):
     # -- loading -------------------------------------------------------------------------------------------------------
 
     def on_mount(self) -> None:
-        self.say_title()
-        self.watch(self.piece("index", Lines), "scroll_y", self.say_title, init=False)
+        self.update_title()
+        self.watch(self.get_part("index", LineList), "scroll_y", self.update_title, init=False)
         # Wait for layout: the list needs its size before it can scroll to the end.
-        self.call_after_refresh(self._read)
+        self.call_after_refresh(self._load_inbox)
 
     def fleet_changed(self) -> None:
         """Reload the inbox when its message counts change."""
-        if self.is_open and self._read_for not in {None, self.desk.fleet.mail_of(self.handle)}:
-            self._read()
+        if self.is_open and self._counts_at_load not in {None, self.window_state.fleet.get_mail(self.handle)}:
+            self._load_inbox()
 
     def action_reload(self) -> None:
-        self._read()
+        self._load_inbox()
 
     @work(group="read", exclusive=True, exit_on_error=False)
-    async def _read(self) -> None:
-        self._read_for = self.desk.fleet.mail_of(self.handle)
-        page = await self.desk.client.do(OpenMail(self.handle, PAGE_LETTERS, self._polls))
+    async def _load_inbox(self) -> None:
+        self._counts_at_load = self.window_state.fleet.get_mail(self.handle)
+        page = await self.window_state.client.run_command(ReadInbox(self.handle, PAGE_SIZE, self._advances_cursor))
         if page.busy:
             # A locked inbox is retried, never skipped. The list and the cursor stay as they are.
-            self.desk.refuse(" ".join(page.notes) or "The inbox is busy; trying again in a moment")
-            self.set_timer(AGAIN_SECS, self._read)
+            self.window_state.show_error(" ".join(page.notes) or "The inbox is busy; trying again in a moment")
+            self.set_timer(RETRY_SECS, self._load_inbox)
             return
         if page.fault and self._page.total:
-            self.desk.refuse(page.fault)  # keep the current list: unreadable does not mean empty
+            self.window_state.show_error(page.fault)  # keep the current list: unreadable does not mean empty
             return
         self._show_page(page)
         for note in page.notes:
-            self.desk.refuse(note)
+            self.window_state.show_error(note)
         if page.batch:
-            self.call_after_refresh(self._listed, page)
+            self.call_after_refresh(self._advance_cursor, page)
 
     @work(group="listed", exit_on_error=False)
-    async def _listed(self, page: Page) -> None:
+    async def _advance_cursor(self, page: MessagePage) -> None:
         """Advance the inbox cursor past a batch. Call this only once the whole batch is in the list."""
-        outcome = await self.desk.client.do(Listed(page.batch))
-        self.desk.say(outcome)
+        outcome = await self.window_state.client.run_command(AdvanceCursor(page.batch))
+        self.window_state.show_outcome(outcome)
         if outcome.good and page.handle == self.handle:
             self._listed_up_to = page.total
-            self.show_letter()
+            self.show_selected_message()
 
     # -- message list --------------------------------------------------------------------------------------------------
 
-    def _show_page(self, page: Page) -> None:
+    def _show_page(self, page: MessagePage) -> None:
         if not self.is_open:
             return
-        self._gone.clear()
-        cached = self._letters
+        self._unavailable.clear()
+        cached = self._messages
         if page.total < self._page.total or any(
             message.line in cached and cached[message.line].mark != message.mark for message in page.letters
         ):
             cached.clear()  # the inbox was truncated or replaced
             self._listed_up_to = 0
-        self._page, self._looked = page, True
-        self._hold(page)
-        index = self.piece("index", Lines)
-        index.show(Numbered(page.total), first=str(self._first_to_select(page)))
-        self.say_title()
-        self.show_letter()
+        self._page, self._has_loaded = page, True
+        self._cache_page(page)
+        index = self.get_part("index", LineList)
+        index.show(NumberedKeys(page.total), first=str(self._first_to_select(page)))
+        self.update_title()
+        self.show_selected_message()
 
-    def _first_to_select(self, page: Page) -> int:
-        if self._at:
-            return min(self._at, page.total)
-        new = [message for message in page.letters if not (message.opened if self.own else message.read)]
+    def _first_to_select(self, page: MessagePage) -> int:
+        if self._initial_line:
+            return min(self._initial_line, page.total)
+        new = [message for message in page.letters if not (message.opened if self.is_own_inbox else message.read)]
         if len(new) == len(page.letters) < page.total:
             return page.total  # the whole page is new, so the first new message may be earlier: start at the end
-        unopened = self._new_for_you()
+        unopened = self._unopened_lines()
         if unopened:
             return unopened[0]  # direct messages take priority over broadcasts
         return new[0].line if new else page.total
 
-    def _new_for_you(self) -> list[int]:
+    def _unopened_lines(self) -> list[int]:
         """Return the line numbers of the known direct messages to the user that are not opened yet."""
-        if not self.own:
+        if not self.is_own_inbox:
             return []
-        cached = self._letters
+        cached = self._messages
         listed = {line for line in self._page.waiting if line not in cached}
-        held = {line for line, message in cached.items() if message.kind is Kind.DIRECTED and not message.opened}
+        held = {line for line, message in cached.items() if message.kind is MessageKind.DIRECTED and not message.opened}
         return sorted(listed | held)
 
-    def _out_of_sight(self) -> str:
+    def _describe_offscreen_unread(self) -> str:
         """Describe how many unopened messages are above and below the visible lines, or return "" if none are."""
-        index = self.piece("index", Lines)
+        index = self.get_part("index", LineList)
         top = index.scroll_offset.y
-        lines = self._new_for_you() if self._looked else []
+        lines = self._unopened_lines() if self._has_loaded else []
         above = sum(line <= top for line in lines)
         below = sum(line > top + index.size.height for line in lines)
         parts = [f"{above} unread above"] if above else []
@@ -174,39 +174,39 @@ class MailScreen(LettersScreen):
 
     def action_next_need(self) -> None:
         """Select the user's next unopened message, wrapping around at the end."""
-        index, lines = self.piece("index", Lines), self._new_for_you()
+        index, lines = self.get_part("index", LineList), self._unopened_lines()
         current = int(index.selected or 0)
         index.select(str(next((line for line in lines if line > current), lines[0])))
-        self.out_of_letter()
+        self.focus_message_list()
         index.repaint()
-        self.say_title()
+        self.update_title()
 
-    def _hold(self, page: Page) -> None:
-        self._letters |= {message.line: message for message in page.letters}
-        if len(self._letters) > KEPT_LETTERS:
-            selected = int(self.piece("index", Lines).selected or 0)
-            near = sorted(self._letters, key=lambda line: abs(line - selected))[: KEPT_LETTERS // 2]
-            self._letters = {line: self._letters[line] for line in near}
+    def _cache_page(self, page: MessagePage) -> None:
+        self._messages |= {message.line: message for message in page.letters}
+        if len(self._messages) > MAX_CACHED_MESSAGES:
+            selected = int(self.get_part("index", LineList).selected or 0)
+            near = sorted(self._messages, key=lambda line: abs(line - selected))[: MAX_CACHED_MESSAGES // 2]
+            self._messages = {line: self._messages[line] for line in near}
 
-    def letter_of(self, key: str) -> Letter | None:
+    def message_for_key(self, key: str) -> InboxMessage | None:
         """Return the message for a list key. If it is not loaded, schedule loading it and return None."""
         line = int(key)
-        message = self._letters.get(line)
-        if message is None and line not in self._gone:
+        message = self._messages.get(line)
+        if message is None and line not in self._unavailable:
             if not self._missing:
-                self.call_later(self._fetch)
+                self.call_later(self._fetch_missing_messages)
             self._missing.add(line)
         return message
 
     @work(group="older", exit_on_error=False)
-    async def _fetch(self) -> None:
+    async def _fetch_missing_messages(self) -> None:
         """Load the missing visible messages, one page at a time, newest first."""
         if self._fetching or not self.is_open:
             return
-        await self._fetch_in_sight()
+        await self._fetch_visible_page()
 
-    async def _fetch_in_sight(self) -> None:
-        index = self.piece("index", Lines)
+    async def _fetch_visible_page(self) -> None:
+        index = self.get_part("index", LineList)
         top = index.scroll_offset.y
         # After fast scrolling, most of the requested lines are no longer visible.
         self._missing.intersection_update(range(top + 1, top + index.size.height + 1))
@@ -215,56 +215,56 @@ class MailScreen(LettersScreen):
         self._fetching = True
         try:
             last = max(self._missing)
-            before = min(self._page.total, last + PAGE_LETTERS // 4) + 1
-            page = await self.desk.client.do(OpenMail(self.handle, PAGE_LETTERS, before=before))
+            before = min(self._page.total, last + PAGE_SIZE // 4) + 1
+            page = await self.window_state.client.run_command(ReadInbox(self.handle, PAGE_SIZE, before=before))
         finally:
             self._fetching = False
         if not self.is_open or page.handle != self.handle:
             return
-        self._hold(page)
+        self._cache_page(page)
         if page.fault:
-            self.desk.refuse(page.fault)
-        if last not in self._letters:
-            self._gone.add(last)
+            self.window_state.show_error(page.fault)
+        if last not in self._messages:
+            self._unavailable.add(last)
         self._missing.clear()
         index.repaint()  # painting requests any lines that are still missing
-        self.show_letter()
+        self.show_selected_message()
 
     # -- display -------------------------------------------------------------------------------------------------------
 
-    def say_title(self) -> None:
-        count = show.counted(self._page.total, "message")
-        state = "unreadable" if self._page.fault else "" if self._looked else "loading …"
-        unread_note = "" if self._polls else "they stay unread"
-        if self.own:
+    def update_title(self) -> None:
+        count = show.pluralize(self._page.total, "message")
+        state = "unreadable" if self._page.fault else "" if self._has_loaded else "loading …"
+        unread_note = "" if self._advances_cursor else "they stay unread"
+        if self.is_own_inbox:
             heading, details = "Your inbox" if state else f"{count} in your inbox", [state, unread_note]
         elif self.size.width < MEDIUM_FROM:
             heading, details = f"Messages to {self.handle}", [state or unread_note]
         else:
             heading, details = f"Messages to {self.handle}", [state or count, f"{unread_note} for the agent"]
-        title = show.ours(" [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(filter(None, details)))
-        offscreen = self._out_of_sight()
+        title = show.from_markup(" [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(filter(None, details)))
+        offscreen = self._describe_offscreen_unread()
         if offscreen:
-            badge = show.ours(" [b $accent]● $away[/]  [$faint]space[/]", away=offscreen)
+            badge = show.from_markup(" [b $accent]● $away[/]  [$faint]space[/]", away=offscreen)
             title = badge if title.cell_length + badge.cell_length > self.size.width else title.append(badge)
-        self.put("mail-title", title)
+        self.set_text("mail-title", title)
 
-    def empty_words(self) -> str:
-        if self._page.total and self.piece("index", Lines).selected is not None:
+    def placeholder_text(self) -> str:
+        if self._page.total and self.get_part("index", LineList).selected is not None:
             return "Loading …"
         if self._page.fault:
             return f"{self._page.fault} · Press R to try again, or run sot-tui doctor"
-        return "No messages" if self._looked else ""
+        return "No messages" if self._has_loaded else ""
 
-    def opened(self, message: Letter) -> None:
-        cached = self._letters.get(message.line)
+    def update_opened_message(self, message: InboxMessage) -> None:
+        cached = self._messages.get(message.line)
         if message.inbox == self.handle and cached is not None and cached.mark == message.mark:
-            self._letters[message.line] = message
-            self.say_title()
+            self._messages[message.line] = message
+            self.update_title()
 
-    def letter(self) -> Letter | None:
+    def selected_message(self) -> InboxMessage | None:
         """Return the selected message, marked as read if this screen has advanced the cursor past it."""
-        message = super().letter()
-        if message is not None and not message.read and self.own and message.line <= self._listed_up_to:
+        message = super().selected_message()
+        if message is not None and not message.read and self.is_own_inbox and message.line <= self._listed_up_to:
             return replace(message, read=True)
         return message

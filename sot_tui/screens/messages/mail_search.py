@@ -13,178 +13,187 @@ from typing import TYPE_CHECKING
 from textual import on, work
 from textual.widgets import Input
 
-from sot_tui.base.clock import seconds_of
-from sot_tui.engine.client import Kind, Search
+from sot_tui.base.clock import parse_timestamp
+from sot_tui.engine.client import MessageKind, SearchMail
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where
-from sot_tui.screens.messages.letters import LettersScreen
-from sot_tui.screens.messages.mail import MailScreen
-from sot_tui.screens.widgets.field import Field
-from sot_tui.screens.widgets.lines import Lines, Piece
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.messages.message_list import MessageListScreen
+from sot_tui.screens.widgets.field import TextField
+from sot_tui.screens.widgets.lines import LineList, LineSpan
 
 if TYPE_CHECKING:
     from textual.widget import AwaitMount, Widget
 
-    from sot_tui.engine.client import Letter
-    from sot_tui.screens.desk import Desk
+    from sot_tui.engine.client import InboxMessage
+    from sot_tui.screens.window_state import WindowState
 
-HITS_LIMIT = 2000
+MAX_RESULTS = 2000
 """Maximum number of search results."""
-AGAIN_SECS = 2.0
+REPEAT_SECS = 2.0
 """Minimum interval between automatic repeats of a search when the mail changes."""
-COPIES_SECS = 60.0
+BROADCAST_WINDOW_SECS = 60.0
 """Copies of one broadcast each have their own timestamp, and are filed within this many seconds."""
-TYPING_SECS = 0.25
+DEBOUNCE_SECS = 0.25
 """Delay between the last keystroke and the search."""
 
 
-class FoundScreen(LettersScreen):
+class MailResultsScreen(MessageListScreen):
     """Base class for screens that list the results of one mail search."""
 
-    def __init__(self, desk: Desk) -> None:
-        super().__init__(desk)
-        self._letters: dict[str, Letter] = {}
-        self._state = ""
+    def __init__(self, window_state: WindowState) -> None:
+        super().__init__(window_state)
+        self._messages: dict[str, InboxMessage] = {}
+        self._progress = ""
         """Search progress for the title; empty once the search is complete."""
         self._searching = False
         self._searched_at = 0.0
-        self._searched_for: object = None
+        self._mail_at_search: object = None
 
     # -- hooks for subclasses ------------------------------------------------------------------------------------------
 
-    def command(self) -> Search | None:
+    def build_search(self) -> SearchMail | None:
         """Return the search to run, or None if there is nothing to search for."""
         raise NotImplementedError
 
-    def order(self) -> list[str]:
+    def ordered_keys(self) -> list[str]:
         """Return the list keys, newest message first."""
-        return sorted(self._letters, key=lambda key: _newest_first(self._letters[key]))
+        return sorted(self._messages, key=lambda key: _newest_first_sort_key(self._messages[key]))
 
     # -- searching -----------------------------------------------------------------------------------------------------
 
     def on_mount(self) -> None:
         """Set focus at once so that no typing is lost, and start the search after the first paint."""
-        self.take_keys()
-        self.call_after_refresh(self.begin)
+        self.set_initial_focus()
+        self.call_after_refresh(self.load_initial_results)
 
-    def take_keys(self) -> None:
+    def set_initial_focus(self) -> None:
         """Focus the widget that should receive the first keys. Does nothing by default."""
 
-    def begin(self) -> None:
-        self.say_title()
+    def load_initial_results(self) -> None:
+        self.update_title()
         self.search()
 
     def fleet_changed(self) -> None:
         """Repeat the search if any mail has changed."""
-        self._search_again()
+        self._search_if_mail_changed()
 
     def time_passed(self) -> None:
         """Refresh the message ages, and run a search that was postponed by the rate limit."""
         super().time_passed()
-        self._search_again()
+        self._search_if_mail_changed()
 
     def action_reload(self) -> None:
         self.search()
 
-    def _search_again(self) -> None:
-        changed = self.desk.fleet.mail is not self._searched_for
-        if self.is_open and changed and not self._searching and self.desk.now() - self._searched_at >= AGAIN_SECS:
+    def _search_if_mail_changed(self) -> None:
+        changed = self.window_state.fleet.mail is not self._mail_at_search
+        if (
+            self.is_open
+            and changed
+            and not self._searching
+            and self.window_state.now() - self._searched_at >= REPEAT_SECS
+        ):
             self.search(fresh=False)
 
     @work(group="search", exclusive=True, exit_on_error=False)
     async def search(self, *, fresh: bool = True) -> None:
         """Run the search. With `fresh`, results appear as they arrive; otherwise the list is replaced at the end."""
-        self._searching, self._searched_at, self._searched_for = True, self.desk.now(), self.desk.fleet.mail
-        results: dict[str, Letter] = {}
+        self._searching, self._searched_at, self._mail_at_search = (
+            True,
+            self.window_state.now(),
+            self.window_state.fleet.mail,
+        )
+        results: dict[str, InboxMessage] = {}
         try:
-            await self._search(results, fresh=fresh)
+            await self._collect_results(results, fresh=fresh)
         finally:
             self._searching = False
 
-    async def _search(self, results: dict[str, Letter], *, fresh: bool) -> None:
-        command = self.command()
-        self._state = "searching …" if command is not None and fresh else self._state
+    async def _collect_results(self, results: dict[str, InboxMessage], *, fresh: bool) -> None:
+        command = self.build_search()
+        self._progress = "searching …" if command is not None and fresh else self._progress
         if fresh:
-            self._letters = results
-            self._show_found()
+            self._messages = results
+            self._show_results()
         while command is not None:
-            batch = await self.desk.client.do(command)
-            results |= {_key(message): message for message in batch.letters}
+            batch = await self.window_state.client.run_command(command)
+            results |= {_message_key(message): message for message in batch.letters}
             for note in batch.notes:
-                self.desk.refuse(note)
+                self.window_state.show_error(note)
             position = batch.next
-            if position is None or len(results) >= HITS_LIMIT:
-                self._state = "" if position is None else f"stopped at {HITS_LIMIT:,}; add words to narrow it down"
+            if position is None or len(results) >= MAX_RESULTS:
+                self._progress = "" if position is None else f"stopped at {MAX_RESULTS:,}; add words to narrow it down"
                 break
             if fresh:
-                self._state = f"{position.seen} of {position.seen + len(position.left)} inboxes …"
-                self._show_found()
+                self._progress = f"{position.seen} of {position.seen + len(position.left)} inboxes …"
+                self._show_results()
             command = replace(command, spot=position)
-        self._letters = results
-        self._show_found()
+        self._messages = results
+        self._show_results()
 
-    def _show_found(self) -> None:
+    def _show_results(self) -> None:
         if not self.is_open:
             return
-        self.piece("index", Lines).show(self.order())
-        self.say_title()
-        self.show_letter()
+        self.get_part("index", LineList).show(self.ordered_keys())
+        self.update_title()
+        self.show_selected_message()
 
     # -- display -------------------------------------------------------------------------------------------------------
 
-    def letter_of(self, key: str) -> Letter | None:
-        return self._letters.get(key)
+    def message_for_key(self, key: str) -> InboxMessage | None:
+        return self._messages.get(key)
 
-    def opened(self, message: Letter) -> None:
-        if _key(message) in self._letters:
-            self._letters[_key(message)] = message
+    def update_opened_message(self, message: InboxMessage) -> None:
+        if _message_key(message) in self._messages:
+            self._messages[_message_key(message)] = message
 
-    def entitle(self, heading: str, details: str) -> None:
+    def show_title(self, heading: str, details: str) -> None:
         """Set the title, followed by the details and the search progress."""
-        parts = [piece for piece in (details, self._state) if piece]
-        title = show.ours(" [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(parts))
-        self.put("mail-title", title)
+        parts = [piece for piece in (details, self._progress) if piece]
+        title = show.from_markup(" [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(parts))
+        self.set_text("mail-title", title)
 
-    def empty_words(self) -> str:
-        return self._state or "Nothing found"
+    def placeholder_text(self) -> str:
+        return self._progress or "Nothing found"
 
 
-class SearchScreen(FoundScreen):
+class MailSearchScreen(MailResultsScreen):
     """Keyword search over all inboxes."""
 
-    def __init__(self, desk: Desk) -> None:
-        super().__init__(desk)
+    def __init__(self, window_state: WindowState) -> None:
+        super().__init__(window_state)
         self._copies: dict[str, list[str]] = {}
         """The message keys behind each list entry. A broadcast has one per inbox."""
 
     AUTO_FOCUS = "#search-words"
-    WHO_CELLS = 34
+    NAME_CELLS = 34
 
-    def above(self) -> list[Widget]:
-        field = Field(id="search-words", placeholder="words · from:name · to:name", compact=True, max_length=200)
-        field.keys, field.ending = frozenset({"enter", "down"}), self._leave_field
+    def header_widgets(self) -> list[Widget]:
+        field = TextField(id="search-words", placeholder="words · from:name · to:name", compact=True, max_length=200)
+        field.intercepted_keys, field.key_handler = frozenset({"enter", "down"}), self._leave_field
         return [field]
 
     def _leave_field(self, _: str) -> bool:
-        self.set_focus(self.piece("index", Lines))
+        self.set_focus(self.get_part("index", LineList))
         return True
 
-    def take_keys(self) -> None:
-        self.set_focus(self.piece("search-words", Field))
+    def set_initial_focus(self) -> None:
+        self.set_focus(self.get_part("search-words", TextField))
 
-    def order(self) -> list[str]:
+    def ordered_keys(self) -> list[str]:
         """Return the list keys, newest first, with all copies of a broadcast merged into one entry."""
-        me = self.desk.fleet.operator
+        me = self.window_state.fleet.operator
         self._copies = {}
         newest: dict[object, tuple[str, float, set[str]]] = {}
-        for key in super().order():
-            message = self._letters[key]
+        for key in super().ordered_keys():
+            message = self._messages[key]
             entry_key = key
-            if message.kind is Kind.BROADCAST:
-                identity, sent_at = (message.sender, message.chars, message.text), seconds_of(message.at) or 0.0
+            if message.kind is MessageKind.BROADCAST:
+                identity, sent_at = (message.sender, message.chars, message.text), parse_timestamp(message.at) or 0.0
                 if (
                     identity not in newest
-                    or newest[identity][1] - sent_at > COPIES_SECS
+                    or newest[identity][1] - sent_at > BROADCAST_WINDOW_SECS
                     or message.inbox in newest[identity][2]
                 ):
                     newest[identity] = (f"all/{key}", sent_at, set())
@@ -192,21 +201,21 @@ class SearchScreen(FoundScreen):
                 inboxes.add(message.inbox)
             self._copies.setdefault(entry_key, []).append(key)
         for copies in self._copies.values():
-            copies.sort(key=lambda key: self._letters[key].inbox != me)  # prefer the user's own copy
+            copies.sort(key=lambda key: self._messages[key].inbox != me)  # prefer the user's own copy
         return list(self._copies)
 
-    def letter_of(self, key: str) -> Letter | None:
+    def message_for_key(self, key: str) -> InboxMessage | None:
         """Return the message for a list key. For a broadcast, return one of its copies."""
         copies = self._copies.get(key)
-        return self._letters.get(copies[0]) if copies else None
+        return self._messages.get(copies[0]) if copies else None
 
-    def _copies_of(self, message: Letter) -> int:
-        key = _key(message)
+    def _count_copies(self, message: InboxMessage) -> int:
+        key = _message_key(message)
         return next((len(copies) for copies in self._copies.values() if key in copies), 1)
 
-    def typing(self) -> Where | None:
+    def typing_context(self) -> KeyContext | None:
         """Use the text-entry keys while the search field has focus."""
-        return Where.WORDS if isinstance(self.focused, Field) else super().typing()
+        return KeyContext.WORDS if isinstance(self.focused, TextField) else super().typing_context()
 
     def action_typed(self, name: str) -> None:
         """Handle a click on a key hint while the search field has focus."""
@@ -215,170 +224,174 @@ class SearchScreen(FoundScreen):
         else:
             self.action_back()
 
-    def command(self) -> Search | None:
-        words = tuple(self.piece("search-words", Input).value.split())
-        self.words = tuple(word for word in words if not word.startswith(("from:", "to:")))
-        return Search(words) if words else None
+    def build_search(self) -> SearchMail | None:
+        words = tuple(self.get_part("search-words", Input).value.split())
+        self.search_terms = tuple(word for word in words if not word.startswith(("from:", "to:")))
+        return SearchMail(words) if words else None
 
     @on(Input.Changed, "#search-words")
-    def _typed(self) -> None:
-        self._wait()
+    def _handle_query_change(self) -> None:
+        self._search_after_delay()
 
     @work(group="typing", exclusive=True, exit_on_error=False)
-    async def _wait(self) -> None:
-        await asyncio.sleep(TYPING_SECS)
+    async def _search_after_delay(self) -> None:
+        await asyncio.sleep(DEBOUNCE_SECS)
         self.search()
 
-    def say_title(self) -> None:
-        self.entitle("Search all inboxes", f"{len(self._copies):,} found" if self.words or self._letters else "")
+    def update_title(self) -> None:
+        self.show_title(
+            "Search all inboxes", f"{len(self._copies):,} found" if self.search_terms or self._messages else ""
+        )
 
-    def who(self, message: Letter) -> str:
+    def name_column_text(self, message: InboxMessage) -> str:
         """Return "sender → recipient"."""
-        count = self._copies_of(message)
+        count = self._count_copies(message)
         if count > 1:
-            return f"{super().who(message)} → all ({count} inboxes)"
-        return f"{super().who(message)} → {self.called(message.inbox)}"
+            return f"{super().name_column_text(message)} → all ({count} inboxes)"
+        return f"{super().name_column_text(message)} → {self.display_name(message.inbox)}"
 
-    def empty_words(self) -> str:
-        if not self.piece("search-words", Input).value.strip():
+    def placeholder_text(self) -> str:
+        if not self.get_part("search-words", Input).value.strip():
             return "Type words to find in the text, sender, recipient or project of any message."
-        return super().empty_words()
+        return super().placeholder_text()
 
     def action_open_letter(self) -> None:
         """Open the inbox that contains the selected message, with that message selected."""
-        message = self.letter()
+        message = self.selected_message()
         if message is not None:
-            self.mark(message)
-            self.app.push_screen(MailScreen(self.desk, message.inbox, at=message.line))
+            self.mark_opened(message)
+            self.app.push_screen(InboxScreen(self.window_state, message.inbox, at=message.line))
 
     def action_search(self) -> AwaitMount | None:
-        self.take_keys()
+        self.set_initial_focus()
         return None
 
     def action_back(self) -> None:
         self.dismiss()
 
 
-class OwnedScreen(FoundScreen):
+class HandleMailScreen(MailResultsScreen):
     """Base class for screens that search one handle's mail."""
 
-    def __init__(self, desk: Desk, owner: str) -> None:
-        super().__init__(desk)
+    def __init__(self, window_state: WindowState, owner: str) -> None:
+        super().__init__(window_state)
         self._owner = owner
 
-    def owner(self) -> str:
+    def owner_handle(self) -> str:
         return self._owner
 
-    def command(self) -> Search:
+    def build_search(self) -> SearchMail:
         """Return a search for the messages that the handle has received or sent."""
-        return Search(owner=self._owner)
+        return SearchMail(owner=self._owner)
 
 
-class SentScreen(OwnedScreen):
+class SentMessagesScreen(HandleMailScreen):
     """Lists the messages that a handle has sent, and whether each was read."""
 
-    def command(self) -> Search:
-        return Search(sender=self._owner)
+    def build_search(self) -> SearchMail:
+        return SearchMail(sender=self._owner)
 
-    def say_title(self) -> None:
-        unread = sum(not message.read for message in self._letters.values())
-        count = len(self._letters)
+    def update_title(self) -> None:
+        unread = sum(not message.read for message in self._messages.values())
+        count = len(self._messages)
         about = f"{count:,} message{'' if count == 1 else 's'} · {unread:,} not read yet"
-        self.entitle(f"Sent by {self.called(self._owner)}", about)
+        self.show_title(f"Sent by {self.display_name(self._owner)}", about)
 
-    def who(self, message: Letter) -> str:
+    def name_column_text(self, message: InboxMessage) -> str:
         """Return the recipient."""
-        return f"→ {message.inbox}{' (all)' if message.kind is Kind.BROADCAST else ''}"
+        return f"→ {message.inbox}{' (all)' if message.kind is MessageKind.BROADCAST else ''}"
 
-    def signs(self) -> tuple[tuple[str, str], ...]:
+    def symbol_legend(self) -> tuple[tuple[str, str], ...]:
         return ((show.UNREAD, "Not read yet."), (show.READ, "Read."))
 
     def action_sent(self) -> None:
         self.dismiss()
 
 
-class ThreadsScreen(OwnedScreen):
+class ThreadListScreen(HandleMailScreen):
     """Lists everyone a handle has exchanged messages with, most recent first."""
 
-    def __init__(self, desk: Desk, owner: str) -> None:
-        super().__init__(desk, owner)
+    def __init__(self, window_state: WindowState, owner: str) -> None:
+        super().__init__(window_state, owner)
         self._threads: dict[str, list[str]] = {}
         """The message keys for each peer, newest first."""
 
-    def order(self) -> list[str]:
+    def ordered_keys(self) -> list[str]:
         """Group the messages by peer, and return the peers."""
         self._threads = {}
-        for key in super().order():
-            self._threads.setdefault(peer_of(self._letters[key], self._owner), []).append(key)
+        for key in super().ordered_keys():
+            self._threads.setdefault(other_party(self._messages[key], self._owner), []).append(key)
         return list(self._threads)
 
-    def letter_of(self, key: str) -> Letter | None:
+    def message_for_key(self, key: str) -> InboxMessage | None:
         """Return the newest message exchanged with a peer."""
         thread = self._threads.get(key)
-        return self._letters.get(thread[0]) if thread else None
+        return self._messages.get(thread[0]) if thread else None
 
-    def pieces(self, message: Letter, width: int) -> tuple[Piece, ...]:
+    def format_entry(self, message: InboxMessage, width: int) -> tuple[LineSpan, ...]:
         """Return the spans of a thread's list entry: unread symbol, peer, message count and latest message."""
-        peer = peer_of(message, self._owner)
-        thread = [self._letters[key] for key in self._threads.get(peer, ())]
+        peer = other_party(message, self._owner)
+        thread = [self._messages[key] for key in self._threads.get(peer, ())]
         new = sum(item.inbox == self._owner and not item.opened for item in thread)
-        _, name_span, text, *rest = super().pieces(message, width - 5)
+        _, name_span, text, *rest = super().format_entry(message, width - 5)
         return (
-            Piece(show.fit(show.NEW if new else "", 2), "count"),
-            Piece(show.fit(show.plain(peer), show.width(name_span.text)), "strong" if new else ""),
-            Piece(show.fit_right(f"{len(thread):,}", 5), "count" if new else "dim"),
+            LineSpan(show.fit_to_width(show.NEW if new else "", 2), "count"),
+            LineSpan(show.fit_to_width(show.sanitize(peer), show.cell_width(name_span.text)), "strong" if new else ""),
+            LineSpan(show.align_right(f"{len(thread):,}", 5), "count" if new else "dim"),
             text,
             *rest,
         )
 
-    def signs(self) -> tuple[tuple[str, str], ...]:
+    def symbol_legend(self) -> tuple[tuple[str, str], ...]:
         return ((show.NEW, "It has unread messages."), ("a number", "How many messages were sent and received."))
 
-    def say_title(self) -> None:
+    def update_title(self) -> None:
         count = len(self._threads)
-        self.entitle(f"Threads with {self.called(self._owner)}", show.counted(count, "thread"))
+        self.show_title(f"Threads with {self.display_name(self._owner)}", show.pluralize(count, "thread"))
 
     def action_open_letter(self) -> None:
-        peer = self.piece("index", Lines).selected
+        peer = self.get_part("index", LineList).selected
         if peer is None:
             return
-        messages = [self._letters[key] for key in self._threads[peer]]
-        self.app.push_screen(ThreadScreen(self.desk, self._owner, peer, messages))
+        messages = [self._messages[key] for key in self._threads[peer]]
+        self.app.push_screen(ThreadScreen(self.window_state, self._owner, peer, messages))
 
     def action_threads(self) -> None:
         self.dismiss()
 
 
-class ThreadScreen(OwnedScreen):
+class ThreadScreen(HandleMailScreen):
     """Lists the messages exchanged with one peer, newest last."""
 
-    def __init__(self, desk: Desk, owner: str, peer: str, messages: list[Letter]) -> None:
-        super().__init__(desk, owner)
+    def __init__(self, window_state: WindowState, owner: str, peer: str, messages: list[InboxMessage]) -> None:
+        super().__init__(window_state, owner)
         self._peer = peer
-        self._letters = {_key(message): message for message in messages}
+        self._messages = {_message_key(message): message for message in messages}
 
-    def begin(self) -> None:
+    def load_initial_results(self) -> None:
         """Show the messages passed to the constructor, without searching again."""
-        self._searched_at, self._searched_for = self.desk.now(), self.desk.fleet.mail
-        self._show_found()
-        index = self.piece("index", Lines)
+        self._searched_at, self._mail_at_search = self.window_state.now(), self.window_state.fleet.mail
+        self._show_results()
+        index = self.get_part("index", LineList)
         if index.keys:
             index.select(index.keys[-1])
             index.repaint()
 
-    def order(self) -> list[str]:
+    def ordered_keys(self) -> list[str]:
         """Return the keys of the messages exchanged with the peer, newest last."""
-        with_peer = [key for key in super().order() if peer_of(self._letters[key], self._owner) == self._peer]
+        with_peer = [
+            key for key in super().ordered_keys() if other_party(self._messages[key], self._owner) == self._peer
+        ]
         return with_peer[::-1]
 
-    def say_title(self) -> None:
-        count = len(self.piece("index", Lines).keys)
-        self.entitle(
-            f"Between {self.called(self._owner)} and {self.called(self._peer)}",
+    def update_title(self) -> None:
+        count = len(self.get_part("index", LineList).keys)
+        self.show_title(
+            f"Between {self.display_name(self._owner)} and {self.display_name(self._peer)}",
             f"{count:,} message{'' if count == 1 else 's'}",
         )
 
-    def who(self, message: Letter) -> str:
+    def name_column_text(self, message: InboxMessage) -> str:
         """Return the sender of a received message, or "→ peer" for a sent one."""
         return message.sender if message.inbox == self._owner else f"→ {self._peer}"
 
@@ -386,16 +399,16 @@ class ThreadScreen(OwnedScreen):
         self.dismiss()
 
 
-def peer_of(message: Letter, owner: str) -> str:
+def other_party(message: InboxMessage, owner: str) -> str:
     """Return the other party of a message, from `owner`'s point of view."""
     if message.inbox != owner:
         return message.inbox
     return message.sender or "no sender"
 
 
-def _key(message: Letter) -> str:
+def _message_key(message: InboxMessage) -> str:
     return f"{message.inbox}/{message.line}/{message.mark}"
 
 
-def _newest_first(message: Letter) -> tuple[float, str, int]:
-    return (-(seconds_of(message.at) or 0.0), message.inbox, -message.line)
+def _newest_first_sort_key(message: InboxMessage) -> tuple[float, str, int]:
+    return (-(parse_timestamp(message.at) or 0.0), message.inbox, -message.line)

@@ -7,55 +7,55 @@ from typing import TYPE_CHECKING
 from textual import on
 from textual.containers import Vertical
 
-from sot_tui.fleet.prompts import target_of
+from sot_tui.fleet.prompts import queue_key
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where
+from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.list import wording
-from sot_tui.screens.widgets.lines import Lines, Piece
+from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.status_lines import KeyLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.window_state import WindowState
 
 
 class AgentPicker(Dialog[str]):
     """Returns the chosen agent's queue key, or an empty string if cancelled."""
 
-    WHERE = Where.PICK_AGENT
+    WHERE = KeyContext.PICK_AGENT
     DEFAULT_CSS = """
     AgentPicker > Vertical.frame { max-width: 72; height: 16; }
     AgentPicker #agents { height: 1fr; margin-top: 1; }
     """
 
-    def __init__(self, desk: Desk) -> None:
-        super().__init__(desk)
-        lines = sorted(desk.glance.lines.values(), key=lambda line: line.name)
-        self._lines = {target: line for line in lines if (target := target_of(desk.fleet, line.one))}
+    def __init__(self, window_state: WindowState) -> None:
+        super().__init__(window_state)
+        lines = sorted(window_state.overview.entries.values(), key=lambda line: line.name)
+        self._lines = {target: line for line in lines if (target := queue_key(window_state.fleet, line.agent))}
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.Words(show.words("Which agent is this prompt for?", "b"))
-            yield Lines(self._paint, id="agents")
-            yield KeyLine(Where.PICK_AGENT)
+            yield show.SafeText(show.safe_content("Which agent is this prompt for?", "b"))
+            yield LineList(self._paint_entry, id="agents")
+            yield KeyLine(KeyContext.PICK_AGENT)
 
     def on_mount(self) -> None:
-        self.piece("agents", Lines).show(tuple(self._lines))
+        self.get_part("agents", LineList).show(tuple(self._lines))
 
-    def _paint(self, target: str, width: int, selected: bool) -> tuple[Piece, ...]:
+    def _paint_entry(self, target: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
         line, cells = self._lines[target], width // 2
-        status = show.plain(wording.status(self.desk.fleet, line, self.desk.now()))
+        status = show.sanitize(wording.format_status(self.window_state.fleet, line, self.window_state.now()))
         return (
-            Piece("▌ " if selected else "  ", "bar"),
-            Piece(show.fit(show.plain(line.label.heading), cells)),
-            Piece(show.fit(f" {status}", width - cells - 2), "dim"),
+            LineSpan("▌ " if selected else "  ", "bar"),
+            LineSpan(show.fit_to_width(show.sanitize(line.label.heading), cells)),
+            LineSpan(show.fit_to_width(f" {status}", width - cells - 2), "dim"),
         )
 
-    @on(Lines.Opened)
+    @on(LineList.Opened)
     def action_keep(self) -> None:
-        self.dismiss(self.piece("agents", Lines).selected)
+        self.dismiss(self.get_part("agents", LineList).selected)
 
     def action_back(self) -> None:
         self.dismiss("")

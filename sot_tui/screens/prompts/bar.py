@@ -13,22 +13,22 @@ from textual import work
 from textual.containers import Vertical
 from textual.content import Content
 
-from sot_tui.fleet.prompts import NO_QUEUE, queue_of
+from sot_tui.fleet.prompts import NO_QUEUE, get_prompt_queue
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where
+from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.prompts import wording
-from sot_tui.screens.prompts.recipients import find_line, gets_mail, names_of
+from sot_tui.screens.prompts.recipients import find_recipient_entry, format_recipient_names, is_mail_recipient
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from textual.app import ComposeResult
 
-    from sot_tui.fleet.glance import Line
-    from sot_tui.screens.desk import Desk
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.messages.drafts import Draft
     from sot_tui.screens.prompts.box import PromptBox
+    from sot_tui.screens.window_state import WindowState
 
 
 class PromptBar(Vertical):
@@ -39,10 +39,10 @@ class PromptBar(Vertical):
     PromptBar #queue-line { height: auto; max-height: 2; padding: 0 1; background: $panel; display: none; }
     """
 
-    def __init__(self, desk: Desk, changed: Callable[[], None]) -> None:
+    def __init__(self, window_state: WindowState, changed: Callable[[], None]) -> None:
         super().__init__()
-        self._desk, self._changed = desk, changed
-        self._queue_line = show.Clickable(self._open_queue, id="queue-line")
+        self._window_state, self._changed = window_state, changed
+        self._queue_line = show.ClickableText(self._open_queue, id="queue-line")
         self._box: PromptBox | None = None
 
     def compose(self) -> ComposeResult:
@@ -55,63 +55,67 @@ class PromptBar(Vertical):
         return self._box.draft if self._box else None
 
     @property
-    def line(self) -> Line | None:
+    def recipient_entry(self) -> AgentListEntry | None:
         """The list entry of the draft's recipient, or None unless there is exactly one."""
-        return find_line(self._desk, self.draft.left[0]) if self.draft and len(self.draft.left) == 1 else None
+        return (
+            find_recipient_entry(self._window_state, self.draft.recipients[0])
+            if self.draft and len(self.draft.recipients) == 1
+            else None
+        )
 
     async def open(self, draft: Draft) -> None:
         if self._box is None:
             from sot_tui.screens.prompts.box import PromptBox  # noqa: PLC0415  (too slow to import at startup)
 
-            self._box = PromptBox(self._desk, Where.PROMPT, self._send, self._changed)
+            self._box = PromptBox(self._window_state, KeyContext.PROMPT, self._send_prompt, self._changed)
             await self.mount(self._box)
-        if names := names_of(self._desk, draft.left):
+        if names := format_recipient_names(self._window_state, draft.recipients):
             draft.about = f"Prompt for {names}"
         self._box.open(draft)
         self._changed()
 
-    def act(self, action: str) -> None:
+    def run_box_action(self, action: str) -> None:
         """Run a prompt box action, if the box is open."""
         if self._box and self.draft:
-            self._box.act(action)
+            self._box.run_box_action(action)
 
-    def show(self, line: Line | None) -> None:
+    def show(self, line: AgentListEntry | None) -> None:
         """Show an agent's queue summary, and update the prompt box's labels."""
-        queue = queue_of(self._desk.fleet, line.one) if line else NO_QUEUE
+        queue = get_prompt_queue(self._window_state.fleet, line.agent) if line else NO_QUEUE
         self._queue_line.display = bool(queue.prompts)
         if queue.prompts:
             parts = (
-                show.words(f"{len(queue.prompts)} queued", "b"),
-                show.words(wording.queue_delay(queue), "b" if queue.paused else ""),
-                show.words("" if self.draft else "Q opens it", "$second"),
+                show.safe_content(f"{len(queue.prompts)} queued", "b"),
+                show.safe_content(wording.describe_queue_delay(queue), "b" if queue.paused else ""),
+                show.safe_content("" if self.draft else "Q opens it", "$second"),
             )
-            self._queue_line.say(Content(" · ").join(filter(None, parts)))
+            self._queue_line.set_content(Content(" · ").join(filter(None, parts)))
         if self._box and self.draft:
-            self._box.label(*self._labels(self.draft))
+            self._box.set_labels(*self._title_and_hint(self.draft))
 
-    def _labels(self, draft: Draft) -> tuple[str, str]:
-        if len(draft.left) > 1:
-            mailed = names_of(self._desk, filter(gets_mail, draft.left))
-            title = f"Prompt for {len(draft.left)} agents: {names_of(self._desk, draft.left)}"
+    def _title_and_hint(self, draft: Draft) -> tuple[str, str]:
+        if len(draft.recipients) > 1:
+            mailed = format_recipient_names(self._window_state, filter(is_mail_recipient, draft.recipients))
+            title = f"Prompt for {len(draft.recipients)} agents: {format_recipient_names(self._window_state, draft.recipients)}"
             return title, mailed and f"as a message to {mailed}"
-        line = self.line
+        line = self.recipient_entry
         if line is None:
             return draft.about, "it has left the list; esc keeps the draft"
-        if gets_mail(draft.left[0]):
+        if is_mail_recipient(draft.recipients[0]):
             return f"Message to {line.name}", "it takes no prompts"
         if line.state is State.ENDED:
             return f"Prompt for {line.name}", "it has ended; run it again first"
         is_busy = line.state in {State.WORKING, State.BLOCKED}
         return f"Prompt for {line.name}", "will be queued" if is_busy else ""
 
-    def _send(self, draft: Draft) -> None:
-        self._reopen_if_refused(draft, self._desk.prompts.send(draft))
+    def _send_prompt(self, draft: Draft) -> None:
+        self._reopen_on_failure(draft, self._window_state.prompts.send(draft))
 
     @work(group="prompt", exit_on_error=False)
-    async def _reopen_if_refused(self, draft: Draft, sending: asyncio.Task[bool]) -> None:
-        sent_at = self._desk.typed_at
-        if not await asyncio.shield(sending) and self._desk.typed_at == sent_at and self.screen.is_active:
-            self._desk.said = None  # the box shows the reason
+    async def _reopen_on_failure(self, draft: Draft, sending: asyncio.Task[bool]) -> None:
+        sent_at = self._window_state.typed_at
+        if not await asyncio.shield(sending) and self._window_state.typed_at == sent_at and self.screen.is_active:
+            self._window_state.last_outcome = None  # the box shows the reason
             await self.open(draft)
 
     def _open_queue(self) -> None:

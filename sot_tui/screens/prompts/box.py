@@ -11,7 +11,7 @@ from textual.widgets import TextArea
 
 from sot_tui.screens import show
 from sot_tui.screens.messages import editor
-from sot_tui.screens.messages.compose import KEEP_SECS, PASTE_LIMIT, Writing
+from sot_tui.screens.messages.compose import AUTOSAVE_SECS, PASTE_LIMIT, SanitizedTextArea
 from sot_tui.screens.prompts.field import SubmitField
 
 if TYPE_CHECKING:
@@ -20,9 +20,9 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.timer import Timer
 
-    from sot_tui.screens.actions import Where
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.actions import KeyContext
     from sot_tui.screens.messages.drafts import Draft
+    from sot_tui.screens.window_state import WindowState
 
 
 class PromptBox(Vertical):
@@ -39,12 +39,14 @@ class PromptBox(Vertical):
     Screen.-low PromptBox #prompt-text, Screen.-low PromptBox #prompt-text:focus { max-height: 6; }
     """
 
-    def __init__(self, desk: Desk, where: Where, submit: Callable[[Draft], None], closed: Callable[[], None]) -> None:
+    def __init__(
+        self, window_state: WindowState, where: KeyContext, submit: Callable[[Draft], None], closed: Callable[[], None]
+    ) -> None:
         super().__init__()
-        self._desk, self._on_submit, self._on_close = desk, submit, closed
+        self._window_state, self._on_submit, self._on_close = window_state, submit, closed
         self.draft: Draft | None = None
         self.field = SubmitField(where, id="prompt-text")
-        self._note = show.Words(id="prompt-note")
+        self._note = show.SafeText(id="prompt-note")
         self._save_timer: Timer | None = None
         self._labels = ("", "")
 
@@ -55,82 +57,85 @@ class PromptBox(Vertical):
     def open(self, draft: Draft) -> None:
         """Show a draft and take the focus at once, so that the very next key is typed into it."""
         self.close()
-        self.draft, draft.writing, self.display = draft, True, True
-        self._load(draft.text)
-        self.show_error(draft.refused)
+        self.draft, draft.is_editing, self.display = draft, True, True
+        self._load_text(draft.text)
+        self.show_error(draft.send_error)
         self.screen.set_focus(self.field, scroll_visible=False)
 
     def close(self) -> None:
         """Hide the box and save the draft, or delete the draft if it is empty."""
-        if draft := self._release():
-            save = self._desk.drafts.drop if draft.empty else self._desk.drafts.keep
+        if draft := self._detach_draft():
+            save = self._window_state.drafts.delete if draft.is_empty else self._window_state.drafts.save
             self.app.run_worker(save(draft), group="keep", exit_on_error=False)
             self._on_close()
 
-    def label(self, title: str, hint: str = "") -> None:
+    def set_labels(self, title: str, hint: str = "") -> None:
         """Set the title and the hint on the box's border."""
         if self._labels != (title, hint):
             self._labels = (title, hint)
-            self.field.border_title, self.field.border_subtitle = show.words(title), show.words(hint) or None
+            self.field.border_title, self.field.border_subtitle = (
+                show.safe_content(title),
+                show.safe_content(hint) or None,
+            )
 
     def show_error(self, error: str) -> None:
         """Show an error above the field. An empty string hides the error line."""
         self._note.display = bool(error)
-        self._note.say(Content("\n").join(show.words(line, "b $error") for line in error.split("\n")))
+        self._note.set_content(Content("\n").join(show.safe_content(line, "b $error") for line in error.split("\n")))
 
-    def act(self, action: str) -> None:
+    def run_box_action(self, action: str) -> None:
         """Run an action for a key press or a click on a key hint. Any action not listed here submits the prompt."""
         if action == "new_line":
             self.field.insert("\n")
         elif action == "open_outside":
-            self._edit_outside()
+            self._edit_in_external_editor()
         elif action == "back":
             self.close()
         elif not self.field.text.strip():
-            self._desk.refuse("The prompt is empty")
-        elif draft := self._release():
+            self._window_state.show_error("The prompt is empty")
+        elif draft := self._detach_draft():
             self._on_submit(draft)
             self._on_close()
 
-    def _release(self) -> Draft | None:
+    def _detach_draft(self) -> Draft | None:
         draft, self.draft = self.draft, None
         if draft is not None:
-            draft.text, draft.writing, self.display = self.field.text, False, False
+            draft.text, draft.is_editing, self.display = self.field.text, False, False
         return draft
 
-    def _load(self, text: str) -> None:
+    def _load_text(self, text: str) -> None:
         self.field.load_text(text)
         self.field.move_cursor(self.field.document.end)
 
     @on(SubmitField.Acted)
-    def _key_pressed(self, event: SubmitField.Acted) -> None:
+    def _handle_field_action(self, event: SubmitField.Acted) -> None:
         event.stop()
-        self.act(event.action)
+        self.run_box_action(event.action)
 
-    @on(Writing.Cut)
-    def _paste_cut(self) -> None:
+    @on(SanitizedTextArea.Cut)
+    def _warn_paste_truncated(self) -> None:
         self.show_error(f"Only the first {PASTE_LIMIT:,} characters were pasted")
 
     @on(TextArea.Changed)
-    def _text_changed(self, event: TextArea.Changed) -> None:
+    def _handle_text_change(self, event: TextArea.Changed) -> None:
         event.stop()
         if self.draft is not None:
             self.draft.text = self.field.text
             if self._save_timer is not None:
                 self._save_timer.stop()
-            self._save_timer = self.set_timer(KEEP_SECS, self._save)
+            self._save_timer = self.set_timer(AUTOSAVE_SECS, self._save_draft)
 
-    def _save(self) -> None:
+    def _save_draft(self) -> None:
         if self.draft is not None:
-            self.app.run_worker(self._desk.drafts.keep(self.draft), group="keep", exit_on_error=False)
+            self.app.run_worker(self._window_state.drafts.save(self.draft), group="keep", exit_on_error=False)
 
     @work(group="editor", exclusive=True, exit_on_error=False)
-    async def _edit_outside(self) -> None:
+    async def _edit_in_external_editor(self) -> None:
         draft = self.draft
-        text, error = await editor.edit_text(self.app, self._desk, self.field.text)
+        text, error = await editor.edit_text(self.app, self._window_state, self.field.text)
         if draft is self.draft:
-            self._load(text)
+            self._load_text(text)
             self.show_error(error)
         elif draft is not None:
             draft.text = text
-            await self._desk.drafts.keep(draft)
+            await self._window_state.drafts.save(draft)

@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING
 from textual.message import Message
 
 from sot_tui.screens import actions
-from sot_tui.screens.messages.compose import Writing
-from sot_tui.screens.terminal_driver import key_for_row
+from sot_tui.screens.messages.compose import SanitizedTextArea
+from sot_tui.screens.terminal_driver import key_for_agent
 
 if TYPE_CHECKING:
     from textual.events import Key
 
 
-class SubmitField(Writing):
+class SubmitField(SanitizedTextArea):
     """Posts `Acted` for the keys bound to an action in the context `where`, and treats other keys as text."""
 
     class Acted(Message):
@@ -24,12 +24,12 @@ class SubmitField(Writing):
             super().__init__()
             self.action = action
 
-    def __init__(self, where: actions.Where, *, id: str) -> None:  # noqa: A002  (Textual's own name)
+    def __init__(self, where: actions.KeyContext, *, id: str) -> None:  # noqa: A002  (Textual's own name)
         super().__init__(id=id, highlight_cursor_line=False)
-        self._actions = {key: action.name for action in actions.of(where) for key in action.keys}
+        self._actions = {key: action.name for action in actions.actions_in(where) for key in action.keys}
 
     async def _on_key(self, event: Key) -> None:
-        key = key_for_row(event)  # Textual reports Alt+Enter as Enter
+        key = key_for_agent(event)  # Textual reports Alt+Enter as Enter
         action = "new_line" if key and key.name == "enter" and (key.alt or key.shift) else self._actions.get(event.key)
         if action == "new_line":
             self.insert("\n")

@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import PromptQueue
 
 
-def queue_count(queue: PromptQueue, *, narrow: bool) -> str:
+def format_queue_count(queue: PromptQueue, *, narrow: bool) -> str:
     """Format a queue's length for the agent list, such as "2 queued, paused"."""
     count = len(queue.prompts)
     if queue.paused:
@@ -16,7 +16,7 @@ def queue_count(queue: PromptQueue, *, narrow: bool) -> str:
     return f"{count} queued"
 
 
-def queue_delay(queue: PromptQueue) -> str:
+def describe_queue_delay(queue: PromptQueue) -> str:
     """Return why the next prompt is held back, or an empty string if it only waits for its turn."""
     if queue.paused:
         return f"Paused: {queue.paused}"

@@ -8,20 +8,20 @@ from sot_tui.screens.requests.questions import NO_KEY
 from sot_tui.screens.terminal import question as dialogs
 
 if TYPE_CHECKING:
-    from sot_tui.screens.desk import Desk
-    from sot_tui.screens.requests.questions import Question
+    from sot_tui.screens.requests.questions import AgentQuestion
+    from sot_tui.screens.window_state import WindowState
 
 NOTHING_TICKED = "Nothing is ticked yet. Press a number to tick an option"
 ONLY_IN_TERMINAL = "No number answers this. Press enter to go to its terminal"
 
 
-def is_too_soon(desk: Desk, shown_at: float) -> bool:
+def is_too_soon(window_state: WindowState, shown_at: float) -> bool:
     """Return whether the current key or click came too soon after `shown_at` to be a reaction to the question."""
-    return desk.typed_at - desk.screen_lag < shown_at + dialogs.READ_SECS
+    return window_state.typed_at - window_state.screen_lag < shown_at + dialogs.READ_SECS
 
 
-def no_such_answer(question: Question, key: str) -> str:
+def invalid_answer_message(question: AgentQuestion, key: str) -> str:
     """Return the error message for a key that matches none of a question's answers."""
     if not question.answers:
         return ONLY_IN_TERMINAL
-    return f"This question has no answer {key}. Press {', '.join(question.numbers)}, or {NO_KEY} for No"
+    return f"This question has no answer {key}. Press {', '.join(question.number_keys)}, or {NO_KEY} for No"

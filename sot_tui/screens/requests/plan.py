@@ -16,8 +16,8 @@ from rich.style import Style
 from textual.content import Content
 
 from sot_tui.screens import show
-from sot_tui.screens.conversation.rendering import INDENT, Renderer
-from sot_tui.screens.conversation.values import Look
+from sot_tui.screens.conversation.rendering import INDENT, EntryRenderer
+from sot_tui.screens.conversation.values import RenderOptions
 
 if TYPE_CHECKING:
     from rich.segment import Segment
@@ -38,15 +38,17 @@ _ITEM_NUMBER = re.compile(r" +\d+ ")
 _LINK_DEFINITION = re.compile(r"^[\W\d]*\[[^\]]*\]:", re.MULTILINE)
 
 
-def render(source: str, width: int) -> list[Content]:
+def render_plan(source: str, width: int) -> list[Content]:
     """Return the rendered rows, or none if rendering would hide something."""
     if _LINK_DEFINITION.search(source):
         return []
-    lines = Renderer(Look(width + len(INDENT), 0, _STYLES), "").markdown(source)
-    rows = [Content.assemble(*((_text(segment), _style(segment)) for segment in line)).rstrip() for line in lines]
+    lines = EntryRenderer(RenderOptions(width + len(INDENT), 0, _STYLES), "").render_markdown(source)
+    rows = [
+        Content.assemble(*((_text(segment), _segment_style(segment)) for segment in line)).rstrip() for line in lines
+    ]
     languages = "".join(filter(_is_language, _FENCE.findall(source)))
-    written = _characters("".join(map(show.paragraph, source.split("\n"))))
-    hidden = written - _characters("".join(row.plain for row in rows)) - _characters(languages)
+    written = _count_alphanumerics("".join(map(show.sanitize_long_line, source.split("\n"))))
+    hidden = written - _count_alphanumerics("".join(row.plain for row in rows)) - _count_alphanumerics(languages)
     return [] if hidden else rows
 
 
@@ -55,7 +57,7 @@ def _text(segment: Segment) -> str:
     return f"{segment.text[1:-1]}. " if _ITEM_NUMBER.fullmatch(segment.text) else segment.text
 
 
-def _characters(text: str) -> Counter[str]:
+def _count_alphanumerics(text: str) -> Counter[str]:
     return Counter(filter(str.isalnum, text))
 
 
@@ -67,7 +69,7 @@ def _is_language(name: str) -> bool:
     return True
 
 
-def _style(segment: Segment) -> str:
+def _segment_style(segment: Segment) -> str:
     style = segment.style or Style()
     attributes = [name for name in ("bold", "italic", "underline", "strike") if getattr(style, name)]
     return " ".join(filter(None, [*attributes, _VARIABLES.get(style.color)]))

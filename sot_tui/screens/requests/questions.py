@@ -15,12 +15,12 @@ if TYPE_CHECKING:
 
 NO_KEY, SUBMIT_KEY, TERMINAL_KEY = str(effects.NO_NUMBER), "enter", "terminal"
 """`TERMINAL_KEY` is not an answer: it stands for the line that leads to the agent's terminal."""
-WORDS, TICK = "words", "tick"
+FREE_TEXT, TICK = "words", "tick"
 """Effects that exist only here: the answer opens a text field, or toggles an option. Neither sends anything."""
 _OPTION_KEYS = "123456789r"
 
 
-class Answer(NamedTuple):
+class AnswerOption(NamedTuple):
     """A key, the label shown beside it, and its effect."""
 
     key: str
@@ -35,61 +35,61 @@ class Answer(NamedTuple):
         return "changes the mode" if self.effect == effects.CHANGE_MODE else "lasting"
 
 
-class Question(NamedTuple):
+class AgentQuestion(NamedTuple):
     """The text and answers of a request or a dialog. All text is untrusted."""
 
     lines: tuple[str, ...]
-    answers: tuple[Answer, ...]
+    answers: tuple[AnswerOption, ...]
     """Empty if only the agent's terminal can answer it."""
     request: Request | None = None
     dialog: RowDialog | None = None
     unfinished: frozenset[str] = frozenset()
     """The keys after which a dialog stays open, because they only tick a box or open a field in it."""
 
-    def answer(self, key: str) -> Answer | None:
+    def answer_for_key(self, key: str) -> AnswerOption | None:
         """Return the answer for a key, or None if it has none."""
         return next((answer for answer in self.answers if answer.key == key), None)
 
     @property
-    def numbers(self) -> tuple[str, ...]:
+    def number_keys(self) -> tuple[str, ...]:
         """The digit keys that have an answer, except 0."""
         return tuple(answer.key for answer in self.answers if answer.key.isdecimal() and answer.key != NO_KEY)
 
     @property
-    def words_answer(self) -> Answer | None:
+    def free_text_answer(self) -> AnswerOption | None:
         """The answer that opens the free-text field, if there is one."""
-        return next((answer for answer in self.answers if answer.effect == WORDS), None)
+        return next((answer for answer in self.answers if answer.effect == FREE_TEXT), None)
 
 
-def of_request(request: Request) -> Question:
+def from_request(request: Request) -> AgentQuestion:
     """Return the question for a request. The key after its last option opens the text field."""
     if not request.options and not request.words:
-        return Question(request.lines or (request.title,), (), request)
+        return AgentQuestion(request.lines or (request.title,), (), request)
     is_question = request.kind == QUESTION
     answers = [
-        Answer(key, label, TICK if request.several else _effect(request, index))
+        AnswerOption(key, label, TICK if request.several else _option_effect(request, index))
         for index, (key, label) in enumerate(zip(_OPTION_KEYS[:-1], request.options, strict=False))
     ]
     if request.words:
-        answers.append(Answer(_OPTION_KEYS[len(answers)], f"{request.words} …", WORDS))
-    answers.append(Answer(NO_KEY, "No, decline to answer" if is_question else NO, effects.DENY))
+        answers.append(AnswerOption(_OPTION_KEYS[len(answers)], f"{request.words} …", FREE_TEXT))
+    answers.append(AnswerOption(NO_KEY, "No, decline to answer" if is_question else NO, effects.DENY))
     if request.several:
-        answers.append(Answer(SUBMIT_KEY, "Submit", effects.CHOICE))
-    return Question(request.lines, tuple(answers), request)
+        answers.append(AnswerOption(SUBMIT_KEY, "Submit", effects.CHOICE))
+    return AgentQuestion(request.lines, tuple(answers), request)
 
 
-def _effect(request: Request, index: int) -> str:
+def _option_effect(request: Request, index: int) -> str:
     if index < len(request.effects):
         return request.effects[index]
-    return effects.CHOICE if request.kind == QUESTION else effects.effect_of_label(request.options[index])
+    return effects.CHOICE if request.kind == QUESTION else effects.classify_label(request.options[index])
 
 
-def of_dialog(dialog: RowDialog) -> Question:
+def from_dialog(dialog: RowDialog) -> AgentQuestion:
     """Return the question for a dialog on a screen. Each of its lines ends up in the text or in a label."""
     lines, labels = (dialog.lines, dialog.labels) if dialog.labels else _split_numbered(dialog)
-    known = dialog.effects or [effects.effect_of_label(label.partition("\n")[0]) for label in labels]
-    answers = map(Answer, dialog.keys, labels, known)
-    return Question(lines, (*answers, Answer(NO_KEY, NO, effects.DENY)), None, dialog)
+    known = dialog.effects or [effects.classify_label(label.partition("\n")[0]) for label in labels]
+    answers = map(AnswerOption, dialog.keys, labels, known)
+    return AgentQuestion(lines, (*answers, AnswerOption(NO_KEY, NO, effects.DENY)), None, dialog)
 
 
 def option_lines(dialog: RowDialog) -> list[range]:

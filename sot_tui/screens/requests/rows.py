@@ -19,7 +19,7 @@ from sot_tui.screens.requests.questions import NO_KEY, SUBMIT_KEY, TERMINAL_KEY,
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
 
-    from sot_tui.screens.requests.questions import Answer, Question
+    from sot_tui.screens.requests.questions import AgentQuestion, AnswerOption
 
 _INDENT = " " * 4
 _FRAME = " ─╌╭╮╰╯"
@@ -27,7 +27,7 @@ _KEY_STYLE = "b $state-blocked"
 _DIFF_COLOURS = {"+": "$state-done", "-": "$state-error"}
 
 
-class Row(NamedTuple):
+class QuestionRow(NamedTuple):
     """One rendered row of a question, and the answer key that clicking it presses."""
 
     content: Content
@@ -37,37 +37,37 @@ class Row(NamedTuple):
 
 
 @lru_cache(16)
-def text_rows(question: Question, width: int, *, tinted: bool = True) -> tuple[Row, ...]:
+def render_text(question: AgentQuestion, width: int, *, tinted: bool = True) -> tuple[QuestionRow, ...]:
     """Render a question's text. `tinted` is false for themes that have no translucent backgrounds."""
     room, request = max(8, width - len(_INDENT) - 1), question.request
     body_format = request.body_format if request else ""
     start = request.body_start if request and body_format in {"diff", "markdown"} else len(question.lines)
     rendered = []
     if request and request.asker:
-        rendered += _plain([f"Asked by {request.asker}, not by the main agent"], room, "b")
+        rendered += _render_plain([f"Asked by {request.asker}, not by the main agent"], room, "b")
     head, body = question.lines[:start], question.lines[start:]
-    rendered += _plain(head[:1], room, "$state-blocked") + _plain(head[1:], room)
+    rendered += _render_plain(head[:1], room, "$state-blocked") + _render_plain(head[1:], room)
     if body:
-        rendered += _diff(body, room, tinted=tinted) if body_format == "diff" else _markdown(body, room)
+        rendered += _render_diff(body, room, tinted=tinted) if body_format == "diff" else _render_markdown(body, room)
     while rendered and not rendered[-1].plain.strip():
         rendered.pop()
-    return tuple(Row(Content(_INDENT) + line) for line in rendered)
+    return tuple(QuestionRow(Content(_INDENT) + line) for line in rendered)
 
 
-def _visible(line: str) -> str:
-    return show.paragraph(line.replace("\n", "␊"))
+def _sanitize_line(line: str) -> str:
+    return show.sanitize_long_line(line.replace("\n", "␊"))
 
 
-def _plain(lines: Sequence[str], room: int, style: str = "") -> list[Content]:
+def _render_plain(lines: Sequence[str], room: int, style: str = "") -> list[Content]:
     """Wrap plain text. Only horizontal rules and long runs of padding are shortened."""
     wrapped: list[str] = []
-    for line in map(_visible, lines):
+    for line in map(_sanitize_line, lines):
         short = re.sub(r"(?<=\S) {8,}", "    ", line.removesuffix("│")).rstrip()
-        wrapped += show.folded(short if short.strip(_FRAME) else short[:room], room)
+        wrapped += show.wrap_text(short if short.strip(_FRAME) else short[:room], room)
     return [Content.styled(line, style) if style else Content(line) for line in wrapped]
 
 
-def _diff(lines: Sequence[str], room: int, *, tinted: bool) -> Iterator[Content]:
+def _render_diff(lines: Sequence[str], room: int, *, tinted: bool) -> Iterator[Content]:
     """Render a diff. Each row of a wrapped line repeats its `+` or `-`, so that it cannot be misread."""
     file_names = {
         index + offset
@@ -75,93 +75,101 @@ def _diff(lines: Sequence[str], room: int, *, tinted: bool) -> Iterator[Content]
         if (lines[index][:4], lines[index + 1][:4], lines[index + 2][:2]) == ("--- ", "+++ ", "@@")
         for offset in (0, 1)
     }
-    for index, line in enumerate(map(_visible, lines)):
+    for index, line in enumerate(map(_sanitize_line, lines)):
         sign = line[:1]
         if index in file_names or sign not in {"+", "-", " "}:
-            yield from (Content.styled(part, "$faint") for part in show.folded(line, room))
+            yield from (Content.styled(part, "$faint") for part in show.wrap_text(line, room))
             continue
         colour = _DIFF_COLOURS.get(sign)
         for number, part in enumerate(chop_cells(line[1:], room - 2) or [""]):
             text = f"{sign}{show.ELLIPSIS if number else ' '}{part}"
             if colour and tinted:
-                yield Content.styled(show.fit(text, room), f"on {colour} 11%").stylize(f"b {colour}", 0, 1)
+                yield Content.styled(show.fit_to_width(text, room), f"on {colour} 11%").stylize(f"b {colour}", 0, 1)
             else:
                 yield Content.styled(text, colour) if colour else Content(text)
 
 
-def _markdown(lines: Sequence[str], room: int) -> list[Content]:
+def _render_markdown(lines: Sequence[str], room: int) -> list[Content]:
     from sot_tui.screens.requests import plan  # noqa: PLC0415  (the parser is slow to import)
 
-    return plan.render("\n".join(lines), room) or _plain(lines, room)
+    return plan.render_plan("\n".join(lines), room) or _render_plain(lines, room)
 
 
-def answer_rows(question: Question, width: int, ticks: Collection[str] = ()) -> list[Row]:
+def render_answers(question: AgentQuestion, width: int, ticks: Collection[str] = ()) -> list[QuestionRow]:
     """Render every answer or, if there are none, a row that leads to the agent's terminal."""
     if not question.answers:
-        return [Row(_keyed("enter", Content("Answer it in its terminal")), TERMINAL_KEY)]
-    rows: list[Row] = []
+        return [QuestionRow(_prefix_with_key("enter", Content("Answer it in its terminal")), TERMINAL_KEY)]
+    rows: list[QuestionRow] = []
     for answer in question.answers:
         if answer.key == SUBMIT_KEY:
             label = f"Submit {len(ticks)} ticked" if ticks else "Submit, once something is ticked"
-            rows.append(Row(_keyed(SUBMIT_KEY, Content.styled(label, "b" if ticks else "$second")), SUBMIT_KEY))
+            rows.append(
+                QuestionRow(
+                    _prefix_with_key(SUBMIT_KEY, Content.styled(label, "b" if ticks else "$second")), SUBMIT_KEY
+                )
+            )
         else:
-            rows += _option_rows(answer, max(8, width - len(_INDENT) - 1), ticks, is_dialog=bool(question.dialog))
+            rows += _render_option(answer, max(8, width - len(_INDENT) - 1), ticks, is_dialog=bool(question.dialog))
     return rows
 
 
-def _option_rows(answer: Answer, room: int, ticks: Collection[str], *, is_dialog: bool) -> list[Row]:
+def _render_option(answer: AnswerOption, room: int, ticks: Collection[str], *, is_dialog: bool) -> list[QuestionRow]:
     checkbox = "" if answer.effect != TICK else "[x] " if answer.key in ticks else "[ ] "
-    label = _visible(answer.label.replace("\n", " ") if is_dialog else answer.label)
-    first, *others = show.folded(label, room - len(checkbox))
+    label = _sanitize_line(answer.label.replace("\n", " ") if is_dialog else answer.label)
+    first, *others = show.wrap_text(label, room - len(checkbox))
     lines = [Content(checkbox + first), *(Content(" " * len(checkbox) + line) for line in others)]
     if answer.warning:
         warning = Content.styled(f"({answer.warning}: asks first)", "i $warning")
         lines += [lines.pop() + "  " + warning] if lines[-1].cell_length + 2 + len(warning) <= room else [warning]
     return [
-        Row(_keyed(answer.key, lines[0]), answer.key),
-        *(Row(Content(_INDENT) + line, answer.key) for line in lines[1:]),
+        QuestionRow(_prefix_with_key(answer.key, lines[0]), answer.key),
+        *(QuestionRow(Content(_INDENT) + line, answer.key) for line in lines[1:]),
     ]
 
 
-def _keyed(key: str, label: Content) -> Content:
+def _prefix_with_key(key: str, label: Content) -> Content:
     return Content.assemble(" ", (key, _KEY_STYLE), "  ", label)
 
 
-def footer_rows(question: Question, width: int) -> list[Row]:
+def render_footer(question: AgentQuestion, width: int) -> list[QuestionRow]:
     """Render the rows below an agent's own dialog: the keys it lacks, and which answers need confirmation."""
     if question.dialog and question.dialog.labels:
-        return answer_rows(question, width)
-    rows = answer_rows(question._replace(answers=question.answers[-1:]), width)
+        return render_answers(question, width)
+    rows = render_answers(question._replace(answers=question.answers[-1:]), width)
     warnings = ", ".join(f"{answer.key} {answer.warning}" for answer in question.answers if answer.warning)
     if not warnings:
         return rows
     note = Content.styled(f"({warnings}: asks first)", "i $warning")
     joined = rows[0].content + "    " + note
     return (
-        [Row(joined, NO_KEY, rows[0].content.cell_length)]
+        [QuestionRow(joined, NO_KEY, rows[0].content.cell_length)]
         if joined.cell_length < width
-        else [*rows, Row(Content(_INDENT) + note)]
+        else [*rows, QuestionRow(Content(_INDENT) + note)]
     )
 
 
-def rule(text: str, width: int, style: str) -> Row:
+def render_rule(text: str, width: int, style: str) -> QuestionRow:
     """Render the horizontal rule between a question's text and its answers."""
-    label = show.fit(f" {text} ", max(1, width - 4)).rstrip() + " " if text else ""
+    label = show.fit_to_width(f" {text} ", max(1, width - 4)).rstrip() + " " if text else ""
     line = "$foreground 30%"
-    return Row(Content.assemble((" ──", line), (label, style), ("─" * (width - 4 - show.width(label)), line)))
+    return QuestionRow(
+        Content.assemble((" ──", line), (label, style), ("─" * (width - 4 - show.cell_width(label)), line))
+    )
 
 
-def key_hints(question: Question | None, next_step: str = "", *, can_submit: bool = False) -> list[tuple[Content, str]]:
+def key_hints(
+    question: AgentQuestion | None, next_step: str = "", *, can_submit: bool = False
+) -> list[tuple[Content, str]]:
     """Return the answer keys for the key line. `next_step` says what a number does while it cannot answer yet."""
     if question is not None and not question.answers:
         return []
     groups: list[tuple[tuple[str, ...], str]]
     if question is None or next_step:
         groups = [(("1",), next_step)]
-    elif question.answer(SUBMIT_KEY):
+    elif question.answer_for_key(SUBMIT_KEY):
         groups = [(tuple(answer.key for answer in question.answers if answer.effect == TICK), "tick")]
     else:
-        groups = [(question.numbers, "answer")]
+        groups = [(question.number_keys, "answer")]
     groups += [((SUBMIT_KEY,), "submit")] * can_submit
     hints: list[tuple[Content, str]] = []
     for keys, text in [*groups, ((NO_KEY,), "no")]:

@@ -6,23 +6,23 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from sot_tui.fleet.values import Request
-    from sot_tui.screens.requests.questions import Question
+    from sot_tui.screens.requests.questions import AgentQuestion
 
-_MOST_REQUESTS = 100
+_MAX_REQUESTS = 100
 
 
-class Ticks:
+class TickedOptions:
     """Stores the ticked options per request. A request that changes under the same id starts without ticks."""
 
     def __init__(self) -> None:
         self._keys: dict[Request | None, frozenset[str]] = {}
 
-    def of(self, question: Question | None) -> tuple[str, ...]:
+    def ticked_keys(self, question: AgentQuestion | None) -> tuple[str, ...]:
         """Return the keys of the ticked options, in order."""
         return tuple(sorted(self._keys.get(question.request, ()))) if question and self._keys else ()
 
-    def toggle(self, question: Question, key: str) -> None:
+    def toggle(self, question: AgentQuestion, key: str) -> None:
         """Tick an option, or remove its tick."""
         self._keys[question.request] = self._keys.pop(question.request, frozenset()) ^ {key}
-        if len(self._keys) > _MOST_REQUESTS:
+        if len(self._keys) > _MAX_REQUESTS:
             del self._keys[next(iter(self._keys))]

@@ -18,14 +18,14 @@ if TYPE_CHECKING:
 
     from textual.events import Click, MouseScrollDown, MouseScrollUp
 
-    from sot_tui.screens.requests.questions import Question
-    from sot_tui.screens.requests.rows import Row
+    from sot_tui.screens.requests.questions import AgentQuestion
+    from sot_tui.screens.requests.rows import QuestionRow
 
-_LEAST_TEXT_ROWS = 2
+_MIN_TEXT_ROWS = 2
 """With less room for the text than this, the answers scroll with it."""
 
 
-class RequestView(show.Words):
+class RequestView(show.SafeText):
     """Shows one question, and tracks how much of it has been on the screen."""
 
     ALLOW_SELECT = False
@@ -35,8 +35,8 @@ class RequestView(show.Words):
 
     def __init__(self, *, id: str) -> None:  # noqa: A002  (Textual's parameter name)
         super().__init__(id=id)
-        self._question: Question | None = None
-        self._visible: Sequence[Row] = ()
+        self._question: AgentQuestion | None = None
+        self._visible: Sequence[QuestionRow] = ()
         self._width = 0
         self.top = self.page_rows = self.total_rows = 0
         """The first visible row, the number of visible rows, and the number of all rows that scroll."""
@@ -48,28 +48,35 @@ class RequestView(show.Words):
         self.moved_at = 0.0
         """When an answer last appeared or moved on the screen."""
 
-    def note(self, content: Content) -> None:
+    def show_note(self, content: Content) -> None:
         """Show a note instead of a question."""
         self._question, self._visible, self._placement, self.all_seen = None, (), None, False
         self.display = bool(content)
-        self.say(content)
+        self.set_content(content)
 
-    def present_footer(self, footer: Sequence[Row]) -> None:
+    def show_footer(self, footer: Sequence[QuestionRow]) -> None:
         """Show only these rows, below a dialog that the agent has drawn itself."""
         self._question, self.all_seen = None, False
-        self._show(footer)
+        self._show_rows(footer)
 
-    def rows_needed(self, question: Question, width: int) -> int:
+    def rows_needed(self, question: AgentQuestion, width: int) -> int:
         """Return the height at which nothing has to scroll."""
-        return len(self._text(question, width)) + 1 + len(rows.answer_rows(question, width))
+        return len(self._text_rows(question, width)) + 1 + len(rows.render_answers(question, width))
 
-    def present(
-        self, question: Question, width: int, room: int, ticks: Collection[str] = (), waiting: int = 0, *, gap: int = 0
+    def show_question(
+        self,
+        question: AgentQuestion,
+        width: int,
+        room: int,
+        ticks: Collection[str] = (),
+        waiting: int = 0,
+        *,
+        gap: int = 0,
     ) -> None:
         """Show a question in at most `room` rows, below `gap` empty ones. `waiting` counts further requests."""
-        text, answers = self._text(question, width), rows.answer_rows(question, width, ticks)
-        if room - 1 - len(answers) < min(len(text), _LEAST_TEXT_ROWS):
-            text, answers = (*text, rows.rule("", width, ""), *answers), []
+        text, answers = self._text_rows(question, width), rows.render_answers(question, width, ticks)
+        if room - 1 - len(answers) < min(len(text), _MIN_TEXT_ROWS):
+            text, answers = (*text, rows.render_rule("", width, ""), *answers), []
         if question != self._question:
             self.all_seen = False
         if (question, width, len(text)) != (self._question, self._width, self.total_rows):
@@ -78,17 +85,17 @@ class RequestView(show.Words):
         self.page_rows = max(0, min(len(text), room - 1 - len(answers)))
         self.top = max(0, min(self.top, len(text) - self.page_rows))
         end = self.top + self.page_rows
-        remarks = [f"↓ {show.counted(len(text) - end, 'more line')}"] * (end < len(text))
+        remarks = [f"↓ {show.pluralize(len(text) - end, 'more line')}"] * (end < len(text))
         remarks += [f"↑ {self.top:,} above"] * bool(self.top) + [f"{waiting} more waiting"] * bool(waiting)
-        rule = rows.rule(" · ".join(remarks), width, "b $state-blocked" if end < len(text) else "$second")
-        self._show([*[rows.Row(Content(""))] * gap, *text[self.top : end], rule, *answers])
+        rule = rows.render_rule(" · ".join(remarks), width, "b $state-blocked" if end < len(text) else "$second")
+        self._show_rows([*[rows.QuestionRow(Content(""))] * gap, *text[self.top : end], rule, *answers])
 
-    def _text(self, question: Question, width: int) -> Sequence[Row]:
-        return rows.text_rows(question, width, tinted=not self.app.native_ansi_color)
+    def _text_rows(self, question: AgentQuestion, width: int) -> Sequence[QuestionRow]:
+        return rows.render_text(question, width, tinted=not self.app.native_ansi_color)
 
-    def _show(self, visible: Sequence[Row]) -> None:
+    def _show_rows(self, visible: Sequence[QuestionRow]) -> None:
         self._visible, self.display = visible, True
-        self.say(Content("\n").join(row.content for row in visible))
+        self.set_content(Content("\n").join(row.content for row in visible))
         placement = (self._question, self.region.offset, [row.key for row in visible])
         if placement != self._placement:
             self._placement, self.moved_at = placement, monotonic()
@@ -116,7 +123,7 @@ class RequestView(show.Words):
         self.top += max(-self.page_rows, min(lines, self.page_rows))
         self.post_message(self.Scrolled())
 
-    def read_on(self) -> None:
+    def scroll_to_unseen(self) -> None:
         """Scroll to the first row that has not been seen."""
         self.top = self._seen_rows
         self.post_message(self.Scrolled())

@@ -22,8 +22,8 @@ from textual.filter import LineFilter
 from textual.strip import Strip
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.wake.cells import NAMED, PLAIN
-from sot_tui.wake.passthrough import safe_link
+from sot_tui.wake.cells import NAMED_COLORS, PLAIN
+from sot_tui.wake.passthrough import sanitize_link
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -31,25 +31,25 @@ if TYPE_CHECKING:
     from rich.console import Console
 
     from sot_tui.engine.client import Cell
-    from sot_tui.screens.terminal.colours import Palette
+    from sot_tui.screens.terminal.colours import TerminalPalette
 
 _REPLACED = "\ufffd"
-_MARKS = 2
+_MAX_MARKS = 2
 """The maximum combining marks per character. More would overlap the neighbouring cells."""
-_NEVER = frozenset({"Cc", "Cf", "Cn", "Cs", "Zl", "Zp"})
+_UNSAFE_CATEGORIES = frozenset({"Cc", "Cf", "Cn", "Cs", "Zl", "Zp"})
 """Unicode categories of control, invisible and unassigned characters. Private use is allowed: shell prompts need it."""
 _SKIN_TONES = range(0x1F3FB, 0x1F400)
 _REGIONAL_A = 0x1F1E6
 _FILLERS = frozenset("\u115f\u1160\u3164\uffa0")
 _LOOSE_JAMO = range(0x1160, 0x1200)
-_KINDS = 3
+_FIRST_EXTENDED_UNDERLINE = 3
 """The first underline kind (curly) that a Rich style cannot express."""
 _META = "underline"
-_DATA, _LOOK = itemgetter(0), itemgetter(slice(1, None))
-_DIGITS = re.compile("[0-9a-f]{6}")
+_DATA, _ATTRIBUTES = itemgetter(0), itemgetter(slice(1, None))
+_HEX_COLOUR = re.compile("[0-9a-f]{6}")
 
 
-class Span(NamedTuple):
+class OverlaySpan(NamedTuple):
     """A range of columns with an overlay style, such as a selection. `end` is exclusive."""
 
     start: int
@@ -58,7 +58,7 @@ class Span(NamedTuple):
 
 
 @lru_cache(8192)
-def shown(data: str, columns: int) -> str:
+def sanitize_cell(data: str, columns: int) -> str:
     """Return a cell's text made safe to draw, in exactly `columns` columns."""
     if data.isascii() and len(data) == 1 and data.isprintable() and columns == 1:
         return data
@@ -66,7 +66,7 @@ def shown(data: str, columns: int) -> str:
     code = ord(base) if base else 0x20
     if not base or base in _FILLERS:
         return " " * columns
-    if unicodedata.category(base) in _NEVER or unicodedata.combining(base) or code in _LOOSE_JAMO:
+    if unicodedata.category(base) in _UNSAFE_CATEGORIES or unicodedata.combining(base) or code in _LOOSE_JAMO:
         return _REPLACED + " " * (columns - 1)
     if 0 <= code - _REGIONAL_A < 26:  # two of them would be a flag, which terminals disagree about
         base, marks = chr(ord("A") + code - _REGIONAL_A), ""
@@ -75,7 +75,7 @@ def shown(data: str, columns: int) -> str:
     safe_marks = [
         mark for mark in marks if unicodedata.category(mark) in {"Mn", "Me"} and not 0xFE00 <= ord(mark) <= 0xFE0F
     ]
-    text = base + "".join(safe_marks[:_MARKS])
+    text = base + "".join(safe_marks[:_MAX_MARKS])
     for drawn in (text, base):
         width = cell_len(drawn)
         if width <= columns:
@@ -84,28 +84,30 @@ def shown(data: str, columns: int) -> str:
 
 
 @lru_cache(8192)
-def _is_plain(data: str) -> bool:
-    return len(data) == 1 and shown(data, 1) == data
+def _is_simple_character(data: str) -> bool:
+    return len(data) == 1 and sanitize_cell(data, 1) == data
 
 
-def strip_of(row: Sequence[Cell], columns: int, palette: Palette | None, overlays: Sequence[Span] = ()) -> Strip:
+def render_row(
+    row: Sequence[Cell], columns: int, palette: TerminalPalette | None, overlays: Sequence[OverlaySpan] = ()
+) -> Strip:
     """Render a terminal row as a strip with overlay styles, padded with the background colour."""
     end = min(columns, len(row))
-    if not overlays and all(map(_is_plain, set(map(_DATA, row[: end + 1])))):  # fast path for most rows
-        runs = groupby(row[:end], _LOOK)
-        segments = [Segment("".join(map(_DATA, run)), _style(attributes, palette)) for attributes, run in runs]
+    if not overlays and all(map(_is_simple_character, set(map(_DATA, row[: end + 1])))):  # fast path for most rows
+        runs = groupby(row[:end], _ATTRIBUTES)
+        segments = [Segment("".join(map(_DATA, run)), _cell_style(attributes, palette)) for attributes, run in runs]
     else:
         segments = []
-        for (style, alone), group in groupby(_drawn(row, end, palette, overlays), key=itemgetter(0, 2)):
+        for (style, alone), group in groupby(_render_cells(row, end, palette, overlays), key=itemgetter(0, 2)):
             texts = [text for _, text, _ in group]
             segments += [Segment(text, style) for text in (texts if alone else ["".join(texts)])]
     if end < columns:
-        segments.append(Segment(" " * (columns - end), _style(PLAIN, palette)))
+        segments.append(Segment(" " * (columns - end), _cell_style(PLAIN, palette)))
     return Strip(segments, columns)
 
 
-def _drawn(
-    row: Sequence[Cell], end: int, palette: Palette | None, overlays: Sequence[Span]
+def _render_cells(
+    row: Sequence[Cell], end: int, palette: TerminalPalette | None, overlays: Sequence[OverlaySpan]
 ) -> list[tuple[Style, str, bool]]:
     """Return each cell's style and text, and whether it needs its own segment so that it cannot join a neighbour."""
     rendered: list[tuple[Style, str, bool]] = []
@@ -119,7 +121,7 @@ def _drawn(
         is_wide = bool(data) and at + 1 < last and not row[at + 1].data
         if cell[1:] != last_attributes:
             last_attributes = cell[1:]
-            base_style = _style(last_attributes, palette)
+            base_style = _cell_style(last_attributes, palette)
         style = base_style
         for span in overlays:
             if span.start < at + 1 + is_wide and at < span.end:
@@ -128,24 +130,28 @@ def _drawn(
             rendered.append((style, " ", False))
             at += 1
         else:
-            text = shown(data, 1 + is_wide)
+            text = sanitize_cell(data, 1 + is_wide)
             rendered.append((style, text, not (text.isascii() or (len(text) == 1 and not is_wide))))
             at += 1 + is_wide
     return rendered
 
 
 @lru_cache(4096)
-def _style(attributes: tuple[object, ...], palette: Palette | None) -> Style:
+def _cell_style(attributes: tuple[object, ...], palette: TerminalPalette | None) -> Style:
     """Return the Rich style for a cell's attributes. Without a palette, the user's terminal colours are used."""
     fg, bg, bold, dim, italic, underline, underline_color, blink, reverse, hidden, strike, overline, link = attributes
     kind = int(str(underline))
-    meta = {_META: f"{kind};{underline_color}"} if kind >= _KINDS or (kind and underline_color != "default") else None
-    foreground, background = _color(str(fg)), _color(str(bg))
+    meta = (
+        {_META: f"{kind};{underline_color}"}
+        if kind >= _FIRST_EXTENDED_UNDERLINE or (kind and underline_color != "default")
+        else None
+    )
+    foreground, background = _parse_color(str(fg)), _parse_color(str(bg))
     if palette is not None:
-        foreground, background = palette.pair(foreground, background)
+        foreground, background = palette.resolve_cell_colours(foreground, background)
     return Style(
-        color=_for_rich(foreground),
-        bgcolor=_for_rich(background),
+        color=_to_rich_color(foreground),
+        bgcolor=_to_rich_color(background),
         bold=bool(bold) or None,
         dim=bool(dim) or None,
         italic=bool(italic) or None,
@@ -156,22 +162,22 @@ def _style(attributes: tuple[object, ...], palette: Palette | None) -> Style:
         conceal=bool(hidden) or None,
         strike=bool(strike) or None,
         overline=bool(overline) or None,
-        link=safe_link(str(link)) or None,
+        link=sanitize_link(str(link)) or None,
         meta=meta,
     )
 
 
-def _color(name: str) -> int | Color | None:
-    if name in NAMED:
-        return NAMED.index(name)
-    return Color.parse(f"#{name}") if _DIGITS.fullmatch(name) else None
+def _parse_color(name: str) -> int | Color | None:
+    if name in NAMED_COLORS:
+        return NAMED_COLORS.index(name)
+    return Color.parse(f"#{name}") if _HEX_COLOUR.fullmatch(name) else None
 
 
-def _for_rich(colour: int | Color | None) -> str | None:
+def _to_rich_color(colour: int | Color | None) -> str | None:
     return f"color({colour})" if isinstance(colour, int) else colour and colour.hex
 
 
-def text_of(row: Sequence[Cell]) -> tuple[str, list[int]]:
+def row_text_and_columns(row: Sequence[Cell]) -> tuple[str, list[int]]:
     """Return the text of a row, and the column of each of its characters."""
     text: list[str] = []
     columns: list[int] = []
@@ -181,9 +187,9 @@ def text_of(row: Sequence[Cell]) -> tuple[str, list[int]]:
     return "".join(text), columns
 
 
-def matches(row: Sequence[Cell], query: str) -> Iterable[tuple[int, int]]:
+def find_matches(row: Sequence[Cell], query: str) -> Iterable[tuple[int, int]]:
     """Yield the start and end columns of each case-insensitive match in a row. `query` must be lower case."""
-    text, columns = text_of(row)
+    text, columns = row_text_and_columns(row)
     lowered = text.lower()
     if len(lowered) != len(text):  # lower-casing changed the length, so the columns would be wrong
         lowered = text
@@ -193,7 +199,7 @@ def matches(row: Sequence[Cell], query: str) -> Iterable[tuple[int, int]]:
         at = lowered.find(query, at + len(query))
 
 
-class UnderlineKinds(LineFilter):
+class UnderlineStyleFilter(LineFilter):
     """Draws curly, dotted, dashed and coloured underlines, which Rich styles cannot express.
 
     It runs just before output and sets the style's escape sequence directly. A plain underline is requested first, as a
@@ -211,12 +217,12 @@ class UnderlineKinds(LineFilter):
         return [
             segment
             if segment.style is None or _META not in segment.style.meta
-            else Segment(segment.text, self._with_kind(segment.style), segment.control)
+            else Segment(segment.text, self._add_underline_codes(segment.style), segment.control)
             for segment in segments
         ]
 
     @lru_cache(256)  # noqa: B019  (the single instance lives as long as the app)
-    def _with_kind(self, style: Style) -> Style:
+    def _add_underline_codes(self, style: Style) -> Style:
         kind, _, color = str(style.meta[_META]).partition(";")
         system = self._console()._color_system  # noqa: SLF001  (Textual's strips read it the same way)
         drawn = style.copy()
@@ -224,14 +230,14 @@ class UnderlineKinds(LineFilter):
             return drawn
         codes = f"{Strip.render_ansi(style, system)}m\x1b[4:{int(kind)}"
         if self._colours:
-            codes += _underline_colour(color)
+            codes += _underline_colour_code(color)
         drawn._ansi = codes  # noqa: SLF001  (Textual is pinned; a strip draws a style from this attribute)
         return drawn
 
 
-def _underline_colour(color: str) -> str:
-    if color in NAMED:
-        return f"m\x1b[58:5:{NAMED.index(color)}"
-    if not _DIGITS.fullmatch(color):
+def _underline_colour_code(color: str) -> str:
+    if color in NAMED_COLORS:
+        return f"m\x1b[58:5:{NAMED_COLORS.index(color)}"
+    if not _HEX_COLOUR.fullmatch(color):
         return ""
     return "m\x1b[58:2::" + ":".join(str(int(color[at : at + 2], 16)) for at in (0, 2, 4))

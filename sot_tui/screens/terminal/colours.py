@@ -10,7 +10,7 @@ from textual.color import BLACK, WHITE, Color
 
 from sot_tui.base.light_typing import NamedTuple
 
-READABLE = 4.5
+MIN_CONTRAST = 4.5
 
 _DARK = (
     "7f8997 ff7b7b 7fd48a d9d08f 6cb2f7 b79df2 6fcbd3 d8dee9 8b95a4 ff9d9d a5e6ad efe7b0 9ccbfa d0bdfa 9fe2e8 f5f7fa"
@@ -20,47 +20,55 @@ _LIGHT = (
 )
 
 
-class Palette(NamedTuple):
+class TerminalPalette(NamedTuple):
     """The colours used to draw an agent's terminal in one theme."""
 
-    ground: Color
+    background: Color
     text: Color
     bars: Color
     dark: bool
-    sixteen: tuple[Color, ...]
+    ansi_colours: tuple[Color, ...]
 
-    def pair(self, text: int | Color | None, ground: int | Color | None) -> tuple[Color, Color]:
+    def resolve_cell_colours(self, text: int | Color | None, ground: int | Color | None) -> tuple[Color, Color]:
         """Return a cell's readable (foreground, background). Arguments are ANSI numbers, exact colours or None."""
         if isinstance(ground, int):
-            below = self.bars if ground in ({0} if self.dark else {7, 15}) else self.sixteen[ground]
+            below = self.bars if ground in ({0} if self.dark else {7, 15}) else self.ansi_colours[ground]
         else:
-            below = ground or self.ground
+            below = ground or self.background
         if isinstance(text, Color):
             keep_exact = isinstance(ground, Color) or (self.dark and ground is None)
-            return text if keep_exact else readable(text, below), below
-        above = self.text if text is None else self.sixteen[text]
-        if contrast(above, below) < READABLE:
-            above = readable(max(self.ground, self.text, key=lambda candidate: contrast(candidate, below)), below)
+            return text if keep_exact else make_readable(text, below), below
+        above = self.text if text is None else self.ansi_colours[text]
+        if contrast_ratio(above, below) < MIN_CONTRAST:
+            above = make_readable(
+                max(self.background, self.text, key=lambda candidate: contrast_ratio(candidate, below)), below
+            )
         return above, below
 
 
-def palette(ground: str, text: str, bars: str, *, dark: bool) -> Palette:
+def make_palette(ground: str, text: str, bars: str, *, dark: bool) -> TerminalPalette:
     """Build the terminal palette from a theme's background, text and panel colours."""
     background = Color.parse(ground)
-    sixteen = tuple(readable(Color.parse(f"#{digits}"), background) for digits in (_DARK if dark else _LIGHT).split())
-    return Palette(
-        background, readable(background + Color.parse(text), background), background + Color.parse(bars), dark, sixteen
+    sixteen = tuple(
+        make_readable(Color.parse(f"#{digits}"), background) for digits in (_DARK if dark else _LIGHT).split()
+    )
+    return TerminalPalette(
+        background,
+        make_readable(background + Color.parse(text), background),
+        background + Color.parse(bars),
+        dark,
+        sixteen,
     )
 
 
-def readable(colour: Color, background: Color) -> Color:
+def make_readable(colour: Color, background: Color) -> Color:
     """Lighten or darken a colour just enough to be readable on `background`."""
-    extreme = max(BLACK, WHITE, key=lambda candidate: contrast(candidate, background))
+    extreme = max(BLACK, WHITE, key=lambda candidate: contrast_ratio(candidate, background))
     steps = (colour.blend(extreme, step / 20) for step in range(20))
-    return next((candidate for candidate in steps if contrast(candidate, background) >= READABLE), extreme)
+    return next((candidate for candidate in steps if contrast_ratio(candidate, background) >= MIN_CONTRAST), extreme)
 
 
-def contrast(first: Color, second: Color) -> float:
+def contrast_ratio(first: Color, second: Color) -> float:
     """Return the WCAG contrast ratio of two colours, from 1 to 21."""
     darker, lighter = sorted((_luminance(first), _luminance(second)))
     return (lighter + 0.05) / (darker + 0.05)

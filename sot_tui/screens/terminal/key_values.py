@@ -12,7 +12,7 @@ from functools import lru_cache
 
 from textual.keys import KEY_NAME_REPLACEMENTS, key_to_character
 
-from sot_tui.engine.client import Key
+from sot_tui.engine.client import KeyPress
 
 _LETTERS = {
     "A": "up", "B": "down", "C": "right", "D": "left", "F": "end", "H": "home",
@@ -25,8 +25,8 @@ _NUMBERS = {
     )},
 }  # fmt: skip
 _CONTROLS = {
-    "\r": Key("enter"), "\t": Key("tab"), "\x1b": Key("escape"), "\x7f": Key("backspace"), " ": Key("space"),
-    "\x00": Key("space", ctrl=True), "\b": Key("backspace", ctrl=True),
+    "\r": KeyPress("enter"), "\t": KeyPress("tab"), "\x1b": KeyPress("escape"), "\x7f": KeyPress("backspace"), " ": KeyPress("space"),
+    "\x00": KeyPress("space", ctrl=True), "\b": KeyPress("backspace", ctrl=True),
 }  # fmt: skip
 """The keys for single non-text characters. Any other control character is Ctrl plus a letter."""
 _NAMED = frozenset({*_LETTERS.values(), *_NUMBERS.values(), *(key.name for key in _CONTROLS.values())})
@@ -39,23 +39,23 @@ _KEY = re.compile(
     r"|\x1b\[\[(?P<console>[A-E])"
 )
 _SHIFT, _ALT, _CTRL = 1, 2, 4
-_TOLD = _SHIFT | _ALT | _CTRL
+_SUPPORTED_MODIFIERS = _SHIFT | _ALT | _CTRL
 _LOCKS = 64 | 128
 """Caps Lock and Num Lock bits, which are ignored."""
 
 
-def key_of(sequence: str, *, whole: bool = False) -> Key | None:
+def parse_sequence(sequence: str, *, complete: bool = False) -> KeyPress | None:
     """Return the key for a terminal's escape sequence, or None if it is unknown.
 
     `complete` means that no more bytes follow, so ESC plus `[` or `O` is an Alt key, not the start of a sequence.
     """
     if len(sequence) == 1:
-        return _single(sequence)
-    if len(sequence) == 2 and sequence[0] == "\x1b" and (whole or sequence[1] not in "[O"):
-        key = _single(sequence[1])
+        return _parse_character(sequence)
+    if len(sequence) == 2 and sequence[0] == "\x1b" and (complete or sequence[1] not in "[O"):
+        key = _parse_character(sequence[1])
         return None if key is None else key._replace(alt=True)
     if sequence == "\x1b[Z":
-        return Key("tab", shift=True)
+        return KeyPress("tab", shift=True)
     match = _KEY.fullmatch(sequence)
     if match is None:
         return None
@@ -66,30 +66,32 @@ def key_of(sequence: str, *, whole: bool = False) -> Key | None:
     elif parts["console"]:
         name = f"f{ord(parts['console']) - ord('A') + 1}"
     elif parts["code"]:
-        key = _single(chr(min(int(parts["code"]), 0x10FFFF)))
-        return None if key is None else _with(key, int(modifiers))
+        key = _parse_character(chr(min(int(parts["code"]), 0x10FFFF)))
+        return None if key is None else _apply_modifiers(key, int(modifiers))
     else:
         name = _NUMBERS.get(int(parts["number"]), "")
-    return _with(Key(name), int(modifiers)) if name else None
+    return _apply_modifiers(KeyPress(name), int(modifiers)) if name else None
 
 
-def _single(char: str) -> Key | None:
+def _parse_character(char: str) -> KeyPress | None:
     if char in _CONTROLS:
         return _CONTROLS[char]
     if char < " ":
-        return Key(chr(ord(char) + 0x40).lower(), ctrl=True)
-    return Key(char) if char.isprintable() else None
+        return KeyPress(chr(ord(char) + 0x40).lower(), ctrl=True)
+    return KeyPress(char) if char.isprintable() else None
 
 
-def _with(key: Key, modifiers: int) -> Key | None:
+def _apply_modifiers(key: KeyPress, modifiers: int) -> KeyPress | None:
     """Apply a sequence's modifier parameter to a key. Return None if a modifier cannot be sent to an agent."""
     bits = (max(1, modifiers) - 1) & ~_LOCKS
-    if bits & ~_TOLD:
+    if bits & ~_SUPPORTED_MODIFIERS:
         return None
-    return _plain(Key(key.name, key.ctrl or bool(bits & _CTRL), key.alt or bool(bits & _ALT), bool(bits & _SHIFT)))
+    return _normalize_shift(
+        KeyPress(key.name, key.ctrl or bool(bits & _CTRL), key.alt or bool(bits & _ALT), bool(bits & _SHIFT))
+    )
 
 
-def _plain(key: Key) -> Key:
+def _normalize_shift(key: KeyPress) -> KeyPress:
     """Turn Shift plus a character key into the upper-case character."""
     if key.name in _NAMED or not key.shift:
         return key
@@ -97,14 +99,14 @@ def _plain(key: Key) -> Key:
     return key._replace(name=upper if len(upper) == 1 else key.name, shift=False)
 
 
-def name_of(key: Key) -> str:
+def to_key_name(key: KeyPress) -> str:
     """Return the Textual name of a key. `parse_key_name` is the inverse."""
     modifiers = (("alt", key.alt), ("ctrl", key.ctrl), ("shift", key.shift))
     return "+".join([*(name for name, is_held in modifiers if is_held), key.name])
 
 
 @lru_cache(1024)
-def named(name: str, character: str | None) -> Key | None:
+def parse_key_name(name: str, character: str | None) -> KeyPress | None:
     """Return the key for a Textual key name, or None if it cannot be sent to an agent."""
     head, base = (name[:-2], "+") if name.endswith("++") or name == "+" else ("", "")
     if not base:
@@ -115,9 +117,9 @@ def named(name: str, character: str | None) -> Key | None:
     if base == "backspace" and character == "\b":
         return _CONTROLS["\b"]
     if not held and character is not None and character.isprintable() and character != " ":
-        return Key(character)
+        return KeyPress(character)
     if base not in _NAMED:
         base = base if len(base) == 1 else key_to_character(_FULL_NAMES.get(base, base)) or ""
         if not base.isprintable() or not base:
             return None
-    return _plain(Key(base, "ctrl" in held, "alt" in held, "shift" in held))
+    return _normalize_shift(KeyPress(base, "ctrl" in held, "alt" in held, "shift" in held))

@@ -9,19 +9,19 @@ from typing import TYPE_CHECKING
 from textual import on, work
 from textual.message import Message
 
-from sot_tui.engine.client import NotLive
+from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.screens.terminal.picture import TerminalPicture
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import Client, Viewer
-    from sot_tui.fleet.values import RowSeen
+    from sot_tui.engine.client import EngineClient, TerminalViewer
+    from sot_tui.fleet.values import RowSnapshot
 
-AGAIN_SECS, AGAIN_TIMES = 0.3, 10
+RETRY_SECS, RETRY_COUNT = 0.3, 10
 """Retry delay and count for a row that should be running but does not answer. Its capsule may be starting or exiting.
 """
-PASSING_SECS = 0.15
+DEBOUNCE_SECS = 0.15
 """Debounce delay: while the list cursor moves faster than this, no terminal is opened."""
-_RUNS = frozenset({"starting", "ready"})
+_RUNNING_PHASES = frozenset({"starting", "ready"})
 
 
 class LiveTerminal(TerminalPicture):
@@ -34,40 +34,40 @@ class LiveTerminal(TerminalPicture):
             super().__init__()
             self.text = text
 
-    def __init__(self, client: Client, *, id: str | None = None) -> None:  # noqa: A002  (Textual's parameter name)
+    def __init__(self, client: EngineClient, *, id: str | None = None) -> None:  # noqa: A002  (Textual's parameter name)
         super().__init__(id=id)
         self._client = client
-        self.row: RowSeen | None = None
-        self.not_live: NotLive | None = None
+        self.row: RowSnapshot | None = None
+        self.not_live: TerminalUnavailable | None = None
         """Why the terminal is not running, once that is known."""
         self.is_opening = False
-        self._turned_at = 0.0
+        self._switched_at = 0.0
 
     @property
     def typing(self) -> bool:
         """Whether keys go to the agent."""
         return False
 
-    def attach(self, viewer: Viewer) -> None:
+    def attach(self, viewer: TerminalViewer) -> None:
         """Show a live terminal, and listen for its clipboard requests."""
         super().attach(viewer)
         viewer.on_copied(lambda text: self._offer_copy(viewer, text))
 
-    def _offer_copy(self, viewer: Viewer, text: str) -> None:
+    def _offer_copy(self, viewer: TerminalViewer, text: str) -> None:
         """Forward a clipboard request only while the user is typing here. A watched program must not copy."""
         if viewer is self._viewer and self.typing and self.app.app_focus and self.app.focused is self:
             self.post_message(self.Copied(text))
 
-    def follow(self, row: RowSeen | None) -> None:
+    def follow_row(self, row: RowSnapshot | None) -> None:
         """Show this row's terminal, connecting if needed. None disconnects."""
         previous, self.row = self.row, row
         if (previous and previous.id) != (row and row.id):
             self.workers.cancel_group(self, "open")
             self.not_live, self.is_opening = None, row is not None
-            self.show(None)
+            self.show_static_screen(None)
             if row is not None:
-                self._open(row.id, PASSING_SECS if monotonic() - self._turned_at < PASSING_SECS else 0)
-                self._turned_at = monotonic()
+                self._connect_viewer(row.id, DEBOUNCE_SECS if monotonic() - self._switched_at < DEBOUNCE_SECS else 0)
+                self._switched_at = monotonic()
         elif (
             row
             and previous
@@ -75,35 +75,35 @@ class LiveTerminal(TerminalPicture):
             and (row.phase != previous.phase or (row != previous and not self.is_opening))
         ):
             self.is_opening = True
-            self._open(row.id, 0)
+            self._connect_viewer(row.id, 0)
 
-    def try_again(self) -> None:
+    def retry_connection(self) -> None:
         """Reconnect to a terminal that should be running but has not answered."""
-        if self.row and self.row.phase in _RUNS and not (self.is_live or self.is_opening):
+        if self.row and self.row.phase in _RUNNING_PHASES and not (self.is_live or self.is_opening):
             self.is_opening = True
-            self._open(self.row.id, 0)
+            self._connect_viewer(self.row.id, 0)
 
     @work(group="open", exclusive=True, exit_on_error=False)
-    async def _open(self, row: str, delay: float) -> None:
+    async def _connect_viewer(self, row: str, delay: float) -> None:
         await asyncio.sleep(delay)
-        viewer = await self._client.viewer(row)
-        for _ in range(AGAIN_TIMES):
-            if not isinstance(viewer, NotLive) or self.row is None or self.row.phase not in _RUNS:
+        viewer = await self._client.open_viewer(row)
+        for _ in range(RETRY_COUNT):
+            if not isinstance(viewer, TerminalUnavailable) or self.row is None or self.row.phase not in _RUNNING_PHASES:
                 break
-            await asyncio.sleep(AGAIN_SECS)
-            viewer = await self._client.viewer(row)
+            await asyncio.sleep(RETRY_SECS)
+            viewer = await self._client.open_viewer(row)
         self.is_opening = False
-        if isinstance(viewer, NotLive):
+        if isinstance(viewer, TerminalUnavailable):
             self.not_live = viewer
-            self.show(viewer.screen)
+            self.show_static_screen(viewer.screen)
         else:
             self.not_live = None
             self.attach(viewer)
         self.post_message(self.Changed())
 
     @on(TerminalPicture.Closed)
-    def _look_what_became_of_it(self, event: TerminalPicture.Closed) -> None:
+    def _reconnect_after_close(self, event: TerminalPicture.Closed) -> None:
         if event.viewer is self._viewer and self.row is not None:
             self.detach()
             self.is_opening = True
-            self._open(self.row.id, 0)
+            self._connect_viewer(self.row.id, 0)

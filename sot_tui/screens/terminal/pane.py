@@ -18,41 +18,41 @@ from textual.widgets import Input
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.engine.client import OpenMail
+from sot_tui.engine.client import ReadInbox
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import MAIL, State
 from sot_tui.screens import actions, show
-from sot_tui.screens.conversation.values import transcript_of
+from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
 from sot_tui.screens.requests import questions, rows
 from sot_tui.screens.requests.view import RequestView
 from sot_tui.screens.terminal import question
 from sot_tui.screens.terminal.view import TerminalView
-from sot_tui.screens.widgets.field import Field
+from sot_tui.screens.widgets.field import TextField
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.binding import BindingType
 
-    from sot_tui.engine.client import Letter
-    from sot_tui.fleet.glance import Line
+    from sot_tui.engine.client import InboxMessage
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Request
-    from sot_tui.screens.desk import Desk
-    from sot_tui.screens.requests.questions import Question
-    from sot_tui.screens.terminal.question import OnScreen
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.screens.requests.questions import AgentQuestion
+    from sot_tui.screens.terminal.question import ScreenDialog
+    from sot_tui.screens.window_state import WindowState
+    from sot_tui.wake.terminal import ScreenSnapshot
 
-LAST_LETTERS = 4
-_KNOWN_ROWS = LAST_LETTERS + 6
+RECENT_MESSAGES = 4
+_PLACEHOLDER_ROWS = RECENT_MESSAGES + 6
 """Enough for most agents, so that moving the cursor causes no new layout."""
 
 
-class Asked(NamedTuple):
+class ShownQuestion(NamedTuple):
     """The question that the pane shows, and whether the user could read all of it."""
 
-    question: Question | None = None
-    in_sight: bool = False
+    question: AgentQuestion | None = None
+    fully_visible: bool = False
     """Whether it is on the screen, and every row of it has been."""
 
     @property
@@ -65,15 +65,15 @@ class Pane(Horizontal):
     """Shows the selected agent's terminal or conversation, and its open question."""
 
     BLANK = True
-    BINDINGS: ClassVar[list[BindingType]] = [*actions.bindings(actions.Where.ROW, "screen.")]
+    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.ROW, "screen.")]
 
     class Changed(Message):
         """Posted when the question changes, or the terminal connects or disconnects."""
 
-    def __init__(self, desk: Desk) -> None:
+    def __init__(self, window_state: WindowState) -> None:
         super().__init__(id="pane")
-        self._desk = desk
-        self.view = TerminalView(desk.client, id="terminal")
+        self._window_state = window_state
+        self.view = TerminalView(window_state.client, id="terminal")
         self.conversation = ConversationView(id="conversation")
         self.view.can_focus = self.conversation.can_focus = self.conversation.display = False
         self.shows_conversation = False
@@ -82,44 +82,47 @@ class Pane(Horizontal):
         self._scrolled_back = ""
         """The handle whose conversation is shown only because its terminal has no scrollback."""
         self._watched = False
-        self.searched = Field(id="row-words", compact=True, select_on_focus=False, max_length=200)
-        self.searched.keys, self.searched.ending = frozenset({"escape", "enter", "up", "down"}), self.search_key
-        self._words = {name: show.Words(id=name) for name in ("divider", "card", "known", "panel", "row-found")}
-        self._search_line = Horizontal(self.searched, self._words["row-found"], id="row-search")
-        self.searched.placeholder = "Search"
+        self.search_field = TextField(id="row-words", compact=True, select_on_focus=False, max_length=200)
+        self.search_field.intercepted_keys, self.search_field.key_handler = (
+            frozenset({"escape", "enter", "up", "down"}),
+            self.handle_search_key,
+        )
+        self._labels = {name: show.SafeText(id=name) for name in ("divider", "card", "known", "panel", "row-found")}
+        self._search_line = Horizontal(self.search_field, self._labels["row-found"], id="row-search")
+        self.search_field.placeholder = "Search"
         self.request_view = RequestView(id="ask")
         self._further_requests = 0
         self._keys_by_row: dict[int, str] = {}
         """The options of the agent's own dialog, by their row in the window."""
         self._terminal_rows: int | None = None
         """The terminal's maximum height, which keeps the extra answers directly below the agent's own dialog."""
-        self.asked = Asked()
-        self.asked_at = 0.0
+        self.shown_question = ShownQuestion()
+        self.question_shown_at = 0.0
         """Monotonic time at which the shown question last changed."""
-        self._line: Line | None = None
-        self._instead = Content("")
-        self._read: tuple[Screen | None, OnScreen | None] = (None, None)
-        self._letters: tuple[str, tuple[Letter, ...]] = ("", ())
-        self._letters_for: object = None
-        self._told: object = None
-        self._divided: object = None
+        self._line: AgentListEntry | None = None
+        self._placeholder = Content("")
+        self._parsed_dialog: tuple[ScreenSnapshot | None, ScreenDialog | None] = (None, None)
+        self._recent_messages: tuple[str, tuple[InboxMessage, ...]] = ("", ())
+        self._recent_messages_key: object = None
+        self._last_posted_state: object = None
+        self._divider_state: object = None
 
     def compose(self) -> ComposeResult:
-        labels = self._words
+        labels = self._labels
         yield labels["divider"]
         views = (labels["known"], self.view, self.conversation)
-        yield show.Covered(labels["card"], *views, self.request_view, self._search_line, labels["panel"])
+        yield show.BlankContainer(labels["card"], *views, self.request_view, self._search_line, labels["panel"])
 
     def on_mount(self) -> None:
         """Redraw after every layout change, since that can hide or reveal part of a question."""
-        self.screen.screen_layout_refresh_signal.subscribe(self, lambda _: self._draw())
+        self.screen.screen_layout_refresh_signal.subscribe(self, lambda _: self._redraw_pane())
 
-    def show(self, line: Line | None, placeholder: Content, *, watched: bool) -> None:
+    def show_agent(self, line: AgentListEntry | None, placeholder: Content, *, watched: bool) -> None:
         """Show an agent, or `placeholder` if there is none. Its terminal is followed only while `watched`."""
-        self._line, self._instead, self._watched = line, placeholder, watched
-        self.view.follow(rules.row_of(self._desk.fleet, line.one) if line and watched else None)
+        self._line, self._placeholder, self._watched = line, placeholder, watched
+        self.view.follow_row(rules.find_row(self._window_state.fleet, line.agent) if line and watched else None)
         self._choose_view()
-        if any(session.transcript and not session.row for session in self._desk.fleet.sessions.values()):
+        if any(session.transcript and not session.row for session in self._window_state.fleet.sessions.values()):
             self.conversation.preload()
 
     # -- terminal or conversation --------------------------------------------------------------------------------------
@@ -134,7 +137,7 @@ class Pane(Horizontal):
         """Whether the user has scrolled away from the end."""
         if self.shows_conversation:
             return bool(self._scrolled_back) or not self.conversation.frame.at_end
-        return bool(self.view.looks_back)
+        return bool(self.view.rows_scrolled_up)
 
     def go_to_end(self) -> None:
         """Scroll to the end, and return to the terminal if scrolling had switched to the conversation."""
@@ -151,7 +154,7 @@ class Pane(Horizontal):
     @on(TerminalView.NoScrollback)
     def _scroll_in_conversation(self, event: TerminalView.NoScrollback) -> None:
         if self._line and not self.shows_conversation:
-            self._scrolled_back = self._line.one.handle
+            self._scrolled_back = self._line.agent.handle
             self._choose_view()
         self.conversation.step(event.lines)
 
@@ -161,13 +164,15 @@ class Pane(Horizontal):
             self.go_to_end()
 
     def _choose_view(self) -> None:
-        fleet, line = self._desk.fleet, self._line
-        transcript = transcript_of(fleet, line)
-        if line is None or line.one.handle != self._scrolled_back or self.view.typing:
+        fleet, line = self._window_state.fleet, self._line
+        transcript = transcript_for_agent(fleet, line)
+        if line is None or line.agent.handle != self._scrolled_back or self.view.typing:
             self._scrolled_back = ""
-        if line and transcript and rules.row_of(fleet, line.one):
+        if line and transcript and rules.find_row(fleet, line.agent):
             # A dialog that only keys can answer is read on the terminal itself.
-            has_dialog = line.state is State.BLOCKED and not rules.answerable(fleet, line.one, self._desk.now())
+            has_dialog = line.state is State.BLOCKED and not rules.answerable_requests(
+                fleet, line.agent, self._window_state.now()
+            )
             self.view.has_conversation = not (self.view.typing or has_dialog)
             may_replace = self.view.has_conversation or (self.has_class("entered") and not self.view.typing)
             transcript = transcript if may_replace and (self._prefers_conversation or self._scrolled_back) else None
@@ -176,58 +181,69 @@ class Pane(Horizontal):
         self.shows_conversation = transcript is not None
         is_growing = line is not None and line.state is State.WORKING
         self.conversation.show(transcript if self._watched else None, is_growing=is_growing)
-        self._draw()
+        self._redraw_pane()
 
     @on(TerminalView.Changed)
     @on(ConversationView.Changed)
     @on(RequestView.Scrolled)
-    def _draw(self) -> None:
+    def _redraw_pane(self) -> None:
         if not self.is_attached or not self.view.is_attached:
             return
-        fleet, now, line, view = self._desk.fleet, self._desk.now(), self._line, self.view
-        width = max(20, self._words["card"].size.width)
+        fleet, now, line, view = self._window_state.fleet, self._window_state.now(), self._line, self.view
+        width = max(20, self._labels["card"].size.width)
         option_rows, terminal_rows = self._keys_by_row, self._terminal_rows
         asked, marked = self._show_question(line, width)
         if self._terminal_rows != terminal_rows:
             view.styles.max_height = self._terminal_rows
         if self._keys_by_row != option_rows:
             self.request_view.moved_at = monotonic()
-        placeholder = self._instead
+        placeholder = self._placeholder
         has_body = self.shows_conversation or view.screen_shown or view.is_opening or view.is_live
         if line is not None and not asked.request and not has_body:
             reason = view.not_live.sentence if view.not_live else ""
-            placeholder = Content("\n").join([wording.known(fleet, line, now, reason), self._messages(line, width)])
-        self._put("known", placeholder)
+            placeholder = Content("\n").join(
+                [
+                    wording.format_terminal_placeholder(fleet, line, now, reason),
+                    self._format_recent_messages(line, width),
+                ]
+            )
+        self._set_label("known", placeholder)
         if placeholder:  # otherwise every change of an age would repaint the whole pane
-            needed = placeholder.get_height({}, max(1, self._words["card"].size.width - 1)) + 1
-            self._words["known"].styles.max_height = max(needed, _KNOWN_ROWS)
-        git = self._desk.git
-        git_details = git.card(line) if git and line else ()
-        header = wording.card(fleet, line, now, self._facts(asked), width, git_details) if line else Content("")
-        self._words["card"].say(header)
-        if self._words["panel"].display:
+            needed = placeholder.get_height({}, max(1, self._labels["card"].size.width - 1)) + 1
+            self._labels["known"].styles.max_height = max(needed, _PLACEHOLDER_ROWS)
+        git = self._window_state.git
+        git_details = git.format_card_summary(line) if git and line else ()
+        header = (
+            wording.format_pane_header(fleet, line, now, self._view_status(asked), width, git_details)
+            if line
+            else Content("")
+        )
+        self._labels["card"].set_content(header)
+        if self._labels["panel"].display:
 
             def messages(cells: int) -> Content:
-                return self._messages(line, cells) if line and not placeholder else Content("")
+                return self._format_recent_messages(line, cells) if line and not placeholder else Content("")
 
-            self._words["panel"].say(git.panel(line, width, messages) if git and line else messages(width))
-        current, hits = view.found
-        search_status = f" {current} of {hits}" if hits else " No matches" if self.searched.value else ""
+            self._labels["panel"].set_content(
+                git.render_changes_panel(line, width, messages) if git and line else messages(width)
+            )
+        current, hits = view.match_position
+        search_status = f" {current} of {hits}" if hits else " No matches" if self.search_field.value else ""
         if self.shows_conversation:
             search_status = f" {self.conversation.frame.search_state}"
-        self._words["row-found"].say(Content.styled(search_status, "$second"))
-        self._show_divider(marked if asked.in_sight else range(0))
-        if asked != self.asked:
-            self.asked, self.asked_at = asked, monotonic()
-        if self._told != (state := (asked, view.is_live, view.is_opening, self.shows_conversation)):
-            self._told = state
+        self._labels["row-found"].set_content(Content.styled(search_status, "$second"))
+        self._show_divider(marked if asked.fully_visible else range(0))
+        if asked != self.shown_question:
+            self.shown_question, self.question_shown_at = asked, monotonic()
+        if self._last_posted_state != (state := (asked, view.is_live, view.is_opening, self.shows_conversation)):
+            self._last_posted_state = state
             self.post_message(self.Changed())
 
-    def _put(self, name: str, content: Content) -> None:
-        self._words[name].display = bool(content)
-        self._words[name].say(content)
+    def _set_label(self, name: str, content: Content) -> None:
+        self._labels[name].display = bool(content)
+        self._labels[name].set_content(content)
 
-    def _facts(self, asked: Asked) -> str:
+    def _view_status(self, asked: ShownQuestion) -> str:
         view, snapshot = self.view, self.view.snapshot
         if self.shows_conversation:
             return "" if self.conversation.frame.at_end else "more below ↓"
@@ -235,97 +251,117 @@ class Pane(Horizontal):
             return "last screen" if view.not_live and view.not_live.screen else ""
         if asked.request and view.typing:
             return "its question is in the list"
-        if view.looks_back:
-            return f"{show.counted(view.looks_back, 'line')} back"
+        if view.rows_scrolled_up:
+            return f"{show.pluralize(view.rows_scrolled_up, 'line')} back"
         if snapshot.lag:
             return f"{max(1, snapshot.lag >> 10)} KiB behind"
         return "wider than this view" if snapshot.screen.columns > view.size.width + 1 > 1 else ""
 
     # -- the question --------------------------------------------------------------------------------------------------
 
-    def _show_question(self, line: Line | None, width: int) -> tuple[Asked, range]:
+    def _show_question(self, line: AgentListEntry | None, width: int) -> tuple[ShownQuestion, range]:
         """Show an agent's question. Return it, and the window rows that it occupies."""
-        fleet, now, view, entered = self._desk.fleet, self._desk.now(), self.view, self.has_class("entered")
-        request, dialog = self._questions(line)
+        fleet, now, view, entered = (
+            self._window_state.fleet,
+            self._window_state.now(),
+            self.view,
+            self.has_class("entered"),
+        )
+        request, dialog = self._find_questions(line)
         self._keys_by_row, self._terminal_rows = {}, None
         if line and self.shows_conversation:
-            return self._ask_below_conversation(line, request, width)
+            return self._show_question_below_conversation(line, request, width)
         self.conversation.display = False
         has_terminal = entered or view.screen_shown is not None or view.is_opening or view.is_live
         if request and not entered:
             is_mail = request.request is not None and request.request.door == MAIL
-            view.display = has_terminal and (dialog is not None or is_mail) and self._leaves_room(request, width)
-            view.end_at(dialog.rows.start if dialog else None)
-            return self._present(request, width)
+            view.display = (
+                has_terminal and (dialog is not None or is_mail) and self._question_leaves_room(request, width)
+            )
+            view.hide_rows_from(dialog.rows.start if dialog else None)
+            return self._present_question(request, width)
         view.display = has_terminal
         if dialog and not view.typing:
             return self._show_dialog(dialog, width)
-        view.end_at(None)
+        view.hide_rows_from(None)
         is_watching = view.screen_shown and not view.typing
-        self.request_view.note(wording.below_terminal(fleet, line, now) if line and is_watching else Content(""))
+        self.request_view.show_note(
+            wording.format_terminal_note(fleet, line, now) if line and is_watching else Content("")
+        )
         # A hook may hold a request that the agent does not draw.
-        return Asked(None if dialog else request), range(0)
+        return ShownQuestion(None if dialog else request), range(0)
 
-    def _show_dialog(self, dialog: OnScreen, width: int) -> tuple[Asked, range]:
+    def _show_dialog(self, dialog: ScreenDialog, width: int) -> tuple[ShownQuestion, range]:
         """Show a dialog that only keys can answer."""
         view, asked = self.view, dialog.question
-        footer = rows.footer_rows(asked, width)
-        room = self._room() - len(footer)
+        footer = rows.render_footer(asked, width)
+        room = self._available_rows() - len(footer)
         is_cut = asked.dialog is not None and asked.dialog.cut
         if not (is_cut or self.has_class("entered")) and (dialog.columns > width or len(dialog.rows) > room):
-            view.display = self._leaves_room(asked, width)
-            view.end_at(dialog.rows.start)
-            return self._present(asked, width)
-        view.end_at(dialog.rows.stop)
+            view.display = self._question_leaves_room(asked, width)
+            view.hide_rows_from(dialog.rows.start)
+            return self._present_question(asked, width)
+        view.hide_rows_from(dialog.rows.stop)
         self._terminal_rows = dialog.rows.stop
-        self.request_view.present_footer(footer)
-        shown = view.lines_of(dialog.rows, dialog.columns)
+        self.request_view.show_footer(footer)
+        shown = view.to_window_rows(dialog.rows, dialog.columns)
         if shown:
             self._keys_by_row = {shown.start + row - dialog.rows.start: key for row, key in dialog.keys_by_row.items()}
-        return Asked(asked, self._is_on_screen() and bool(shown) and not is_cut), shown
+        return ShownQuestion(asked, self._is_on_screen() and bool(shown) and not is_cut), shown
 
-    def _ask_below_conversation(self, line: Line, request: Question | None, width: int) -> tuple[Asked, range]:
-        fleet, now, note = self._desk.fleet, self._desk.now(), self.request_view.note
+    def _show_question_below_conversation(
+        self, line: AgentListEntry, request: AgentQuestion | None, width: int
+    ) -> tuple[ShownQuestion, range]:
+        fleet, now, note = self._window_state.fleet, self._window_state.now(), self.request_view.show_note
         self.view.display = False
-        self.conversation.display = self.has_class("entered") or not request or self._leaves_room(request, width, 1)
+        self.conversation.display = (
+            self.has_class("entered") or not request or self._question_leaves_room(request, width, 1)
+        )
         if request:
-            return self._present(request, width, gap=int(self._leaves_room(request, width, 1)))
+            return self._present_question(request, width, gap=int(self._question_leaves_room(request, width, 1)))
         if line.state is State.BLOCKED:
-            asks = show.words(wording.summary(fleet, line, now), "$state-blocked")
-            note(asks + "\n" + show.words(wording.how_to_answer(fleet, line, now), "$second"))
-        elif rules.row_of(fleet, line.one) or line.state is not State.ENDED:
-            note(wording.below_terminal(fleet, line, now))
+            asks = show.safe_content(wording.format_summary(fleet, line, now), "$state-blocked")
+            note(asks + "\n" + show.safe_content(wording.answer_instructions(fleet, line, now), "$second"))
+        elif rules.find_row(fleet, line.agent) or line.state is not State.ENDED:
+            note(wording.format_terminal_note(fleet, line, now))
         else:
-            note(show.words(wording.status(fleet, line, now)))
-        return Asked(), range(0)
+            note(show.safe_content(wording.format_status(fleet, line, now)))
+        return ShownQuestion(), range(0)
 
-    def _questions(self, line: Line | None) -> tuple[Question | None, OnScreen | None]:
+    def _find_questions(self, line: AgentListEntry | None) -> tuple[AgentQuestion | None, ScreenDialog | None]:
         """Return an agent's first open request, and the dialog on its screen."""
         if line is None or line.state is not State.BLOCKED:
             return None, None
-        waiting = rules.answerable(self._desk.fleet, line.one, self._desk.now())
+        waiting = rules.answerable_requests(self._window_state.fleet, line.agent, self._window_state.now())
         self._further_requests = max(0, len(waiting) - 1)
         if not waiting:
-            return None, None if self.view.typing else self._on_screen()
-        request = questions.of_request(waiting[0])
+            return None, None if self.view.typing else self._find_screen_dialog()
+        request = questions.from_request(waiting[0])
         if waiting[0].door == MAIL:  # it blocks nothing in the terminal
             return None if self.has_class("entered") else request, None
-        return request, self._on_screen()
+        return request, self._find_screen_dialog()
 
-    def _room(self) -> int:
+    def _available_rows(self) -> int:
         """Return the number of rows between the header and the bottom panel."""
-        panel = self._words["panel"]
+        panel = self._labels["panel"]
         return self.size.height - 1 - (panel.outer_size.height if panel.display else 0)
 
-    def _leaves_room(self, asked: Question, width: int, gap: int = 0) -> bool:
-        return self.request_view.rows_needed(asked, width) + gap < self._room()
+    def _question_leaves_room(self, asked: AgentQuestion, width: int, gap: int = 0) -> bool:
+        return self.request_view.rows_needed(asked, width) + gap < self._available_rows()
 
-    def _present(self, asked: Question, width: int, gap: int = 0) -> tuple[Asked, range]:
+    def _present_question(self, asked: AgentQuestion, width: int, gap: int = 0) -> tuple[ShownQuestion, range]:
         view = self.request_view
-        view.present(asked, width, self._room() - gap, self._desk.ticks.of(asked), self._further_requests, gap=gap)
+        view.show_question(
+            asked,
+            width,
+            self._available_rows() - gap,
+            self._window_state.ticks.ticked_keys(asked),
+            self._further_requests,
+            gap=gap,
+        )
         if (is_on_screen := self._is_on_screen()) and self._watched and self.screen.is_active:
             view.mark_seen()
-        return Asked(asked, is_on_screen and view.all_seen), view.region.line_range
+        return ShownQuestion(asked, is_on_screen and view.all_seen), view.region.line_range
 
     def _is_on_screen(self) -> bool:
         view = self.request_view
@@ -339,74 +375,79 @@ class Pane(Horizontal):
             event.stop()
             self.app.call_later(self.app.run_action, f"act('answer', '{key}')", self.screen)
 
-    def _on_screen(self) -> OnScreen | None:
+    def _find_screen_dialog(self) -> ScreenDialog | None:
         screen = self.view.screen_shown if self.view.is_live else None
-        if screen is not self._read[0]:
-            self._read = (screen, screen and question.on_screen(screen))
-        return self._read[1]
+        if screen is not self._parsed_dialog[0]:
+            self._parsed_dialog = (screen, screen and question.find_dialog(screen))
+        return self._parsed_dialog[1]
 
     def _show_divider(self, marked: range) -> None:
         beside = self.has_class("beside")
         thin = ("│", "$primary") if self.has_class("entered") else ("│" if beside else " ", "$foreground 20%")
         thick = ("┃" if beside else "▌", "$state-blocked")
-        if self._divided != (state := (thin, thick, marked, self.region.line_range)):
-            self._divided = state
+        if self._divider_state != (state := (thin, thick, marked, self.region.line_range)):
+            self._divider_state = state
             cells = (Content.styled(*(thick if row in marked else thin)) for row in self.region.line_range)
-            self._words["divider"].say(Content("\n").join(cells))
+            self._labels["divider"].set_content(Content("\n").join(cells))
 
     # -- recent messages -----------------------------------------------------------------------------------------------
 
-    def _messages(self, line: Line, width: int) -> Content:
+    def _format_recent_messages(self, line: AgentListEntry, width: int) -> Content:
         """Return an agent's latest messages. They are reloaded when the agent or its mail changes."""
-        handle, mail = line.one.handle, self._desk.fleet.mail_of(line.one.handle)
-        if self.display and not line.one.label and self._letters_for != (handle, mail):
-            self._letters_for = (handle, mail)
-            self._read_letters(handle)
-        return wording.messages(self._letters[1] if self._letters[0] == handle else (), self._desk.now(), width)
+        handle, mail = line.agent.handle, self._window_state.fleet.get_mail(line.agent.handle)
+        if self.display and not line.agent.label and self._recent_messages_key != (handle, mail):
+            self._recent_messages_key = (handle, mail)
+            self._load_recent_messages(handle)
+        return wording.format_recent_messages(
+            self._recent_messages[1] if self._recent_messages[0] == handle else (), self._window_state.now(), width
+        )
 
     @work(group="letters", exclusive=True, exit_on_error=False)
-    async def _read_letters(self, handle: str) -> None:
-        self._letters = (handle, (await self._desk.client.do(OpenMail(handle, newest=LAST_LETTERS))).letters)
-        self._draw()
+    async def _load_recent_messages(self, handle: str) -> None:
+        self._recent_messages = (
+            handle,
+            (await self._window_state.client.run_command(ReadInbox(handle, newest=RECENT_MESSAGES))).letters,
+        )
+        self._redraw_pane()
 
     # -- searching -----------------------------------------------------------------------------------------------------
 
     def open_search(self) -> None:
         self._search_line.display = True
-        self.screen.set_focus(self.searched)
+        self.screen.set_focus(self.search_field)
 
     def close_search(self) -> None:
         if self._search_line.display:
             self.screen.set_focus(self.body)
             self._search_line.display = False
-            self.searched.value = ""
+            self.search_field.value = ""
             self.view.end_search()
             self.conversation.search("")
 
-    def search_key(self, key: str) -> bool:
+    def handle_search_key(self, key: str) -> bool:
         """Handle a key in the search field: Escape closes it, and the others move between matches."""
         if key == "escape":
             self.close_search()
         elif self.shows_conversation:
             self.conversation.next_match(1 if key == "down" else -1)
         else:
-            self._go_on(1 if key == "down" else -1)
+            self._go_to_next_match(1 if key == "down" else -1)
         return True
 
     @work(group="search", exit_on_error=False)
-    async def _go_on(self, direction: int) -> None:
-        await self.view.next_hit(direction)
+    async def _go_to_next_match(self, direction: int) -> None:
+        await self.view.go_to_next_match(direction)
 
     @on(Input.Changed)
-    def _words_changed(self, event: Input.Changed) -> None:
+    def _search_text_changed(self, event: Input.Changed) -> None:
         if self.shows_conversation:
             self.conversation.search(event.value)
         else:
-            self._search(event.value)
+            self._search_terminal(event.value)
 
     @work(group="search", exclusive=True, exit_on_error=False)
-    async def _search(self, query: str) -> None:
+    async def _search_terminal(self, query: str) -> None:
         try:
             await self.view.search(query)
         except SotError as error:
-            self._desk.refuse(error.sentence)
+            self._window_state.show_error(error.message)

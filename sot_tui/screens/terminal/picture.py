@@ -19,7 +19,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import actions, themes
 from sot_tui.screens.terminal import cells
-from sot_tui.screens.widgets.step_keys import StepKeys
+from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -27,47 +27,47 @@ if TYPE_CHECKING:
     from textual.binding import BindingType
     from textual.strip import Strip
 
-    from sot_tui.engine.client import Cell, Snapshot, Viewer
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.engine.client import Cell, TerminalSnapshot, TerminalViewer
+    from sot_tui.wake.terminal import ScreenSnapshot
 
-TYPED_SECS, LOOKED_SECS, PREVIEW_SECS = 1 / 60, 1 / 20, 1 / 10
+TYPED_SECS, FOCUSED_SECS, PREVIEW_SECS = 1 / 60, 1 / 20, 1 / 10
 """Minimum intervals between snapshots: just after a key press, while the view has focus, and for a preview."""
 BUSY_SECS, BUSY_AFTER = 0.5, 20
 """The interval for a preview that has changed `BUSY_AFTER` times without such a pause. A spinner needs no more."""
 ANSWER_SECS = 0.5
 """Output within this time after a key press counts as the response to it."""
-BACK_SECS = 0.25
+SCROLLBACK_SECS = 0.25
 """The interval between scrollback fetches while the user is scrolled up and output continues."""
-HISTORY_AT_ONCE = 500
+HISTORY_BATCH_ROWS = 500
 """Scrollback rows fetched per request."""
-HISTORY_KEPT = 4000
+HISTORY_CACHE_ROWS = 4000
 """The maximum number of cached scrollback rows."""
 _PLAIN = {"selected": Style(reverse=True), "hit": Style(underline=True), "here": Style(reverse=True, bold=True)}
 """Overlay styles for themes that use the terminal's own colours."""
-_BEHIND_EVERY_HISTORY = 1 << 52
-Row = tuple["Cell", ...]
+_BEYOND_HISTORY = 1 << 52
+CellRow = tuple["Cell", ...]
 
 
-class Spot(NamedTuple):
+class CellPosition(NamedTuple):
     """A cell position: the line in the widget, and the column in the row."""
 
     line: int
     column: int
 
 
-class Hit(NamedTuple):
+class TerminalMatch(NamedTuple):
     """A search match: its row index, counted from the start of the scrollback, and its columns."""
 
-    place: int
+    row_index: int
     start: int
     end: int
 
 
-class TerminalPicture(StepKeys, Widget, can_focus=True):
+class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
     """Draws a terminal. `attach` shows a live one, and `show_static_screen` the last screen of one that has ended."""
 
     ALLOW_SELECT = False
-    BINDINGS: ClassVar[list[BindingType]] = [*actions.bindings(actions.Where.LINES)]
+    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LINES)]
     COMPONENT_CLASSES: ClassVar[set[str]] = {"terminal--selected", "terminal--hit", "terminal--here"}
     DEFAULT_CSS = """
     TerminalPicture { height: 1fr; width: 1fr; }
@@ -86,7 +86,7 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
     class Closed(Message):
         """Posted when the connection to the attached terminal closes."""
 
-        def __init__(self, viewer: Viewer) -> None:
+        def __init__(self, viewer: TerminalViewer) -> None:
             super().__init__()
             self.viewer = viewer
 
@@ -99,43 +99,43 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
 
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  (Textual's parameter name)
         super().__init__(id=id)
-        self.snapshot: Snapshot | None = None
+        self.snapshot: TerminalSnapshot | None = None
         """The latest snapshot. None unless the terminal is live."""
-        self._viewer: Viewer | None = None
+        self._viewer: TerminalViewer | None = None
         self._following: asyncio.Task[None] | None = None
-        self._news = asyncio.Event()
-        self._screen: Screen | None = None
-        self._newest: Screen | None = None
+        self._has_update = asyncio.Event()
+        self._screen: ScreenSnapshot | None = None
+        self._deferred_screen: ScreenSnapshot | None = None
         """A screen that arrived while the user was selecting text. It is shown when they finish."""
         self._typed_at = 0.0
         self._streak = 0
-        self._back: int | None = None
+        self._scroll_top: int | None = None
         """The index of the first visible row while the user is scrolled up, else None."""
-        self._kept: dict[int, Row] = {}
+        self._history_cache: dict[int, CellRow] = {}
         self._wrapped: dict[int, int] = {}
-        """For each cached row, how many cells wrap into the next row, as in `Screen.wrapped`."""
+        """For each cached row, how many cells wrap into the next row, as in `ScreenSnapshot.wrapped`."""
         self._first = self._total = 0
         self._steps = 0
         self._is_stepping = False
-        self._hits: tuple[Hit, ...] = ()
+        self._hits: tuple[TerminalMatch, ...] = ()
         self._hits_at: dict[int, list[int]] = {}
         self._hit = -1
-        self._marks: tuple[Spot, Spot] | None = None
-        self._marking = False
+        self._selected_range: tuple[CellPosition, CellPosition] | None = None
+        self._is_selecting = False
         self._painted: list[tuple[object, ...]] = []
         self._end: int | None = None
-        self._above_for: tuple[object, object, int] = (None, None, 0)
+        self._rows_cut_off_cache: tuple[object, object, int] = (None, None, 0)
 
     # -- content -------------------------------------------------------------------------------------------------------
 
-    def attach(self, viewer: Viewer) -> None:
+    def attach(self, viewer: TerminalViewer) -> None:
         """Show a live terminal."""
         self.detach()
         self._viewer = viewer
-        viewer.on_changed(self._news.set)
-        viewer.on_closed(self._news.set)
-        self._news.set()
-        self._following = asyncio.create_task(self._follow(viewer), name="terminal")
+        viewer.on_changed(self._has_update.set)
+        viewer.on_closed(self._has_update.set)
+        self._has_update.set()
+        self._following = asyncio.create_task(self._poll_snapshots(viewer), name="terminal")
 
     def detach(self) -> None:
         """Disconnect from the live terminal, which keeps running."""
@@ -144,24 +144,24 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
             self._following.cancel()
             self._following = None
         if viewer is not None:
-            self._let_go(viewer)
+            self._release_viewer(viewer)
         self.snapshot = None
 
-    def _let_go(self, viewer: Viewer) -> None:
+    def _release_viewer(self, viewer: TerminalViewer) -> None:
         self.app.run_worker(viewer.close(), exit_on_error=False)
 
-    def show(self, screen: Screen | None) -> None:
+    def show_static_screen(self, screen: ScreenSnapshot | None) -> None:
         """Disconnect, and show a fixed screen or nothing."""
         self.detach()
-        self._back, self._marks, self._marking, self._newest = None, None, False, None
-        self._forget_kept()
+        self._scroll_top, self._selected_range, self._is_selecting, self._deferred_screen = None, None, False, None
+        self._clear_history_cache()
         self._first = self._total = 0
-        self._find(())
+        self._set_matches(())
         self._screen = screen
         self.repaint()
 
-    def _forget_kept(self) -> None:
-        self._kept.clear()
+    def _clear_history_cache(self) -> None:
+        self._history_cache.clear()
         self._wrapped.clear()
 
     @property
@@ -170,164 +170,169 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
         return self._viewer is not None
 
     @property
-    def screen_shown(self) -> Screen | None:
+    def screen_shown(self) -> ScreenSnapshot | None:
         """The terminal's current screen, even while the user is scrolled up."""
         return self._screen
 
     @property
-    def looks_back(self) -> int:
+    def rows_scrolled_up(self) -> int:
         """How many rows the user has scrolled up. 0 at the bottom."""
-        return 0 if self._back is None else max(0, self._bottom - self._back)
+        return 0 if self._scroll_top is None else max(0, self._unscrolled_top - self._scroll_top)
 
     @property
-    def found(self) -> tuple[int, int]:
+    def match_position(self) -> tuple[int, int]:
         """The number of the current search match, counted from 1, and the total number of matches."""
         return self._hit + 1, len(self._hits)
 
-    async def _follow(self, viewer: Viewer) -> None:
+    async def _poll_snapshots(self, viewer: TerminalViewer) -> None:
         """Fetch a snapshot whenever the terminal changes, rate-limited by how closely the user is watching."""
         clock = asyncio.get_running_loop().time
         self._streak = 0
         try:
-            while not viewer.why_closed:
+            while not viewer.close_reason:
                 ready = clock()
-                await self._news.wait()
-                self._news.clear()
+                await self._has_update.wait()
+                self._has_update.clear()
                 requested_at = clock()
                 self._streak = self._streak + 1 if requested_at - ready < BUSY_SECS else 0
-                self._take(await viewer.snapshot())
-                if self._back is not None:
-                    await self._learn(viewer)
+                self._apply_snapshot(await viewer.snapshot())
+                if self._scroll_top is not None:
+                    await self._fetch_history(viewer)
                     self.repaint()
-                await asyncio.sleep(self._pause(clock() - requested_at))
+                await asyncio.sleep(self._next_poll_delay(clock() - requested_at))
         except SotError:
             pass
         self.post_message(self.Closed(viewer))
 
-    def _pause(self, spent: float) -> float:
-        if self._back is not None:
-            return BACK_SECS - spent
+    def _next_poll_delay(self, spent: float) -> float:
+        if self._scroll_top is not None:
+            return SCROLLBACK_SECS - spent
         if asyncio.get_running_loop().time() - self._typed_at < ANSWER_SECS:
             return TYPED_SECS - spent
-        return (LOOKED_SECS if self.has_focus else BUSY_SECS if self._streak > BUSY_AFTER else PREVIEW_SECS) - spent
+        return (FOCUSED_SECS if self.has_focus else BUSY_SECS if self._streak > BUSY_AFTER else PREVIEW_SECS) - spent
 
-    def _take(self, snapshot: Snapshot) -> None:
+    def _apply_snapshot(self, snapshot: TerminalSnapshot) -> None:
         self.snapshot = snapshot
-        if self._marking:
-            self._newest = snapshot.screen
+        if self._is_selecting:
+            self._deferred_screen = snapshot.screen
         else:
-            self._put(snapshot.screen)
+            self._set_screen(snapshot.screen)
         self.post_message(self.Changed())
 
-    def _put(self, screen: Screen) -> None:
+    def _set_screen(self, screen: ScreenSnapshot) -> None:
         previous, self._screen = self._screen, screen
         if previous is None or previous.columns != screen.columns:
-            self._forget_kept()  # scrollback rows depend on the screen's width
-        if self._marks and self._back is None and previous is not None and previous.rows is not screen.rows:
-            self._marks = None
+            self._clear_history_cache()  # scrollback rows depend on the screen's width
+        if (
+            self._selected_range
+            and self._scroll_top is None
+            and previous is not None
+            and previous.rows is not screen.rows
+        ):
+            self._selected_range = None
         self.repaint()
 
     # -- painting ----------------------------------------------------------------------------------------------------
 
     @property
-    def _bottom(self) -> int:
+    def _unscrolled_top(self) -> int:
         """The index of the first visible row when the view is not scrolled up."""
-        return self._total + self._above
+        return self._total + self._rows_cut_off
 
     @property
-    def _above(self) -> int:
+    def _rows_cut_off(self) -> int:
         """How many rows are cut off at the top of the screen: as few as keep the last drawn row visible."""
         screen, height = self._screen, self.outer_size.height  # it has no border, and `size` is slow
         if screen is None or screen.lines <= height:
             return 0
-        if self._above_for[0] is not screen or self._above_for[1] != (height, self._end):
+        if self._rows_cut_off_cache[0] is not screen or self._rows_cut_off_cache[1] != (height, self._end):
             drawn = (
                 at
                 for at in reversed(range(screen.lines))
                 if any(cell.data.strip() or cell.bg != "default" for cell, _ in groupby(screen.rows[at]))
             )
             end = max(next(drawn, 0), screen.cursor_y * screen.cursor_visible) + 1 if self._end is None else self._end
-            self._above_for = (screen, (height, self._end), max(0, end - height))
-        return self._above_for[2]
+            self._rows_cut_off_cache = (screen, (height, self._end), max(0, end - height))
+        return self._rows_cut_off_cache[2]
 
-    def end_at(self, row: int | None) -> None:
+    def hide_rows_from(self, row: int | None) -> None:
         """Hide the screen's rows from `row` on. None shows all rows."""
         if row != self._end:
             self._end = row
             self.repaint()
 
-    def lines_of(self, rows: range, columns: int) -> range:
+    def to_window_rows(self, rows: range, columns: int) -> range:
         """Map rows of the terminal's screen to window rows. Return an empty range unless all are fully visible."""
-        top = self._above if self._back is None else self._back - self._total
+        top = self._rows_cut_off if self._scroll_top is None else self._scroll_top - self._total
         if columns > self.size.width or rows.start < top or rows.stop > top + self.size.height:
             return range(0)
         return range(self.region.y + rows.start - top, self.region.y + rows.stop - top)
 
-    def _row(self, line: int) -> Row | None:
+    def _row_at_line(self, line: int) -> CellRow | None:
         """Return the terminal row shown on a line of the widget, or None if there is none."""
         screen = self._screen
         if screen is None:
             return None
-        at = line + self._above if self._back is None else self._back + line - self._total
+        at = line + self._rows_cut_off if self._scroll_top is None else self._scroll_top + line - self._total
         if at >= 0:
             return screen.rows[at] if at < min(screen.lines, screen.lines if self._end is None else self._end) else None
-        return self._kept.get(at + self._total)
+        return self._history_cache.get(at + self._total)
 
-    def _goes_on(self, line: int) -> int:
+    def _wrapped_cell_count(self, line: int) -> int:
         """Return how many cells of a widget line hold text that continues on the next line; 0 if it does not wrap."""
         screen = self._screen
         if screen is None:
             return 0
-        at = line + self._above if self._back is None else self._back + line - self._total
+        at = line + self._rows_cut_off if self._scroll_top is None else self._scroll_top + line - self._total
         if at >= 0:
             return screen.wrapped[at] if at < len(screen.wrapped) else 0
         return self._wrapped.get(at + self._total, 0)
 
-    def _cursor(self) -> Spot | None:
+    def _cursor_position(self) -> CellPosition | None:
         """Return the cursor's position in the widget, even if it is hidden. None if it is out of view."""
         screen = self._screen
-        if screen is None or self._back is not None or self._viewer is None:
+        if screen is None or self._scroll_top is not None or self._viewer is None:
             return None
-        spot = Spot(screen.cursor_y - self._above, screen.cursor_x)
+        spot = CellPosition(screen.cursor_y - self._rows_cut_off, screen.cursor_x)
         return spot if 0 <= spot.line < self.outer_size.height else None
 
-    def _spans(self, line: int, row: Row | None) -> tuple[tuple[int, int, str], ...]:
+    def _overlay_spans(self, line: int, row: CellRow | None) -> tuple[tuple[int, int, str], ...]:
         spans: list[tuple[int, int, str]] = []
         if self._hits and row is not None:
-            row_index = line + (self._bottom if self._back is None else self._back)
+            row_index = line + (self._unscrolled_top if self._scroll_top is None else self._scroll_top)
             hits = ((at, self._hits[at]) for at in self._hits_at.get(row_index, ()))
             spans += [(hit.start, hit.end, "here" if at == self._hit else "hit") for at, hit in hits]
-        if self._marks:
-            begin, end = sorted(self._marks)
+        if self._selected_range:
+            begin, end = sorted(self._selected_range)
             if begin.line <= line <= end.line:
                 start = begin.column if line == begin.line else 0
                 spans.append((start, end.column + 1 if line == end.line else 1 << 16, "selected"))
-        cursor = self._cursor() if self.has_focus and self._screen and self._screen.cursor_visible else None
-        if cursor is not None and cursor.line == line and not self._has_own_cursor:
+        cursor = self._cursor_position() if self.has_focus and self._screen and self._screen.cursor_visible else None
+        if cursor is not None and cursor.line == line and not self._uses_real_cursor:
             spans.append((cursor.column, cursor.column + 1, "cursor"))
         return tuple(spans)
 
-    def _wanted(self, line: int) -> tuple[Row | None, tuple[tuple[int, int, str], ...], int]:
-        row = self._row(line)
-        return (row, self._spans(line, row), self.outer_size.width)
+    def _line_state(self, line: int) -> tuple[CellRow | None, tuple[tuple[int, int, str], ...], int]:
+        row = self._row_at_line(line)
+        return (row, self._overlay_spans(line, row), self.outer_size.width)
 
     def repaint(self) -> None:
         """Repaint only the lines that have changed."""
         width, height = self.size
         if len(self._painted) != height:
             self._painted = [()] * height
-        if changed := [line for line in range(height) if self._wanted(line) != self._painted[line]]:
+        if changed := [line for line in range(height) if self._line_state(line) != self._painted[line]]:
             self.refresh(*([Region(0, line, width, 1) for line in changed] if len(changed) < height - 1 else []))
 
     def render_line(self, y: int) -> Strip:
-        row, spans, width = state = self._wanted(y)
+        row, spans, width = state = self._line_state(y)
         if y < len(self._painted):
             self._painted[y] = state
-        overlays = [cells.Span(start, end, self._style_of(name)) for start, end, name in spans]
-        palette = None if self.app.native_ansi_color else themes.palette_of(self.app.current_theme)
-        return cells.strip_of(row or (), width, palette, overlays)
+        overlays = [cells.OverlaySpan(start, end, self._overlay_style(name)) for start, end, name in spans]
+        palette = None if self.app.native_ansi_color else themes.terminal_palette(self.app.current_theme)
+        return cells.render_row(row or (), width, palette, overlays)
 
-    def _style_of(self, part: str) -> Style:
+    def _overlay_style(self, part: str) -> Style:
         if self.app.native_ansi_color and part in _PLAIN:
             return _PLAIN[part]
         if part != "cursor":
@@ -341,13 +346,13 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
         self._painted = []
 
     @property
-    def _has_own_cursor(self) -> bool:
+    def _uses_real_cursor(self) -> bool:
         """Whether the user's real terminal draws the cursor, instead of this widget."""
         return False
 
     def on_resize(self) -> None:
         self._painted = []
-        self._marks = None
+        self._selected_range = None
         self.repaint()
         self.post_message(self.Resized())
 
@@ -357,113 +362,117 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
     @property
     def text(self) -> str:
         """The visible text, one line per row."""
-        rows = [self._row(line) or () for line in range(self.size.height)]
+        rows = [self._row_at_line(line) or () for line in range(self.size.height)]
         return "\n".join("".join(cell.data for cell in row).rstrip() for row in rows).rstrip("\n")
 
     # -- scrollback ----------------------------------------------------------------------------------------------------
 
     def action_first(self) -> None:
         """Scroll to the start of the scrollback."""
-        self.step(-_BEHIND_EVERY_HISTORY)
+        self.step(-_BEYOND_HISTORY)
 
     def action_last(self) -> None:
         """Scroll to the bottom."""
-        self._to_end()
+        self._reset_scroll()
         self.repaint()
         self.post_message(self.Changed())
 
-    def _to_end(self) -> None:
+    def _reset_scroll(self) -> None:
         self._steps = 0
-        if self._back is not None:
-            self._back = self._marks = None
+        if self._scroll_top is not None:
+            self._scroll_top = self._selected_range = None
 
     def step(self, lines: int) -> None:
         """Scroll down by `lines`, or up for a negative number."""
-        if self._screen is None or (self._back is None and lines > 0):
+        if self._screen is None or (self._scroll_top is None and lines > 0):
             return
         self._steps += lines
         if not self._is_stepping:
             self._is_stepping = True
-            self.run_worker(self._walk(), exit_on_error=False)
+            self.run_worker(self._apply_scroll_steps(), exit_on_error=False)
 
-    async def _walk(self) -> None:
+    async def _apply_scroll_steps(self) -> None:
         try:
             while self._steps:
                 steps, self._steps = self._steps, 0
-                await self._look_at((self._bottom if self._back is None else self._back) + steps, by_step=True)
+                await self._scroll_to_row(
+                    (self._unscrolled_top if self._scroll_top is None else self._scroll_top) + steps, by_step=True
+                )
         except SotError:
-            self._to_end()  # the terminal is gone, which is reported elsewhere
+            self._reset_scroll()  # the terminal is gone, which is reported elsewhere
         finally:
             self._is_stepping = False
 
-    async def _look_at(self, row_index: int, *, by_step: bool = False) -> None:
+    async def _scroll_to_row(self, row_index: int, *, by_step: bool = False) -> None:
         """Scroll so that row `row_index` is at the top, limited to the range from the oldest row to the bottom."""
         viewer = self._viewer
-        if self._back is None and viewer is not None:
-            before = self._bottom
-            await self._learn(viewer)
-            row_index += self._bottom - before if by_step else 0
-        self._marks = None
-        if row_index >= self._bottom:
-            self._to_end()
+        if self._scroll_top is None and viewer is not None:
+            before = self._unscrolled_top
+            await self._fetch_history(viewer)
+            row_index += self._unscrolled_top - before if by_step else 0
+        self._selected_range = None
+        if row_index >= self._unscrolled_top:
+            self._reset_scroll()
         else:
-            self._back = max(row_index, self._first)
+            self._scroll_top = max(row_index, self._first)
             if viewer is not None:
-                await self._learn(viewer)
+                await self._fetch_history(viewer)
         self.repaint()
         self.post_message(self.Changed())
 
-    async def _learn(self, viewer: Viewer) -> None:
+    async def _fetch_history(self, viewer: TerminalViewer) -> None:
         """Update the scrollback's size, and fetch the visible rows that are not cached yet."""
-        visible = range(0) if self._back is None else range(self._back, self._back + self.size.height)
-        missing = next((row_index for row_index in visible if row_index not in self._kept), _BEHIND_EVERY_HISTORY)
+        visible = range(0) if self._scroll_top is None else range(self._scroll_top, self._scroll_top + self.size.height)
+        missing = next((row_index for row_index in visible if row_index not in self._history_cache), _BEYOND_HISTORY)
         history = await viewer.history(missing, self.size.height)
         self._first, self._total = history.first, history.total
-        if len(self._kept) > HISTORY_KEPT:
-            self._forget_kept()
-        self._kept |= dict(enumerate(history.rows, history.start))
+        if len(self._history_cache) > HISTORY_CACHE_ROWS:
+            self._clear_history_cache()
+        self._history_cache |= dict(enumerate(history.rows, history.start))
         self._wrapped |= dict(enumerate(history.wrapped, history.start))
-        if self._back is not None:
-            self._back = max(self._back, self._first)
+        if self._scroll_top is not None:
+            self._scroll_top = max(self._scroll_top, self._first)
 
     # -- searching ---------------------------------------------------------------------------------------------------
 
     async def search(self, query: str) -> None:
         """Search the scrollback and the screen, and scroll to the last match."""
-        self._find(())
+        self._set_matches(())
         lowered = query.lower()
         if lowered and self._screen is not None:
-            rows = await self._all_rows()
-            self._find([Hit(row_index, *hit) for row_index, row in rows for hit in cells.matches(row, lowered)])
+            rows = await self._fetch_all_rows()
+            self._set_matches(
+                [TerminalMatch(row_index, *hit) for row_index, row in rows for hit in cells.find_matches(row, lowered)]
+            )
         if self._hits:
-            await self._show_hit(len(self._hits) - 1)
+            await self._show_match(len(self._hits) - 1)
         else:
             self.repaint()
             self.post_message(self.Changed())
 
-    async def next_hit(self, offset: int) -> None:
+    async def go_to_next_match(self, offset: int) -> None:
         """Move `offset` matches forward or back, wrapping around at the ends."""
         if self._hits:
-            await self._show_hit((self._hit + offset) % len(self._hits))
+            await self._show_match((self._hit + offset) % len(self._hits))
 
     def end_search(self) -> None:
         """Remove the search highlights."""
-        self._find(())
+        self._set_matches(())
         self.repaint()
 
-    def _find(self, hits: Sequence[Hit]) -> None:
+    def _set_matches(self, hits: Sequence[TerminalMatch]) -> None:
         self._hits, self._hit = tuple(hits), -1
         self._hits_at = {}
         for at, hit in enumerate(self._hits):
-            self._hits_at.setdefault(hit.place, []).append(at)
+            self._hits_at.setdefault(hit.row_index, []).append(at)
 
-    async def _all_rows(self) -> list[tuple[int, Row]]:
+    async def _fetch_all_rows(self) -> list[tuple[int, CellRow]]:
         viewer = self._viewer
-        rows: list[tuple[int, Row]] = []
+        rows: list[tuple[int, CellRow]] = []
         if viewer is not None:
             at, total = 0, 1
             while at < total:
-                history = await viewer.history(at, HISTORY_AT_ONCE)
+                history = await viewer.history(at, HISTORY_BATCH_ROWS)
                 self._first, self._total = history.first, history.total
                 total = history.total
                 rows += enumerate(history.rows, history.start)
@@ -473,14 +482,16 @@ class TerminalPicture(StepKeys, Widget, can_focus=True):
         screen = self._screen
         return [*rows, *(enumerate(screen.rows, self._total) if screen else ())]
 
-    async def _show_hit(self, index: int) -> None:
+    async def _show_match(self, index: int) -> None:
         self._hit = index
-        row_index = self._hits[index].place
-        top = self._bottom if self._back is None else self._back
+        row_index = self._hits[index].row_index
+        top = self._unscrolled_top if self._scroll_top is None else self._scroll_top
         if not top <= row_index < top + self.size.height:
-            await self._look_at(row_index - self.size.height // 2)
+            await self._scroll_to_row(row_index - self.size.height // 2)
         else:
-            if self._back is not None and self._viewer is not None:
-                await self._learn(self._viewer)  # the previous search may have been cancelled before its rows arrived
+            if self._scroll_top is not None and self._viewer is not None:
+                await self._fetch_history(
+                    self._viewer
+                )  # the previous search may have been cancelled before its rows arrived
             self.repaint()
             self.post_message(self.Changed())

@@ -13,17 +13,17 @@ from sot_tui.screens.requests import questions
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.screens.requests.questions import Question
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.screens.requests.questions import AgentQuestion
+    from sot_tui.wake.terminal import ScreenSnapshot
 
 READ_SECS = 0.6
 """Answer keys are ignored for this long after a question appears, since nobody can read it faster."""
 
 
-class OnScreen(NamedTuple):
+class ScreenDialog(NamedTuple):
     """A dialog found on a terminal's screen, with its position."""
 
-    question: Question
+    question: AgentQuestion
     rows: range
     columns: int
     """How many columns its text takes."""
@@ -31,31 +31,33 @@ class OnScreen(NamedTuple):
     """The key of the numbered option on each row of the screen."""
 
 
-def on_screen(screen: Screen) -> OnScreen | None:
+def find_dialog(screen: ScreenSnapshot) -> ScreenDialog | None:
     """Return the dialog on a screen, found by the same rule with which the engine checks an answer."""
     from sot_tui.wake import choices, prompt  # noqa: PLC0415  (not in the first frame)
 
-    offer = choices.offered(screen)
+    offer = choices.parse_dialog(screen)
     if offer is None:
         return None
-    dialog = RowDialog(offer.lines, offer.keys, "", () if offer.numbered else offer.labels, offer.cut, offer.effects)
-    unfinished = frozenset(key for key in offer.keys if offer.needs_more(int(key) - 1))
-    texts = prompt.text_of(screen)
-    row_of_line = _locate(offer.lines, texts)
+    dialog = RowDialog(
+        offer.lines, offer.keys, "", () if offer.numbered else offer.labels, offer.is_truncated, offer.effects
+    )
+    unfinished = frozenset(key for key in offer.keys if offer.needs_more_input(int(key) - 1))
+    texts = prompt.screen_lines(screen)
+    row_of_line = _locate_lines(offer.lines, texts)
     if row_of_line:
         rows = range(min(row_of_line.values()), max(row_of_line.values()) + 1)
     else:
         rows = range(max(row for row, text in enumerate(texts) if text) + 1)
     options = zip(dialog.keys, questions.option_lines(dialog), strict=False)
-    return OnScreen(
-        questions.of_dialog(dialog)._replace(unfinished=unfinished),
+    return ScreenDialog(
+        questions.from_dialog(dialog)._replace(unfinished=unfinished),
         rows,
         max(cell_len(texts[row].rstrip(" ─╌╭╮╰╯│")) for row in rows),
         {row_of_line[line]: key for key, lines in options for line in lines if line in row_of_line},
     )
 
 
-def _locate(lines: tuple[str, ...], texts: tuple[str, ...]) -> dict[int, int]:
+def _locate_lines(lines: tuple[str, ...], texts: tuple[str, ...]) -> dict[int, int]:
     """Return the screen row of each non-empty line, searching from the bottom. Empty unless all are found."""
     row_of_line: dict[int, int] = {}
     above = len(texts)

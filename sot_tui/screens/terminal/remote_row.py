@@ -11,83 +11,87 @@ from typing import TYPE_CHECKING
 
 from textual import work
 
-from sot_tui.base.clock import age_text
-from sot_tui.engine.client import FarScreen, LookElsewhere
-from sot_tui.fleet.values import Stance
+from sot_tui.base.clock import format_age
+from sot_tui.engine.client import ReadRemoteScreen, RemoteScreen
+from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where
-from sot_tui.screens.base_screen import Place
-from sot_tui.screens.messages.mail import MailScreen
-from sot_tui.screens.widgets.reader import Reader
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import BaseScreen
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.window_state import WindowState
 
-AGAIN_SECS = 2.0
+POLL_SECS = 2.0
 """The delay between a response and the next request."""
 
 
-class RemoteRowScreen(Place[None]):
+class RemoteRowScreen(BaseScreen[None]):
     """Shows the terminal of an agent on another machine."""
 
-    WHERE = Where.FAR
+    WHERE = KeyContext.FAR
     AUTO_FOCUS = "#far-text"
 
-    def __init__(self, desk: Desk, handle: str) -> None:
-        super().__init__(desk)
+    def __init__(self, window_state: WindowState, handle: str) -> None:
+        super().__init__(window_state)
         self.handle = handle
-        self._found: FarScreen | None = None
-        self._at = 0.0
+        self._last_result: RemoteScreen | None = None
+        self._fetched_at = 0.0
 
     def compose(self) -> ComposeResult:
-        yield show.Words(id="far-head")
-        yield LockBanner(self.desk)
-        yield Reader(id="far-text")
-        yield MessageLine(self.desk)
-        yield KeyLine(Where.FAR)
+        yield show.SafeText(id="far-head")
+        yield LockBanner(self.window_state)
+        yield TextViewer(id="far-text")
+        yield MessageLine(self.window_state)
+        yield KeyLine(KeyContext.FAR)
 
     def on_mount(self) -> None:
-        self._show()
-        self._look()
+        self._show_header()
+        self._poll_remote_screen()
 
     @work(group="far", exclusive=True, exit_on_error=False)
-    async def _look(self) -> None:
-        viewed = self.desk.fleet.stance is Stance.HOST
+    async def _poll_remote_screen(self) -> None:
+        viewed = self.window_state.fleet.stance is EngineRole.HOST
         while True:
-            result = await self.desk.client.do(LookElsewhere(self.handle, viewed))
+            result = await self.window_state.client.run_command(ReadRemoteScreen(self.handle, viewed))
             if not self.is_open:
                 return
             viewed = viewed and bool(result.fault)  # report the user's viewing only once
-            if result.fault and self._found is not None and self._found.lines:
-                result = FarScreen(self._found.lines, result.fault)  # keep the last screen, labelled as old
+            if result.fault and self._last_result is not None and self._last_result.lines:
+                result = RemoteScreen(self._last_result.lines, result.fault)  # keep the last screen, labelled as old
             else:
-                self._at = self.desk.now()
-            self._found = result
-            self.piece("far-text", Reader).read("\n".join(result.lines), note=result.fault)
+                self._fetched_at = self.window_state.now()
+            self._last_result = result
+            self.get_part("far-text", TextViewer).show_text("\n".join(result.lines), note=result.fault)
             self.time_passed()
-            await asyncio.sleep(AGAIN_SECS)
+            await asyncio.sleep(POLL_SECS)
 
     def time_passed(self) -> None:
         """Update the age of the shown screen."""
         if self.is_open:
-            self._show()
+            self._show_header()
 
-    def _show(self) -> None:
-        agent, result = self.desk.fleet.agents.get(self.handle), self._found
+    def _show_header(self) -> None:
+        agent, result = self.window_state.fleet.agents.get(self.handle), self._last_result
         host = agent.host if agent is not None else ""
         if result is None:
             status = "loading …"
         elif result.fault:
-            status = f"as of {age_text(self.desk.now() - self._at)} ago" if result.lines else "nothing to show"
+            status = (
+                f"as of {format_age(self.window_state.now() - self._fetched_at)} ago"
+                if result.lines
+                else "nothing to show"
+            )
         else:
             status = "read-only"
-        title = show.ours(
+        title = show.from_markup(
             " [b]@$handle[/] on [b]$host[/]  [$faint]$told[/]", handle=self.handle, host=host, told=status
         )
-        self.put("far-head", title)
+        self.set_text("far-head", title)
 
     def action_open_mail(self) -> None:
-        self.app.push_screen(MailScreen(self.desk, self.handle))
+        self.app.push_screen(InboxScreen(self.window_state, self.handle))

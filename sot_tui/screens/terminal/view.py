@@ -14,16 +14,16 @@ from textual.message import Message
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.engine.client import Key, Mouse
+from sot_tui.engine.client import KeyPress, MouseInput
 from sot_tui.screens.terminal.live import LiveTerminal
-from sot_tui.screens.terminal.picture import HISTORY_AT_ONCE, Spot
+from sot_tui.screens.terminal.picture import HISTORY_BATCH_ROWS, CellPosition
 from sot_tui.screens.terminal_driver import TerminalDriver
 
 if TYPE_CHECKING:
     from textual import events
 
-    from sot_tui.engine.client import Client, Viewer
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.engine.client import EngineClient, TerminalViewer
+    from sot_tui.wake.terminal import ScreenSnapshot
 
 _MOUSE_MODES = frozenset({9, 1000, 1001, 1002, 1003})
 _BUTTONS = {1: "left", 2: "middle", 3: "right"}
@@ -31,13 +31,13 @@ _SHOW, _HIDE = "\x1b[?25h", "\x1b[?25l\x1b[0 q"
 WHEEL_LINES = 3
 
 
-class _Size(NamedTuple):
+class _ResizeRequest(NamedTuple):
     columns: int
     lines: int
-    who: str
+    owner: str
 
 
-_Pending = deque[Key | Mouse | str | _Size]
+_Pending = deque[KeyPress | MouseInput | str | _ResizeRequest]
 
 
 class TerminalView(LiveTerminal):
@@ -71,30 +71,30 @@ class TerminalView(LiveTerminal):
             super().__init__()
             self.lines = lines
 
-    def __init__(self, client: Client, *, id: str) -> None:  # noqa: A002  (Textual's parameter name)
+    def __init__(self, client: EngineClient, *, id: str) -> None:  # noqa: A002  (Textual's parameter name)
         super().__init__(client, id=id)
         self.has_conversation = False
         """Whether there is a conversation to scroll in where the terminal has no history."""
         self._is_typing = False
         self._pending: _Pending = deque()
-        self._sending_to: Viewer | None = None
-        self._from = Spot(0, 0)
+        self._sending_to: TerminalViewer | None = None
+        self._selection_start = CellPosition(0, 0)
         """Where the text selection starts."""
-        self._held = ""
+        self._held_button = ""
         """The mouse button that was reported to the agent as held down."""
-        self._cursor_told: tuple[Offset, str] | None = None
-        self._claimed: _Size | None = None
+        self._cursor_state: tuple[Offset, str] | None = None
+        self._claimed: _ResizeRequest | None = None
 
-    def attach(self, viewer: Viewer) -> None:
+    def attach(self, viewer: TerminalViewer) -> None:
         """Show a live terminal, and send the input that was typed while it was connecting."""
         super().attach(viewer)
         self._send_pending()
 
-    def show(self, screen: Screen | None) -> None:
+    def show_static_screen(self, screen: ScreenSnapshot | None) -> None:
         """Show a fixed screen. Input queued for the previous terminal goes only to that terminal."""
         self._pending = deque()
-        self._held, self._claimed = "", None
-        super().show(screen)
+        self._held_button, self._claimed = "", None
+        super().show_static_screen(screen)
 
     def repaint(self) -> None:
         """Repaint the changed lines, and position the cursor."""
@@ -103,7 +103,7 @@ class TerminalView(LiveTerminal):
 
     def step(self, lines: int) -> None:
         """Scroll down, or up for a negative number."""
-        if lines < 0 and self.has_conversation and self._back is None and self._screen and self._screen.alternate:
+        if lines < 0 and self.has_conversation and self._scroll_top is None and self._screen and self._screen.alternate:
             self.post_message(self.NoScrollback(lines))
         else:
             super().step(lines)
@@ -117,43 +117,43 @@ class TerminalView(LiveTerminal):
     def typing(self, typing: bool) -> None:
         self._is_typing, self._claimed = typing, None
         if typing:
-            self._to_end()
-        self._tell_driver()
+            self._reset_scroll()
+        self._sync_driver_mode()
         self.repaint()
 
     # -- the cursor --------------------------------------------------------------------------------------------------
 
     @property
-    def _has_own_cursor(self) -> bool:
+    def _uses_real_cursor(self) -> bool:
         """Whether the real terminal cursor shows the agent's cursor, for its shape and for input methods."""
         return self._is_typing and not self.app.is_headless
 
     def _place_cursor(self) -> None:
         """Move the real cursor to the agent's, even if that is hidden: an input method composes text there."""
-        cursor = self._cursor() if self._has_own_cursor and self.app.screen is self.screen else None
+        cursor = self._cursor_position() if self._uses_real_cursor and self.app.screen is self.screen else None
         column = -1 if cursor is None else cursor.column
         state = None
         if cursor is not None and self._screen is not None and 0 <= column < self.size.width:
             sequence = f"{_SHOW}\x1b[{self._screen.cursor_shape} q" if self._screen.cursor_visible else _HIDE
             state = (self.content_region.offset + Offset(column, cursor.line), sequence)
-        if state == self._cursor_told:
+        if state == self._cursor_state:
             return
-        previous, self._cursor_told = self._cursor_told, state
+        previous, self._cursor_state = self._cursor_state, state
         if state is None:
-            self._to_terminal(_HIDE)
+            self._write_to_terminal(_HIDE)
             return
         self.app.cursor_position = state[0]
         if previous is None or previous[1] != state[1]:
-            self._to_terminal(state[1])
+            self._write_to_terminal(state[1])
         # The cursor only moves with the next paint, so force one.
         self.refresh(Region(0, cursor.line if cursor else 0, self.size.width, 1))
 
-    def _to_terminal(self, sequence: str) -> None:
+    def _write_to_terminal(self, sequence: str) -> None:
         driver = self.app._driver  # noqa: SLF001  (there is no other way to the terminal)
         if driver is not None and not self.app.is_headless:
             driver.write(sequence)
 
-    def _tell_driver(self) -> None:
+    def _sync_driver_mode(self) -> None:
         driver = self.app._driver  # noqa: SLF001  (as above)
         if isinstance(driver, TerminalDriver):
             driver.exact = self._is_typing
@@ -163,24 +163,24 @@ class TerminalView(LiveTerminal):
     def on_unmount(self) -> None:
         """Leave typing mode, and reset the real cursor."""
         self._is_typing = False
-        self._tell_driver()
-        if self._cursor_told is not None:
-            self._cursor_told = None
-            self._to_terminal(_HIDE)
+        self._sync_driver_mode()
+        if self._cursor_state is not None:
+            self._cursor_state = None
+            self._write_to_terminal(_HIDE)
 
-    def claim(self, size: tuple[int, int], owner: str) -> None:
+    def claim_size(self, size: tuple[int, int], owner: str) -> None:
         """Resize the agent's terminal to this window's size before the next key is sent."""
-        if self._claimed != (request := _Size(*size, owner)):
+        if self._claimed != (request := _ResizeRequest(*size, owner)):
             self._claimed = request
             self._pending.append(request)
             self._send_pending()
 
-    def type(self, item: Key | Mouse | str) -> None:
+    def send_input(self, item: KeyPress | MouseInput | str) -> None:
         """Queue a key, mouse event or paste for the agent. Ignored unless the user is typing here."""
         if not self._is_typing:
             return
-        if not isinstance(item, Mouse):
-            self._to_end()
+        if not isinstance(item, MouseInput):
+            self._reset_scroll()
             screen, claimed = self._screen, self._claimed
             if screen and claimed and (screen.columns, screen.lines) != claimed[:2] and not self._pending:
                 self._pending.append(claimed)  # another window has resized it since
@@ -196,57 +196,57 @@ class TerminalView(LiveTerminal):
     def _send_pending(self) -> None:
         if self._pending and self._viewer is not None and not self.is_sending:
             self._sending_to = self._viewer
-            self.run_worker(self._send(self._viewer, self._pending), exit_on_error=False)
+            self.run_worker(self._send_queued_input(self._viewer, self._pending), exit_on_error=False)
 
-    def _let_go(self, viewer: Viewer) -> None:
+    def _release_viewer(self, viewer: TerminalViewer) -> None:
         if viewer is not self._sending_to:  # otherwise `_send_queued_input` closes it after the remaining input
-            super()._let_go(viewer)
+            super()._release_viewer(viewer)
 
-    async def _send(self, viewer: Viewer, pending: _Pending) -> None:
+    async def _send_queued_input(self, viewer: TerminalViewer, pending: _Pending) -> None:
         try:
             while pending:
-                if refused := await self._sent(viewer, pending):
+                if refused := await self._send_next_input(viewer, pending):
                     self.post_message(self.Refused(refused))
         except SotError as error:
             pending.clear()
-            self.post_message(self.Refused(error.sentence))
+            self.post_message(self.Refused(error.message))
         finally:
             self._sending_to = None
             if viewer is not self._viewer:
                 await viewer.close()
         self._send_pending()
 
-    async def _sent(self, viewer: Viewer, pending: _Pending) -> str:
+    async def _send_next_input(self, viewer: TerminalViewer, pending: _Pending) -> str:
         item = pending.popleft()
-        if isinstance(item, _Size):
+        if isinstance(item, _ResizeRequest):
             return await viewer.resize(*item)
-        if isinstance(item, Mouse):
+        if isinstance(item, MouseInput):
             return await viewer.mouse(item)
         if isinstance(item, str):
             return await viewer.paste(item)
         pressed = [item]
-        while pending and isinstance(pending[0], Key) and len(pressed) < HISTORY_AT_ONCE:
+        while pending and isinstance(pending[0], KeyPress) and len(pressed) < HISTORY_BATCH_ROWS:
             key = pending.popleft()
-            if isinstance(key, Key):
+            if isinstance(key, KeyPress):
                 pressed.append(key)
         return await viewer.keys(pressed)
 
     # -- the mouse ---------------------------------------------------------------------------------------------------
 
-    def _asks_for_mouse(self) -> bool:
+    def _agent_wants_mouse(self) -> bool:
         """Return whether mouse events go to the agent. Only while typing, since watching must have no effect."""
         screen = self._screen
-        return (self._is_typing and self._viewer is not None and self._back is None and screen is not None) and bool(
-            screen.modes & _MOUSE_MODES
-        )
+        return (
+            self._is_typing and self._viewer is not None and self._scroll_top is None and screen is not None
+        ) and bool(screen.modes & _MOUSE_MODES)
 
-    def _told(self, kind: str, event: events.MouseEvent, button: str) -> bool:
+    def _send_mouse_event(self, kind: str, event: events.MouseEvent, button: str) -> bool:
         """Send a mouse event to the agent if it lies within the agent's screen, and return whether it did."""
         screen = self._screen
-        column, line = event.x, event.y + self._above
+        column, line = event.x, event.y + self._rows_cut_off
         if screen is None or not (0 <= column < screen.columns and 0 <= line < screen.lines):
             return False
-        self.type(Mouse(kind, column, line, button, event.ctrl, event.meta, event.shift))
+        self.send_input(MouseInput(kind, column, line, button, event.ctrl, event.meta, event.shift))
         return True
 
     def on_mouse_down(self, event: events.MouseDown) -> None:
@@ -254,96 +254,96 @@ class TerminalView(LiveTerminal):
         button = _BUTTONS.get(event.button, "")
         if not button:
             return
-        if self._asks_for_mouse():
-            if self._told("press", event, button):
-                self._held = button
+        if self._agent_wants_mouse():
+            if self._send_mouse_event("press", event, button):
+                self._held_button = button
                 self.capture_mouse()
         elif button == "left":
-            self._marking = True
-            self._marks = None
-            spot = self._spot(event)
-            self._from = spot
+            self._is_selecting = True
+            self._selected_range = None
+            spot = self._cell_under_mouse(event)
+            self._selection_start = spot
             self.capture_mouse()
             self.repaint()
 
     def on_mouse_move(self, event: events.MouseMove) -> None:
         """Send the move to the agent, or extend the selection."""
-        if self._marking:
-            spot = self._spot(event)
-            if self._marks is not None or spot != self._from:
-                self._marks = (self._from, spot)
+        if self._is_selecting:
+            spot = self._cell_under_mouse(event)
+            if self._selected_range is not None or spot != self._selection_start:
+                self._selected_range = (self._selection_start, spot)
                 self.repaint()
             return
         screen = self._screen
-        if screen is not None and self._asks_for_mouse():
-            wanted = 1003 in screen.modes or (1002 in screen.modes and self._held)
+        if screen is not None and self._agent_wants_mouse():
+            wanted = 1003 in screen.modes or (1002 in screen.modes and self._held_button)
             last = self._pending[-1] if self._pending else None
-            if isinstance(last, Mouse) and last.what == "move":
+            if isinstance(last, MouseInput) and last.what == "move":
                 self._pending.pop()  # only the latest position matters
             if wanted:
-                self._told("move", event, self._held or "none")
+                self._send_mouse_event("move", event, self._held_button or "none")
 
     def on_mouse_up(self, event: events.MouseUp) -> None:
         """Send the release to the agent, or copy the selected text."""
         self.release_mouse()
-        if self._marking:
-            self._marking = False
-            if self._newest is not None:
-                newest, self._newest = self._newest, None
-                text = self.marked
-                if self._back is not None or self._marks is None:
-                    self._put(newest)
+        if self._is_selecting:
+            self._is_selecting = False
+            if self._deferred_screen is not None:
+                newest, self._deferred_screen = self._deferred_screen, None
+                text = self.selected_text
+                if self._scroll_top is not None or self._selected_range is None:
+                    self._set_screen(newest)
                 else:
-                    self._screen, marks = newest, self._marks
-                    self._marks = marks if text == self.marked else None
+                    self._screen, marks = newest, self._selected_range
+                    self._selected_range = marks if text == self.selected_text else None
                     self.repaint()
             else:
-                text = self.marked
-            on_text = any(cell.data.strip() for cell in (self._row(event.y) or ())[max(0, event.x) :])
+                text = self.selected_text
+            on_text = any(cell.data.strip() for cell in (self._row_at_line(event.y) or ())[max(0, event.x) :])
             self.post_message(self.Marked(text) if text else self.Clicked(event.screen_y, on_text=on_text))
-        elif self._held:
-            self._told("release", event, self._held)
-            self._held = ""
+        elif self._held_button:
+            self._send_mouse_event("release", event, self._held_button)
+            self._held_button = ""
 
     def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
-        self._wheel(event, "up", -1)
+        self._scroll_by_wheel(event, "up", -1)
 
     def on_mouse_scroll_down(self, event: events.MouseScrollDown) -> None:
-        self._wheel(event, "down", 1)
+        self._scroll_by_wheel(event, "down", 1)
 
-    def _wheel(self, event: events.MouseEvent, button: str, direction: int) -> None:
+    def _scroll_by_wheel(self, event: events.MouseEvent, button: str, direction: int) -> None:
         event.stop()
         screen = self._screen
-        if self._back is None and self._is_typing and screen and (screen.alternate or self._asks_for_mouse()):
-            self._told("press", event, button)
+        if self._scroll_top is None and self._is_typing and screen and (screen.alternate or self._agent_wants_mouse()):
+            self._send_mouse_event("press", event, button)
         else:
             self.step(direction * WHEEL_LINES)
 
-    def _spot(self, event: events.MouseEvent) -> Spot:
+    def _cell_under_mouse(self, event: events.MouseEvent) -> CellPosition:
         """Return the cell under the mouse, or the nearest one."""
         line = max(0, min(event.y, self.size.height - 1))
-        return Spot(line, max(0, min(event.x, self.size.width - 1)))
+        return CellPosition(line, max(0, min(event.x, self.size.width - 1)))
 
     @property
-    def marked(self) -> str:
-        if self._marks is None:
+    def selected_text(self) -> str:
+        if self._selected_range is None:
             return ""
-        begin, end = sorted(self._marks)
-        return self._written(begin, end)
+        begin, end = sorted(self._selected_range)
+        return self._text_between(begin, end)
 
     @property
-    def written(self) -> str:
+    def unwrapped_text(self) -> str:
         """The visible text, with wrapped lines joined as the program wrote them."""
-        return self._written(Spot(0, 0), Spot(max(0, self.size.height - 1), 1 << 16)).rstrip("\n")
+        return self._text_between(CellPosition(0, 0), CellPosition(max(0, self.size.height - 1), 1 << 16)).rstrip("\n")
 
-    def _written(self, begin: Spot, end: Spot) -> str:
+    def _text_between(self, begin: CellPosition, end: CellPosition) -> str:
         """Return the text between two cells. A line that the terminal wrapped is joined, keeping its spaces."""
         parts = []
         for line in range(begin.line, end.line + 1):
-            row = self._row(line) or ()
+            row = self._row_at_line(line) or ()
             start = begin.column if line == begin.line else 0
             stop = end.column + 1 if line == end.line else len(row)
-            wrapped_cells = self._goes_on(line) if line < end.line else 0
+            wrapped_cells = self._wrapped_cell_count(line) if line < end.line else 0
             wrapped_text = "".join(cell.data for cell in row[start:wrapped_cells])
             parts.append(wrapped_text + "".join(cell.data for cell in row[max(start, wrapped_cells) : stop]).rstrip())
             if not wrapped_cells:

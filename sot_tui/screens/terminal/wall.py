@@ -14,18 +14,18 @@ from textual import on
 from textual.containers import Vertical
 from textual.content import Content
 
-from sot_tui.fleet import glance, state as rules
-from sot_tui.fleet.glance import Section
-from sot_tui.fleet.state import Why
+from sot_tui.fleet import overview, state as rules
+from sot_tui.fleet.overview import ListSection
+from sot_tui.fleet.state import NeedReason
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
-from sot_tui.screens.actions import Where
-from sot_tui.screens.base_screen import Place
-from sot_tui.screens.conversation.values import transcript_of
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import BaseScreen
+from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
 from sot_tui.screens.requests import questions, rows
-from sot_tui.screens.requests.questions import Question
+from sot_tui.screens.requests.questions import AgentQuestion
 from sot_tui.screens.terminal.live import LiveTerminal
 from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
 
@@ -35,49 +35,53 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.events import Click
 
-    from sot_tui.fleet.glance import Line
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
-    from sot_tui.screens.actions import Action
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.actions import UserAction
+    from sot_tui.screens.window_state import WindowState
 
-MOST, LEAST = 9, 2
-BEAT_SECS = 0.5
+MAX_TILES, MIN_TILES = 9, 2
+POLL_SECS = 0.5
 """All terminals are polled at the same instants, so that the wall is painted once for all of them."""
 _TILE_COLUMNS, _TILE_ROWS, _SIDE = 38, 7, 3
 _HEADING_CELLS = 40
 
 
-def _has_tile(fleet: Fleet, line: Line) -> bool:
+def _can_show_on_wall(fleet: Fleet, line: AgentListEntry) -> bool:
     """Return whether an agent has a running terminal in this dashboard, or else an ongoing conversation."""
-    row = rules.row_of(fleet, line.one)
-    return not rules.end_of(row) if row else line.state is not State.ENDED and bool(transcript_of(fleet, line))
+    row = rules.find_row(fleet, line.agent)
+    return (
+        not rules.describe_row_end(row)
+        if row
+        else line.state is not State.ENDED and bool(transcript_for_agent(fleet, line))
+    )
 
 
-def chosen(desk: Desk, previous: Sequence[str], capacity: int, selected: str) -> list[str]:
+def choose_wall_agents(window_state: WindowState, previous: Sequence[str], capacity: int, selected: str) -> list[str]:
     """Return the identities of the agents to show on the wall, in tile order. `selected` keeps its tile."""
-    fleet = desk.fleet
-    lines = (line for line in desk.glance.lines.values() if _has_tile(fleet, line))
-    sections = {glance.identity(fleet, line.one): line.place[0] for line in lines}
-    wanted = [key for key in sections if key in desk.marked]
-    if len(wanted) < LEAST:
+    fleet = window_state.fleet
+    lines = (line for line in window_state.overview.entries.values() if _can_show_on_wall(fleet, line))
+    sections = {overview.identity(fleet, line.agent): line.sort_key[0] for line in lines}
+    wanted = [key for key in sections if key in window_state.marked]
+    if len(wanted) < MIN_TILES:
         ranked = sorted(
             (key for key in sections if key not in wanted),
             key=lambda key: (not (key == selected and key in previous), sections[key], key not in previous),
         )
-        wanted += [key for key in ranked if sections[key] is not Section.QUIET or key in previous]
-        wanted += [key for key in ranked if key not in wanted] if len(wanted) < LEAST else []
+        wanted += [key for key in ranked if sections[key] is not ListSection.QUIET or key in previous]
+        wanted += [key for key in ranked if key not in wanted] if len(wanted) < MIN_TILES else []
     wanted = wanted[:capacity]
     new = (key for key in wanted if key not in previous)
     return [*filter(None, [key if key in wanted else next(new, "") for key in previous]), *new]
 
 
-class _Glimpse(LiveTerminal, can_focus=False):
-    def _pause(self, spent: float) -> float:
+class _TerminalTile(LiveTerminal, can_focus=False):
+    def _next_poll_delay(self, spent: float) -> float:
         del spent
-        return BEAT_SECS - monotonic() % BEAT_SECS
+        return POLL_SECS - monotonic() % POLL_SECS
 
     @on(LiveTerminal.Changed)
-    def _concerns_nobody(self, event: LiveTerminal.Changed) -> None:
+    def _stop_changed_message(self, event: LiveTerminal.Changed) -> None:
         event.stop()
 
 
@@ -85,10 +89,10 @@ class _ConversationTile(ConversationView, can_focus=False):
     ALLOW_SELECT = False
 
 
-class WallScreen(Place[tuple[str, list[str]]]):
+class WallScreen(BaseScreen[tuple[str, list[str]]]):
     """A grid of agent terminals. It is dismissed with the agent to enter, and the list of all agents shown."""
 
-    WHERE = Where.WALL
+    WHERE = KeyContext.WALL
     OFFERS = BLANK = True
     DEFAULT_CSS = """
     WallScreen #tiles { layout: grid; }
@@ -99,90 +103,104 @@ class WallScreen(Place[tuple[str, list[str]]]):
     WallScreen #none { padding: 1 2; }
     """
 
-    def __init__(self, desk: Desk, selected: str, previous: Sequence[str]) -> None:
-        super().__init__(desk)
-        self.here, self.shown = selected, list(previous)
-        self._views = [_Glimpse(desk.client) for _ in range(MOST)]
-        self._conversations = [_ConversationTile() for _ in range(MOST)]
-        self._questions = [show.Words(classes="question") for _ in range(MOST)]
+    def __init__(self, window_state: WindowState, selected: str, previous: Sequence[str]) -> None:
+        super().__init__(window_state)
+        self.selected, self.shown = selected, list(previous)
+        self._views = [_TerminalTile(window_state.client) for _ in range(MAX_TILES)]
+        self._conversations = [_ConversationTile() for _ in range(MAX_TILES)]
+        self._questions = [show.SafeText(classes="question") for _ in range(MAX_TILES)]
         parts = zip(self._views, self._conversations, self._questions, strict=True)
         self._tiles = [Vertical(*children, classes="tile") for children in parts]
-        self._titles = [Content("")] * MOST
-        self._across = 1
+        self._titles = [Content("")] * MAX_TILES
+        self._grid_columns = 1
 
     def compose(self) -> ComposeResult:
-        yield LockBanner(self.desk)
-        yield show.Words(Content("No terminals are running here. Press esc, then n to start an agent."), id="none")
-        yield show.Covered(*self._tiles, id="tiles")
-        yield MessageLine(self.desk)
-        yield KeyLine(Where.WALL)
+        yield LockBanner(self.window_state)
+        yield show.SafeText(Content("No terminals are running here. Press esc, then n to start an agent."), id="none")
+        yield show.BlankContainer(*self._tiles, id="tiles")
+        yield MessageLine(self.window_state)
+        yield KeyLine(KeyContext.WALL)
 
     def time_passed(self) -> None:
         """Choose the agents to show, and update their tiles."""
-        (width, height), fleet = self.app.size, self.desk.fleet
+        (width, height), fleet = self.app.size, self.window_state.fleet
         across, down = (max(1, min(_SIDE, fit)) for fit in (width // _TILE_COLUMNS, (height - 3) // _TILE_ROWS))
-        shown = self.shown = chosen(self.desk, self.shown, max(LEAST, across * down), self.here)
-        self.here = self.here if self.here in shown else next(iter(shown), "")
-        self._across = max(1, min(across, math.ceil(math.sqrt(len(shown)))))
-        if (grid := self.piece("tiles", show.Covered).styles).grid_size_columns != self._across:
-            grid.grid_size_columns = self._across  # assigning even the same number would repaint everything
-        self.piece("none", show.Words).display = not shown
+        shown = self.shown = choose_wall_agents(
+            self.window_state, self.shown, max(MIN_TILES, across * down), self.selected
+        )
+        self.selected = self.selected if self.selected in shown else next(iter(shown), "")
+        self._grid_columns = max(1, min(across, math.ceil(math.sqrt(len(shown)))))
+        if (grid := self.get_part("tiles", show.BlankContainer).styles).grid_size_columns != self._grid_columns:
+            grid.grid_size_columns = self._grid_columns  # assigning even the same number would repaint everything
+        self.get_part("none", show.SafeText).display = not shown
         for at, (tile, view, conversation) in enumerate(
             zip(self._tiles, self._views, self._conversations, strict=True)
         ):
-            line = self.desk.line(shown[at]) if at < len(shown) else None
+            line = self.window_state.find_entry(shown[at]) if at < len(shown) else None
             tile.display = line is not None
-            row = line and rules.row_of(fleet, line.one)
+            row = line and rules.find_row(fleet, line.agent)
             view.display, conversation.display = row is not None, row is None
-            view.follow(row)
+            view.follow_row(row)
             is_growing = line is not None and line.state is State.WORKING
-            conversation.show(None if row else transcript_of(fleet, line), is_growing=is_growing)
+            conversation.show(None if row else transcript_for_agent(fleet, line), is_growing=is_growing)
             if line is not None:
-                tile_rows = (height - 3) // math.ceil(len(shown) / self._across) - 2
-                question = self._question(line, width // self._across - 2, tile_rows)
+                tile_rows = (height - 3) // math.ceil(len(shown) / self._grid_columns) - 2
+                question = self._question_preview(line, width // self._grid_columns - 2, tile_rows)
                 self._questions[at].display = bool(question)
-                self._questions[at].say(question)
-                tile.set_class(line.why is Why.BLOCKED, "asks").set_class(shown[at] == self.here, "here")
-                shape, part = wording.sign(line)
-                heading = show.fit(show.plain(line.label.heading), _HEADING_CELLS).rstrip()
-                name = show.words(f"{shape} {heading}  ", f"b $state-{part}")
-                title = name + show.words(wording.summary(fleet, line, self.desk.now()), "$second")
+                self._questions[at].set_content(question)
+                tile.set_class(line.why is NeedReason.BLOCKED, "asks").set_class(shown[at] == self.selected, "here")
+                shape, part = wording.state_symbol(line)
+                heading = show.fit_to_width(show.sanitize(line.label.heading), _HEADING_CELLS).rstrip()
+                name = show.safe_content(f"{shape} {heading}  ", f"b $state-{part}")
+                title = name + show.safe_content(
+                    wording.format_summary(fleet, line, self.window_state.now()), "$second"
+                )
                 if title != self._titles[at]:
                     self._titles[at] = tile.border_title = title
 
     on_resize = fleet_changed = time_passed
 
-    def _question(self, line: Line, width: int, height: int) -> Content:
+    def _question_preview(self, line: AgentListEntry, width: int, height: int) -> Content:
         """Return the start of an agent's question.
 
         Its terminal may show only the options, and its conversation nothing.
         """
-        fleet, now = self.desk.fleet, self.desk.now()
+        fleet, now = self.window_state.fleet, self.window_state.now()
         if line.state is not State.BLOCKED:
             return Content("")
-        waiting = rules.answerable(fleet, line.one, now)
-        asked = questions.of_request(waiting[0]) if waiting else Question((wording.summary(fleet, line, now),), ())
-        text = rows.text_rows(asked, width, tinted=not self.app.native_ansi_color)
+        waiting = rules.answerable_requests(fleet, line.agent, now)
+        asked = (
+            questions.from_request(waiting[0])
+            if waiting
+            else AgentQuestion((wording.format_summary(fleet, line, now),), ())
+        )
+        text = rows.render_text(asked, width, tinted=not self.app.native_ansi_color)
         shown = text[: max(1, height * 2 // 3 - 1)]
-        hidden = show.counted(len(text) - len(shown), "more line") if len(text) > len(shown) else ""
-        return Content("\n").join(row.content for row in (rows.rule(hidden, width, "$second"), *shown))
+        hidden = show.pluralize(len(text) - len(shown), "more line") if len(text) > len(shown) else ""
+        return Content("\n").join(row.content for row in (rows.render_rule(hidden, width, "$second"), *shown))
 
     def on_mount(self) -> None:
         """Show the tiles, and report any marked agents that did not get one."""
         self.time_passed()
-        if names := self.desk.names(self.desk.marked.difference(self.shown)):
-            self.call_later(self.desk.tell, f"No room or no terminal here for {names}")
+        if names := self.window_state.format_names(self.window_state.marked.difference(self.shown)):
+            self.call_later(self.window_state.show_success, f"No room or no terminal here for {names}")
 
-    def why_not(self, name: str) -> str:
+    def refusal_reason(self, name: str) -> str:
         if name == "next_need":
-            return "" if self.desk.glance.needs else glance.needs_words(0)
-        return super().why_not(name) if self.shown or name in {"back", "recover"} else "No terminals are running here"
-
-    def label_of(self, action: Action) -> str:
-        """Label Enter as "read" on a conversation tile."""
-        line = self.desk.line(self.here)
+            return "" if self.window_state.overview.needs else overview.format_needs_count(0)
         return (
-            "read" if action.name == "open" and line and not rules.row_of(self.desk.fleet, line.one) else action.label
+            super().refusal_reason(name)
+            if self.shown or name in {"back", "recover"}
+            else "No terminals are running here"
+        )
+
+    def label_for_action(self, action: UserAction) -> str:
+        """Label Enter as "read" on a conversation tile."""
+        line = self.window_state.find_entry(self.selected)
+        return (
+            "read"
+            if action.name == "open" and line and not rules.find_row(self.window_state.fleet, line.agent)
+            else action.label
         )
 
     def on_click(self, event: Click) -> None:
@@ -192,24 +210,24 @@ class WallScreen(Place[tuple[str, list[str]]]):
                 self.dismiss((key, self.shown))
 
     def action_open(self) -> None:
-        self.dismiss((self.here, self.shown))
+        self.dismiss((self.selected, self.shown))
 
     async def action_next_need(self) -> None:
         await self.app.run_action("next_need")
 
-    def _step(self, offset: int) -> None:
-        self.here = self.shown[(self.shown.index(self.here) + offset) % len(self.shown)]
+    def _move_selection(self, offset: int) -> None:
+        self.selected = self.shown[(self.shown.index(self.selected) + offset) % len(self.shown)]
         self.time_passed()
-        self.show_keys()
+        self.update_key_line()
 
     def action_left(self) -> None:
-        self._step(-1)
+        self._move_selection(-1)
 
     def action_right(self) -> None:
-        self._step(1)
+        self._move_selection(1)
 
     def action_up(self) -> None:
-        self._step(-self._across)
+        self._move_selection(-self._grid_columns)
 
     def action_down(self) -> None:
-        self._step(self._across)
+        self._move_selection(self._grid_columns)

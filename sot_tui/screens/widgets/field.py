@@ -14,17 +14,17 @@ if TYPE_CHECKING:
     from textual.events import Key, Paste
 
 
-class Field(Input):
+class TextField(Input):
     """Passes the keys in `intercepted_keys` to `key_handler`, which returns whether it handled the key."""
 
-    keys: frozenset[str] = frozenset()
-    ending: Callable[[str], bool] | None = None
+    intercepted_keys: frozenset[str] = frozenset()
+    key_handler: Callable[[str], bool] | None = None
 
     async def _on_key(self, event: Key) -> None:
-        if event.key in self.keys and self.ending is not None and self.ending(event.key):
+        if event.key in self.intercepted_keys and self.key_handler is not None and self.key_handler(event.key):
             event.stop()
             event.prevent_default()
 
     def _on_paste(self, event: Paste) -> None:
         """Join pasted lines and strip control characters. Textual's `Input` would keep only the first line."""
-        event.text = show.written(" ".join(event.text.splitlines()))
+        event.text = show.sanitize_for_editing(" ".join(event.text.splitlines()))

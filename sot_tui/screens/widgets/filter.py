@@ -15,15 +15,15 @@ from textual.message import Message
 from textual.widgets import Input
 
 from sot_tui.screens import show
-from sot_tui.screens.widgets.field import Field
+from sot_tui.screens.widgets.field import TextField
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-_TYPED = r"[^\x00-\x1f\x7f-\x9f\u200b-\u200f\u2028-\u202e\u2066-\u2069\ufeff]*"
+_ALLOWED_INPUT = r"[^\x00-\x1f\x7f-\x9f\u200b-\u200f\u2028-\u202e\u2066-\u2069\ufeff]*"
 """Allowed input: no terminal control characters and no invisible characters."""
-_LIMIT = 200
-FILTER_WORDS = "filter-text"
+_MAX_LENGTH = 200
+FILTER_INPUT_ID = "filter-text"
 
 
 class FilterLine(Horizontal):
@@ -31,7 +31,7 @@ class FilterLine(Horizontal):
 
     DEFAULT_CSS = """
     FilterLine { height: 1; display: none; background: $panel; padding: 0 1; }
-    FilterLine Words { width: auto; height: 1; color: $second; }
+    FilterLine SafeText { width: auto; height: 1; color: $second; }
     FilterLine Input { width: 1fr; height: 1; border: none; padding: 0; background: transparent; }
     FilterLine Input:focus { border: none; background: $foreground 8%; }
     """
@@ -41,24 +41,26 @@ class FilterLine(Horizontal):
 
     def __init__(self, list_id: str, *, id: str) -> None:  # noqa: A002  (Textual's own name)
         super().__init__(id=id)
-        self._of = list_id
+        self._list_id = list_id
 
     def compose(self) -> ComposeResult:
-        yield show.Words(Content("Filter "))
-        field = Field(id=FILTER_WORDS, restrict=_TYPED, max_length=_LIMIT, compact=True, select_on_focus=False)
-        field.keys, field.ending = frozenset({"enter", "up", "down", "escape"}), self._end
+        yield show.SafeText(Content("Filter "))
+        field = TextField(
+            id=FILTER_INPUT_ID, restrict=_ALLOWED_INPUT, max_length=_MAX_LENGTH, compact=True, select_on_focus=False
+        )
+        field.intercepted_keys, field.key_handler = frozenset({"enter", "up", "down", "escape"}), self._handle_exit_key
         yield field
-        yield show.Clickable(self.clear, id="filter-count")
+        yield show.ClickableText(self.clear, id="filter-count")
 
-    def _end(self, key: str) -> bool:
-        (self.clear if key == "escape" else self.leave)()
+    def _handle_exit_key(self, key: str) -> bool:
+        (self.clear if key == "escape" else self.focus_list)()
         return True
 
     def toggle(self, text: str) -> None:
         """Filter by this text, or clear the filter if it is already set to this text."""
         self.query_one(Input).value = "" if self.text == text else text
         self.display = True
-        self.leave()
+        self.focus_list()
 
     @property
     def text(self) -> str:
@@ -73,19 +75,19 @@ class FilterLine(Horizontal):
         self.display = False
         self.query_one(Input).value = ""
         self.post_message(self.Changed())
-        self.screen.set_focus(self.screen.query_one(f"#{self._of}"))
+        self.screen.set_focus(self.screen.query_one(f"#{self._list_id}"))
 
-    def leave(self) -> None:
+    def focus_list(self) -> None:
         """Return focus to the list, and hide the filter if it is empty."""
         if self.text.strip():
-            self.screen.set_focus(self.screen.query_one(f"#{self._of}"))
+            self.screen.set_focus(self.screen.query_one(f"#{self._list_id}"))
         else:
             self.clear()
 
-    def say(self, count: Content) -> None:
-        self.query_one("#filter-count", show.Words).say(count)
+    def show_count(self, count: Content) -> None:
+        self.query_one("#filter-count", show.SafeText).set_content(count)
 
     @on(Input.Changed)
-    def _typed(self, event: Input.Changed) -> None:
+    def _forward_input_change(self, event: Input.Changed) -> None:
         event.stop()
         self.post_message(self.Changed())

@@ -21,8 +21,8 @@ from textual.strip import Strip
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import actions
-from sot_tui.screens.show import width as cells
-from sot_tui.screens.widgets.step_keys import StepKeys
+from sot_tui.screens.show import cell_width as cells
+from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -32,48 +32,48 @@ if TYPE_CHECKING:
     from textual.binding import BindingType
 
 
-MOVED_SECS = 0.4
+CLICK_GRACE_SECS = 0.4
 """For this long after lines move, a click may still be aimed at the old line (human reaction time)."""
-_MOST_PAINTED = 1000
+_MAX_CACHED_LINES = 1000
 """Size limit of the cache of painted lines; larger than any screen."""
 
 
-class Piece(NamedTuple):
+class LineSpan(NamedTuple):
     """A span of a line: sanitized text and the name of its component class in the style sheet."""
 
     text: str
     part: str = ""
 
 
-class Numbered(Sequence[str]):
+class NumberedKeys(Sequence[str]):
     """The keys `"1"` to `str(count)`, generated lazily."""
 
     def __init__(self, count: int) -> None:
-        self._all = range(1, count + 1)
+        self._numbers = range(1, count + 1)
 
     def __len__(self) -> int:
-        return len(self._all)
+        return len(self._numbers)
 
     @overload
     def __getitem__(self, at: int) -> str: ...
     @overload
     def __getitem__(self, at: slice) -> list[str]: ...
     def __getitem__(self, at: int | slice) -> str | list[str]:
-        return str(self._all[at]) if isinstance(at, int) else [str(number) for number in self._all[at]]
+        return str(self._numbers[at]) if isinstance(at, int) else [str(number) for number in self._numbers[at]]
 
     def __eq__(self, other: object) -> bool:
-        if isinstance(other, Numbered):
-            return self._all == other._all
+        if isinstance(other, NumberedKeys):
+            return self._numbers == other._numbers
         return isinstance(other, Sequence) and len(other) == len(self) and all(map(str.__eq__, self, other))
 
     def __hash__(self) -> int:
-        return hash(self._all)
+        return hash(self._numbers)
 
 
-class _Ranks(Mapping[str, int]):
+class _NumberedKeyIndex(Mapping[str, int]):
     """Maps each key of a `NumberedKeys` to its zero-based index, without building a dict."""
 
-    def __init__(self, keys: Numbered) -> None:
+    def __init__(self, keys: NumberedKeys) -> None:
         self._keys = keys
 
     def __getitem__(self, key: str) -> int:
@@ -88,7 +88,7 @@ class _Ranks(Mapping[str, int]):
         return iter(self._keys)
 
 
-class _Stands(NamedTuple):
+class _LayoutSnapshot(NamedTuple):
     """A snapshot of which line is on which screen row."""
 
     top: int
@@ -97,23 +97,23 @@ class _Stands(NamedTuple):
     """Index of the first visible line."""
     keys: Sequence[str | None]
 
-    def at(self, row: int) -> str | None:
+    def line_key_at(self, row: int) -> str | None:
         """Return the key of the line on a screen row, or None if the row was empty."""
         line = row - self.top + self.first
         return self.keys[line] if row >= self.top and line < len(self.keys) else None
 
 
-class _Painted(NamedTuple):
-    pieces: tuple[Piece, ...]
+class _PaintedLine(NamedTuple):
+    spans: tuple[LineSpan, ...]
     base: str
     width: int
 
 
-class Lines(StepKeys, ScrollView, can_focus=True):
+class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
     """A scrollable list. The callback `paint(key, width, is_selected)` returns the spans of a line."""
 
     ALLOW_SELECT = False
-    BINDINGS: ClassVar[list[BindingType]] = [*actions.bindings(actions.Where.LINES)]
+    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LINES)]
     COMPONENT_CLASSES: ClassVar[set[str]] = {
         "lines--cursor",
         "lines--cursor-blurred",
@@ -138,47 +138,47 @@ class Lines(StepKeys, ScrollView, can_focus=True):
         "lines--stale",
     }
     DEFAULT_CSS = """
-    Lines { overflow-x: hidden; overflow-y: auto; scrollbar-size-vertical: 1; background: transparent; }
-    Lines > .lines--cursor { background: $primary 17%; }
-    Lines > .lines--cursor-blurred { background: $foreground 9%; }
-    Lines > .lines--hover { background: $foreground 6%; }
-    Lines:ansi > .lines--cursor { background: transparent; text-style: reverse; }
-    Lines:ansi > .lines--cursor-blurred { background: transparent; text-style: underline; }
-    Lines:ansi > .lines--hover { background: transparent; text-style: underline; }
-    Lines > .lines--bar { color: $primary; text-style: bold; }
-    Lines > .lines--strong { text-style: bold; }
-    Lines > .lines--dim { color: $faint; }
-    Lines > .lines--second { color: $second; }
-    Lines > .lines--error { color: $state-error; text-style: bold; }
-    Lines > .lines--count { color: $accent; text-style: bold; }
-    Lines > .lines--added { color: $state-done; }
-    Lines > .lines--removed { color: $state-error; }
-    Lines > .lines--warn { color: $error; text-style: bold; }
-    Lines > .lines--blocked { color: $state-blocked; text-style: bold; }
-    Lines > .lines--done { color: $state-done; text-style: bold; }
-    Lines > .lines--working { color: $state-working; }
-    Lines > .lines--waiting { color: $state-waiting; }
-    Lines > .lines--idle { color: $state-idle; }
-    Lines > .lines--silent { color: $state-silent; }
-    Lines > .lines--you { color: $state-you; }
-    Lines > .lines--ended { color: $state-ended; }
-    Lines > .lines--stale { color: $state-stale; }
-    Lines:ansi > .lines--dim { color: $foreground; text-style: dim; }
-    Lines:ansi > .lines--silent { text-style: dim; }
-    Lines:ansi > .lines--ended { text-style: dim; }
-    Lines:ansi > .lines--stale { text-style: dim; }
+    LineList { overflow-x: hidden; overflow-y: auto; scrollbar-size-vertical: 1; background: transparent; }
+    LineList > .lines--cursor { background: $primary 17%; }
+    LineList > .lines--cursor-blurred { background: $foreground 9%; }
+    LineList > .lines--hover { background: $foreground 6%; }
+    LineList:ansi > .lines--cursor { background: transparent; text-style: reverse; }
+    LineList:ansi > .lines--cursor-blurred { background: transparent; text-style: underline; }
+    LineList:ansi > .lines--hover { background: transparent; text-style: underline; }
+    LineList > .lines--bar { color: $primary; text-style: bold; }
+    LineList > .lines--strong { text-style: bold; }
+    LineList > .lines--dim { color: $faint; }
+    LineList > .lines--second { color: $second; }
+    LineList > .lines--error { color: $state-error; text-style: bold; }
+    LineList > .lines--count { color: $accent; text-style: bold; }
+    LineList > .lines--added { color: $state-done; }
+    LineList > .lines--removed { color: $state-error; }
+    LineList > .lines--warn { color: $error; text-style: bold; }
+    LineList > .lines--blocked { color: $state-blocked; text-style: bold; }
+    LineList > .lines--done { color: $state-done; text-style: bold; }
+    LineList > .lines--working { color: $state-working; }
+    LineList > .lines--waiting { color: $state-waiting; }
+    LineList > .lines--idle { color: $state-idle; }
+    LineList > .lines--silent { color: $state-silent; }
+    LineList > .lines--you { color: $state-you; }
+    LineList > .lines--ended { color: $state-ended; }
+    LineList > .lines--stale { color: $state-stale; }
+    LineList:ansi > .lines--dim { color: $foreground; text-style: dim; }
+    LineList:ansi > .lines--silent { text-style: dim; }
+    LineList:ansi > .lines--ended { text-style: dim; }
+    LineList:ansi > .lines--stale { text-style: dim; }
     """
 
     class Moved(Message):
         """Posted when the selection moves to another line."""
 
-        def __init__(self, lines: Lines, key: str) -> None:
+        def __init__(self, lines: LineList, key: str) -> None:
             super().__init__()
             self.lines = lines
             self.key = key
 
         @property
-        def control(self) -> Lines:
+        def control(self) -> LineList:
             return self.lines
 
     class Clicked(Moved):
@@ -192,21 +192,21 @@ class Lines(StepKeys, ScrollView, can_focus=True):
 
     def __init__(
         self,
-        paint: Callable[[str, int, bool], tuple[Piece, ...]],
+        paint: Callable[[str, int, bool], tuple[LineSpan, ...]],
         *,
         id: str | None = None,  # noqa: A002  (Textual's own name)
     ) -> None:
         super().__init__(id=id)
         self._paint = paint
         self._keys: Sequence[str] = ()
-        self._rank: Mapping[str, int] = {}
+        self._index_by_key: Mapping[str, int] = {}
         self._selected: str | None = None
         self._hover: str | None = None
-        self._first_hit: str | None = None
-        self._painted: dict[int, _Painted] = {}
+        self._first_click_key: str | None = None
+        self._painted: dict[int, _PaintedLine] = {}
         self._styles: dict[tuple[str, str], Style] = {}
-        self._stands = _Stands(0, 0, ())
-        self._stood: list[tuple[float, _Stands]] = []
+        self._layout_snapshot = _LayoutSnapshot(0, 0, ())
+        self._recent_layouts: list[tuple[float, _LayoutSnapshot]] = []
         """Recent layouts from before the lines moved without user input, each with the time it was replaced."""
 
     # -- content -------------------------------------------------------------------------------------------------------
@@ -222,77 +222,79 @@ class Lines(StepKeys, ScrollView, can_focus=True):
 
     def show(self, keys: Sequence[str], first: str = "") -> None:
         """Replace the lines. The selection follows its key; if that is gone, select `first` or the nearest line."""
-        new_keys = keys if isinstance(keys, Numbered) else tuple(keys)
+        new_keys = keys if isinstance(keys, NumberedKeys) else tuple(keys)
         if new_keys != self._keys:
-            old_layout = self._stands
-            old_index = self._rank.get(self._selected, 0) if self._selected is not None else 0
+            old_layout = self._layout_snapshot
+            old_index = self._index_by_key.get(self._selected, 0) if self._selected is not None else 0
             self._keys = new_keys
-            self._rank = (
-                _Ranks(new_keys) if isinstance(new_keys, Numbered) else {key: rank for rank, key in enumerate(new_keys)}
+            self._index_by_key = (
+                _NumberedKeyIndex(new_keys)
+                if isinstance(new_keys, NumberedKeys)
+                else {key: rank for rank, key in enumerate(new_keys)}
             )
-            self._measure()
-            if self._hover is not None and self._hover not in self._rank:
+            self._update_virtual_size()
+            if self._hover is not None and self._hover not in self._index_by_key:
                 self._hover = None
-            if self._selected is None or self._selected not in self._rank:
+            if self._selected is None or self._selected not in self._index_by_key:
                 nearest = self._keys[min(old_index, len(self._keys) - 1)] if self._keys else None
-                self._select(first if first in self._rank else nearest)
-            self._keep_in_sight()
-            self._have_moved(old_layout)
+                self._set_selection(first if first in self._index_by_key else nearest)
+            self._scroll_to_selection()
+            self._record_layout_change(old_layout)
         self.repaint()
 
     def select(self, key: str) -> None:
         """Select a line and scroll it into view. An unknown key is ignored."""
-        if key in self._rank and key != self._selected:
-            self._select(key)
-        self._keep_in_sight()
+        if key in self._index_by_key and key != self._selected:
+            self._set_selection(key)
+        self._scroll_to_selection()
         self.repaint()
 
     def repaint(self) -> None:
         """Repaint the visible lines whose content has changed."""
         top, (width, height) = self.scroll_offset.y, self.size
         for y in range(top, top + height):
-            if y not in self._painted or self._painted[y] != self._line(y, width):
+            if y not in self._painted or self._painted[y] != self._build_line(y, width):
                 self._painted.pop(y, None)  # recomputed when the line is painted
                 self.refresh_line(y)
 
     def render_line(self, y: int) -> Strip:
         line = y + self.scroll_offset.y
-        painted = self._line(line, self.size.width)
-        if len(self._painted) > _MOST_PAINTED:
+        painted = self._build_line(line, self.size.width)
+        if len(self._painted) > _MAX_CACHED_LINES:
             self._painted.clear()
         self._painted[line] = painted
         segments = [
-            Segment("".join([piece.text for piece in group]), self._style(painted.base, part))
-            for part, group in groupby(painted.pieces, lambda piece: piece.part)
+            Segment("".join([piece.text for piece in group]), self._get_cached_style(painted.base, part))
+            for part, group in groupby(painted.spans, lambda piece: piece.part)
         ]
         used = sum(cells(segment.text) for segment in segments)
-        return Strip(segments, used).adjust_cell_length(painted.width, self._style(painted.base, ""))
+        return Strip(segments, used).adjust_cell_length(painted.width, self._get_cached_style(painted.base, ""))
 
-    def _line(self, line: int, width: int) -> _Painted:
-        key, pieces = self._pieces_at(line, width)
+    def _build_line(self, line: int, width: int) -> _PaintedLine:
+        key, pieces = self._key_and_spans_at(line, width)
         base = ""
         if key is not None and key == self._selected:
             base = "lines--cursor" if self.has_focus else "lines--cursor-blurred"
         elif key is not None and key == self._hover:
             base = "lines--hover"
-        return _Painted(pieces, base, width)
+        return _PaintedLine(pieces, base, width)
 
-    def _pieces_at(self, row: int, width: int) -> tuple[str | None, tuple[Piece, ...]]:
+    def _key_and_spans_at(self, row: int, width: int) -> tuple[str | None, tuple[LineSpan, ...]]:
         if not 0 <= row < len(self._keys):
             return None, ()
         key = self._keys[row]
         return key, self._paint(key, width, key == self._selected)
 
     @property
-    def _rows(self) -> Sequence[str | None]:
+    def _row_keys(self) -> Sequence[str | None]:
         """The key on each row, or None for a row that is not a list entry."""
         return self._keys
 
     def row_of(self, key: str) -> int:
         """Return a line's row, counted from the top of the widget."""
-        return self._rows.index(key) - self.scroll_offset.y
+        return self._row_keys.index(key) - self.scroll_offset.y
 
-    def _measure(self) -> None:
+    def _update_virtual_size(self) -> None:
         self.virtual_size = Size(self.size.width, len(self._keys))
 
     def notify_style_update(self) -> None:
@@ -300,13 +302,13 @@ class Lines(StepKeys, ScrollView, can_focus=True):
         super().notify_style_update()
         self._styles.clear()
 
-    def _style(self, base: str, part: str) -> Style:
+    def _get_cached_style(self, base: str, part: str) -> Style:
         style = self._styles.get((base, part))
         if style is None:
-            style = self._styles[base, part] = self._style_of(base, part)
+            style = self._styles[base, part] = self._resolve_style(base, part)
         return style
 
-    def _style_of(self, base: str, part: str) -> Style:
+    def _resolve_style(self, base: str, part: str) -> Style:
         if base and self.get_component_styles(base).text_style.reverse:
             # With reversed terminal colours, a span's own colour would become its background, so drop it.
             bold = part and self.get_component_styles(f"lines--{part}").text_style.bold
@@ -319,15 +321,15 @@ class Lines(StepKeys, ScrollView, can_focus=True):
 
     # -- selection -----------------------------------------------------------------------------------------------------
 
-    def _select(self, key: str | None) -> None:
+    def _set_selection(self, key: str | None) -> None:
         self._selected = key
         if key is not None:
             self.post_message(self.Moved(self, key))
 
-    def _keep_in_sight(self) -> None:
+    def _scroll_to_selection(self) -> None:
         if self._selected is None or not self.size.height:
             return
-        line, top, height = self._rank[self._selected], self.scroll_offset.y, self.size.height
+        line, top, height = self._index_by_key[self._selected], self.scroll_offset.y, self.size.height
         # Force the scroll: a list that has just grown has no scrollbar yet.
         if line < top:
             self.scroll_to(y=line, animate=False, immediate=True, force=True)
@@ -338,7 +340,7 @@ class Lines(StepKeys, ScrollView, can_focus=True):
         """Move the selection down, or up for a negative number."""
         if not self._keys:
             return
-        index = self._rank.get(self._selected or "", 0)
+        index = self._index_by_key.get(self._selected or "", 0)
         self.select(self._keys[max(0, min(len(self._keys) - 1, index + lines))])
 
     def action_first(self) -> None:
@@ -350,33 +352,38 @@ class Lines(StepKeys, ScrollView, can_focus=True):
     # -- events --------------------------------------------------------------------------------------------------------
 
     def on_resize(self) -> None:
-        old_layout = self._stands
-        self._measure()
+        old_layout = self._layout_snapshot
+        self._update_virtual_size()
         self._painted.clear()
-        self._keep_in_sight()
-        self._have_moved(old_layout)
+        self._scroll_to_selection()
+        self._record_layout_change(old_layout)
         self.refresh()
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
         """Record the new layout. Scrolling is the user's own action, so it does not block clicks."""
         super().watch_scroll_y(old_value, new_value)
-        self._stands = self._stand()
+        self._layout_snapshot = self._snapshot_layout()
 
-    def _stand(self) -> _Stands:
+    def _snapshot_layout(self) -> _LayoutSnapshot:
         # Before the first layout, no line has been visible.
-        return _Stands(self.region.y, self.scroll_offset.y, self._rows if self.region.height else ())
+        return _LayoutSnapshot(self.region.y, self.scroll_offset.y, self._row_keys if self.region.height else ())
 
-    def _have_moved(self, old_layout: _Stands) -> None:
+    def _record_layout_change(self, old_layout: _LayoutSnapshot) -> None:
         """Remember the previous layout for as long as a click may still be aimed at it."""
-        layout = self._stands = self._stand()
+        layout = self._layout_snapshot = self._snapshot_layout()
         if old_layout.keys and old_layout != layout:
             now = monotonic()
-            self._stood = [entry for entry in self._stood if now - entry[0] < MOVED_SECS] + [(now, old_layout)]
+            self._recent_layouts = [entry for entry in self._recent_layouts if now - entry[0] < CLICK_GRACE_SECS] + [
+                (now, old_layout)
+            ]
 
-    def _has_just_come(self, y: int, key: str) -> bool:
+    def _row_just_changed(self, y: int, key: str) -> bool:
         """Return whether a different line was on this row within the last `CLICK_GRACE_SECS`."""
         row, now = self.region.y + y, monotonic()
-        return any(now - until < MOVED_SECS and layout.at(row) not in {key, None} for until, layout in self._stood)
+        return any(
+            now - until < CLICK_GRACE_SECS and layout.line_key_at(row) not in {key, None}
+            for until, layout in self._recent_layouts
+        )
 
     def on_focus(self) -> None:
         self.repaint()
@@ -386,7 +393,7 @@ class Lines(StepKeys, ScrollView, can_focus=True):
 
     def on_mouse_move(self, event: events.MouseMove) -> None:
         """Highlight the line under the pointer."""
-        self._hover = self._at(event.y)
+        self._hover = self._key_at(event.y)
         self.repaint()
 
     def on_leave(self) -> None:
@@ -398,20 +405,20 @@ class Lines(StepKeys, ScrollView, can_focus=True):
         if event.button != 1:
             return
         if event.chain > 1:
-            if event.chain == 2 and self._first_hit is not None:
-                self.post_message(self.Opened(self, self._first_hit))
+            if event.chain == 2 and self._first_click_key is not None:
+                self.post_message(self.Opened(self, self._first_click_key))
             return
-        key = self._at(event.y)
-        if key is not None and self._has_just_come(event.y, key):
-            self._first_hit = None
+        key = self._key_at(event.y)
+        if key is not None and self._row_just_changed(event.y, key):
+            self._first_click_key = None
             self.post_message(self.Missed())
             return
-        self._first_hit = key
+        self._first_click_key = key
         if key is None:
             return
         self.select(key)
         self.post_message(self.Clicked(self, key))
 
-    def _at(self, y: int) -> str | None:
+    def _key_at(self, y: int) -> str | None:
         line = y + self.scroll_offset.y
-        return self._rows[line] if 0 <= line < len(self._rows) else None
+        return self._row_keys[line] if 0 <= line < len(self._row_keys) else None

@@ -19,26 +19,26 @@ _GAP = "   "
 _STEPS = {"left": -1, "right": 1, "space": 1}
 
 
-class Option(NamedTuple):
+class RadioOption(NamedTuple):
     """One option of a radio group. Its label may be untrusted text."""
 
     key: str
-    word: str
+    label: str
 
 
-class Pick(show.Words, can_focus=True):
+class RadioGroup(show.SafeText, can_focus=True):
     """A row of radio options that wraps onto as many lines as it needs."""
 
     ALLOW_SELECT = False
     DEFAULT_CSS = """
-    Pick { height: auto; }
-    Pick:focus { background: $primary 18%; }
-    Pick:ansi:focus { background: transparent; text-style: underline; }
+    RadioGroup { height: auto; }
+    RadioGroup:focus { background: $primary 18%; }
+    RadioGroup:ansi:focus { background: transparent; text-style: underline; }
     """
 
     def __init__(
         self,
-        options: Sequence[Option],
+        options: Sequence[RadioOption],
         chosen: str,
         changed: Callable[[str], None],
         leave: Callable[[], None],
@@ -52,33 +52,36 @@ class Pick(show.Words, can_focus=True):
         """
         super().__init__(id=id)
         self._options = tuple(options)
-        self.chosen = chosen
+        self.selected_key = chosen
         """The key of the selected option."""
         self._changed, self._leave = changed, leave
 
     def on_mount(self) -> None:
-        self._tell()
+        self._draw_options()
 
     on_resize = on_mount
 
-    def preset(self, key: str) -> None:
+    def set_selected(self, key: str) -> None:
         """Select an option without calling `changed`."""
-        self.chosen = key
-        self._tell()
+        self.selected_key = key
+        self._draw_options()
 
-    def add(self, options: Iterable[Option]) -> None:
+    def add_options(self, options: Iterable[RadioOption]) -> None:
         """Append the options that are not in the group yet."""
         keys = {option.key for option in self._options}
         self._options += tuple(option for option in options if option.key not in keys)
-        self._tell()
+        self._draw_options()
 
     async def _on_key(self, event: Key) -> None:
         if event.key in {"enter", "tab"}:
             self._leave()
         elif event.key in _STEPS:
             keys = [option.key for option in self._options]
-            self._choose(
-                keys[((keys.index(self.chosen) if self.chosen in keys else -1) + _STEPS[event.key]) % len(keys)]
+            self._select_option(
+                keys[
+                    ((keys.index(self.selected_key) if self.selected_key in keys else -1) + _STEPS[event.key])
+                    % len(keys)
+                ]
             )
         else:
             return
@@ -87,21 +90,23 @@ class Pick(show.Words, can_focus=True):
 
     def action_choose(self, key: str) -> None:
         self.screen.set_focus(self)
-        self._choose(key)
+        self._select_option(key)
 
-    def _choose(self, key: str) -> None:
-        if key != self.chosen:
-            self.preset(key)
+    def _select_option(self, key: str) -> None:
+        if key != self.selected_key:
+            self.set_selected(key)
             self._changed(key)
 
-    def _tell(self) -> None:
+    def _draw_options(self) -> None:
         lines: list[Content] = []
         for option in self._options:
-            mark, style = ("●", "b") if option.key == self.chosen else ("○", "$second")
-            item = show.ours(f"[@click=choose('{option.key}')][{style}]$words[/][/]", words=f"{mark} {option.word}")
+            mark, style = ("●", "b") if option.key == self.selected_key else ("○", "$second")
+            item = show.from_markup(
+                f"[@click=choose('{option.key}')][{style}]$words[/][/]", words=f"{mark} {option.label}"
+            )
             # Wrap manually: Textual would break a line at any space, even a no-break space.
             if lines and lines[-1].cell_length + len(_GAP) + item.cell_length <= (self.size.width or inf):
                 lines[-1] += Content(_GAP) + item
             else:
                 lines.append(item)
-        self.say(Content("\n").join(lines))
+        self.set_content(Content("\n").join(lines))

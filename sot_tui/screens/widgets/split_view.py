@@ -9,12 +9,12 @@ from textual.containers import Container
 if TYPE_CHECKING:
     from textual import events
 
-SPLIT_FROM = 100
+SPLIT_MIN_WIDTH = 100
 """Minimum width, in columns, for the side-by-side layout."""
 
 
-class Split(Container):
+class SplitView(Container):
     """Sets the CSS class `split` on itself when it is wide enough for two columns."""
 
     def on_resize(self, event: events.Resize) -> None:
-        self.set_class(event.size.width >= SPLIT_FROM, "split")
+        self.set_class(event.size.width >= SPLIT_MIN_WIDTH, "split")

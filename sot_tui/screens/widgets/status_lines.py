@@ -7,20 +7,20 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 from textual.screen import Screen
 
-from sot_tui.fleet.values import Stance
+from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import actions, show
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.window_state import WindowState
 
 
-CLEARED_SECS = 10.0
+LOCK_CLEARED_NOTICE_SECS = 10.0
 """How long the banner shows who cleared a dead process's lock."""
 
 
-class MessageLine(show.Words):
+class MessageLine(show.SafeText):
     """Shows the result of the last action or, without one, the error of a failing engine service."""
 
     DEFAULT_CSS = """
@@ -28,61 +28,67 @@ class MessageLine(show.Words):
     MessageLine.bad { color: $error; text-style: bold; }
     """
 
-    def __init__(self, desk: Desk) -> None:
+    def __init__(self, window_state: WindowState) -> None:
         super().__init__(id="message")
-        self._desk = desk
+        self._window_state = window_state
 
     def on_mount(self) -> None:
-        self.tell()
+        self.update_text()
 
-    def tell(self) -> None:
-        status = self._desk.standing(in_list=getattr(self.screen, "where", None) is actions.Where.NAV)
+    def update_text(self) -> None:
+        status = self._window_state.current_status(
+            in_list=getattr(self.screen, "active_context", None) is actions.KeyContext.NAV
+        )
         self.set_class(status is not None and not status.good, "bad")
-        self.say(show.words(status.sentence) if status is not None else Content(" "))
+        self.set_content(show.safe_content(status.sentence) if status is not None else Content(" "))
 
 
-class LockBanner(show.Words):
+class LockBanner(show.SafeText):
     """A one-line banner shown while the registry lock is held too long. A click opens the recovery dialog."""
 
     DEFAULT_CSS = "LockBanner { text-wrap: nowrap; text-overflow: ellipsis; }"
 
-    def __init__(self, desk: Desk) -> None:
+    def __init__(self, window_state: WindowState) -> None:
         super().__init__(id="lock-banner", classes="banner")
-        self._desk = desk
+        self._window_state = window_state
 
     def on_mount(self) -> None:
-        self.tell()
+        self.update_text()
 
-    def tell(self) -> None:
+    def update_text(self) -> None:
         """Show the banner if the lock is stuck or was just cleared; otherwise hide it."""
-        lock, cleared = self._desk.fleet.lock, self._desk.fleet.lock_cleared
-        self.display = lock.wedged or (cleared is not None and 0 <= self._desk.now() - cleared.at < CLEARED_SECS)
-        if lock.wedged:
-            long, short = self._waiting()
+        lock, cleared = self._window_state.fleet.lock, self._window_state.fleet.lock_cleared
+        self.display = lock.is_stuck or (
+            cleared is not None and 0 <= self._window_state.now() - cleared.at < LOCK_CLEARED_NOTICE_SECS
+        )
+        if lock.is_stuck:
+            long, short = self._format_stuck_lock()
         elif cleared is not None:
-            long = show.words(f"The lock was cleared by {cleared.by}. Nothing was lost.")
-            short = show.words(f"Lock cleared by {cleared.by}")
+            long = show.safe_content(f"The lock was cleared by {cleared.by}. Nothing was lost.")
+            short = show.safe_content(f"Lock cleared by {cleared.by}")
         else:
             return
-        self.say(long if long.cell_length <= self._room else short)
+        self.set_content(long if long.cell_length <= self._available_width else short)
 
     on_resize = on_mount
 
     @property
-    def _room(self) -> int:
+    def _available_width(self) -> int:
         return self.app.size.width - self.gutter.width
 
-    def _waiting(self) -> tuple[Content, Content]:
+    def _format_stuck_lock(self) -> tuple[Content, Content]:
         """Return the long and the short banner text. The host name is truncated before the key hint is."""
-        fleet = self._desk.fleet
-        lock, host = fleet.lock, show.plain(fleet.lock.holder.partition(" pid ")[0])
-        key = show.ours("[b]^r[/] $does", does="clears it" if lock.dead and fleet.stance is Stance.HOST else "details")
+        fleet = self._window_state.fleet
+        lock, host = fleet.lock, show.sanitize(fleet.lock.holder.partition(" pid ")[0])
+        key = show.from_markup(
+            "[b]^r[/] $does", does="clears it" if lock.dead and fleet.stance is EngineRole.HOST else "details"
+        )
         lock_description = "a dead process's lock" if lock.dead else f"a lock held on {host}" if host else "a lock"
         short = "Lock delays updates" if lock.dead or not host else f"Locked on {host}"
         end = Content(". Nothing lost. ") + key
         return (
-            show.words(f"Status updates wait for {lock_description}. Nothing is lost. ") + key,
-            Content(show.fit(short, self._room - end.cell_length).rstrip()) + end,
+            show.safe_content(f"Status updates wait for {lock_description}. Nothing is lost. ") + key,
+            Content(show.fit_to_width(short, self._available_width - end.cell_length).rstrip()) + end,
         )
 
     async def on_click(self) -> None:
@@ -95,12 +101,12 @@ class KeyLine(show.Buttons):
 
     DEFAULT_CSS = "KeyLine { height: 1; padding: 0 1; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }"
 
-    def __init__(self, where: actions.Where) -> None:
+    def __init__(self, where: actions.KeyContext) -> None:
         super().__init__(id="keys")
-        self._shown = labelled(where)
+        self._shown = labelled_actions(where)
         self._lead: list[tuple[Content, str]] = []
 
-    def show(self, shown_actions: Iterable[actions.Action], lead: Iterable[tuple[Content, str]] = ()) -> None:
+    def show(self, shown_actions: Iterable[actions.UserAction], lead: Iterable[tuple[Content, str]] = ()) -> None:
         """Show hints for these actions, after the `lead` items (pairs of text and click action)."""
         new_state = list(shown_actions), list(lead)
         if new_state != (self._shown, self._lead):
@@ -111,19 +117,25 @@ class KeyLine(show.Buttons):
         parts = list(self._lead)
         # Fall back to the window's width before the first layout, so that the first frame has key hints.
         width = self.content_size.width or (self.app.size.width - self.gutter.width) * isinstance(self.parent, Screen)
-        for action in self._fitting(width - sum(text.cell_length for text, _ in parts)):
-            parts += [(key_words(actions.shown_key(action), action.label), actions.call_from_anywhere(action)), GAP]
-        self.offer(parts[:-1])
+        for action in self._actions_that_fit(width - sum(text.cell_length for text, _ in parts)):
+            parts += [
+                (
+                    format_key_hint(actions.format_primary_key(action), action.label),
+                    actions.qualified_action_string(action),
+                ),
+                GAP,
+            ]
+        self.set_buttons(parts[:-1])
 
     on_mount = on_resize
 
-    def _fitting(self, width: int) -> list[actions.Action]:
+    def _actions_that_fit(self, width: int) -> list[actions.UserAction]:
         """Return the actions whose hints fit the width, in table order. Keys that leave the screen are kept first."""
         remaining = width + _GAP
         included: set[int] = set()
-        for index in sorted(range(len(self._shown)), key=lambda index: _rank(self._shown[index])):
+        for index in sorted(range(len(self._shown)), key=lambda index: _hint_priority(self._shown[index])):
             action = self._shown[index]
-            needed = show.width(f"{actions.shown_key(action)} {action.label}") + _GAP
+            needed = show.cell_width(f"{actions.format_primary_key(action)} {action.label}") + _GAP
             if needed > remaining:
                 break  # never show a lower-priority hint in place of a higher-priority one
             remaining -= needed
@@ -131,10 +143,10 @@ class KeyLine(show.Buttons):
         return [action for index, action in enumerate(self._shown) if index in included]
 
 
-def _rank(action: actions.Action) -> int:
+def _hint_priority(action: actions.UserAction) -> int:
     """Return a hint's priority, lowest first: global keys such as help and quit, then back, then the rest."""
-    is_general = action.where is actions.Where.EVERYWHERE or (action.where, action.name) == (
-        actions.Where.QUEUE,
+    is_general = action.where is actions.KeyContext.EVERYWHERE or (action.where, action.name) == (
+        actions.KeyContext.QUEUE,
         "keys",
     )
     return 0 if is_general else 1 if action.name == "back" else 2
@@ -146,11 +158,11 @@ _GAP = 2
 GAP = (Content(" " * _GAP), "")
 
 
-def key_words(key: str, label: str) -> Content:
+def format_key_hint(key: str, label: str) -> Content:
     return Content.assemble((key, "b"), (f" {label}", "$second"))
 
 
-def labelled(where: actions.Where) -> list[actions.Action]:
+def labelled_actions(where: actions.KeyContext) -> list[actions.UserAction]:
     """Return the actions that have a label and so can appear in a screen's key hints."""
-    everywhere = () if where in actions.DIALOGS | actions.TYPING else actions.of(actions.Where.EVERYWHERE)
-    return [action for action in (*actions.of(where), *everywhere) if action.label]
+    everywhere = () if where in actions.DIALOGS | actions.TYPING else actions.actions_in(actions.KeyContext.EVERYWHERE)
+    return [action for action in (*actions.actions_in(where), *everywhere) if action.label]

@@ -10,8 +10,8 @@ else:
     _Base = object  # Textual inherits styles from the first base that is a widget, which must stay the subclass's own
 
 
-class StepKeys(_Base):
-    """Implements four actions of `Where.LINES` for a widget that defines `step`."""
+class ScrollKeysMixin(_Base):
+    """Implements four actions of `KeyContext.LINES` for a widget that defines `step`."""
 
     def step(self, lines: int) -> None:
         """Move down, or up for a negative number."""

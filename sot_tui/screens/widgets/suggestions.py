@@ -12,49 +12,49 @@ if TYPE_CHECKING:
 
     from textual.widget import Widget
 
-    from sot_tui.screens.widgets.field import Field
-    from sot_tui.screens.widgets.lines import Lines
+    from sot_tui.screens.widgets.field import TextField
+    from sot_tui.screens.widgets.lines import LineList
 
 
-class Completion:
+class Autocomplete:
     """Connects a text input to its list of suggestions."""
 
     def __init__(
-        self, field: Field, lines: Lines, on_accept: Callable[[str], str], container: Widget | None = None
+        self, field: TextField, lines: LineList, on_accept: Callable[[str], str], container: Widget | None = None
     ) -> None:
         """`on_accept` maps an accepted suggestion to the input's new value. `container` hides with the list."""
-        self._field, self._lines, self._taken = field, lines, on_accept
-        self._around = container or lines
+        self._field, self._lines, self._accept_callback = field, lines, on_accept
+        self._container = container or lines
         lines.can_focus = False
-        self._around.display = False
+        self._container.display = False
 
     @property
     def is_open(self) -> bool:
-        return bool(self._around.display)
+        return bool(self._container.display)
 
     def show(self, suggestions: Sequence[str], max_lines: int) -> None:
         """Show the suggestions in at most `max_lines` lines. The list stays hidden unless the input has focus."""
-        self._around.display = bool(suggestions) and self._field.has_focus
+        self._container.display = bool(suggestions) and self._field.has_focus
         if self.is_open:
             self._lines.styles.height = min(max_lines, len(suggestions))
             self._lines.show(suggestions)
 
-    def up(self) -> None:
+    def select_previous(self) -> None:
         self._lines.action_up()
 
-    def down(self) -> None:
+    def select_next(self) -> None:
         self._lines.action_down()
 
-    def take(self) -> bool:
+    def accept_selected(self) -> bool:
         """Put the selected suggestion into the input. Return False if no suggestion is shown."""
         if not (self._field.has_focus and self.is_open and self._lines.selected):
             return False
-        self._field.value = self._taken(self._lines.selected)
+        self._field.value = self._accept_callback(self._lines.selected)
         self._field.cursor_position = len(self._field.value)
-        self._around.display = False
+        self._container.display = False
         return True
 
-    def take_clicked(self) -> None:
+    def accept_clicked(self) -> None:
         """Accept the clicked suggestion and return focus to the input."""
         self._field.focus()
-        self.take()
+        self.accept_selected()

@@ -6,15 +6,15 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
-from sot_tui.fleet import glance, usage
-from sot_tui.fleet.values import Reading, Stance
+from sot_tui.fleet import overview, usage
+from sot_tui.fleet.values import EngineRole, RegistryReadStatus
 from sot_tui.screens import show
-from sot_tui.screens.terminal import own_keys
+from sot_tui.screens.terminal import reserved_keys
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.screens.desk import Desk
+    from sot_tui.screens.window_state import WindowState
 
 
 class TopBar(show.Buttons):
@@ -22,35 +22,47 @@ class TopBar(show.Buttons):
 
     DEFAULT_CSS = "TopBar { dock: top; height: 1; background: $panel; text-wrap: nowrap; text-overflow: clip; }"
 
-    def __init__(self, desk: Desk, has_list: Callable[[], bool]) -> None:
+    def __init__(self, window_state: WindowState, has_list: Callable[[], bool]) -> None:
         super().__init__(id="top")
-        self._desk, self._has_list = desk, has_list
+        self._window_state, self._has_list = window_state, has_list
 
     def on_mount(self) -> None:
-        self.tell()
+        self.update_text()
 
     on_resize = on_mount
 
-    def tell(self) -> None:
-        desk, fleet = self._desk, self._desk.fleet
-        needs, mail, unsent = desk.glance.needs, fleet.mail_of(fleet.operator).for_person, desk.drafts.unsent()
-        parts = [(glance.needs_words(needs), "b reverse $state-blocked" if needs else "$faint", "app.show('needs')")]
-        if fleet.registry.reading is Reading.NOT_YET:
+    def update_text(self) -> None:
+        window_state, fleet = self._window_state, self._window_state.fleet
+        needs, mail, unsent = (
+            window_state.overview.needs,
+            fleet.get_mail(fleet.operator).unseen_count,
+            window_state.drafts.list_unsent(),
+        )
+        parts = [
+            (overview.format_needs_count(needs), "b reverse $state-blocked" if needs else "$faint", "app.show('needs')")
+        ]
+        if fleet.registry.reading is RegistryReadStatus.NOT_YET:
             parts = [("Loading …", "$faint", "")]
-        elif fleet.registry.reading is Reading.UNREADABLE:
+        elif fleet.registry.reading is RegistryReadStatus.UNREADABLE:
             parts = [*(parts if needs else []), ("Address book unreadable", "b $error", "")]
-        if needs and desk.keys.next_need_key and not self._has_list():
-            parts.append((f"{own_keys.spoken(desk.keys.next_need_key)} next", "$state-blocked", "app.next_need"))
+        if needs and window_state.keys.next_need_key and not self._has_list():
+            parts.append(
+                (f"{reserved_keys.format_key(window_state.keys.next_need_key)} next", "$state-blocked", "app.next_need")
+            )
         if mail:
-            parts.append((show.counted(mail, "message"), "b", "app.show('messages')"))
+            parts.append((show.pluralize(mail, "message"), "b", "app.show('messages')"))
         if unsent:
-            failed = any(draft.refused for draft in unsent)
-            text = f"{len(unsent)} not sent" if failed else show.counted(len(unsent), "draft")
+            failed = any(draft.send_error for draft in unsent)
+            text = f"{len(unsent)} not sent" if failed else show.pluralize(len(unsent), "draft")
             parts.append((text, "b $error" if failed else "$second", "app.show('unsent')"))
-        if fleet.stance is not Stance.HOST:
+        if fleet.stance is not EngineRole.HOST:
             parts.append(("Read-only", "$second", ""))
-        free_width = self.size.width - sum(show.width(text) + 3 for text, _, _ in parts) - 2
-        choices, is_high = usage.headlines(fleet, desk.now())
-        if usage_text := next((text for text in map(show.plain, choices) if show.width(text) <= free_width), ""):
-            parts.append((" " * (free_width - show.width(usage_text)) + usage_text, "b" if is_high else "$faint", ""))
-        self.offer([(Content.styled(f" {text} ", style), action) for text, style, action in parts], gap=1)
+        free_width = self.size.width - sum(show.cell_width(text) + 3 for text, _, _ in parts) - 2
+        choices, is_high = usage.format_usage_headlines(fleet, window_state.now())
+        if usage_text := next(
+            (text for text in map(show.sanitize, choices) if show.cell_width(text) <= free_width), ""
+        ):
+            parts.append(
+                (" " * (free_width - show.cell_width(usage_text)) + usage_text, "b" if is_high else "$faint", "")
+            )
+        self.set_buttons([(Content.styled(f" {text} ", style), action) for text, style, action in parts], gap=1)

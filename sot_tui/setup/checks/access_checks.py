@@ -9,56 +9,66 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.agents.catalog import SHIPPED
+from sot_tui.agents.catalog import BUILT_IN
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.notify import settings as notifier
-from sot_tui.setup.checks.finding import Finding, Level, word
+from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, quote_for_shell
 from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 _DEPTH = 3
 
 
-def corrected(findings: list[Finding], home: Home, environ: Mapping[str, str]) -> list[Finding]:
+def prepend_access_problems(
+    findings: list[DoctorFinding], home: CommHome, environ: Mapping[str, str]
+) -> list[DoctorFinding]:
     """Put any ownership or read-only problem first, and give its fix to the findings that it causes."""
-    others = [notifier.state_base(environ), notifier.socket_path(environ), endpoints.own_socket(home, environ)]
-    others += [f"{table.folder_in(environ)}/{table.hooks_file}" for table in SHIPPED.values() if table.hooks_file]
+    others = [
+        notifier.notify_state_dir(environ),
+        notifier.socket_path(environ),
+        endpoints.local_socket_path(home, environ),
+    ]
+    others += [f"{table.config_folder(environ)}/{table.hooks_file}" for table in BUILT_IN.values() if table.hooks_file]
     folders = {
         "SOT_COMM_HOME": home.path,
         "XDG_STATE_HOME": paths.state_root(environ),
         "XDG_CONFIG_HOME": paths.config_folder(environ),
     }
-    owned_by_root = sorted({root_owned for path in (*folders.values(), *others) for root_owned in _left_by_root(path)})
+    owned_by_root = sorted(
+        {root_owned for path in (*folders.values(), *others) for root_owned in _find_root_owned_paths(path)}
+    )
     if owned_by_root:
         more = f" (and {len(owned_by_root) - 1} more)" if len(owned_by_root) > 1 else ""
         fact = f"{owned_by_root[0]}{more} belongs to root, probably after a command that was run with sudo"
-        step = f"sudo chown -hR {os.geteuid()}:{os.getegid()} {' '.join(map(word, owned_by_root))}"
-        return _led_by(Finding(Level.FAULT, "owner", fact, step), findings, owned_by_root)
+        step = f"sudo chown -hR {os.geteuid()}:{os.getegid()} {' '.join(map(quote_for_shell, owned_by_root))}"
+        return _prepend_cause(DoctorFinding(FindingLevel.FAULT, "owner", fact, step), findings, owned_by_root)
     if read_only := {name: path for name, path in folders.items() if _is_read_only(path)}:
         fact = (
             f"cannot write to {', '.join(read_only.values())}; choose a writable place and set it in your shell profile"
         )
         fallback = f"/var/tmp/sot-{os.geteuid()}"  # noqa: S108  (mkdir fails if somebody else has made it)
         assignments = " ".join(f"{name}={fallback}/{name.split('_')[1].lower()}" for name in read_only)
-        level = Level.WARN if set(read_only) == {"XDG_CONFIG_HOME"} else Level.FAULT
-        cause = Finding(level, "read-only", fact, f"mkdir -m 700 {fallback} && export {assignments}")
-        return _led_by(cause, findings, list(read_only.values()))
+        level = FindingLevel.WARN if set(read_only) == {"XDG_CONFIG_HOME"} else FindingLevel.FAULT
+        cause = DoctorFinding(level, "read-only", fact, f"mkdir -m 700 {fallback} && export {assignments}")
+        return _prepend_cause(cause, findings, list(read_only.values()))
     return findings
 
 
-def _led_by(cause: Finding, findings: list[Finding], blocked: Sequence[str]) -> list[Finding]:
-    def follows(finding: Finding) -> bool:
-        return bool(finding.step) and any(path in finding.fact or word(path) in finding.step for path in blocked)
+def _prepend_cause(cause: DoctorFinding, findings: list[DoctorFinding], blocked: Sequence[str]) -> list[DoctorFinding]:
+    def follows(finding: DoctorFinding) -> bool:
+        return bool(finding.step) and any(
+            path in finding.fact or quote_for_shell(path) in finding.step for path in blocked
+        )
 
     return [cause, *(finding._replace(step=cause.step) if follows(finding) else finding for finding in findings)]
 
 
-def _nearest(path: str) -> str:
+def _nearest_existing_path(path: str) -> str:
     """Return the path if it exists, else its nearest existing ancestor."""
     path = os.path.abspath(path)
     while not os.path.lexists(path):
@@ -66,21 +76,21 @@ def _nearest(path: str) -> str:
     return path
 
 
-def _left_by_root(path: str, depth: int = _DEPTH) -> Iterator[str]:
+def _find_root_owned_paths(path: str, depth: int = _DEPTH) -> Iterator[str]:
     """Yield the paths at, above or below `path` that root owns and the user cannot read."""
-    existing = _nearest(path)
+    existing = _nearest_existing_path(path)
     with suppress(OSError):
         if os.lstat(existing).st_uid == 0 and os.geteuid() and not os.access(existing, os.R_OK):
             if os.stat(os.path.dirname(existing)).st_uid == os.geteuid():
                 yield existing
         elif depth and (depth == _DEPTH or not os.path.islink(path)):
             for name in os.listdir(path):
-                yield from _left_by_root(f"{path}/{name}", depth - 1)
+                yield from _find_root_owned_paths(f"{path}/{name}", depth - 1)
 
 
 def _is_read_only(path: str) -> bool:
     """Return whether a folder cannot be created, or is on a read-only file system."""
-    existing = _nearest(path)
+    existing = _nearest_existing_path(path)
     try:
         on_read_only = bool(os.statvfs(existing).f_flag & os.ST_RDONLY)
     except OSError:

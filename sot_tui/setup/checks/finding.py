@@ -6,17 +6,17 @@ import os
 from enum import Enum
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import visible
+from sot_tui.base.text import sanitize
 
 if TYPE_CHECKING:
     from sot_tui.base.config import Config
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 JOIN, DASHBOARD, CLEAR = "sot-tui join", "sot-tui", "sot-tui lock-clear"
 SETUP = "sot-tui setup"
 
 
-class Level(Enum):
+class FindingLevel(Enum):
     """The severity of a finding."""
 
     OK = "ok"
@@ -26,10 +26,10 @@ class Level(Enum):
     """Something is broken until the user fixes it."""
 
 
-class Finding(NamedTuple):
+class DoctorFinding(NamedTuple):
     """One result of a `doctor` check."""
 
-    level: Level
+    level: FindingLevel
     what: str
     """The name of the thing checked. Scripts match on it in `--json`, so it must not change."""
     fact: str
@@ -40,57 +40,59 @@ class Finding(NamedTuple):
     """Listed only in `--json`: the feature is not in use, or the finding adds nothing for the user."""
 
 
-class Subject(NamedTuple):
+class CheckContext(NamedTuple):
     """The comm home, settings and host name that every check receives."""
 
-    home: Home
+    home: CommHome
     settings: Config
     host: str
     host_error: str
     """Why the host name could not be determined; empty if it could."""
 
 
-class Entry(NamedTuple):
+class PathInfo(NamedTuple):
     """The result of calling stat on a path."""
 
-    fault: str = ""
+    error: str = ""
     """Why stat failed; empty if it succeeded or the path does not exist."""
     mode: int | None = None
     """The `st_mode`; None if the path does not exist or stat failed."""
     owner: int = -1
     """The owner's uid."""
-    dangling: str = ""
+    broken_symlink: str = ""
     """The broken symlink at or above the path; empty if there is none."""
 
 
-class Room(NamedTuple):
+class FreeSpace(NamedTuple):
     """The space available to this user on a file system."""
 
     free_bytes: int
-    free_files: int | None
+    free_inodes: int | None
     """Free inodes; None if the file system does not count them."""
 
 
-class Fault(NamedTuple):
+class PathReadError(NamedTuple):
     why: str
     errno: int = 0
 
 
-def word(text: str) -> str:
+def quote_for_shell(text: str) -> str:
     """Quote a string as one shell word, escaping any characters that a terminal would interpret."""
     import shlex  # noqa: PLC0415  (only needed when there is a fix to show)
 
-    if text.isprintable() and visible(text, len(text)) == text:
+    if text.isprintable() and sanitize(text, len(text)) == text:
         return shlex.quote(text)
-    escaped = (f"\\x{byte:02x}" if byte < 0x20 or byte > 0x7E or byte in b"'\\" else chr(byte) for byte in _bytes(text))
+    escaped = (
+        f"\\x{byte:02x}" if byte < 0x20 or byte > 0x7E or byte in b"'\\" else chr(byte) for byte in _encode_path(text)
+    )
     return "$'" + "".join(escaped) + "'"
 
 
-def _bytes(text: str) -> bytes:
+def _encode_path(text: str) -> bytes:
     return os.fsencode(text.encode("utf-8", "surrogateescape"))
 
 
-def leads_nowhere(what: str, path: str, link: str) -> Finding:
+def report_broken_symlink(what: str, path: str, link: str) -> DoctorFinding:
     """Report a broken symlink. Removal is not suggested for one above `path`: its disk may just be unmounted."""
-    step = f"rm {word(link)}" if link == path else f"ls -l {word(link)}"
-    return Finding(Level.FAULT, what, f"{link} is a broken link", step)
+    step = f"rm {quote_for_shell(link)}" if link == path else f"ls -l {quote_for_shell(link)}"
+    return DoctorFinding(FindingLevel.FAULT, what, f"{link} is a broken link", step)

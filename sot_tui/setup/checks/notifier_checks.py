@@ -7,17 +7,17 @@ from contextlib import suppress
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import settings as notifier
-from sot_tui.setup.checks.finding import Finding, Level, word
+from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, quote_for_shell
 
 if TYPE_CHECKING:
     from sot_tui.base.config import Config
-    from sot_tui.comm.home import Home
-    from sot_tui.setup.checks.finding import Subject
+    from sot_tui.comm.home import CommHome
+    from sot_tui.setup.checks.finding import CheckContext
 
-PUSH, PUSHES = "sot-tui notify test", "sot-tui info"
+TEST_COMMAND, INFO_COMMAND = "sot-tui notify test", "sot-tui info"
 
 
-class Unlike(NamedTuple):
+class MismatchedSender(NamedTuple):
     """A running notification sender whose settings differ from this shell's."""
 
     pid: int
@@ -33,15 +33,15 @@ class Unlike(NamedTuple):
     """Its settings file, if that differs from this shell's. Untrusted text."""
 
 
-def check(subject: Subject) -> list[Finding]:
+def check_notifications(subject: CheckContext) -> list[DoctorFinding]:
     """Check the push notification setup without sending anything."""
     return [
-        *of_notifier(_notifier(subject.home, subject.settings)),
-        *_taken(subject.home, notifier.socket_path(os.environ)),
+        *assess_notifications(_gather_notification_facts(subject.home, subject.settings)),
+        *_check_socket_owner(subject.home, notifier.socket_path(os.environ)),
     ]
 
 
-def of_unlike(process: Unlike, *, here: bool) -> Finding:
+def assess_mismatched_sender(process: MismatchedSender, *, here: bool) -> DoctorFinding:
     """Report a sender whose settings differ from this shell's. It is fine if only this shell has no topic."""
     facts = []
     if not process.same:
@@ -53,11 +53,11 @@ def of_unlike(process: Unlike, *, here: bool) -> Finding:
     until = ", until you close it (q) and open it again" if process.what == "dashboard" else ""
     fact = f"the {process.what} (pid {process.pid}) {' and '.join(facts)}; it keeps the settings it started with{until}"
     if not (here or process.settings):
-        return Finding(Level.OK, "pushes", fact)
-    return Finding(Level.WARN, "pushes", fact, _anew(process))
+        return DoctorFinding(FindingLevel.OK, "pushes", fact)
+    return DoctorFinding(FindingLevel.WARN, "pushes", fact, _restart_command(process))
 
 
-def _anew(process: Unlike) -> str:
+def _restart_command(process: MismatchedSender) -> str:
     """Return the command that restarts the process with this shell's environment. Rows keep running."""
     if process.managed:
         return "sot-tui service install && systemctl --user daemon-reload && systemctl --user restart sotd.service"
@@ -66,7 +66,7 @@ def _anew(process: Unlike) -> str:
     return f"kill {process.pid} && sot-tui{' notifyd' if process.what == 'notifyd' else ''}"
 
 
-class Notifier(NamedTuple):
+class NotificationFacts(NamedTuple):
     """The facts about push notifications that `doctor` reports on."""
 
     sender: bool
@@ -74,7 +74,7 @@ class Notifier(NamedTuple):
     disabled: bool
     served_by: str
     """The process that receives hook events, such as `daemon, pid 7`; empty if there is none. Untrusted text."""
-    quiet: str
+    quiet_hours: str
     """The quiet hours; empty when there are none."""
     quiet_now: bool
     held: int | None
@@ -82,55 +82,61 @@ class Notifier(NamedTuple):
     last: str
     """The outcome of the last notification; empty if there was none. Untrusted text."""
     last_failed: bool
-    unlike: tuple[Unlike, ...] = ()
-    doubts: tuple[str, ...] = ()
+    mismatched: tuple[MismatchedSender, ...] = ()
+    problems: tuple[str, ...] = ()
     """One message for each configuration problem."""
 
 
-def of_notifier(facts: Notifier) -> tuple[Finding, ...]:
+def assess_notifications(facts: NotificationFacts) -> tuple[DoctorFinding, ...]:
     """Report on push notifications. Having none configured is fine, but a failed last delivery is a warning."""
     what = "pushes"
     findings = [
-        Finding(Level.WARN, what, problem, PUSH if "HTTP 429" in problem else "env | grep ^STEWARD_NTFY_")
-        for problem in facts.doubts
+        DoctorFinding(
+            FindingLevel.WARN, what, problem, TEST_COMMAND if "HTTP 429" in problem else "env | grep ^STEWARD_NTFY_"
+        )
+        for problem in facts.problems
     ]
     if facts.disabled:
-        findings.append(Finding(Level.OK, what, "switched off by $STEWARD_NTFY_DISABLED"))
+        findings.append(DoctorFinding(FindingLevel.OK, what, "switched off by $STEWARD_NTFY_DISABLED"))
     elif not facts.sender:
-        elsewhere = any(process.sends for process in facts.unlike)
+        elsewhere = any(process.sends for process in facts.mismatched)
         fact = "off for programs started from this shell" if elsewhere else "off: no topic is configured"
-        findings.append(Finding(Level.OK, what, fact, quiet=not elsewhere))
+        findings.append(DoctorFinding(FindingLevel.OK, what, fact, quiet=not elsewhere))
     else:
         sent_by = f"sent by the {facts.served_by}" if facts.served_by else "sent by each agent's hooks"
         fact = f"on; {sent_by}; last one: {facts.last or 'none'}"
-        step = PUSH if facts.last_failed else ""
-        findings.append(Finding(Level.WARN if facts.last_failed else Level.OK, what, fact, step))
+        step = TEST_COMMAND if facts.last_failed else ""
+        findings.append(DoctorFinding(FindingLevel.WARN if facts.last_failed else FindingLevel.OK, what, fact, step))
     if facts.held is None:
-        findings.append(Finding(Level.WARN, "quiet hours", "the held notifications cannot be read", PUSHES))
-    elif facts.quiet or facts.held:
+        findings.append(
+            DoctorFinding(FindingLevel.WARN, "quiet hours", "the held notifications cannot be read", INFO_COMMAND)
+        )
+    elif facts.quiet_hours or facts.held:
         now = ", now" if facts.quiet_now else ""
-        findings.append(Finding(Level.OK, "quiet hours", f"{facts.quiet or 'none'}{now}; {facts.held} held back"))
-    findings += [of_unlike(process, here=facts.sender) for process in facts.unlike]
+        findings.append(
+            DoctorFinding(FindingLevel.OK, "quiet hours", f"{facts.quiet_hours or 'none'}{now}; {facts.held} held back")
+        )
+    findings += [assess_mismatched_sender(process, here=facts.sender) for process in facts.mismatched]
     return tuple(findings)
 
 
-def of_taken(path: str) -> Finding:
+def report_socket_owner(path: str) -> DoctorFinding:
     """Warn that another user owns the notifier's socket or its folder."""
     fact = (
         f"{path} belongs to another account, so hooks send their notifications directly; "
         "set XDG_RUNTIME_DIR to a folder of your own"
     )
-    return Finding(Level.WARN, "pushes", fact, f"ls -ld {word(path)}")
+    return DoctorFinding(FindingLevel.WARN, "pushes", fact, f"ls -ld {quote_for_shell(path)}")
 
 
-def _notifier(home: Home, settings: Config) -> Notifier:
+def _gather_notification_facts(home: CommHome, settings: Config) -> NotificationFacts:
     from sot_tui.notify import notifier_status  # noqa: PLC0415  (slow to import, and not needed for a usage error)
-    from sot_tui.notify.decision_outcome import Came  # noqa: PLC0415
-    from sot_tui.notify.running_senders import Sends  # noqa: PLC0415
+    from sot_tui.notify.decision_outcome import PushOutcome  # noqa: PLC0415
+    from sot_tui.notify.running_senders import TopicComparison  # noqa: PLC0415
 
-    status = notifier_status.standing(home, os.environ, settings)
+    status = notifier_status.read_notifier_status(home, os.environ, settings)
     server, last = status.server, status.last
-    return Notifier(
+    return NotificationFacts(
         status.sender,
         status.disabled,
         f"{server.what}, pid {server.pid}" if server else "",
@@ -138,27 +144,27 @@ def _notifier(home: Home, settings: Config) -> Notifier:
         status.quiet_now,
         status.held,
         f"{last.result} at {last.at}" + (f" ({last.cause})" if last.cause else "") if last else "",
-        last is not None and last.result == Came.FAILED.value,
+        last is not None and last.result == PushOutcome.FAILED.value,
         tuple(
-            Unlike(
+            MismatchedSender(
                 process.pid,
                 process.what,
                 process.managed,
-                sends=process.sends is not Sends.NOWHERE,
-                same=process.sends is Sends.AS_HERE,
+                sends=process.sends is not TopicComparison.NOWHERE,
+                same=process.sends is TopicComparison.AS_HERE,
                 settings=process.settings,
             )
             for process in status.serving
-            if process.sends is not Sends.AS_HERE or process.settings
+            if process.sends is not TopicComparison.AS_HERE or process.settings
         ),
         status.doubts,
     )
 
 
-def _taken(home: Home, socket: str) -> list[Finding]:
+def _check_socket_owner(home: CommHome, socket: str) -> list[DoctorFinding]:
     """Check that this user owns the notifier's socket and its folder."""
     for path in (os.path.dirname(socket), socket):
         with suppress(OSError):
             if home.disk.stat(path).st_uid != os.geteuid():
-                return [of_taken(path)]
+                return [report_socket_owner(path)]
     return []

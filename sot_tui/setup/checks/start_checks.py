@@ -6,44 +6,65 @@ from sot_tui.agents import start_options
 from sot_tui.agents.doors import plugin_state
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.hooks import plugin
-from sot_tui.setup.checks.finding import SETUP, Finding, Level
+from sot_tui.setup.checks.finding import SETUP, DoctorFinding, FindingLevel
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.agents.table import Table
-    from sot_tui.comm.home import Home
-    from sot_tui.hooks.install_targets import Target
+    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.comm.home import CommHome
+    from sot_tui.hooks.install_targets import InstallTarget
 
 _FALLBACK = "prompts are typed, and only into agents started here"
 
 
-def check_start(home: Home, table: Table, environ: Mapping[str, str]) -> list[Finding]:
+def check_start_options(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> list[DoctorFinding]:
     """Report the hooks, skills and plugins that an agent gets when sot-tui starts it, or why it cannot get them."""
-    what, summary = f"{table.name} started here", start_options.of(table).summary
-    if why := plugin.why_no_module(home, table, environ):
-        return [Finding(Level.WARN, what, f"{why}, so {_FALLBACK}", f"{table.program} update")]
-    if why := plugin.why_no_plugins(home, table, environ):
+    what, summary = f"{table.name} started here", start_options.get_start_options(table).summary
+    if why := plugin.plugin_unsupported_reason(home, table, environ):
+        return [DoctorFinding(FindingLevel.WARN, what, f"{why}, so {_FALLBACK}", f"{table.program} update")]
+    if why := plugin.plugin_option_blocker(home, table, environ):
         fact = f"{why}, so it starts without the sot-tui plugins; where none is loaded, {_FALLBACK}"
-        return [Finding(Level.WARN, what, fact, "ask your administrator to allow it" if " forbids " in why else "")]
-    return [Finding(Level.OK, what, f"gets {summary} from its start command", quiet=True)] if summary else []
+        return [
+            DoctorFinding(
+                FindingLevel.WARN, what, fact, "ask your administrator to allow it" if " forbids " in why else ""
+            )
+        ]
+    return (
+        [DoctorFinding(FindingLevel.OK, what, f"gets {summary} from its start command", quiet=True)] if summary else []
+    )
 
 
-def check_sessions(home: Home, environ: Mapping[str, str]) -> list[Finding]:
+def check_plugin_connections(home: CommHome, environ: Mapping[str, str]) -> list[DoctorFinding]:
     """Warn about running sessions whose plugin is not connected."""
     step = "restart that agent; if it runs in another terminal, first run sot-tui setup"
-    return [Finding(Level.WARN, "prompts", problem, step) for problem in plugin_state.problems(home, environ)]
+    return [
+        DoctorFinding(FindingLevel.WARN, "prompts", problem, step)
+        for problem in plugin_state.find_plugin_problems(home, environ)
+    ]
 
 
-def check_plugin(home: Home, target: Target) -> list[Finding]:
+def check_plugin(home: CommHome, target: InstallTarget) -> list[DoctorFinding]:
     """Report whether an account has the current plugin, which its sessions in other terminals load."""
-    if not plugin.is_for(target.table):
+    if not plugin.is_supported_by(target.table):
         return []
     what, folder = f"plugin of {target.name}", f"{target.folder}/{plugin.INSTALL_FOLDER}"
     if plugin.is_current(home, target.folder):
-        return [Finding(Level.OK, what, f"installed in {folder}", quiet=True)]
+        return [DoctorFinding(FindingLevel.OK, what, f"installed in {folder}", quiet=True)]
     if plugin.is_installed(target.folder):
-        return [Finding(Level.WARN, what, f"{folder} is out of date or was edited, so prompts may not arrive", SETUP)]
+        return [
+            DoctorFinding(
+                FindingLevel.WARN, what, f"{folder} is out of date or was edited, so prompts may not arrive", SETUP
+            )
+        ]
     if plugin.is_name_taken(target.folder):
-        return [Finding(Level.WARN, what, f"{folder} is your own, so the plugin cannot be installed; rename it", SETUP)]
-    return [Finding(Level.OK, what, "not installed, so you cannot send prompts to agents in other terminals", SETUP)]
+        return [
+            DoctorFinding(
+                FindingLevel.WARN, what, f"{folder} is your own, so the plugin cannot be installed; rename it", SETUP
+            )
+        ]
+    return [
+        DoctorFinding(
+            FindingLevel.OK, what, "not installed, so you cannot send prompts to agents in other terminals", SETUP
+        )
+    ]

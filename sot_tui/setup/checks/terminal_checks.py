@@ -7,21 +7,21 @@ from contextlib import suppress
 
 from sot_tui.base import runner
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import speaks_utf8
-from sot_tui.setup.checks.finding import Finding, Level
+from sot_tui.base.text import is_utf8_locale
+from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel
 
 if TYPE_CHECKING:
-    from sot_tui.setup.checks.finding import Subject
+    from sot_tui.setup.checks.finding import CheckContext
 
-_ASK_TMUX = ("tmux", "show-options", "-sv", "set-clipboard")
-SMALLEST, SMALL = (50, 16), (80, 24)
+_TMUX_CLIPBOARD_QUERY = ("tmux", "show-options", "-sv", "set-clipboard")
+MINIMUM_SIZE, FULL_LAYOUT_SIZE = (50, 16), (80, 24)
 """In (columns, lines): the dashboard's minimum size, and the size that its full layout needs."""
 
 
-class Terminal(NamedTuple):
+class TerminalCapabilities(NamedTuple):
     """The capabilities of the terminal that the dashboard would run in."""
 
-    there: bool
+    is_tty: bool
     """Whether stdin, stdout or stderr is a terminal."""
     term: str = ""
     true_colour: bool = False
@@ -33,26 +33,30 @@ class Terminal(NamedTuple):
     """The `set-clipboard` option of the enclosing tmux; empty outside tmux or if it cannot be read."""
 
 
-def check(subject: Subject) -> list[Finding]:
-    return list(of_terminal(_terminal(), ascii_signs=subject.settings.switch("ascii")))
+def check_terminal(subject: CheckContext) -> list[DoctorFinding]:
+    return list(assess_terminal(_detect_terminal(), ascii_signs=subject.settings.get_bool("ascii")))
 
 
-def of_terminal(terminal: Terminal, *, ascii_signs: bool) -> tuple[Finding, ...]:
-    if not terminal.there:
-        return (Finding(Level.OK, "terminal", "none here, so colours, symbols and size were not checked", quiet=True),)
+def assess_terminal(terminal: TerminalCapabilities, *, ascii_signs: bool) -> tuple[DoctorFinding, ...]:
+    if not terminal.is_tty:
+        return (
+            DoctorFinding(
+                FindingLevel.OK, "terminal", "none here, so colours, symbols and size were not checked", quiet=True
+            ),
+        )
     if terminal.term in {"", "dumb", "unknown"}:
         fact = f"TERM is {terminal.term!r}, so nothing can be drawn"
-        return (Finding(Level.FAULT, "terminal", fact, "export TERM=xterm-256color"),)
+        return (DoctorFinding(FindingLevel.FAULT, "terminal", fact, "export TERM=xterm-256color"),)
     return (
-        Finding(Level.OK, "terminal", terminal.term),
-        Finding(Level.OK, "colours", _colours(terminal)),
-        _signs(terminal, ascii_signs=ascii_signs),
-        *_clipboard(terminal),
-        _size(terminal),
+        DoctorFinding(FindingLevel.OK, "terminal", terminal.term),
+        DoctorFinding(FindingLevel.OK, "colours", _describe_colours(terminal)),
+        _assess_symbols(terminal, ascii_signs=ascii_signs),
+        *_assess_clipboard(terminal),
+        _assess_size(terminal),
     )
 
 
-def _colours(terminal: Terminal) -> str:
+def _describe_colours(terminal: TerminalCapabilities) -> str:
     if terminal.no_colour:
         return "none, as NO_COLOR asks: each state also has a shape and a word"
     if terminal.true_colour:
@@ -62,47 +66,55 @@ def _colours(terminal: Terminal) -> str:
     return "16: each state also has a shape and a word"
 
 
-def _signs(terminal: Terminal, *, ascii_signs: bool) -> Finding:
+def _assess_symbols(terminal: TerminalCapabilities, *, ascii_signs: bool) -> DoctorFinding:
     if ascii_signs:
-        return Finding(Level.OK, "signs", "ASCII, as the settings ask")
+        return DoctorFinding(FindingLevel.OK, "signs", "ASCII, as the settings ask")
     if terminal.utf8:
-        return Finding(Level.OK, "signs", "UTF-8")
+        return DoctorFinding(FindingLevel.OK, "signs", "UTF-8")
     fact = "the locale is not UTF-8, so symbols and lines may look wrong"
-    return Finding(Level.WARN, "signs", fact, "export LC_ALL=C.UTF-8")
+    return DoctorFinding(FindingLevel.WARN, "signs", fact, "export LC_ALL=C.UTF-8")
 
 
-def _clipboard(terminal: Terminal) -> tuple[Finding, ...]:
+def _assess_clipboard(terminal: TerminalCapabilities) -> tuple[DoctorFinding, ...]:
     if terminal.clipboard in {"external", "off"}:
         fact = f"tmux has set-clipboard {terminal.clipboard}, so it drops what is copied in the dashboard"
-        return (Finding(Level.WARN, "clipboard", fact, "tmux set -s set-clipboard on"),)
-    return (Finding(Level.OK, "clipboard", "tmux passes on what is copied"),) if terminal.clipboard == "on" else ()
+        return (DoctorFinding(FindingLevel.WARN, "clipboard", fact, "tmux set -s set-clipboard on"),)
+    return (
+        (DoctorFinding(FindingLevel.OK, "clipboard", "tmux passes on what is copied"),)
+        if terminal.clipboard == "on"
+        else ()
+    )
 
 
-def _size(terminal: Terminal) -> Finding:
+def _assess_size(terminal: TerminalCapabilities) -> DoctorFinding:
     if terminal.size is None:
-        return Finding(Level.WARN, "size", "could not be read", "stty size")
+        return DoctorFinding(FindingLevel.WARN, "size", "could not be read", "stty size")
     size = f"{terminal.size[0]}x{terminal.size[1]}"
-    if terminal.size[0] < SMALLEST[0] or terminal.size[1] < SMALLEST[1]:
-        fact = f"{size} is too small: the dashboard needs {SMALLEST[0]}x{SMALLEST[1]}"
-        return Finding(Level.WARN, "size", fact, "stty size")
-    if terminal.size[0] < SMALL[0] or terminal.size[1] < SMALL[1]:
-        return Finding(Level.OK, "size", f"{size}: narrow layout; the full one needs {SMALL[0]}x{SMALL[1]}")
-    return Finding(Level.OK, "size", size)
+    if terminal.size[0] < MINIMUM_SIZE[0] or terminal.size[1] < MINIMUM_SIZE[1]:
+        fact = f"{size} is too small: the dashboard needs {MINIMUM_SIZE[0]}x{MINIMUM_SIZE[1]}"
+        return DoctorFinding(FindingLevel.WARN, "size", fact, "stty size")
+    if terminal.size[0] < FULL_LAYOUT_SIZE[0] or terminal.size[1] < FULL_LAYOUT_SIZE[1]:
+        return DoctorFinding(
+            FindingLevel.OK,
+            "size",
+            f"{size}: narrow layout; the full one needs {FULL_LAYOUT_SIZE[0]}x{FULL_LAYOUT_SIZE[1]}",
+        )
+    return DoctorFinding(FindingLevel.OK, "size", size)
 
 
-def _terminal() -> Terminal:
+def _detect_terminal() -> TerminalCapabilities:
     tty_fds = [descriptor for descriptor in (1, 2, 0) if os.isatty(descriptor)]
     term = os.environ.get("TERM", "")
     size: tuple[int, int] | None = None
     if tty_fds:
         with suppress(OSError):
             size = (*os.get_terminal_size(tty_fds[0]),)
-    return Terminal(
+    return TerminalCapabilities(
         bool(tty_fds),
         term,
         true_colour=os.environ.get("COLORTERM", "") in {"truecolor", "24bit"} or term.endswith("-direct"),
         no_colour=bool(os.environ.get("NO_COLOR")),
-        utf8=speaks_utf8(os.environ),
+        utf8=is_utf8_locale(os.environ),
         size=size,
-        clipboard=runner.output_of(_ASK_TMUX, 2.0) if tty_fds and os.environ.get("TMUX") else "",
+        clipboard=runner.capture_output(_TMUX_CLIPBOARD_QUERY, 2.0) if tty_fds and os.environ.get("TMUX") else "",
     )

@@ -7,13 +7,13 @@ import os
 from itertools import islice
 
 from sot_tui.base import jsonline, options
-from sot_tui.base.clock import stamp
-from sot_tui.base.errors import Exit
-from sot_tui.base.text import visible
-from sot_tui.comm.home import home_here
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.errors import ExitCode
+from sot_tui.base.text import sanitize
+from sot_tui.comm.home import current_home
 from sot_tui.history import index, search, wording
-from sot_tui.history.files import Archive
-from sot_tui.verbs.shared.console import misused, say, tell
+from sot_tui.history.files import TranscriptArchive
+from sot_tui.verbs.shared.console import print_stderr, report_usage_error, write_stdout
 
 USAGE = """\
 Examples:
@@ -29,7 +29,7 @@ Usage: sot-tui find WORDS... [--json] [--limit N]
 Searches what was said in all conversations of Claude Code and Codex on this machine, ignoring case.
 To read, resume or fork one, press h in the dashboard.
 """
-_AT_ONCE = 100
+_BATCH_SIZE = 100
 """The first this many results are printed one by one, and the rest in batches of this size."""
 
 
@@ -37,49 +37,51 @@ def main(argv: list[str]) -> int:
     """Run the search. Exit codes: 0 (even with no results), 1 (index not written), 2 (usage)."""
     gc.enable()  # this runs longer than other verbs
     gc.set_threshold(100_000)
-    args, archive = options.read(argv, USAGE), Archive(home_here(), os.environ)
+    args, archive = options.parse_args(argv, USAGE), TranscriptArchive(current_home(), os.environ)
     if argv == ["--index"]:
-        say(f"{index.update(archive):,} files are indexed in {index.path_of(os.environ)}\n")
-        return Exit.OK
-    terms, limit = search.words_in(" ".join(args.words)), args.values.get("--limit", "9" * 9)
+        write_stdout(f"{index.update_index(archive):,} files are indexed in {index.index_path(os.environ)}\n")
+        return ExitCode.OK
+    terms, limit = search.parse_query(" ".join(args.positionals)), args.values.get("--limit", "9" * 9)
     error = (
         "--index takes no other arguments" if args.has("--index") else "" if terms else "say which words to look for"
     )
     if not (limit.isdecimal() and len(limit) <= 9 and int(limit)):
         error = "--limit needs a number from 1 to 999999999"
-    if error := args.wrong or error:
-        return misused(USAGE, f"sot-tui find: {error}")
+    if error := args.error or error:
+        return report_usage_error(USAGE, f"sot-tui find: {error}")
     as_json, count, buffer = args.has("--json"), 0, ""
-    for count, hit in enumerate(islice(search.hits(archive, terms, may_index=True), int(limit)), 1):
+    for count, hit in enumerate(islice(search.search_conversations(archive, terms, may_index=True), int(limit)), 1):
         if as_json:
-            buffer += ('{"hits": [\n  ' if count == 1 else " ,") + jsonline.encode(_as_object(hit), indent=None)
+            buffer += ('{"hits": [\n  ' if count == 1 else " ,") + jsonline.encode(_hit_as_json(hit), indent=None)
         else:
-            buffer += _as_text(hit)
-        if count < _AT_ONCE or not count % _AT_ONCE:
-            say(buffer)
+            buffer += _format_hit(hit)
+        if count < _BATCH_SIZE or not count % _BATCH_SIZE:
+            write_stdout(buffer)
             buffer = ""
-    say(buffer)
+    write_stdout(buffer)
     if as_json:
         skipped = [{"file": path, "why": why} for path, why in archive.skipped.items()]
-        say('{"hits": [' * (not count) + f'], "skipped": {jsonline.encode(skipped).rstrip()}}}\n')
+        write_stdout('{"hits": [' * (not count) + f'], "skipped": {jsonline.encode(skipped).rstrip()}}}\n')
     elif not count:
-        tell("sot-tui find: no conversation has a message with all of these words")
-    if note := archive.note():
-        tell(note)
-    return Exit.OK
+        print_stderr("sot-tui find: no conversation has a message with all of these words")
+    if note := archive.describe_skipped():
+        print_stderr(note)
+    return ExitCode.OK
 
 
-def _as_object(hit: search.Hit) -> dict[str, object]:
+def _hit_as_json(hit: search.ConversationHit) -> dict[str, object]:
     return {
-        **wording.identity(hit),
+        **wording.location_as_json(hit),
         "title": hit.title or None,
-        "updated": stamp(hit.file.written),
+        "updated": format_timestamp(hit.file.modified_at),
         "role": hit.role,
-        "at": stamp(hit.at) if hit.at else None,
+        "at": format_timestamp(hit.at) if hit.at else None,
         "text": hit.text,
     }
 
 
-def _as_text(hit: search.Hit) -> str:
-    head = f"{hit.file.id}  {wording.moment(hit.file.written)}  {hit.file.source.format.table.key}  {hit.folder}"
-    return f"{visible(head)}\n    {wording.speaker(hit, hit.role)}, line {hit.line}: {visible(hit.text)}\n"
+def _format_hit(hit: search.ConversationHit) -> str:
+    head = (
+        f"{hit.file.id}  {wording.format_time(hit.file.modified_at)}  {hit.file.source.format.table.key}  {hit.folder}"
+    )
+    return f"{sanitize(head)}\n    {wording.speaker_name(hit, hit.role)}, line {hit.line}: {sanitize(hit.text)}\n"

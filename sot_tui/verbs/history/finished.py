@@ -5,14 +5,14 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import options
-from sot_tui.base.clock import stamp
-from sot_tui.base.errors import Exit
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import visible
-from sot_tui.comm.home import home_here
+from sot_tui.base.text import sanitize
+from sot_tui.comm.home import current_home
 from sot_tui.history import finished, search, wording
-from sot_tui.history.files import Archive
-from sot_tui.verbs.shared.console import misused, say, say_json, tell
+from sot_tui.history.files import TranscriptArchive
+from sot_tui.verbs.shared.console import print_json, print_stderr, report_usage_error, write_stdout
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -32,29 +32,29 @@ In the dashboard, press W.
 
 def main(argv: list[str]) -> int:
     """Print the finished turns. Exit codes: 0, 2 (usage)."""
-    args = options.read(argv, USAGE)
-    if args.stray:
-        return misused(USAGE, f"sot-tui finished: {args.stray}")
-    archive = Archive(home_here(), os.environ)
-    groups = finished.groups(archive, only_today=args.has("--today"))
+    args = options.parse_args(argv, USAGE)
+    if args.options_only_error:
+        return report_usage_error(USAGE, f"sot-tui finished: {args.options_only_error}")
+    archive = TranscriptArchive(current_home(), os.environ)
+    groups = finished.list_finished_turns(archive, only_today=args.has("--today"))
     if args.has("--json"):
-        say_json({"turns": [_as_object(group, turn) for group in groups for turn in group.turns]})
+        print_json({"turns": [_turn_as_json(group, turn) for group in groups for turn in group.turns]})
     else:
-        blocks = ("".join(f"{visible(line)}\n" for line in _lines(group)) for group in groups)
-        say("\n".join(blocks) or f"nothing was finished {'today' if args.has('--today') else 'this week'}\n")
-    if note := archive.note():
-        tell(note)
-    return Exit.OK
+        blocks = ("".join(f"{sanitize(line)}\n" for line in _format_group(group)) for group in groups)
+        write_stdout("\n".join(blocks) or f"nothing was finished {'today' if args.has('--today') else 'this week'}\n")
+    if note := archive.describe_skipped():
+        print_stderr(note)
+    return ExitCode.OK
 
 
-def _as_object(group: finished.Group, turn: finished.Turn) -> dict[str, object]:
+def _turn_as_json(group: finished.TurnGroup, turn: finished.FinishedTurn) -> dict[str, object]:
     return {
-        **wording.identity(turn.hit),
+        **wording.location_as_json(turn.hit),
         "project": group.project or None,
         "today": group.period == finished.TODAY,
         "asked": turn.hit.text or None,
-        "answered": turn.answered or None,
-        "ended": stamp(turn.ended),
+        "answered": turn.answer or None,
+        "ended": format_timestamp(turn.ended),
         "duration_s": int(turn.secs),
         "files": turn.files,
         "branch": turn.branch or None,
@@ -62,11 +62,11 @@ def _as_object(group: finished.Group, turn: finished.Turn) -> dict[str, object]:
     }
 
 
-def _lines(group: finished.Group) -> Iterator[str]:
+def _format_group(group: finished.TurnGroup) -> Iterator[str]:
     yield f"{group.period}: {group.project or 'folder not known'}"
     for turn in group.turns:
-        yield f"  {wording.moment(turn.ended, '%a %H:%M')}  {turn.facts}  {turn.branch}  {turn.hit.file.id}"
-        yield f"    Asked     {search.excerpt(turn.hit.text) or finished.NO_PROMPT}"
-        yield f"    Answered  {search.excerpt(turn.answered)}"
+        yield f"  {wording.format_time(turn.ended, '%a %H:%M')}  {turn.summary}  {turn.branch}  {turn.hit.file.id}"
+        yield f"    Asked     {search.make_excerpt(turn.hit.text) or finished.NO_PROMPT}"
+        yield f"    Answered  {search.make_excerpt(turn.answer)}"
         if turn.files:
-            yield f"    Changed   {search.excerpt(', '.join(turn.files))}"
+            yield f"    Changed   {search.make_excerpt(', '.join(turn.files))}"

@@ -9,10 +9,10 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import options, program
-from sot_tui.base.errors import Exit, SotError
-from sot_tui.comm.home import home_here
+from sot_tui.base.errors import ExitCode, SotError
+from sot_tui.comm.home import current_home
 from sot_tui.setup import probes, scripts
-from sot_tui.verbs.shared.console import answer, failed, misused, tell
+from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 
 USAGE = """\
 Examples:
@@ -30,36 +30,38 @@ you pass --no-steward, and never replaces another program of that name.
 
 def main(argv: list[str]) -> int:
     """Install the scripts. Exit with 1 on an error or if another client's are in the way, and 2 on a usage error."""
-    args = options.read(argv, USAGE)
-    if args.stray:
-        return misused(USAGE, f"sot-tui install: {args.stray}")
+    args = options.parse_args(argv, USAGE)
+    if args.options_only_error:
+        return report_usage_error(USAGE, f"sot-tui install: {args.options_only_error}")
     if {"--steward", "--no-steward"} <= args.values.keys():
-        return misused(USAGE, "sot-tui install: give --steward or --no-steward, not both")
+        return report_usage_error(USAGE, "sot-tui install: give --steward or --no-steward, not both")
     steward = args.has("--steward") or (False if args.has("--no-steward") else None)
-    home = home_here()
-    if steward and (other := _other_steward(f"{home.path}/bin")):
-        tell(f"sot-tui install: {other} is another program of that name and would be hidden; nothing was written")
-        return Exit.FAILED
+    home = current_home()
+    if steward and (other := _find_other_steward(f"{home.path}/bin")):
+        print_stderr(
+            f"sot-tui install: {other} is another program of that name and would be hidden; nothing was written"
+        )
+        return ExitCode.FAILED
     try:
-        result = scripts.install(home, probes.release(), force=args.has("--force"), steward=steward)
+        result = scripts.install(home, probes.current_release(), force=args.has("--force"), steward=steward)
     except SotError as error:
-        return failed(f"sot-tui install: {error.sentence}")
+        return report_failure(f"sot-tui install: {error.message}")
     if result.written:
-        answer(f"wrote {len(result.written)} of {result.total} scripts to {result.folder}")
+        print_result(f"wrote {len(result.written)} of {result.total} scripts to {result.folder}")
     else:
-        answer(f"all {result.total} scripts are already in {result.folder}")
+        print_result(f"all {result.total} scripts are already in {result.folder}")
     if result.removed:
-        answer(f"removed scripts that are no longer needed: {', '.join(result.removed)}")
+        print_result(f"removed scripts that are no longer needed: {', '.join(result.removed)}")
     if result.folder not in os.environ.get("PATH", "").split(os.pathsep):
-        tell(f'  so that agents find them, add it to PATH: export PATH="{result.folder}:$PATH"')
-    name, resolved = program.of_the_scripts(os.environ)
+        print_stderr(f'  so that agents find them, add it to PATH: export PATH="{result.folder}:$PATH"')
+    name, resolved = program.resolve_scripts_command(os.environ)
     if not resolved:
-        tell(f"  they run {name}, which is not on your PATH: {program.to_link(os.environ)}")
-    return Exit.OK
+        print_stderr(f"  they run {name}, which is not on your PATH: {program.add_to_path_command(os.environ)}")
+    return ExitCode.OK
 
 
-def _other_steward(folder: str) -> str:
+def _find_other_steward(folder: str) -> str:
     """Return the path of another `steward` on PATH, which ours must not shadow; "" if there is none."""
     path = os.environ.get("PATH", os.defpath).split(os.pathsep)
     others = os.pathsep.join(entry for entry in path if os.path.realpath(entry) != os.path.realpath(folder))
-    return program.on_path(scripts.STEWARD, {"PATH": others})
+    return program.find_on_path(scripts.STEWARD, {"PATH": others})

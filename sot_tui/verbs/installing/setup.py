@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import options, program, typed_values
-from sot_tui.base.errors import Exit
+from sot_tui.base import options, program, user_input
+from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.hooks import install_targets
 from sot_tui.notify import settings as push_settings
 from sot_tui.setup import other_terminals
-from sot_tui.verbs.shared.console import answer, failed, misused, say, tell
+from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
 
 if TYPE_CHECKING:
-    from sot_tui.setup.other_terminals import Plan, Result
+    from sot_tui.setup.other_terminals import SetupPlan, SetupResult
 
 USAGE = """\
 Examples:
@@ -39,32 +39,36 @@ Exits with 1 if you decline, or if an agent's files could not be read or changed
 
 def main(argv: list[str]) -> int:
     """Preview, confirm and apply the setup. Exit with 1 if declined or anything failed, and 2 on a usage error."""
-    args = options.read(argv, USAGE)
-    if args.stray or (args.has("--yes") and args.has("--dry-run")):
-        return misused(USAGE, f"sot-tui setup: {args.stray or 'give --yes or --dry-run, not both'}")
-    home, removes = home_here(), args.has("--remove")
+    args = options.parse_args(argv, USAGE)
+    if args.options_only_error or (args.has("--yes") and args.has("--dry-run")):
+        return report_usage_error(
+            USAGE, f"sot-tui setup: {args.options_only_error or 'give --yes or --dry-run, not both'}"
+        )
+    home, removes = current_home(), args.has("--remove")
     if not removes:
-        program.refuse_cache(os.environ)
-        if not install_targets.present(os.environ):
-            return failed("sot-tui setup: no agent has settings on this machine yet; run one once, then try again")
-    notify = not removes and push_settings.target(home, os.environ) is not None
-    plan = other_terminals.plan(home, os.environ, remove=removes, notify=notify)
-    say(_preview(plan))
-    tell(*plan.problems)
+        program.require_permanent_install(os.environ)
+        if not install_targets.existing_targets(os.environ):
+            return report_failure(
+                "sot-tui setup: no agent has settings on this machine yet; run one once, then try again"
+            )
+    notify = not removes and push_settings.read_push_target(home, os.environ) is not None
+    plan = other_terminals.plan_setup(home, os.environ, remove=removes, notify=notify)
+    write_stdout(_format_preview(plan))
+    print_stderr(*plan.problems)
     if plan.is_empty or args.has("--dry-run"):
-        return Exit.FAILED if plan.problems else Exit.OK
+        return ExitCode.FAILED if plan.problems else ExitCode.OK
     if not args.has("--yes"):
         if not (os.isatty(0) and os.isatty(1)):
-            return failed("sot-tui setup: nothing was changed; add --yes to go ahead without a terminal")
-        say("Go ahead? [y/N] ")
-        if not typed_values.truth(os.fsdecode(os.read(0, 1024))):
-            return failed("Nothing was changed.")
-    result = other_terminals.apply(home, os.environ, plan)
-    _report(plan, result)
-    return Exit.FAILED if plan.problems or result.problems else Exit.OK
+            return report_failure("sot-tui setup: nothing was changed; add --yes to go ahead without a terminal")
+        write_stdout("Go ahead? [y/N] ")
+        if not user_input.parse_bool(os.fsdecode(os.read(0, 1024))):
+            return report_failure("Nothing was changed.")
+    result = other_terminals.apply_plan(home, os.environ, plan)
+    _print_result(plan, result)
+    return ExitCode.FAILED if plan.problems or result.problems else ExitCode.OK
 
 
-def _preview(plan: Plan) -> str:
+def _format_preview(plan: SetupPlan) -> str:
     lines = [] if plan.is_empty else ["This removes:" if plan.removes else "This adds or updates:"]
     for change in plan.changes:
         lines.append(f"{change.title}, in {change.target.folder}")
@@ -76,14 +80,16 @@ def _preview(plan: Plan) -> str:
     return "".join(f"{line}\n" for line in (*lines, *(f"Note: {note}" for note in plan.notes)))
 
 
-def _report(plan: Plan, result: Result) -> None:
-    tell(*result.problems)
+def _print_result(plan: SetupPlan, result: SetupResult) -> None:
+    print_stderr(*result.problems)
     if result.done:
         names = ", ".join(change.title for change in result.done)
-        answer(f"Removed from {names}." if plan.removes else f"Set up {names}. Restart the agents that are running.")
+        print_result(
+            f"Removed from {names}." if plan.removes else f"Set up {names}. Restart the agents that are running."
+        )
     elif not result.problems:
-        answer("Done.")
+        print_result("Done.")
     for line in (*(f"Backup: {path}" for path in result.backups), *result.next_steps):
-        answer(line)
+        print_result(line)
     if result.done and not plan.removes:
-        answer(f"To undo it: {program.as_typed('sot-tui setup --remove', os.environ)}")
+        print_result(f"To undo it: {program.make_command_runnable('sot-tui setup --remove', os.environ)}")

@@ -6,14 +6,21 @@ import os
 from contextlib import suppress
 
 from sot_tui.base import options
-from sot_tui.base.errors import Exit, Refused
+from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.comm import questions, registry
-from sot_tui.comm.home import Home, home_here
+from sot_tui.comm.home import CommHome, current_home
 from sot_tui.session import identity, operators, routes
 from sot_tui.verbs.questions import wait
-from sot_tui.verbs.send import recipient
-from sot_tui.verbs.shared.console import answer, failed, misused, say_json, tell, who_am_i
-from sot_tui.wire.own_engine import OwnEngine
+from sot_tui.verbs.send import parse_recipient
+from sot_tui.verbs.shared.console import (
+    identify_caller,
+    print_json,
+    print_result,
+    print_stderr,
+    report_failure,
+    report_usage_error,
+)
+from sot_tui.wire.local_engine import LocalEngineClient
 
 USAGE = """\
 Examples:
@@ -27,7 +34,7 @@ Give --choice up to nine times. The answer comes as a message, so an agent can e
 With --wait, the output and exit codes are those of sot-tui wait.
 """
 
-NOBODY = (
+USER_UNREACHABLE = (
     "nobody is there: no dashboard is open, and no daemon takes answers from a phone (sot-tui notify answers on); "
     "nothing was sent"
 )
@@ -35,56 +42,60 @@ NOBODY = (
 
 def main(argv: list[str]) -> int:
     """Send the question. Exit codes: 0, 1 (not sent), 2 (usage), or with `--wait` those of `sot-tui wait`."""
-    args = options.read(argv, USAGE)
-    target, text = recipient(args.words), " ".join(args.words[1:]).strip()
+    args = options.parse_args(argv, USAGE)
+    target, text = parse_recipient(args.positionals), " ".join(args.positionals[1:]).strip()
     choices = tuple(" ".join(value.split()) for name, value in args.options if name == "--choice")
-    if error := args.wrong or _wrong(args, target, text, choices):
-        return misused(USAGE, f"sot-tui ask: {error}")
-    home, seconds = home_here(), wait.timeout_of(args)
-    caller = who_am_i(home)
-    if (refusal := identity.sender_fault(caller)) or isinstance(caller.book, registry.Unread):
-        return failed(f"FAILED -> {target}: {refusal}")
-    to, user = wait.addressed(home, caller.book, target)
+    if error := args.error or _validate_question(args, target, text, choices):
+        return report_usage_error(USAGE, f"sot-tui ask: {error}")
+    home, seconds = current_home(), wait.parse_timeout(args)
+    caller = identify_caller(home)
+    if (refusal := identity.send_refusal_reason(caller)) or isinstance(
+        caller.registry_snapshot, registry.RegistryReadFailed
+    ):
+        return report_failure(f"FAILED -> {target}: {refusal}")
+    to, user = wait.resolve_recipient(home, caller.registry_snapshot, target)
     if to == caller.name:
-        return failed(f"FAILED -> @{to}: a session cannot ask itself")
-    no_user_inbox = wait.means_person(target) and not operators.has(home, to)
-    if no_user_inbox or (to == user and not _is_there(home, caller.book, user)):
-        return failed(f"FAILED -> @{to}: {NOBODY}")
-    question = questions.Question(os.urandom(4).hex(), caller.name, to, text, choices)
-    registry.touch(home, caller.name)  # before sending: the answer may come at once, and needs a live handle
+        return report_failure(f"FAILED -> @{to}: a session cannot ask itself")
+    no_user_inbox = wait.is_operator_alias(target) and not operators.is_operator_handle(home, to)
+    if no_user_inbox or (to == user and not _is_user_reachable(home, caller.registry_snapshot, user)):
+        return report_failure(f"FAILED -> @{to}: {USER_UNREACHABLE}")
+    question = questions.MailQuestion(os.urandom(4).hex(), caller.name, to, text, choices)
+    registry.update_last_seen(home, caller.name)  # before sending: the answer may come at once, and needs a live handle
     sent = routes.send(home, caller.name, caller.project.repo, to, question.body)
-    tell(*sent.note.splitlines())
-    if isinstance(sent, routes.Failed):
-        return failed(sent.sentence, advise=True)
+    print_stderr(*sent.note.splitlines())
+    if isinstance(sent, routes.SendFailure):
+        return report_failure(sent.message, advise=True)
     if args.has("--wait"):
-        tell(f"asked @{to} (question {question.id}); waiting for up to {seconds:g} s")
-        return wait.Wait(home, to, question, caller.name).report(seconds, as_json=args.has("--json"))
+        print_stderr(f"asked @{to} (question {question.id}); waiting for up to {seconds:g} s")
+        return wait.AgentWaiter(home, to, question, caller.name).wait_and_report(seconds, as_json=args.has("--json"))
     if args.has("--json"):
-        say_json({"id": question.id, "from": caller.name, "to": to, "choices": choices})
+        print_json({"id": question.id, "from": caller.name, "to": to, "choices": choices})
     else:
-        answer(question.id)
-    return Exit.OK
+        print_result(question.id)
+    return ExitCode.OK
 
 
-def _wrong(args: options.Given, target: str, text: str, choices: tuple[str, ...]) -> str:
+def _validate_question(args: options.ParsedArgs, target: str, text: str, choices: tuple[str, ...]) -> str:
     if not (target and text):
         return "give @HANDLE and a question"
-    if len(text) > questions.TEXT_CHARS:
-        return f"a question has up to {questions.TEXT_CHARS:,} characters; put the rest in a file"
-    if len(choices) > questions.MOST_CHOICES or len(set(choices)) < len(choices):
-        return f"give up to {questions.MOST_CHOICES} choices, all different"
-    if not all(0 < len(choice) <= questions.CHOICE_CHARS for choice in choices):
-        return f"a choice has 1 to {questions.CHOICE_CHARS} characters"
+    if len(text) > questions.MAX_TEXT_CHARS:
+        return f"a question has up to {questions.MAX_TEXT_CHARS:,} characters; put the rest in a file"
+    if len(choices) > questions.MAX_CHOICES or len(set(choices)) < len(choices):
+        return f"give up to {questions.MAX_CHOICES} choices, all different"
+    if not all(0 < len(choice) <= questions.MAX_CHOICE_CHARS for choice in choices):
+        return f"a choice has 1 to {questions.MAX_CHOICE_CHARS} characters"
     return "--timeout needs --wait" if args.has("--timeout") and not args.has("--wait") else ""
 
 
-def _is_there(home: Home, snapshot: registry.Registry, user: str) -> bool:
+def _is_user_reachable(home: CommHome, snapshot: registry.Registry, user: str) -> bool:
     """Return whether a question would reach the user.
 
     The registry is not enough: the user's handle stays live for minutes after the last dashboard closes.
     """
-    is_live, engine = registry.is_live(snapshot.entry(user), home.clock.now()), OwnEngine(home, os.environ)
-    if is_live and operators.has(home, user):
-        with suppress(Refused):  # an older or busy daemon: fall back to the registry
-            return bool(engine.endpoint and ((presence := engine.ask("tui.person"))["window"] or presence["phone"]))
+    is_live, engine = registry.is_live(snapshot.entry(user), home.clock.now()), LocalEngineClient(home, os.environ)
+    if is_live and operators.is_operator_handle(home, user):
+        with suppress(RefusedError):  # an older or busy daemon: fall back to the registry
+            return bool(
+                engine.endpoint and ((presence := engine.send_request("tui.person"))["window"] or presence["phone"])
+            )
     return is_live

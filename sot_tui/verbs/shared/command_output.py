@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from sot_tui.verbs.shared.console import tell
+from sot_tui.verbs.shared.console import print_stderr
 from sot_tui.work import project
 
-_LONGEST = 1 << 16
+_MAX_LINE_BYTES = 1 << 16
 
 
-class Relay:
+class CommandOutputForwarder:
     """Forwards a command's output to stderr. Inside `with`, SIGTERM and SIGHUP stop the command like Ctrl+C."""
 
     def __init__(self) -> None:
-        self._rest = b""
+        self._buffer = b""
 
-    def __enter__(self) -> Relay:  # noqa: PYI034  (typing is not imported here)
+    def __enter__(self) -> CommandOutputForwarder:  # noqa: PYI034  (typing is not imported here)
         import signal  # noqa: PLC0415  (slow to import)
 
         for signum in (signal.SIGTERM, signal.SIGHUP):
@@ -23,9 +23,11 @@ class Relay:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.heard(b"\n")
+        self.feed(b"\n")
 
-    def heard(self, data: bytes) -> None:
+    def feed(self, data: bytes) -> None:
         """Print the complete lines, and buffer the rest."""
-        complete, _, self._rest = (self._rest + data + b"\n" * (len(self._rest) > _LONGEST)).rpartition(b"\n")
-        tell(*(f"  {line}" for line in project.output_lines(complete)))
+        complete, _, self._buffer = (self._buffer + data + b"\n" * (len(self._buffer) > _MAX_LINE_BYTES)).rpartition(
+            b"\n"
+        )
+        print_stderr(*(f"  {line}" for line in project.output_lines(complete)))

@@ -6,19 +6,19 @@ import os
 import time
 
 from sot_tui.base import options
-from sot_tui.base.errors import Exit, Refused
+from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import visible
-from sot_tui.comm.home import home_here
-from sot_tui.verbs.shared import agent_folder, fleet_look
-from sot_tui.verbs.shared.console import failed, misused, say, say_json
+from sot_tui.base.text import sanitize
+from sot_tui.comm.home import current_home
+from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
+from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
 from sot_tui.work import changes, summary
-from sot_tui.work.pull_requests import Pulls
+from sot_tui.work.pull_requests import PullRequestCache
 
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 USAGE = """\
 Examples:
@@ -28,47 +28,57 @@ Examples:
 
 Usage: sot-tui changes @HANDLE [--json]
 """
-_GITHUB_S, _LIST_S, _THREADS = 5, 10, 4
+_GITHUB_TIMEOUT_S, _LIST_TIMEOUT_S, _THREADS = 5, 10, 4
 
 
 def main(argv: list[str]) -> int:
     """Print the changes. Exit codes: 0, 1 (unknown agent, no repository, or git failed), 2 (usage)."""
-    args = options.read(argv, USAGE)
-    if args.wrong or len(args.words) != 1:
-        return misused(USAGE, f"sot-tui changes: {args.wrong or 'name one agent'}")
-    home = home_here()
-    fleet = fleet_look.read(home)
+    args = options.parse_args(argv, USAGE)
+    if args.error or len(args.positionals) != 1:
+        return report_usage_error(USAGE, f"sot-tui changes: {args.error or 'name one agent'}")
+    home = current_home()
+    fleet = fleet_snapshot.read_fleet(home)
     if fleet is None:
-        return Exit.FAILED
+        return ExitCode.FAILED
     try:
-        folder = agent_folder.folder(fleet, agent_folder.named(home, fleet, args.words[0]))
-    except Refused as refused:
-        return failed(f"FAILED: {refused.sentence}")
-    facts = changes.read(folder)
-    pulls = Pulls(home, os.environ).ask(facts.where, _GITHUB_S).get(facts.where.common) if facts.where.base else None
+        folder = agent_lookup.local_folder(fleet, agent_lookup.resolve_agent(home, fleet, args.positionals[0]))
+    except RefusedError as refused:
+        return report_failure(f"FAILED: {refused.message}")
+    facts = changes.read_changes(folder)
+    pulls = (
+        PullRequestCache(home, os.environ).refresh(facts.work_tree, _GITHUB_TIMEOUT_S).get(facts.work_tree.common)
+        if facts.work_tree.base
+        else None
+    )
     if args.has("--json"):
-        say_json(summary.as_json(facts, pulls))
+        print_json(summary.as_json(facts, pulls))
     elif facts.files is not None:
         now = home.clock.now()
-        lines = [" · ".join(summary.words(facts, None, now)), summary.pull(facts, pulls, now, whole=True)]
+        lines = [
+            " · ".join(summary.summary_parts(facts, None, now)),
+            summary.describe_pull_request(facts, pulls, now, detailed=True),
+        ]
         for file in facts.files:
-            (added, removed), about = summary.size(file.added, file.removed), summary.about(file)
+            (added, removed), about = (
+                summary.format_line_counts(file.added, file.removed),
+                summary.describe_file_change(file),
+            )
             lines.append(f"{added:>7} {removed:>6}  {file.path}{about and f'  ({about})'}")
-        say("".join(f"{visible(line)}\n" for line in lines if line))
-    return failed(f"FAILED: {folder}: {facts.notes[-1]}") if facts.files is None else Exit.OK
+        write_stdout("".join(f"{sanitize(line)}\n" for line in lines if line))
+    return report_failure(f"FAILED: {folder}: {facts.notes[-1]}") if facts.files is None else ExitCode.OK
 
 
-def add_git(home: Home, agents: list[dict[str, Any]]) -> None:
+def add_git_status(home: CommHome, agents: list[dict[str, Any]]) -> None:
     """Add a `git` key to each agent's JSON object, within one overall timeout and without contacting GitHub."""
     import threading  # noqa: PLC0415  (few verbs need it)
 
     folders = iter({agent["root"] for agent in agents if agent["here"] and agent["root"]})
-    deadline, pulls, by_folder = time.monotonic() + _LIST_S, Pulls(home, os.environ).known(), {}
+    deadline, pulls, by_folder = time.monotonic() + _LIST_TIMEOUT_S, PullRequestCache(home, os.environ).read(), {}
 
     def read() -> None:
         for folder in folders:
-            facts = changes.read(folder, deadline - time.monotonic())
-            by_folder[folder] = summary.as_json(facts, pulls.get(facts.where.common))
+            facts = changes.read_changes(folder, deadline - time.monotonic())
+            by_folder[folder] = summary.as_json(facts, pulls.get(facts.work_tree.common))
 
     threads = [threading.Thread(target=read, daemon=True) for _ in range(_THREADS)]
     for thread in threads:

@@ -7,27 +7,27 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import config, options, typed_values
-from sot_tui.base.errors import Exit, Refused, SotError
+from sot_tui.base import config, options, user_input
+from sot_tui.base.errors import ExitCode, RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import visible
+from sot_tui.base.text import sanitize
 from sot_tui.comm import registry
-from sot_tui.comm.home import home_here
-from sot_tui.fleet import look, occupants
-from sot_tui.fleet.prompts import takes_prompts
-from sot_tui.session import person, spawning
+from sot_tui.comm.home import current_home
+from sot_tui.fleet import occupants, scan
+from sot_tui.fleet.prompts import accepts_prompts
+from sot_tui.session import spawning, user_check
 from sot_tui.verbs import send
-from sot_tui.verbs.shared import agent_folder
-from sot_tui.verbs.shared.command_output import Relay
-from sot_tui.verbs.shared.console import answer, failed, misused, say, who_am_i
-from sot_tui.wire.own_engine import NO_ENGINE, OwnEngine
+from sot_tui.verbs.shared import agent_lookup
+from sot_tui.verbs.shared.command_output import CommandOutputForwarder
+from sot_tui.verbs.shared.console import identify_caller, print_result, report_failure, report_usage_error, write_stdout
+from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.work.merge import plan as plans, steps, wording
 
 if TYPE_CHECKING:
-    from sot_tui.agents.occupant import Occupant
-    from sot_tui.comm.home import Home
+    from sot_tui.agents.occupant import FolderOccupant
+    from sot_tui.comm.home import CommHome
     from sot_tui.fleet.values import Fleet
-    from sot_tui.session.identity import Context
+    from sot_tui.session.identity import SessionIdentity
 
 USAGE = """\
 Examples:
@@ -50,95 +50,111 @@ Only worktrees that sot-tui created are cleaned up; remove others with git workt
 --ask-agent needs an open dashboard or sotd. Without either, a shell that has joined sends a message.
 Run by an agent, it always sends a message from that agent.
 """
-_SAYS = "sot-tui merge:"
+_PREFIX = "sot-tui merge:"
 
 
 def main(argv: list[str]) -> int:
     """Print the merge plan and run it. Exit codes: 0, 1 (not merged), 2 (usage)."""
-    args = options.read(argv, USAGE)
+    args = options.parse_args(argv, USAGE)
     methods = [method for method in plans.METHODS if args.has(f"--{method}")]
-    if args.wrong or len(args.words) != 1 or not typed_values.handle(args.words[0]):
-        return misused(USAGE, f"{_SAYS} {args.wrong or 'name one agent'}")
+    if args.error or len(args.positionals) != 1 or not user_input.parse_handle(args.positionals[0]):
+        return report_usage_error(USAGE, f"{_PREFIX} {args.error or 'name one agent'}")
     if methods[1:]:
-        return misused(USAGE, f"{_SAYS} choose one of --merge, --squash and --pr")
+        return report_usage_error(USAGE, f"{_PREFIX} choose one of --merge, --squash and --pr")
     if args.values.get("--into") == "":
-        return misused(USAGE, f"{_SAYS} --into needs a value")
-    home = home_here()
-    caller = who_am_i(home)
+        return report_usage_error(USAGE, f"{_PREFIX} --into needs a value")
+    home = current_home()
+    caller = identify_caller(home)
     try:
-        return failed(f"{_SAYS} {caller.refusal}") if caller.refusal else _merge(home, caller, args, "".join(methods))
+        return (
+            report_failure(f"{_PREFIX} {caller.refusal}")
+            if caller.refusal
+            else _plan_and_merge(home, caller, args, "".join(methods))
+        )
     except SotError as error:
-        return failed(f"{_SAYS} {error.sentence}")
+        return report_failure(f"{_PREFIX} {error.message}")
 
 
-def _merge(home: Home, caller: Context, args: options.Given, method: str) -> int:
-    def everybody() -> list[Occupant]:
-        return occupants.of(_fleet(home), home.clock.now(), {})
+def _plan_and_merge(home: CommHome, caller: SessionIdentity, args: options.ParsedArgs, method: str) -> int:
+    def everybody() -> list[FolderOccupant]:
+        return occupants.list_occupants(_read_fleet_or_refuse(home), home.clock.now(), {})
 
     def end(row: str) -> None:
-        if isinstance(ended := spawning.despawn(home, os.environ, caller, row), spawning.Failed):
-            raise Refused(ended.sentence)
+        if isinstance(ended := spawning.despawn(home, os.environ, caller, row), spawning.RowCommandFailure):
+            raise RefusedError(ended.message)
 
-    fleet = _fleet(home)
-    agent = agent_folder.named(home, fleet, args.words[0])
-    plan = plans.make(home, agent_folder.folder(fleet, agent), everybody(), args.values.get("--into", ""))
+    fleet = _read_fleet_or_refuse(home)
+    agent = agent_lookup.resolve_agent(home, fleet, args.positionals[0])
+    plan = plans.plan_merge(home, agent_lookup.local_folder(fleet, agent), everybody(), args.values.get("--into", ""))
     if any(occupant.row == caller.row for occupant in plan.rows):
-        plan = plan._replace(stays="this command runs in its terminal")
-    method, message = method or plan.method, args.values.get("--message", "").strip()
-    request = plans.Wish(method, not args.has("--keep"), not args.has("--no-check"), message)
-    facts = (f"  {label:<10} {text}" for label, text in wording.lines(plan, request))
-    say("".join(f"{visible(line, len(line) + 1)}\n" for line in (wording.title(plan, request), *facts)))
-    obstacle = wording.obstacle(plan, request)
+        plan = plan._replace(keep_reason="this command runs in its terminal")
+    method, message = method or plan.default_method, args.values.get("--message", "").strip()
+    request = plans.MergeOptions(method, not args.has("--keep"), not args.has("--no-check"), message)
+    facts = (f"  {label:<10} {text}" for label, text in wording.describe_plan(plan, request))
+    write_stdout(
+        "".join(f"{sanitize(line, len(line) + 1)}\n" for line in (wording.format_title(plan, request), *facts))
+    )
+    obstacle = wording.find_obstacle(plan, request)
     if args.has("--dry-run"):
-        return failed(f"{_SAYS} {obstacle}") if obstacle else Exit.OK
-    if not (obstacle or args.has("--yes")) and (plan.subjects or wording.removes(plan, request)) and not _agreed():
-        raise Refused("Cancelled. Nothing was merged")
-    with Relay() as relay:
-        result = steps.carry_out(steps.Asker(home, everybody, end, relay.heard), plan, request)
-    if result.good:
-        answer(visible(result.sentence))
-        return Exit.OK
-    hint = "; --ask-agent asks the agent to deal with that" if result.task and not args.has("--ask-agent") else ""
-    code = failed(f"{_SAYS} {result.sentence}{hint}")
-    if result.task and not hint and not (takes_prompts(fleet, agent) and _prompt(home, agent.handle, result.task)):
-        _send(home, caller, agent.handle, result.task)
+        return report_failure(f"{_PREFIX} {obstacle}") if obstacle else ExitCode.OK
+    if (
+        not (obstacle or args.has("--yes"))
+        and (plan.subjects or wording.will_remove_worktree(plan, request))
+        and not _confirm_merge()
+    ):
+        raise RefusedError("Cancelled. Nothing was merged")
+    with CommandOutputForwarder() as relay:
+        result = steps.execute_plan(steps.MergeContext(home, everybody, end, relay.feed), plan, request)
+    if result.ok:
+        print_result(sanitize(result.message))
+        return ExitCode.OK
+    hint = "; --ask-agent asks the agent to deal with that" if result.fix_prompt and not args.has("--ask-agent") else ""
+    code = report_failure(f"{_PREFIX} {result.message}{hint}")
+    if (
+        result.fix_prompt
+        and not hint
+        and not (accepts_prompts(fleet, agent) and _send_task_as_prompt(home, agent.handle, result.fix_prompt))
+    ):
+        _send_task_as_message(home, caller, agent.handle, result.fix_prompt)
     return code
 
 
-def _agreed() -> bool:
+def _confirm_merge() -> bool:
     if not (os.isatty(0) and os.isatty(1)):
         return True
-    say("Go ahead? [y/N] ")
-    return bool(typed_values.truth(os.fsdecode(os.read(0, 1024))))
+    write_stdout("Go ahead? [y/N] ")
+    return bool(user_input.parse_bool(os.fsdecode(os.read(0, 1024))))
 
 
-def _prompt(home: Home, handle: str, task: str) -> bool:
+def _send_task_as_prompt(home: CommHome, handle: str, task: str) -> bool:
     """Send the task as a prompt from the user. Return False if no engine runs or the caller is not the user."""
-    engine = OwnEngine(home, os.environ)
-    if not engine.endpoint or person.why_not(home, os.environ, home.procs.pid()):
+    engine = LocalEngineClient(home, os.environ)
+    if not engine.endpoint or user_check.user_refusal_reason(home, os.environ, home.procs.pid()):
         return False
-    answer(visible(engine.do("send_prompt", to=handle, text=task)["sentence"]))
+    print_result(sanitize(engine.run_command("send_prompt", to=handle, text=task)["sentence"]))
     return True
 
 
-def _send(home: Home, caller: Context, handle: str, task: str) -> None:
+def _send_task_as_message(home: CommHome, caller: SessionIdentity, handle: str, task: str) -> None:
     """Send the task as a message from this session, or from the user if it is unjoined or is the recipient."""
     if caller.name and caller.name != handle:
-        send.deliver(f"@{handle}", task)
+        send.send_message(f"@{handle}", task)
         return
     try:
-        answer(visible(OwnEngine(home, os.environ).do("send", to=handle, text=task)["sentence"]))
-    except Refused as refused:
-        if refused.sentence.startswith(NO_ENGINE) or "not joined" in refused.sentence:
-            raise Refused("The task has no sender. Open the dashboard, or run sot-tui join here") from refused
+        print_result(
+            sanitize(LocalEngineClient(home, os.environ).run_command("send", to=handle, text=task)["sentence"])
+        )
+    except RefusedError as refused:
+        if refused.message.startswith(NO_ENGINE) or "not joined" in refused.message:
+            raise RefusedError("The task has no sender. Open the dashboard, or run sot-tui join here") from refused
         raise
 
 
-def _fleet(home: Home) -> Fleet:
+def _read_fleet_or_refuse(home: CommHome) -> Fleet:
     snapshot = registry.read(home)
-    if isinstance(snapshot, registry.Unread):
-        raise Refused("The registry could not be read, so it is not known who is working")
-    fleet = look.states(home, os.environ, config.read(os.environ, home.disk), snapshot)
+    if isinstance(snapshot, registry.RegistryReadFailed):
+        raise RefusedError("The registry could not be read, so it is not known who is working")
+    fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
     if any(error.duty == "rows" for error in fleet.faults):
-        raise Refused("The daemon does not answer, so it is not known who is working")
+        raise RefusedError("The daemon does not answer, so it is not known who is working")
     return fleet

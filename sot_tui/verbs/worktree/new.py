@@ -11,21 +11,21 @@ import os
 
 from sot_tui.agents import catalog
 from sot_tui.base import options
-from sot_tui.base.errors import Exit, SotError
+from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.session import identity, rows, spawning
-from sot_tui.session.handle_owners import Holders
-from sot_tui.verbs.shared.command_output import Relay
-from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
-from sot_tui.verbs.spawn import print_lost_task, split_arguments, told
+from sot_tui.session.handle_owners import HandleOwners
+from sot_tui.verbs.shared.command_output import CommandOutputForwarder
+from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.verbs.spawn import print_undelivered_task, report_outcome, split_agent_arguments
 from sot_tui.wire import endpoints
 from sot_tui.work import new_worktree, project as projects, worktrees
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
-    from sot_tui.session.identity import Context
+    from sot_tui.comm.home import CommHome
+    from sot_tui.session.identity import SessionIdentity
 
 USAGE = """\
 Examples:
@@ -42,72 +42,76 @@ If a dashboard or daemon is running, and you have joined or give --task or ARGS,
 Ignored files named in .worktreeinclude are copied, and the command in `git config sot-tui.setup` runs first.
 Once the work is merged, `sot-tui worktree-clean` removes the worktree.
 """
-_SAYS = "comm-worktree-new.sh:"
+_PREFIX = "comm-worktree-new.sh:"
 _NO_ROW = "--no-row"
 
 
 def main(argv: list[str]) -> int:
     """Create the worktree and print its path. Exit codes: 0, 1 (failed), 2 (usage)."""
-    args = options.read(argv, USAGE)
-    values, usage_error = args.values, args.wrong
-    operands, agent_args = split_arguments(argv, args)
+    args = options.parse_args(argv, USAGE)
+    values, usage_error = args.values, args.error
+    operands, agent_args = split_agent_arguments(argv, args)
     agent, task = values.get("--agent", catalog.DEFAULT.key), values.get("--task", "")
     if usage_error or len(operands) != 1:
         usage_error = usage_error or "say one short name"
     elif not worktrees.is_shortname(operands[0]):
         usage_error = "a short name has letters, digits, '.', '_' and '-', 40 at most"
-    elif not catalog.is_known(agent, os.environ):
+    elif not catalog.is_known_agent(agent, os.environ):
         usage_error = f"no such agent: {agent}"
     elif agent_args and (args.has(_NO_ROW) or agent == catalog.SHELL.key):
         usage_error = "no agent is started, so nothing takes the arguments after --"
     if usage_error:
-        return misused(USAGE, f"{_SAYS} {usage_error}")
-    home = home_here()
-    caller = who_am_i(home)
+        return report_usage_error(USAGE, f"{_PREFIX} {usage_error}")
+    home = current_home()
+    caller = identify_caller(home)
     if caller.refusal:
-        return failed(f"{_SAYS} {caller.refusal}")
+        return report_failure(f"{_PREFIX} {caller.refusal}")
     try:
-        path, base, warnings = new_worktree.add(identity.working_folder(), operands[0], values.get("--base", ""))
+        path, base, warnings = new_worktree.create_worktree(
+            identity.working_folder(), operands[0], values.get("--base", "")
+        )
     except SotError as error:
-        return failed(f"{_SAYS} {error.sentence}")
-    tell(*(f"{_SAYS} {warning}" for warning in warnings))
-    answer(f"made {path} on {worktrees.branch(operands[0])}, from {base}")
-    may_start = caller.name or caller.row.endswith(rows.SIDE_SHELL) or task.strip() or agent_args
-    if not args.has(_NO_ROW) and may_start and endpoints.of_this_box(home, os.environ).endpoint:
-        return _row(home, caller, spawning.Wish(path, agent=agent, task=task, arguments=agent_args))
-    if reason := _set_up(path):
-        return failed(f"{_SAYS} {reason}")
+        return report_failure(f"{_PREFIX} {error.message}")
+    print_stderr(*(f"{_PREFIX} {warning}" for warning in warnings))
+    print_result(f"made {path} on {worktrees.branch_name(operands[0])}, from {base}")
+    may_start = caller.name or caller.row.endswith(rows.SIDE_SHELL_SUFFIX) or task.strip() or agent_args
+    if not args.has(_NO_ROW) and may_start and endpoints.find_local_daemon(home, os.environ).endpoint:
+        return _spawn_agent_in_worktree(
+            home, caller, spawning.SpawnRequest(path, agent=agent, task=task, arguments=agent_args)
+        )
+    if reason := _run_setup_command(path):
+        return report_failure(f"{_PREFIX} {reason}")
     snapshot, project = registry.read(home), identity.make_project(os.path.realpath(path))
     free = (
         ""
-        if isinstance(snapshot, registry.Unread)
-        else Holders(home, os.environ, project).free(snapshot, caller.handle_host)
+        if isinstance(snapshot, registry.RegistryReadFailed)
+        else HandleOwners(home, os.environ, project).first_free_handle(snapshot, caller.handle_host)
     )
-    handle = free or names.derived(project.folder, caller.handle_host, 1)
-    answer(f"  its session is @{handle}: start an agent there, and it joins by itself")
+    handle = free or names.derive_handle(project.folder, caller.handle_host, 1)
+    print_result(f"  its session is @{handle}: start an agent there, and it joins by itself")
     if task.strip() or agent_args:
-        tell(f"{_SAYS} no agent was started: {'--no-row was given' if args.has(_NO_ROW) else rows.NO_DAEMON}")
-        print_lost_task(task)
-        return Exit.OK if args.has(_NO_ROW) else Exit.FAILED
-    return Exit.OK
+        print_stderr(f"{_PREFIX} no agent was started: {'--no-row was given' if args.has(_NO_ROW) else rows.NO_DAEMON}")
+        print_undelivered_task(task)
+        return ExitCode.OK if args.has(_NO_ROW) else ExitCode.FAILED
+    return ExitCode.OK
 
 
-def _set_up(path: str) -> str:
+def _run_setup_command(path: str) -> str:
     """Run the project's setup command when no agent is started to do so. Return an error message, or ""."""
-    command, note = projects.due_set_up(path)
-    if command and (not os.isatty(0) or projects.agreed(command, note)):
-        tell(f"Setting up: {command}")
-        with Relay() as relay:
-            if code := projects.run(path, command, relay.heard):
+    command, note = projects.pending_setup(path)
+    if command and (not os.isatty(0) or projects.confirm_setup(command, note)):
+        print_stderr(f"Setting up: {command}")
+        with CommandOutputForwarder() as relay:
+            if code := projects.run_shell_command(path, command, relay.feed):
                 return f"the set-up failed (exit {code}); the worktree stays, so you can run it there again"
         os.unlink(note)
     return ""
 
 
-def _row(home: Home, caller: Context, request: spawning.Wish) -> Exit:
+def _spawn_agent_in_worktree(home: CommHome, caller: SessionIdentity, request: spawning.SpawnRequest) -> ExitCode:
     """Ask the daemon to start an agent in the worktree. If that fails, the worktree is kept."""
     outcome = spawning.spawn(home, os.environ, caller, request)
-    code = told(outcome)
-    if isinstance(outcome, spawning.Failed) and not outcome.started:
-        tell(f"{_SAYS} the worktree was kept; to try again, run: sot-tui spawn {request.folder}")
+    code = report_outcome(outcome)
+    if isinstance(outcome, spawning.RowCommandFailure) and not outcome.started_message:
+        print_stderr(f"{_PREFIX} the worktree was kept; to try again, run: sot-tui spawn {request.folder}")
     return code

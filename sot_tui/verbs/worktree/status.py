@@ -6,19 +6,19 @@ It locks, fetches and writes nothing, so it needs no identity.
 from __future__ import annotations
 
 from sot_tui.base import options
-from sot_tui.base.errors import Exit, SotError
+from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
-from sot_tui.comm.home import home_here
-from sot_tui.comm.registry import Unread
+from sot_tui.comm.home import current_home
+from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import identity
-from sot_tui.verbs.shared.console import failed, misused, say, say_json
+from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
 from sot_tui.work import git, remove_worktree, worktrees
 
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.work.worktrees import State
+    from sot_tui.work.worktrees import WorktreeState
 
 USAGE = """\
 Examples:
@@ -27,39 +27,41 @@ Examples:
 
 Usage: sot-tui worktree-status [--json]
 """
-_SAYS = "comm-worktree-status.sh:"
+_PREFIX = "comm-worktree-status.sh:"
 
 
 def main(argv: list[str]) -> int:
     """Print the worktrees. Exits with 1 if there is no repository or something could not be read."""
-    args = options.read(argv, USAGE)
-    if args.stray:
-        return misused(USAGE, f"{_SAYS} {args.stray}")
+    args = options.parse_args(argv, USAGE)
+    if args.options_only_error:
+        return report_usage_error(USAGE, f"{_PREFIX} {args.options_only_error}")
     cwd = identity.working_folder()
     try:
-        repo = git.repository(cwd)
+        repo = git.find_repository(cwd)
     except SotError as error:
-        return failed(f"{_SAYS} {error.sentence}")
-    home = home_here()
+        return report_failure(f"{_PREFIX} {error.message}")
+    home = current_home()
     snapshot = registry.read(home)
-    readable = None if isinstance(snapshot, Unread) else snapshot
-    states = [remove_worktree.state_of(repo, tree, readable, home.clock.now()) for tree in repo.linked]
+    readable = None if isinstance(snapshot, RegistryReadFailed) else snapshot
+    states = [remove_worktree.read_removal_state(repo, tree, readable, home.clock.now()) for tree in repo.linked]
     if args.has("--json"):
-        entries = [_as_json(state, cwd) for state in states]
-        say_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": entries})
+        entries = [_worktree_as_json(state, cwd) for state in states]
+        print_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": entries})
     else:
-        say("".join(_lines(state) for state in states) or f"{repo.main.path} has no other worktrees\n")
-    return Exit.FAILED if any(state.fault for state in states) else Exit.OK
+        write_stdout(
+            "".join(_format_worktree(state) for state in states) or f"{repo.main.path} has no other worktrees\n"
+        )
+    return ExitCode.FAILED if any(state.error for state in states) else ExitCode.OK
 
 
-def _lines(state: State) -> str:
+def _format_worktree(state: WorktreeState) -> str:
     tree = state.tree
     location = f"{tree.path}  {tree.branch or 'no branch'}"
     agents = "".join(f"  @{handle}{'' if handle in state.live else ' (stale)'}" for handle in state.handles)
-    return f"{location}{agents}\n    {', '.join(_facts(state))}\n"
+    return f"{location}{agents}\n    {', '.join(_describe_git_state(state))}\n"
 
 
-def _facts(state: State) -> list[str]:
+def _describe_git_state(state: WorktreeState) -> list[str]:
     parts = []
     if state.changes is not None:
         changed, untracked, ignored = state.changes
@@ -70,19 +72,19 @@ def _facts(state: State) -> list[str]:
         parts += [f"{state.ahead} ahead of {state.base}"] if state.ahead else [f"merged into {state.base}"]
         parts += ["squashed"] if state.unsaved == 0 else []
         parts += [f"{state.behind} behind"] if state.behind else []
-    parts += [f"{state.busy} is in progress"] if state.busy else []
+    parts += [f"{state.operation} is in progress"] if state.operation else []
     parts += ["locked"] if state.tree.locked else []
-    parts += [] if state.mark else ["not made by worktree-new"]
-    return parts + ([f"not known: {state.fault}"] if state.fault else [])
+    parts += [] if state.origin else ["not made by worktree-new"]
+    return parts + ([f"not known: {state.error}"] if state.error else [])
 
 
-def _as_json(state: State, cwd: str) -> dict[str, Any]:
+def _worktree_as_json(state: WorktreeState, cwd: str) -> dict[str, Any]:
     changed, untracked, ignored = state.changes or (None, None, None)
     return {
         "path": state.tree.path,
         "shortname": state.shortname or None,
         "branch": state.tree.branch or None,
-        "made_here": state.mark is not None,
+        "made_here": state.origin is not None,
         "base": state.base,
         "changed": changed,
         "untracked": untracked,
@@ -90,10 +92,10 @@ def _as_json(state: State, cwd: str) -> dict[str, Any]:
         "ahead": state.ahead,
         "behind": state.behind,
         "merged": state.merged,
-        "busy": state.busy or None,
+        "busy": state.operation or None,
         "locked": state.tree.locked,
         "handles": list(state.handles),
         "live": list(state.live),
-        "stays": worktrees.why_kept(state, cwd, named=True, ignored=False) or None,
-        "fault": state.fault or None,
+        "stays": worktrees.find_removal_blocker(state, cwd, named=True, ignored=False) or None,
+        "fault": state.error or None,
     }

@@ -9,19 +9,19 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import options
-from sot_tui.base.errors import Exit, SotError
+from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
-from sot_tui.comm.home import home_here
-from sot_tui.comm.registry import Unread
+from sot_tui.comm.home import current_home
+from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import identity, routes
-from sot_tui.verbs.shared.console import answer, failed, misused, tell, who_am_i
+from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.work import git
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
-    from sot_tui.session.identity import Context
-    from sot_tui.work.worktrees import State
+    from sot_tui.comm.home import CommHome
+    from sot_tui.session.identity import SessionIdentity
+    from sot_tui.work.worktrees import WorktreeState
 
 USAGE = """\
 Examples:
@@ -32,108 +32,116 @@ Usage: sot-tui worktree-sync [--merge]
 
 --merge refuses to run with uncommitted changes or during a merge or rebase. If there are conflicts, it is undone.
 """
-_SAYS = "comm-worktree-sync.sh:"
-_UNREAD = "FAILED: the registry could not be read; nobody was reminded"
+_PREFIX = "comm-worktree-sync.sh:"
+_REGISTRY_UNREADABLE = "FAILED: the registry could not be read; nobody was reminded"
 
 
 def main(argv: list[str]) -> int:
     """Send reminders, or merge. Exit codes: 0, 1 (partly or wholly failed), 2 (usage)."""
-    args = options.read(argv, USAGE)
-    if args.stray:
-        return misused(USAGE, f"{_SAYS} {args.stray}")
-    home = home_here()
-    caller = who_am_i(home)
+    args = options.parse_args(argv, USAGE)
+    if args.options_only_error:
+        return report_usage_error(USAGE, f"{_PREFIX} {args.options_only_error}")
+    home = current_home()
+    caller = identify_caller(home)
     if caller.refusal:
-        return failed(f"{_SAYS} {caller.refusal}")
+        return report_failure(f"{_PREFIX} {caller.refusal}")
     try:
-        return _merge(home, caller) if args.has("--merge") else _remind(home, caller)
+        return _merge_base_branch(home, caller) if args.has("--merge") else _remind_outdated_worktrees(home, caller)
     except SotError as error:
-        return failed(f"{_SAYS} {error.sentence}")
+        return report_failure(f"{_PREFIX} {error.message}")
 
 
-def _remind(home: Home, caller: Context) -> Exit:
+def _remind_outdated_worktrees(home: CommHome, caller: SessionIdentity) -> ExitCode:
     snapshot = registry.read(home)
-    if isinstance(snapshot, Unread):
-        return failed(_UNREAD)
-    error = identity.sender_fault(caller)
+    if isinstance(snapshot, RegistryReadFailed):
+        return report_failure(_REGISTRY_UNREADABLE)
+    error = identity.send_refusal_reason(caller)
     if error:
-        return failed(f"FAILED: {error}; nobody was reminded")
-    repo = git.repository(identity.working_folder())
-    code, reminded = Exit.OK, 0
+        return report_failure(f"FAILED: {error}; nobody was reminded")
+    repo = git.find_repository(identity.working_folder())
+    code, reminded = ExitCode.OK, 0
     for tree in repo.linked:
-        state = git.state_of(repo, tree, snapshot, home.clock.now())
+        state = git.read_worktree_state(repo, tree, snapshot, home.clock.now())
         if state.behind is None:
-            tell(f"{_SAYS} {tree.path} could not be read: {state.fault}")
-            code = Exit.FAILED
+            print_stderr(f"{_PREFIX} {tree.path} could not be read: {state.error}")
+            code = ExitCode.FAILED
             continue
         for handle in state.handles if state.behind else ():
             if handle == caller.name:
                 continue
             if handle not in state.live:
-                answer(f"  @{handle} is not live, and {state.behind} behind {state.base}")
+                print_result(f"  @{handle} is not live, and {state.behind} behind {state.base}")
                 continue
-            outcome = routes.send(home, caller.name, caller.project.repo, handle, _words(state))
-            if isinstance(outcome, routes.Failed):
-                tell(outcome.sentence)
-                code = Exit.FAILED
+            outcome = routes.send(home, caller.name, caller.project.repo, handle, _format_reminder(state))
+            if isinstance(outcome, routes.SendFailure):
+                print_stderr(outcome.message)
+                code = ExitCode.FAILED
                 continue
-            answer(f"  filed -> @{handle}")
+            print_result(f"  filed -> @{handle}")
             reminded += 1
-    answer(f"Reminded {reminded} session(s).")
-    registry.touch(home, caller.name)
+    print_result(f"Reminded {reminded} session(s).")
+    registry.update_last_seen(home, caller.name)
     return code
 
 
-def _words(state: State) -> str:
+def _format_reminder(state: WorktreeState) -> str:
     return (
         f"{state.base} moved on: {state.tree.branch or state.tree.path} is {state.behind} commit(s) behind it. At a "
         "good point, and with all you have committed, run comm-worktree-sync.sh --merge there."
     )
 
 
-def _merge(home: Home, caller: Context) -> Exit:
+def _merge_base_branch(home: CommHome, caller: SessionIdentity) -> ExitCode:
     """Merge the base branch into the current worktree."""
-    repo = git.repository(identity.working_folder())
+    repo = git.find_repository(identity.working_folder())
     folder = os.path.realpath(caller.project.folder)
     tree = next((linked for linked in repo.linked if os.path.realpath(linked.path) == folder), None)
     if tree is None:
-        return failed(f"{_SAYS} this is not a worktree; nothing was merged")
+        return report_failure(f"{_PREFIX} this is not a worktree; nothing was merged")
     snapshot = registry.read(home)
-    state = git.state_of(repo, tree, None if isinstance(snapshot, Unread) else snapshot, home.clock.now())
-    reason = _unmergeable(state)
+    state = git.read_worktree_state(
+        repo, tree, None if isinstance(snapshot, RegistryReadFailed) else snapshot, home.clock.now()
+    )
+    reason = _find_merge_blocker(state)
     if reason:
-        return failed(f"{_SAYS} {reason}; nothing was merged")
+        return report_failure(f"{_PREFIX} {reason}; nothing was merged")
     if not state.behind:
-        answer(f"{tree.branch} is up to date with {state.base}")
-        return Exit.OK
-    overwritten = git.covered(tree.path, state.base)
+        print_result(f"{tree.branch} is up to date with {state.base}")
+        return ExitCode.OK
+    overwritten = git.find_overwritten_path(tree.path, state.base)
     if overwritten:
-        return failed(f"{_SAYS} {state.base} would overwrite {overwritten} (not committed); nothing was merged")
+        return report_failure(
+            f"{_PREFIX} {state.base} would overwrite {overwritten} (not committed); nothing was merged"
+        )
     merged = git.run(
         tree.path, "-c", "merge.autoStash=false", "merge", "--no-edit", "--quiet", git.as_ref(state.base),
-        bound=git.WRITE_S,
+        timeout=git.WRITE_TIMEOUT_S,
     )  # fmt: skip
     if merged.ok:
-        answer(f"merged {state.base} into {tree.branch}: {state.behind} commit(s)")
-        return Exit.OK
-    if _is_merging(tree.path):
-        aborted = git.run(tree.path, "merge", "--abort", bound=git.WRITE_S)
+        print_result(f"merged {state.base} into {tree.branch}: {state.behind} commit(s)")
+        return ExitCode.OK
+    if _is_merge_in_progress(tree.path):
+        aborted = git.run(tree.path, "merge", "--abort", timeout=git.WRITE_TIMEOUT_S)
         if not aborted.ok:
-            tell(f"{_SAYS} the merge conflicts and could not be undone: {aborted.why}; it is open in {tree.path}")
-            return Exit.FAILED
-        return failed(f"{_SAYS} {state.base} conflicts with {tree.branch}, so the merge was undone; merge it by hand")
-    return failed(f"{_SAYS} {merged.why}")
+            print_stderr(
+                f"{_PREFIX} the merge conflicts and could not be undone: {aborted.error}; it is open in {tree.path}"
+            )
+            return ExitCode.FAILED
+        return report_failure(
+            f"{_PREFIX} {state.base} conflicts with {tree.branch}, so the merge was undone; merge it by hand"
+        )
+    return report_failure(f"{_PREFIX} {merged.error}")
 
 
-def _unmergeable(state: State) -> str:
+def _find_merge_blocker(state: WorktreeState) -> str:
     if state.changes is None or state.behind is None:
-        return f"the worktree could not be read: {state.fault}"
+        return f"the worktree could not be read: {state.error}"
     if not state.tree.branch:
         return "the worktree is on no branch"
-    if state.busy:
-        return f"{state.busy} is in progress here"
+    if state.operation:
+        return f"{state.operation} is in progress here"
     return "there are uncommitted changes" if state.changes.changed else ""
 
 
-def _is_merging(path: str) -> bool:
+def _is_merge_in_progress(path: str) -> bool:
     return os.path.lexists(f"{git.git_folder(path)}/MERGE_HEAD")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
 
@@ -15,55 +15,57 @@ if TYPE_CHECKING:
 TRAILER = "Squashed-from: "
 """The trailer on the last line of a squash commit, which names the tip of the squashed branch."""
 _PLAIN_INDEX = ("-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false")
-_NOBODY = {
+_PLACEHOLDER_IDENTITY = {
     f"GIT_{role}_{field}": value
     for role in ("AUTHOR", "COMMITTER")
     for field, value in (("NAME", "sot-tui"), ("EMAIL", "sot-tui@localhost"))
 }
 
 
-class Trial(NamedTuple):
+class TrialMerge(NamedTuple):
     """The result of a trial merge: the merged tree, or an empty `tree` and the conflicting files."""
 
     tree: str
     conflicts: tuple[str, ...] = ()
 
 
-def squashed(run_git: Callable[..., str], onto: str, tip: str) -> list[str]:
+def find_squashed_tips(run_git: Callable[..., str], onto: str, tip: str) -> list[str]:
     """Return the earlier tips of a branch that have already been squash-merged into `onto`."""
     messages = run_git("rev-list", "--format=%B", f"--grep=^{TRAILER}", f"{tip}..{onto}", "--")
     named = set(re.findall(rf"(?m)^{TRAILER}([0-9a-f]+)$", messages))
     return sorted(named and named.intersection(run_git("rev-list", f"{onto}..{tip}", "--").split()))
 
 
-def merge(folder: str, onto: str, tip: str, earlier: list[str]) -> Trial:
+def try_merge(folder: str, onto: str, tip: str, earlier: list[str]) -> TrialMerge:
     """Compute the merge of `tip` into `onto`. Raises Refused if git fails.
 
     The `earlier` squashed tips are treated as merged, so that a branch does not conflict with its own squash.
     """
     if earlier:
         parents = (arg for parent in (onto, *earlier) for arg in ("-p", parent))
-        onto = git.text(folder, "commit-tree", "-m", "Trial merge", *parents, f"{onto}^{{tree}}", more=_NOBODY)
+        onto = git.output(
+            folder, "commit-tree", "-m", "Trial merge", *parents, f"{onto}^{{tree}}", extra_env=_PLACEHOLDER_IDENTITY
+        )
     result = git.run(folder, "merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", onto, tip)
     if not result.out:  # these options came with git 2.38
-        return _in_temporary_index(folder, onto, tip)
+        return _merge_in_temporary_index(folder, onto, tip)
     tree, *conflicts = filter(None, os.fsdecode(result.out).split("\0"))
-    return Trial(tree) if result.ok else Trial("", tuple(conflicts))
+    return TrialMerge(tree) if result.ok else TrialMerge("", tuple(conflicts))
 
 
-def _in_temporary_index(folder: str, onto: str, tip: str) -> Trial:
+def _merge_in_temporary_index(folder: str, onto: str, tip: str) -> TrialMerge:
     """Merge with `git merge-recursive` in an empty temp folder. It follows renames and writes only merged files."""
     from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
 
-    bases = git.text(folder, "merge-base", "--all", onto, tip).split()
+    bases = git.output(folder, "merge-base", "--all", onto, tip).split()
     with TemporaryDirectory(prefix="sot-merge-") as scratch:
         os.mkdir(empty := f"{scratch}/tree")
         env = {"GIT_DIR": git.git_folder(folder), "GIT_INDEX_FILE": f"{scratch}/index", "GIT_WORK_TREE": empty}
-        git.text(empty, *_PLAIN_INDEX, "read-tree", onto, more=env)
-        result = git.run(empty, *_PLAIN_INDEX, "merge-recursive", *bases, "--", onto, tip, more=env)
+        git.output(empty, *_PLAIN_INDEX, "read-tree", onto, extra_env=env)
+        result = git.run(empty, *_PLAIN_INDEX, "merge-recursive", *bases, "--", onto, tip, extra_env=env)
         if result.ok:
-            return Trial(git.text(empty, *_PLAIN_INDEX, "write-tree", more=env))
+            return TrialMerge(git.output(empty, *_PLAIN_INDEX, "write-tree", extra_env=env))
         if b"CONFLICT" not in result.out:
-            raise Refused(result.why)
-        stages = git.names(empty, "ls-files", "--unmerged", "-z", more=env)
-        return Trial("", tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages)))
+            raise RefusedError(result.error)
+        stages = git.output_entries(empty, "ls-files", "--unmerged", "-z", extra_env=env)
+        return TrialMerge("", tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages)))

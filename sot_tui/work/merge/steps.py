@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 from functools import partial
 
-from sot_tui.base.errors import Refused, SotError, told_by
+from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import gh, git, project, remove_worktree
 from sot_tui.work.merge import dry_run, fast_forward, plan as plans, wording
@@ -18,71 +18,75 @@ from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, SQUASH
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sot_tui.agents.occupant import Occupant
-    from sot_tui.comm.home import Home
-    from sot_tui.work.merge.plan import Plan, Wish
+    from sot_tui.agents.occupant import FolderOccupant
+    from sot_tui.comm.home import CommHome
+    from sot_tui.work.merge.plan import MergeOptions, MergePlan
 
 _TAIL_BYTES, _TAIL_LINES = 8000, 40
-_LEAVING_LOOKS, _LEAVING_SECS = 50, 0.1
+_EXIT_POLLS, _EXIT_POLL_SECS = 50, 0.1
 """How long to wait for an ended agent's processes to leave its folder."""
-_BODY_CHARS = 30_000
+_MAX_BODY_CHARS = 30_000
 
 
-class Asker(NamedTuple):
+class MergeContext(NamedTuple):
     """The comm home and callbacks that the dashboard or the CLI supplies to a merge. Each may raise SotError."""
 
-    home: Home
-    everybody: Callable[[], Sequence[Occupant]]
-    end: Callable[[str], None]
+    home: CommHome
+    list_occupants: Callable[[], Sequence[FolderOccupant]]
+    end_row: Callable[[str], None]
     """Stops an agent's row and removes it, given its id."""
-    heard: Callable[[bytes], None]
+    on_output: Callable[[bytes], None]
     """Receives the check command's output, as in `project.run_shell_command`."""
-    checked: Callable[[], None] = lambda: None
+    before_merge: Callable[[], None] = lambda: None
     """Called after the check. This is the last chance to cancel the merge, by raising."""
 
 
-class Done(NamedTuple):
+class MergeResult(NamedTuple):
     """The result of a merge, with a message for the user."""
 
-    good: bool
-    sentence: str
-    task: str = ""
+    ok: bool
+    message: str
+    fix_prompt: str = ""
     """A prompt that asks the agent to fix the failure, or ""."""
 
 
-def carry_out(context: Asker, shown: Plan, options: Wish) -> Done:
+def execute_plan(context: MergeContext, shown: MergePlan, options: MergeOptions) -> MergeResult:
     """Execute the merge plan that the user was shown, after checking that it is still accurate."""
     try:
-        if failure := _in_the_way(shown, options) or _failed_check(context, shown, options):
+        if failure := _check_obstacles(shown, options) or _run_check_command(context, shown, options):
             return failure
-        context.checked()
-        plan = plans.make(context.home, shown.source.path, context.everybody(), shown.target)
-        if plan.interrupted and not plan.held and options.method != PULL_REQUEST:
-            fast_forward.undo(plan.holder)
-            plan = plans.make(context.home, shown.source.path, context.everybody(), shown.target)
+        context.before_merge()
+        plan = plans.plan_merge(context.home, shown.source.path, context.list_occupants(), shown.target)
+        if plan.interrupted and not plan.target_blocker and options.method != PULL_REQUEST:
+            fast_forward.undo_interrupted(plan.target_folder)
+            plan = plans.plan_merge(context.home, shown.source.path, context.list_occupants(), shown.target)
         if plan.source != shown.source or len(plan.subjects) > len(shown.subjects):
-            return Done(good=False, sentence=f"{shown.source.branch} has changed since you looked. Look again")
-        if failure := _in_the_way(plan, options):
+            return MergeResult(ok=False, message=f"{shown.source.branch} has changed since you looked. Look again")
+        if failure := _check_obstacles(plan, options):
             return failure
         if options.method == PULL_REQUEST:
-            return Done(good=True, sentence=_pull_request(plan, options))
-        summary = _merge(plan, options) if plan.subjects else wording.title(plan, options)
+            return MergeResult(ok=True, message=_open_pull_request(plan, options))
+        summary = _merge_into_target(plan, options) if plan.subjects else wording.format_title(plan, options)
     except (SotError, OSError) as error:
-        return Done(good=False, sentence=told_by(error))
+        return MergeResult(ok=False, message=describe_error(error))
     try:
         if plan.was_squashed or (options.method == SQUASH and plan.subjects):
-            remove_worktree.keep(plan.source.path, remove_worktree.MERGED, plan.source.branch, plan.source.head)
-        return Done(good=True, sentence=f"{summary}. {_clean_up(context, shown, plan)}" if options.clean else summary)
+            remove_worktree.save_commit_ref(
+                plan.source.path, remove_worktree.SQUASHED_REFS, plan.source.branch, plan.source.head
+            )
+        return MergeResult(
+            ok=True, message=f"{summary}. {_clean_up_worktree(context, shown, plan)}" if options.clean else summary
+        )
     except (SotError, OSError) as error:
-        return Done(good=True, sentence=f"{summary}. Its folder stays: {told_by(error)}")
+        return MergeResult(ok=True, message=f"{summary}. Its folder stays: {describe_error(error)}")
 
 
-def _in_the_way(plan: Plan, options: Wish) -> Done | None:
-    obstacle = wording.obstacle(plan, options)
-    return Done(good=False, sentence=obstacle, task=wording.task(plan)) if obstacle else None
+def _check_obstacles(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
+    obstacle = wording.find_obstacle(plan, options)
+    return MergeResult(ok=False, message=obstacle, fix_prompt=wording.prompt_to_unblock(plan)) if obstacle else None
 
 
-class Tail:
+class OutputTail:
     """A bounded buffer for the end of a command's output."""
 
     def __init__(self) -> None:
@@ -96,86 +100,96 @@ class Tail:
         return project.output_lines(self._data)[-_TAIL_LINES:]
 
 
-def _failed_check(context: Asker, plan: Plan, options: Wish) -> Done | None:
-    tail = Tail()
+def _run_check_command(context: MergeContext, plan: MergePlan, options: MergeOptions) -> MergeResult | None:
+    tail = OutputTail()
 
     def on_output(data: bytes) -> None:
         tail.add(data)
-        context.heard(data)
+        context.on_output(data)
 
     command = plan.settings.check if options.check and plan.subjects else ""
-    if code := command and project.run(plan.source.path, command, on_output):
-        return Done(good=False, sentence=f"The check failed (exit {code})", task=wording.check_task(plan, tail.lines()))
+    if code := command and project.run_shell_command(plan.source.path, command, on_output):
+        return MergeResult(
+            ok=False,
+            message=f"The check failed (exit {code})",
+            fix_prompt=wording.prompt_to_fix_check(plan, tail.lines()),
+        )
     return None
 
 
-def _merge(plan: Plan, options: Wish) -> str:
+def _merge_into_target(plan: MergePlan, options: MergeOptions) -> str:
     branch = plan.source.branch
-    if options.method == SQUASH and not plan.size:
+    if options.method == SQUASH and not plan.shortstat:
         return f"{plan.target} already has the changes of {branch}"
-    new = _commit(plan, options)
-    if plan.holder:
-        fast_forward.land(plan.holder, plan.target, plan.onto, new, branch)
+    new = _create_merge_commit(plan, options)
+    if plan.target_folder:
+        fast_forward.advance_branch(plan.target_folder, plan.target, plan.onto, new, branch)
     else:
-        git.text(plan.source.path, "update-ref", "-m", f"merge {branch}", f"refs/heads/{plan.target}", new, plan.onto)
+        git.output(plan.source.path, "update-ref", "-m", f"merge {branch}", f"refs/heads/{plan.target}", new, plan.onto)
     return f"{'Squashed' if options.method == SQUASH else 'Merged'} {branch} into {plan.target}"
 
 
-def _commit(plan: Plan, options: Wish) -> str:
+def _create_merge_commit(plan: MergePlan, options: MergeOptions) -> str:
     """Return the commit to move the target to, creating it if needed. Honours `merge.ff` and `commit.gpgSign`."""
-    top, branch, tip = plan.holder or plan.source.path, plan.source.branch, plan.source.head
+    top, branch, tip = plan.target_folder or plan.source.path, plan.source.branch, plan.source.head
     args = ["-p", plan.onto]
     if options.method == MERGE:
-        if not plan.behind and not options.message and git.line(top, "config", "--bool", "merge.ff") != "false":
+        if (
+            not plan.behind
+            and not options.message
+            and git.output_or_empty(top, "config", "--bool", "merge.ff") != "false"
+        ):
             return tip
-        if git.line(top, "config", "merge.ff") == "only":
-            raise Refused(f"The git setting merge.ff allows no merge commit. Squash, or have {branch} rebased")
+        if git.output_or_empty(top, "config", "merge.ff") == "only":
+            raise RefusedError(f"The git setting merge.ff allows no merge commit. Squash, or have {branch} rebased")
         args, message = [*args, "-p", tip], options.message or f"Merge branch '{branch}' into {plan.target}"
     else:
-        message = f"{_message(plan, options)}\n\n{dry_run.TRAILER}{tip}"
+        message = f"{_commit_message(plan, options)}\n\n{dry_run.TRAILER}{tip}"
     if not git.run(top, "var", "GIT_COMMITTER_IDENT").ok:
-        raise Refused("Git does not know who you are. Set user.name and user.email with git config")
-    args += ["-S"] if git.line(top, "config", "--bool", "commit.gpgSign") == "true" else []
-    return git.text(top, "commit-tree", *args, plan.result.tree, given=os.fsencode(f"{message}\n"))
+        raise RefusedError("Git does not know who you are. Set user.name and user.email with git config")
+    args += ["-S"] if git.output_or_empty(top, "config", "--bool", "commit.gpgSign") == "true" else []
+    return git.output(top, "commit-tree", *args, plan.result.tree, stdin_data=os.fsencode(f"{message}\n"))
 
 
-def _message(plan: Plan, options: Wish) -> str:
+def _commit_message(plan: MergePlan, options: MergeOptions) -> str:
     """Return the user's commit message, or else the messages of all merged commits, oldest first."""
     top, tip = plan.source.path, plan.source.head
-    commits = (tip, "--not", plan.onto, *dry_run.squashed(partial(git.text, top), plan.onto, tip), "--")
-    messages = git.names(top, "log", "-z", "--no-show-signature", "--no-merges", "--reverse", "--format=%B", *commits)
+    commits = (tip, "--not", plan.onto, *dry_run.find_squashed_tips(partial(git.output, top), plan.onto, tip), "--")
+    messages = git.output_entries(
+        top, "log", "-z", "--no-show-signature", "--no-merges", "--reverse", "--format=%B", *commits
+    )
     return options.message or "\n\n* ".join(map(str.strip, messages)) or plan.source.branch
 
 
-def _pull_request(plan: Plan, options: Wish) -> str:
+def _open_pull_request(plan: MergePlan, options: MergeOptions) -> str:
     top, branch, remote = plan.source.path, plan.source.branch, plan.remote
-    default = git.line(top, "symbolic-ref", "-q", f"refs/remotes/{remote}/HEAD")
+    default = git.output_or_empty(top, "symbolic-ref", "-q", f"refs/remotes/{remote}/HEAD")
     if branch in {"main", "master", default.removeprefix(f"refs/remotes/{remote}/")}:
-        raise Refused(f"{branch} is a shared branch, so push it yourself")
+        raise RefusedError(f"{branch} is a shared branch, so push it yourself")
     if not (probe := gh.run(top, "pr", "list", f"--head={branch}", "--json", "url")).ok:
-        raise Refused(f"{probe.why}. Nothing was pushed")
+        raise RefusedError(f"{probe.error}. Nothing was pushed")
     args = ("--no-follow-tags", "--recurse-submodules=check", "--", remote, f"{plan.source.head}:refs/heads/{branch}")
-    pushed = git.run(top, "push", "--porcelain", *args, bound=git.WRITE_S, apart=True)
+    pushed = git.run(top, "push", "--porcelain", *args, timeout=git.WRITE_TIMEOUT_S, detached=True)
     if not pushed.ok:
         rejected = b"[rejected]" in pushed.out
-        raise Refused(f"{remote} has other commits on {branch}. Pull them first" if rejected else pushed.why)
-    title, _, body = _message(plan, options)[:_BODY_CHARS].partition("\n")
+        raise RefusedError(f"{remote} has other commits on {branch}. Pull them first" if rejected else pushed.error)
+    title, _, body = _commit_message(plan, options)[:_MAX_BODY_CHARS].partition("\n")
     created = gh.run(
         top, "pr", "create", "--base", plan.target, "--head", branch, "--title", title, "--body", body.strip()
     )
     if created.ok:
         return f"Opened a pull request: {created.out.decode('utf-8', 'replace').strip()}"
-    if "already exists" in created.why:
+    if "already exists" in created.error:
         return f"Pushed {branch} to its open pull request"
-    raise Refused(f"Pushed {branch} to {remote}, but could not open a pull request: {created.why}")
+    raise RefusedError(f"Pushed {branch} to {remote}, but could not open a pull request: {created.error}")
 
 
-def _clean_up(context: Asker, shown: Plan, plan: Plan) -> str:
+def _clean_up_worktree(context: MergeContext, shown: MergePlan, plan: MergePlan) -> str:
     source = plan.source
-    if reason := plan.stays or shown.stays:
-        raise Refused(reason)
+    if reason := plan.keep_reason or shown.keep_reason:
+        raise RefusedError(reason)
     present, confirmed_rows = (
-        plans.occupants(source.path, context.everybody()),
+        plans.occupants_in(source.path, context.list_occupants()),
         {occupant.row for occupant in shown.rows},
     )
     if busy := [
@@ -183,21 +197,21 @@ def _clean_up(context: Asker, shown: Plan, plan: Plan) -> str:
         for occupant in present
         if occupant.in_turn or (occupant.row and not (occupant.at_rest and occupant.row in confirmed_rows))
     ]:
-        raise Refused(f"{busy[0]} has started working there")
+        raise RefusedError(f"{busy[0]} has started working there")
     for row in sorted(confirmed_rows):
         try:
-            context.end(row)
-        except Refused:
-            if any(occupant.row == row for occupant in context.everybody()):  # a side shell ends with its agent
+            context.end_row(row)
+        except RefusedError:
+            if any(occupant.row == row for occupant in context.list_occupants()):  # a side shell ends with its agent
                 raise
-    for _ in range(_LEAVING_LOOKS if confirmed_rows else 0):
-        if not git.process_in(source.path):
+    for _ in range(_EXIT_POLLS if confirmed_rows else 0):
+        if not git.find_process_in(source.path):
             break
-        context.home.clock.sleep(_LEAVING_SECS)
-    repo = git.repository(source.path)
+        context.home.clock.sleep(_EXIT_POLL_SECS)
+    repo = git.find_repository(source.path)
     if source not in repo.linked:
-        raise Refused(f"{source.branch} has changed since")
-    if reason := plans.why_kept(context.home, repo, source, plan.target):
-        raise Refused(reason)
-    reason = remove_worktree.remove(repo, source)
+        raise RefusedError(f"{source.branch} has changed since")
+    if reason := plans.find_keep_reason(context.home, repo, source, plan.target):
+        raise RefusedError(reason)
+    reason = remove_worktree.remove_with_branch(repo, source)
     return f"Removed its worktree; the branch stays: {reason}" if reason else "Removed its worktree and branch"

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from sot_tui.agents.catalog import HOOKED
+from sot_tui.agents.catalog import WITH_HOOKS
 from sot_tui.base import process_proof
 from tests.e2e.box import COMMAND, Box
 from tests.e2e.forks import holding
@@ -252,7 +252,7 @@ def test_hooks_when_the_registry_is_locked_then_the_turn_goes_on_and_mail_still_
     hooked: Box, dead: bool
 ) -> None:
     hooked.env["SOT_LOCK_WAIT_SECS"] = "0"
-    record = process_proof.own_record(process_proof.SystemProcs(), fresh_reads=True)
+    record = process_proof.current_process_record(process_proof.SystemProcessInfo(), fresh_reads=True)
     record = record._replace(pid="4194304") if dead else record
     hooked.comm.joinpath(".registry.lock").write_text(record.line)
     for event in ("prompt", "blocked", "heartbeat", "permission"):
@@ -560,7 +560,7 @@ def test_commands_when_the_agents_run_them_as_installed_then_the_hooks_act(agent
     home = Path(agents.env["HOME"])
     for file, agent in ((home / ".claude" / "settings.json", "claude"), (home / ".codex" / "hooks.json", "codex")):
         events = json.loads(file.read_text())["hooks"]
-        for wanted in HOOKED[agent].hooks:
+        for wanted in WITH_HOOKS[agent].hooks:
             (command,) = [
                 one["command"]
                 for group in events[wanted.event]

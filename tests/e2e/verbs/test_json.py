@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.base.jsonline import decode
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from tests.e2e.box import COMMAND
 from tests.screens.real import hold_lock, kill
 
@@ -61,7 +61,7 @@ def documented() -> set[str]:
 def put(box: Box, **entries: dict[str, object]) -> None:
     """Add entries of this box, live and stamped now unless they say otherwise."""
     book = box.book()
-    now = stamp(time.time())
+    now = format_timestamp(time.time())
     for name, said in entries.items():
         plain = {"host": "box", "workspace_id": "", "last_seen": now, "status_at": now}
         book["agents"][name.replace("_", "-")] = {**plain, **said}
@@ -75,11 +75,16 @@ def test_list_when_asked_for_json_then_needs_first_and_every_handle_in_the_navs_
     begun = time.time()
     put(
         joined,
-        red_box={"state": "blocked", "question": "q?", "expertise": ["tests"], "status_at": stamp(time.time() - 90)},
-        green_box={"state": "done", "done": True, "status_at": stamp(time.time() - 60)},
+        red_box={
+            "state": "blocked",
+            "question": "q?",
+            "expertise": ["tests"],
+            "status_at": format_timestamp(time.time() - 90),
+        },
+        green_box={"state": "done", "done": True, "status_at": format_timestamp(time.time() - 60)},
         far_box={"state": "done", "done": True, "host": "far"},
-        busy_box={"state": "working", "floor": "user", "status_at": stamp(time.time() - 400)},
-        gone_box={"state": "idle", "last_seen": stamp(time.time() - 7200)},
+        busy_box={"state": "working", "floor": "user", "status_at": format_timestamp(time.time() - 400)},
+        gone_box={"state": "idle", "last_seen": format_timestamp(time.time() - 7200)},
         operator_box={},
     )
     assert joined.run("send", "@operator-box", "numbers please")[0] == 0
@@ -121,7 +126,7 @@ def test_list_when_asked_for_json_then_needs_first_and_every_handle_in_the_navs_
 
 
 def test_list_when_the_settings_change_the_doubt_and_the_operator_then_both_count(joined: Box) -> None:
-    put(joined, busy_box={"state": "working", "status_at": stamp(time.time() - 400)}, anna={})
+    put(joined, busy_box={"state": "working", "status_at": format_timestamp(time.time() - 400)}, anna={})
     folder = Path(os.environ["XDG_CONFIG_HOME"], "sot")
     folder.mkdir()
     folder.joinpath("tui.toml").write_text("operator = 'anna'\ndoubt_secs = 1000\n")
@@ -134,7 +139,7 @@ def test_list_when_the_settings_change_the_doubt_and_the_operator_then_both_coun
 
 
 def test_list_when_a_dead_process_holds_the_lock_then_the_lock_needs_you(joined: Box) -> None:
-    home = Home(str(joined.comm))
+    home = CommHome(str(joined.comm))
     holder = hold_lock(home)
     kill(holder)
     file = joined.comm / ".registry.lock"
@@ -327,7 +332,7 @@ def test_doctor_when_its_next_step_is_done_then_the_fault_is_gone(joined: Box) -
     heal(joined, "modes")
     joined.comm.chmod(0o755)
     heal(joined, "comm home", code=1)
-    holder = hold_lock(Home(str(joined.comm)))
+    holder = hold_lock(CommHome(str(joined.comm)))
     kill(holder)
     heal(joined, "registry lock", code=1)
     joined.comm.joinpath(".registry.lock").touch(0o600)  # it names nobody, so no reclaim can clear it
@@ -421,7 +426,7 @@ def test_doctor_when_an_agent_runs_no_hooks_then_the_install_it_names_mends_that
 
 
 def test_doctor_when_a_stamp_lies_in_the_future_then_the_clock_is_doubted(joined: Box) -> None:
-    put(joined, far_box={"host": "far", "last_seen": stamp(time.time() + 120)})
+    put(joined, far_box={"host": "far", "last_seen": format_timestamp(time.time() + 120)})
     found = asked(joined, "doctor")
     clock = next(one for one in found["findings"] if one["what"] == "clock")
     assert clock["level"] == "warn"

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from sot_tui.comm import registry_lock
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from tests.e2e.box import COMMAND, Box
 
 HOSTILE = "[/] \x1b]0;title\x07 \x9b31m \u202edesrever\u202c \ufe0f 项目 \x7f"
@@ -343,9 +343,9 @@ def test_verb_when_the_working_folder_is_gone_then_one_sentence(box: Box) -> Non
 
 def test_verb_when_interrupted_then_it_ends_quietly_and_lets_the_lock_go(joined: Box) -> None:
     """A status waits for a lock that a live process holds; Ctrl-C ends it with the shells' code."""
-    home = Home(str(joined.comm))
-    held = registry_lock.take(home, registry_lock.Wait.RULED)
-    assert isinstance(held, registry_lock.Held)
+    home = CommHome(str(joined.comm))
+    held = registry_lock.acquire(home, registry_lock.RegistryTimeout.RULED)
+    assert isinstance(held, registry_lock.HeldRegistryLock)
     joined.env["SOT_LOCK_WAIT_SECS"] = "120"
     try:
         process = joined.start("status", "working", "x")

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.base.clock import stamp
-from sot_tui.work.worktrees import MARK
+from sot_tui.base.clock import format_timestamp
+from sot_tui.work.worktrees import ORIGIN_FILE
 from tests.e2e.verbs.test_json import documented, keys_of
-from tests.peer import Peer
+from tests.peer import ScriptedDaemon
 
 if TYPE_CHECKING:
     from tests.e2e.box import Box
@@ -125,7 +125,7 @@ def test_new_when_the_box_has_a_daemon_then_it_is_asked_for_a_row_there(repo: Re
     version = {"daemon": {"app_version": "0.6.6", "protocol": 3, "host": "box"}, "clients": [], "disconnected": []}
     answers = {"version.query": version, "workspace.list": {"workspaces": []}, "workspace.create": made}
     answers["tui.do"] = {"ok": True, "outcome": {"good": True}}
-    with Peer(repo.box.comm.parent / "d.sock", answers) as peer:
+    with ScriptedDaemon(repo.box.comm.parent / "d.sock", answers) as peer:
         repo.box.env["SOT_SOCKET"] = str(peer.path)
         out, _ = repo.run("worktree-new", "x", "--agent", "codex", "--task", "turn")
         assert out.startswith(f"made {repo.tree('x')} on wt/x, from main\nSpawned @alpha-wt-x-box (row ws-w-1, ")
@@ -275,7 +275,7 @@ def test_clean_when_a_session_is_live_there_then_it_stays_and_goes_once_it_is_st
     repo.run("join", at=tree, SOT_COMM_SELF_FILE=str(repo.box.comm / "self" / "other.txt"))
     assert "@alpha-wt-x-box is running there" in repo.run("worktree-clean", "x", code=1)[0]
     book = repo.box.book()
-    book["agents"]["alpha-wt-x-box"]["last_seen"] = stamp(time.time() - 3600)
+    book["agents"]["alpha-wt-x-box"]["last_seen"] = format_timestamp(time.time() - 3600)
     repo.box.comm.joinpath("registry.json").write_text(json.dumps(book), encoding="utf-8")
     assert "sot-tui leave --name alpha-wt-x-box" in repo.run("worktree-clean", "x")[0]
     assert not tree.exists()
@@ -328,7 +328,7 @@ def test_status_when_something_cannot_be_known_then_it_says_so_and_the_code_too(
     tree = repo.new("x")
     repo.box.comm.joinpath("registry.json").write_text("{")
     assert repo.status(code=1)["x"]["fault"] == "the registry could not be read"
-    Path(repo.git("rev-parse", "--absolute-git-dir", at=tree).strip(), MARK).write_text("torn")
+    Path(repo.git("rev-parse", "--absolute-git-dir", at=tree).strip(), ORIGIN_FILE).write_text("torn")
     assert repo.status(code=1)["x"]["made_here"] is False
 
 

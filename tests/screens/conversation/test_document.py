@@ -11,11 +11,11 @@ from hypothesis import given, strategies as st
 from rich.style import Style
 
 from sot_tui.agents.transcripts.reading import logs
-from sot_tui.agents.transcripts.reading.entries import ANSWER, Entry
-from sot_tui.base.text import visible
-from sot_tui.screens.conversation.document import Document
-from sot_tui.screens.conversation.rendering import Renderer
-from sot_tui.screens.conversation.values import Look, Transcript
+from sot_tui.agents.transcripts.reading.entries import ANSWER, TranscriptEntry
+from sot_tui.base.text import sanitize
+from sot_tui.screens.conversation.document import ConversationDocument
+from sot_tui.screens.conversation.rendering import EntryRenderer
+from sot_tui.screens.conversation.values import RenderOptions, Transcript
 from tests.screens.conversation.logs import answer, append, call, prompt, turns
 
 STYLES = dict.fromkeys(("you", "agent", "tool", "note", "failed", "added", "literal", "keyword"), Style())
@@ -28,11 +28,11 @@ def path(tmp_path):
 
 def opened(path, data, width=60, height=12, **where):
     path.write_bytes(data)
-    return Document(Transcript("claude", str(path), **where), Look(width, height, STYLES))
+    return ConversationDocument(Transcript("claude", str(path), **where), RenderOptions(width, height, STYLES))
 
 
 def settled(document):
-    while (frame := document.frame()).is_partial:
+    while (frame := document.render_frame()).is_partial:
         pass
     return frame
 
@@ -141,7 +141,7 @@ def test_text_when_hostile_then_it_is_shown_and_cannot_act(path):
     document = opened(path, prompt(text) + call("\x1b", text, command=text) + answer(text), width=200, height=80)
     document.unfold_all(unfolded=True)
     lines = settled(document).lines
-    assert all(line.text == visible(line.text) for line in lines)
+    assert all(line.text == sanitize(line.text) for line in lines)
     assert not any(part.control or (part.style and part.style.link) for line in lines for part in line)
     for words in ("[b]bold[/b]", "Vec<T>", "pic (https://x)", "<script>x</script>"):
         assert any(words in line.text for line in lines[:6])
@@ -164,8 +164,8 @@ PIECES = [
 
 @given(st.lists(st.sampled_from(PIECES), max_size=40).map("".join), st.integers(6, 40))
 def test_markdown_when_arbitrary_then_it_is_rendered_within_the_width(text, width):
-    lines = Renderer(Look(width, 10, STYLES), "AI").message(Entry(ANSWER, text))
-    assert all(line.cell_length <= width and line.text == visible(line.text) for line in lines)
+    lines = EntryRenderer(RenderOptions(width, 10, STYLES), "AI").render_message(TranscriptEntry(ANSWER, text))
+    assert all(line.cell_length <= width and line.text == sanitize(line.text) for line in lines)
 
 
 def test_table_when_narrow_then_no_text_is_lost(path):

@@ -13,14 +13,14 @@ from hypothesis import given, strategies as st
 from bench.shared.transcripts import RECORDED, write
 from sot_tui.agents.transcripts.reading import logs, records
 from sot_tui.agents.transcripts.reading.entries import LogReplacedError
-from sot_tui.screens.conversation.window import Window
+from sot_tui.screens.conversation.window import LogWindow
 from tests.screens.conversation.logs import answer, append, prompt, turns
 
 PROMPT = "free: echo one two ;; say: All **done** here."
 
 
 def story(log):
-    window = Window(log)
+    window = LogWindow(log)
     window.unfold_all(unfolded=True)
     while window.has_earlier:
         window.load_earlier()
@@ -45,7 +45,7 @@ def both_ways(log):
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 def test_recorded_log_when_read_then_it_has_prompts_calls_mail_and_answers(tmp_path, agent):
     path = write(tmp_path, agent, "/p", "first", second="second", answered="done", mailed="hello")
-    said, _ = story(logs.open_log(agent, str(path), ""))
+    said, _ = story(logs.open_transcript(agent, str(path), ""))
     said = [(kind, os.path.basename(text)[:6]) for kind, text in said]
     assert [entry for entry in said if entry[0] != "answer"] == [
         ("prompt", "first"),
@@ -59,7 +59,7 @@ def test_recorded_log_when_read_then_it_has_prompts_calls_mail_and_answers(tmp_p
 
 @pytest.mark.parametrize("agent", ["copilot", "gemini", "pi"])
 def test_log_of_another_agent_when_read_then_each_message_stands_once(agent):
-    said, window = story(logs.open_log(agent, str(next(RECORDED.glob(f"others/{agent}-*"))), ""))
+    said, window = story(logs.open_transcript(agent, str(next(RECORDED.glob(f"others/{agent}-*"))), ""))
     assert said == [
         ("prompt", PROMPT),
         ("answer", "I will do that."),
@@ -84,7 +84,7 @@ def test_opencode_when_its_last_row_changes_then_that_is_read_again(tmp_path):
         for number in range(100, 150):
             put(number, "user", '{"text": "more"}')
         put(150, "assistant", '{"content": [{"type": "text", "text": "Half"}]}')
-        said, window = story(logs.open_log("opencode", str(tmp_path / "a?b.db"), "ours"))
+        said, window = story(logs.open_transcript("opencode", str(tmp_path / "a?b.db"), "ours"))
         assert said[2:] == [
             ("Ran", "echo one two"),
             ("answer", "All **done** here."),
@@ -102,27 +102,27 @@ def test_log_when_records_are_damaged_or_huge_then_the_others_are_read(tmp_path)
     damage = b'{"type": "user", "mess\n\x00\xff\n[1]\n{"type": "novel"}\n' + b'{"a":' * 5000 + b"\n"
     huge, long = answer("x" * (logs.RECORD_BYTES + 1)), prompt("y" * 100_000) * 3
     path.write_bytes(turns(3, 200_000) + damage + huge + long + prompt("caf?").replace(b"?", b"\xe9") + b'{"type"')
-    texts = both_ways(logs.open_log("claude", str(path), ""))
+    texts = both_ways(logs.open_transcript("claude", str(path), ""))
     assert [text[:8] for text in texts[4:]] == ["question", "reply 2.", *["y" * 8] * 3, "caf\ufffd"]
 
 
 def test_line_when_half_written_then_it_is_read_once_it_is_whole(tmp_path):
     path, last = tmp_path / "log", answer("late")
     path.write_bytes(prompt("early") + last[:30])
-    log = logs.open_log("claude", str(path), "")
-    end = log.before(None).end
+    log = logs.open_transcript("claude", str(path), "")
+    end = log.page_before(None).end
     append(path, last[30:])
-    assert [entry.text for entry in log.after(end).entries] == ["late"]
+    assert [entry.text for entry in log.page_after(end).entries] == ["late"]
     path.write_bytes(b"")
     with pytest.raises(LogReplacedError):
-        log.after(end)
+        log.page_after(end)
 
 
 @pytest.mark.parametrize("agent", ["claude", "opencode"])
 def test_log_when_it_is_a_fifo_then_it_is_refused_without_blocking(tmp_path, agent):
     os.mkfifo(tmp_path / "log")
     with pytest.raises(OSError, match="not a regular file"):
-        logs.open_log(agent, str(tmp_path / "log"), "").before(None)
+        logs.open_transcript(agent, str(tmp_path / "log"), "").page_before(None)
 
 
 def _mutated(draw, value):
@@ -137,12 +137,14 @@ RECORDS = [
     (path.name.partition("-")[0], record)
     for path in sorted(RECORDED.rglob("*.jsonl"))
     for record in map(json.loads, path.read_text().splitlines())
-    if any(getattr(records, path.name.partition("-")[0])(record))
+    if any(getattr(records, f"parse_{path.name.partition('-')[0]}_record")(record))
 ]
 
 
 @given(st.sampled_from(RECORDS), st.data())
 def test_record_when_its_fields_have_other_types_then_entries_are_still_text(sample, data):
     agent, record = sample
-    for entry in getattr(records, agent)({key: _mutated(data.draw, value) for key, value in record.items()}):
+    for entry in getattr(records, f"parse_{agent}_record")(
+        {key: _mutated(data.draw, value) for key, value in record.items()}
+    ):
         assert {type(entry.text), type(entry.id)} == {str}

@@ -9,11 +9,11 @@ import pytest
 from textual.events import MouseScrollDown, MouseScrollUp
 
 from bench.shared.transcripts import write
-from sot_tui.agents.report import Report
+from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import AnswerNeed
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.values import RowSeen
+from sot_tui.fleet.values import RowSnapshot
 from sot_tui.screens.terminal import question
 from tests.screens.conversation.logs import answer, append, call, prompt, turns
 from tests.screens.fleets import NOW, fleet
@@ -23,7 +23,7 @@ from tests.screens.real import Opened
 from tests.screens.viewers import FakeViewer
 
 ANSWER = "Limits now apply **per API key**.\n\n- Anonymous calls share one bucket\n- Should they get `401` instead?"
-ROW = RowSeen("ws-api", "api", "api", "/src/api", "claude", "ready", is_agent=True, runs="claude")
+ROW = RowSnapshot("ws-api", "api", "api", "/src/api", "claude", "ready", is_agent=True, runs="claude")
 SIZES = pytest.mark.parametrize("size", [(120, 40), (80, 24), (50, 20)], ids="{0[0]}x{0[1]}".format)
 
 
@@ -35,7 +35,7 @@ def log(tmp_path):
 
 
 def session(log, state="idle", name="s", **more):
-    report = Report(state, "", "session file", NOW - 9)
+    report = StatusReport(state, "", "session file", NOW - 9)
     return Session("claude", name, "/src/api", "", report, 4242, transcript=str(log), **more)
 
 
@@ -67,7 +67,7 @@ async def dashboard(shown, *keys, size=(120, 40), terminal=b"", theme="sot-dark"
         client.viewers[ROW.id] = FakeViewer(terminal)
 
     async with opened(size, shown, *keys, theme=theme, laid_out=lay_out) as pilot:
-        yield Dashboard(None, pilot.app.desk.client, pilot.app, pilot)
+        yield Dashboard(None, pilot.app.window_state.client, pilot.app, pilot)
 
 
 async def test_session_in_another_terminal_when_selected_then_its_conversation_is_followed(log):
@@ -108,7 +108,9 @@ async def test_picture_of_a_search_in_a_conversation(log, size, theme, svg, txt)
     shown = outside(session(log, place="tmux 2:api"))
     async with dashboard(shown, "v", "slash", *"401", size=size, theme=theme) as screen:
         view = screen.nav.pane.conversation
-        await screen.until(lambda: view.frame.words == ("401",) and view.frame.match_line == view.size.height - 1)
+        await screen.until(
+            lambda: view.frame.search_terms == ("401",) and view.frame.match_line == view.size.height - 1
+        )
         check(screen.pilot, svg, txt)
 
 
@@ -130,7 +132,7 @@ async def test_request_when_open_then_it_stands_under_the_conversation_and_a_num
     monkeypatch.setattr(question, "READ_SECS", 0.0)
     async with dashboard(outside(session(log, "blocked"), requests={ASKED.id: ASKED}), size=size) as screen:
         await screen.sees("Should they get 401")
-        await screen.until(lambda: screen.nav.pane.asked.in_sight)
+        await screen.until(lambda: screen.nav.pane.shown_question.fully_visible)
         assert screen.screen_text().index("Should they get") < screen.screen_text().index("command: make clean")
         await screen.pilot.press("2")
         await screen.until(lambda: screen.engine.asked_for(AnswerNeed) == [AnswerNeed(ASKED.id, (2,))])

@@ -11,23 +11,23 @@ from textual.widgets import Input, OptionList
 
 from sot_tui.comm import registry
 from sot_tui.screens import actions
-from sot_tui.screens.actions import TABLE, Where
+from sot_tui.screens.actions import TABLE, KeyContext
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.changes.screen import ChangesScreen
 from sot_tui.screens.dialogs.account import AccountPicker
-from sot_tui.screens.dialogs.confirm import Confirm
-from sot_tui.screens.dialogs.details import Details
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.dialogs.details import AgentDetailsDialog
 from sot_tui.screens.dialogs.help import HelpScreen
-from sot_tui.screens.dialogs.name_and_note import NameAndNote
-from sot_tui.screens.dialogs.own_words import OwnWords
-from sot_tui.screens.dialogs.recover import RecoverDialog
+from sot_tui.screens.dialogs.name_and_note import NameAndNoteDialog
+from sot_tui.screens.dialogs.own_words import TextAnswerDialog
+from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.dialogs.theme import ThemePicker
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.list.nav import NavScreen
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.messages.compose import ComposeScreen
-from sot_tui.screens.messages.mail import MailScreen
-from sot_tui.screens.messages.unsent import UnsentScreen
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.messages.unsent import DraftsScreen
 from sot_tui.screens.prompts.agent_picker import AgentPicker
 from sot_tui.screens.prompts.queue_dialog import QueueDialog
 from sot_tui.screens.terminal.remote_row import RemoteRowScreen
@@ -38,29 +38,29 @@ from tests.screens.real import Opened, dashboard, joined, put
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from sot_tui.screens.base_screen import Place
+    from sot_tui.screens.base_screen import BaseScreen
 
 WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
-SCREENS: dict[Where, type[Place[Any]]] = {
-    Where.NAV: NavScreen,
-    Where.CHANGES: ChangesScreen,
-    Where.MAIL: MailScreen,
-    Where.COMPOSE: ComposeScreen,
-    Where.UNSENT: UnsentScreen,
-    Where.CONFIRM: Confirm,
-    Where.RECOVER: RecoverDialog,
-    Where.LOCKS: LocksScreen,
-    Where.EVENTS: EventsScreen,
-    Where.FAR: RemoteRowScreen,
-    Where.HELP: HelpScreen,
-    Where.OWN_WORDS: OwnWords,
-    Where.WALL: WallScreen,
-    Where.DETAILS: Details,
-    Where.NAME: NameAndNote,
-    Where.ACCOUNT: AccountPicker,
-    Where.QUEUE: QueueDialog,
-    Where.PICK_AGENT: AgentPicker,
-    Where.THEME: ThemePicker,
+SCREENS: dict[KeyContext, type[BaseScreen[Any]]] = {
+    KeyContext.NAV: NavScreen,
+    KeyContext.CHANGES: ChangesScreen,
+    KeyContext.MAIL: InboxScreen,
+    KeyContext.COMPOSE: ComposeScreen,
+    KeyContext.UNSENT: DraftsScreen,
+    KeyContext.CONFIRM: ConfirmDialog,
+    KeyContext.RECOVER: LockRecoveryDialog,
+    KeyContext.LOCKS: LocksScreen,
+    KeyContext.EVENTS: EventsScreen,
+    KeyContext.FAR: RemoteRowScreen,
+    KeyContext.HELP: HelpScreen,
+    KeyContext.OWN_WORDS: TextAnswerDialog,
+    KeyContext.WALL: WallScreen,
+    KeyContext.DETAILS: AgentDetailsDialog,
+    KeyContext.NAME: NameAndNoteDialog,
+    KeyContext.ACCOUNT: AccountPicker,
+    KeyContext.QUEUE: QueueDialog,
+    KeyContext.PICK_AGENT: AgentPicker,
+    KeyContext.THEME: ThemePicker,
 }
 
 
@@ -96,9 +96,9 @@ async def test_palette_when_opened_then_lists_every_action_that_works_here_and_e
     put(comm_home, anna=WORKING, bob=WORKING)
     async with joined(comm_home, (120, 60)) as opened:
         names = "\n".join(await open_palette(opened))
-        for action in (*actions.of(Where.NAV), *actions.of(Where.EVERYWHERE)):
-            if not action.each:
-                assert f"  ({actions.spoken_keys(action)})\n" in names
+        for action in (*actions.actions_in(KeyContext.NAV), *actions.actions_in(KeyContext.EVERYWHERE)):
+            if not action.takes_key:
+                assert f"  ({actions.format_keys(action)})\n" in names
         for handle in ("@anna", "@bob", "@operator-box"):
             assert handle in names
 
@@ -142,7 +142,7 @@ async def test_palette_when_a_summary_is_hostile_then_shows_it_inert(comm_home: 
         book.agents["bob" + hostile] = dict(book.entry("anna") or {})
         return True
 
-    registry.replace(home, change, registry.Wait.RULED)
+    registry.update(home, change, registry.RegistryTimeout.RULED)
     async with dashboard(comm_home) as opened:
         await opened.until(lambda: len(opened.lines.keys) == 3, "the join")
         for query in ("@anna", "@bob", "app.quit", ""):
@@ -167,13 +167,13 @@ async def test_palette_when_keys_come_in_one_burst_then_enter_takes_what_the_let
 @pytest.mark.parametrize(
     "action", [action for action in TABLE if action.where in SCREENS], ids=lambda a: f"{a.where.name}-{a.name}"
 )
-def test_action_when_it_is_in_the_table_then_its_screen_can_do_it(action: actions.Action) -> None:
+def test_action_when_it_is_in_the_table_then_its_screen_can_do_it(action: actions.UserAction) -> None:
     assert callable(getattr(SCREENS[action.where], f"action_{action.name}"))
     assert SCREENS[action.where].WHERE is action.where
 
 
-@pytest.mark.parametrize("action", actions.of(Where.EVERYWHERE), ids=lambda action: action.name)
-def test_action_when_it_works_everywhere_then_the_app_can_do_it(action: actions.Action) -> None:
+@pytest.mark.parametrize("action", actions.actions_in(KeyContext.EVERYWHERE), ids=lambda action: action.name)
+def test_action_when_it_works_everywhere_then_the_app_can_do_it(action: actions.UserAction) -> None:
     assert callable(getattr(SotApp, f"action_{action.name}"))
 
 
@@ -182,21 +182,29 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
     meanings: dict[str, set[str]] = {}
     for action in TABLE:
         # Any key that a person might press closes the help; Enter in a list of locks goes into the first of them.
-        keys = {"escape"} if action.where in {Where.HELP, Where.DETAILS} else set(action.keys)
-        if (action.where, action.name) == (Where.WALL, "back"):
+        keys = {"escape"} if action.where in {KeyContext.HELP, KeyContext.DETAILS} else set(action.keys)
+        if (action.where, action.name) == (KeyContext.WALL, "back"):
             keys.discard("w")  # what opens it closes it
-        if (action.where, action.name) in {(Where.NAME, "next"), (Where.WALL, "right"), (Where.CHANGES, "view")}:
+        if (action.where, action.name) in {
+            (KeyContext.NAME, "next"),
+            (KeyContext.WALL, "right"),
+            (KeyContext.CHANGES, "view"),
+        }:
             keys -= {"tab", "up", "down"}  # they go on to the next field or tile
         # In an answer or a prompt, Enter sends.
-        sends = action.name == "send" and action.where in {Where.OWN_WORDS, Where.PROMPT, Where.EDIT_PROMPT}
-        if sends or (action.where, action.name) == (Where.LOCKS, "recover"):
+        sends = action.name == "send" and action.where in {
+            KeyContext.OWN_WORDS,
+            KeyContext.PROMPT,
+            KeyContext.EDIT_PROMPT,
+        }
+        if sends or (action.where, action.name) == (KeyContext.LOCKS, "recover"):
             keys.discard("enter")
         for key in keys:
             meanings.setdefault(key, set()).add(_meaning(action))
     assert {key: names for key, names in meanings.items() if len(names) > 1} == {}
 
 
-def _meaning(action: actions.Action) -> str:
+def _meaning(action: actions.UserAction) -> str:
     """Return what an action is about, as a person would say it of its key."""
     about = {
         "open_mail": "go in", "open_letter": "go in", "open_draft": "go in", "lock": "locks", "search": "narrow",
@@ -211,22 +219,22 @@ def _meaning(action: actions.Action) -> str:
     return about.get(action.name, action.name)
 
 
-@pytest.mark.parametrize("where", [Where.NAV, Where.LOCKS, Where.EVENTS])
-async def test_help_when_asked_then_shows_the_keys_of_this_screen_alone(comm_home: Path, where: Where) -> None:
+@pytest.mark.parametrize("where", [KeyContext.NAV, KeyContext.LOCKS, KeyContext.EVENTS])
+async def test_help_when_asked_then_shows_the_keys_of_this_screen_alone(comm_home: Path, where: KeyContext) -> None:
     put(comm_home, anna=WORKING)
     async with joined(comm_home, (120, 95)) as opened:
-        if where is not Where.NAV:
-            await opened.pilot.press("l" if where is Where.LOCKS else "e")
+        if where is not KeyContext.NAV:
+            await opened.pilot.press("l" if where is KeyContext.LOCKS else "e")
         await opened.pilot.press("question_mark")
         await opened.until(lambda: isinstance(opened.app.screen, HelpScreen))
         text = " ".join(opened.screen_text().replace("│", " ").split())
         assert f"Keys {where.value}" in text
-        for action in (*actions.of(where), *actions.of(Where.EVERYWHERE)):
+        for action in (*actions.actions_in(where), *actions.actions_in(KeyContext.EVERYWHERE)):
             assert action.help in text
         for other in TABLE:
-            if other.where in SCREENS and other.where not in {where, Where.HELP}:
-                general = (*actions.of(Where.LINES), *actions.of(Where.EVERYWHERE))
-                mine = {action.help for action in (*actions.of(where), *general)}
+            if other.where in SCREENS and other.where not in {where, KeyContext.HELP}:
+                general = (*actions.actions_in(KeyContext.LINES), *actions.actions_in(KeyContext.EVERYWHERE))
+                mine = {action.help for action in (*actions.actions_in(where), *general)}
                 assert any(other.help in one for one in mine) or other.help not in text, other
 
 
@@ -238,9 +246,15 @@ async def test_key_line_when_there_is_little_room_then_leaves_out_what_is_wanted
     async with joined(comm_home, (width, 30)) as opened:
         told = opened.says("#keys").split("  ")
         await opened.pilot.pause()
-        can = [action for action in actions.of(Where.NAV) if action.label and opened.nav.offers(action.name)]
-        named = [f"{actions.spoken(action.keys[0])} {opened.nav.label_of(action)}" for action in can]
-        general = [f"{actions.spoken(a.keys[0])} {a.label}" for a in actions.of(Where.EVERYWHERE) if a.label]
+        can = [
+            action
+            for action in actions.actions_in(KeyContext.NAV)
+            if action.label and opened.nav.should_show_key(action.name)
+        ]
+        named = [f"{actions.format_key(action.keys[0])} {opened.nav.label_for_action(action)}" for action in can]
+        general = [
+            f"{actions.format_key(a.keys[0])} {a.label}" for a in actions.actions_in(KeyContext.EVERYWHERE) if a.label
+        ]
         assert told[-len(general) :] == general
         shown = told[: -len(general)]
         assert shown == named[: len(shown)]

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 import pytest
 from textual.widgets import Button
 
-from sot_tui.comm import lock_look, registry, registry_lock
-from sot_tui.screens.dialogs.recover import RecoverDialog
+from sot_tui.comm import lock_inspection, registry, registry_lock
+from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from tests.screens.real import Opened, hold_lock, joined, kill, put
 
 if TYPE_CHECKING:
@@ -19,12 +19,12 @@ if TYPE_CHECKING:
 IDLE: dict[str, object] = {"state": "idle"}
 
 
-async def open_dialog(opened: Opened) -> RecoverDialog:
+async def open_dialog(opened: Opened) -> LockRecoveryDialog:
     await opened.until(lambda: opened.says("#lock-banner"), "the banner")
     await opened.pilot.press("ctrl+r")
-    await opened.until(lambda: isinstance(opened.app.screen, RecoverDialog), "the dialog")
+    await opened.until(lambda: isinstance(opened.app.screen, LockRecoveryDialog), "the dialog")
     screen = opened.app.screen
-    assert isinstance(screen, RecoverDialog)
+    assert isinstance(screen, LockRecoveryDialog)
     return screen
 
 
@@ -97,7 +97,7 @@ async def test_dialog_when_another_writer_is_first_then_says_so(comm_home: Path)
         kill(hold_lock(home))
         dialog = await open_dialog(opened)
         await opened.until(lambda: dialog.query_one("#recover-go", Button).display)
-        await asyncio.to_thread(registry.touch, home, "anna", registry.Wait.RULED)
+        await asyncio.to_thread(registry.update_last_seen, home, "anna", registry.RegistryTimeout.RULED)
         await opened.until(lambda: "another writer cleared it: " in flat(opened))
         assert not dialog.query_one("#recover-go", Button).display
         await opened.pilot.press("enter")
@@ -118,7 +118,7 @@ async def test_dialog_when_another_process_holds_the_lock_meanwhile_then_says_so
             assert (comm_home / ".registry.lock").exists()
         finally:
             kill(holder)
-        await asyncio.to_thread(registry.touch, home, "anna", registry.Wait.RULED)
+        await asyncio.to_thread(registry.update_last_seen, home, "anna", registry.RegistryTimeout.RULED)
         await opened.until(lambda: "another writer cleared it: " in flat(opened))
 
 
@@ -131,8 +131,8 @@ async def test_recover_when_another_writer_is_first_at_the_key_press_then_says_s
         await opened.until(lambda: dialog.query_one("#recover-go", Button).display)
         other = await asyncio.create_subprocess_exec(
             sys.executable, "-c",
-            "import sys; from sot_tui.comm import registry; from sot_tui.comm.home import Home;"
-            "registry.touch(Home(sys.argv[1]), 'anna', registry.Wait.HEARTBEAT)",
+            "import sys; from sot_tui.comm import registry; from sot_tui.comm.home import CommHome;"
+            "registry.update_last_seen(CommHome(sys.argv[1]), 'anna', registry.RegistryTimeout.HEARTBEAT)",
             home.path,
         )  # fmt: skip
         await opened.until(lambda: list(comm_home.glob(".registry.lock.reclaim.*")), "its marker")
@@ -161,9 +161,9 @@ async def test_lock_when_free_then_there_is_nothing_to_recover(comm_home: Path) 
 
 def test_write_of_a_moment_when_looked_at_twice_then_is_no_wedge(comm_home: Path) -> None:
     home = put(comm_home, anna=IDLE)
-    held = registry_lock.take(home, registry_lock.Wait.RULED)
-    assert isinstance(held, registry_lock.Held)
+    held = registry_lock.acquire(home, registry_lock.RegistryTimeout.RULED)
+    assert isinstance(held, registry_lock.HeldRegistryLock)
     try:
-        assert lock_look.look(home).age_s < 2
+        assert lock_inspection.inspect_lock(home).age_s < 2
     finally:
         registry_lock.release(home, held)

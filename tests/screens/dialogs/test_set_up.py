@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 from sot_tui.notify import running_senders, settings
 from sot_tui.screens.dialogs import set_up
 from sot_tui.setup import other_terminals
@@ -34,7 +34,7 @@ def claude():
 
 
 async def answer(opened, key, *keys):
-    opened.app.desk.home = home_here()
+    opened.app.window_state.home = current_home()
     await opened.pilot.press(key)
     await opened.until(lambda: opened.says("#confirm-lines"))
     assert "…" not in opened.says("#confirm-lines").partition("Saves")[0]
@@ -46,13 +46,13 @@ async def answer(opened, key, *keys):
 @pytest.mark.parametrize(("who", "piece"), [({}, "#known"), ({"a": "o"}, "#message")])
 async def test_offer_when_nothing_is_set_up_then_is_made_once_and_moves_nothing(who, piece):
     async with cockpit(who, (50, 20)) as opened:
-        desk, was = opened.app.desk, opened.nav.query_one("#cockpit").region
-        await set_up.offer(desk, home_here())
+        desk, was = opened.app.window_state, opened.nav.query_one("#cockpit").region
+        await set_up.offer_missing_setup(desk, current_home())
         await opened.until(lambda: "Press H for other terminals, P for phone pushes" in opened.says(piece))
         assert (opened.screen_text().count("Press H"), opened.nav.query_one("#cockpit").region) == (1, was)
-        desk.offers = {}
-        await set_up.offer(desk, home_here())
-        assert not desk.offers
+        desk.setup_hints = {}
+        await set_up.offer_missing_setup(desk, current_home())
+        assert not desk.setup_hints
 
 
 async def test_hooks_when_agreed_to_then_are_those_of_the_command_and_broken_settings_stay(claude):
@@ -67,14 +67,14 @@ async def test_hooks_when_agreed_to_then_are_those_of_the_command_and_broken_set
         assert "is left alone" in opened.says("#message")
     assert hooks.main(["status", "--agent", "claude"]) == 0
     assert [one.read_text() for one in broken.parent.iterdir()] == ["{"]
-    assert other_terminals.plan(home_here(), os.environ).is_empty
+    assert other_terminals.plan_setup(current_home(), os.environ).is_empty
 
 
 async def test_preview_when_four_agents_are_here_then_it_is_whole_at_the_smallest_size():
     for name in (".claude", ".codex", ".gemini", ".copilot"):
         (Path.home() / name).mkdir()
     async with cockpit({}, (50, 20)) as opened:
-        opened.app.desk.home = home_here()
+        opened.app.window_state.home = current_home()
         await opened.pilot.press("H")
         await opened.until(lambda: "Undo" in opened.screen_text())
         shown = " ".join(opened.screen_text().replace("│", " ").split())
@@ -90,19 +90,19 @@ async def test_offer_when_the_plugin_is_of_another_version_then_it_comes_at_ever
         elsewhere.setenv("PATH", str(Path.home()), prepend=":")
         assert setup.main(["--yes"]) == 0
     async with cockpit({}, (80, 24)) as opened:
-        desk = opened.app.desk
+        desk = opened.app.window_state
         for _ in range(2):
-            desk.offers = {}
-            await set_up.offer(desk, home_here())
-            assert desk.offer == "Press H to update the Claude Code plugin"
+            desk.setup_hints = {}
+            await set_up.offer_missing_setup(desk, current_home())
+            assert desk.setup_hint_text == "Press H to update the Claude Code plugin"
         await answer(opened, "H", "right", "enter")
-        assert not desk.offers
+        assert not desk.setup_hints
     assert str(link) not in (claude / "skills/sot-tui/hooks/bridge.ts").read_text()
 
 
 @pytest.mark.usefixtures("claude")
 async def test_pushes_when_agreed_to_then_the_running_engine_and_the_hooks_use_the_topic(comm_home, topic):
-    kept = Path(paths.topic_file(os.environ))
+    kept = Path(paths.ntfy_url_file(os.environ))
     async with joined(comm_home, (50, 20)) as opened:
         await opened.until(opened.engine.decisions.is_set)
         await answer(opened, "P", "shift+tab", "x", "enter", "enter", "escape")
@@ -112,19 +112,23 @@ async def test_pushes_when_agreed_to_then_the_running_engine_and_the_hooks_use_t
         assert hooks.main(["status", "--notify"]) == 0
         await opened.until(lambda: os.path.exists(settings.socket_path(os.environ)), "the engine serves the hooks")
         await answer(opened, "P", "shift+tab", "end", "z", "enter", "enter")
-        await opened.until(lambda: running_senders.all_here(opened.home, os.environ)[0].sends.value == "as here")
-        inbox.file_lines(
-            opened.home, "operator-box", frames.frame("a-box", "operator-box", "", "Hello", stamp(opened.engine.now()))
+        await opened.until(
+            lambda: running_senders.list_running_senders(opened.home, os.environ)[0].sends.value == "as here"
+        )
+        inbox.append_lines(
+            opened.home,
+            "operator-box",
+            frames.encode_frame("a-box", "operator-box", "", "Hello", format_timestamp(opened.engine.now())),
         )
         await opened.until(lambda: "Hello" in topic.bodies[-1], "the engine's own push")
         assert topic.got[-1].path == topic.got[0].path + "z"
-        opened.app.desk.said = None
-        await set_up.offer(opened.app.desk, opened.home)
-        assert not opened.app.desk.offers
+        opened.app.window_state.last_outcome = None
+        await set_up.offer_missing_setup(opened.app.window_state, opened.home)
+        assert not opened.app.window_state.setup_hints
 
 
 @pytest.mark.parametrize("name", ["STEWARD_NTFY_DISABLED", "STEWARD_NTFY_URL_FILE", "SOT_WORKSPACE_ID"])
 def test_saved_topic_when_the_environment_decides_then_does_not_count(name, topic):
-    settings.keep_topic(home_here(), os.environ, topic.url)
-    assert settings.target(home_here(), os.environ).url == topic.url
-    assert settings.target(home_here(), {**os.environ, name: "true"}) is None
+    settings.save_topic(current_home(), os.environ, topic.url)
+    assert settings.read_push_target(current_home(), os.environ).url == topic.url
+    assert settings.read_push_target(current_home(), {**os.environ, name: "true"}) is None

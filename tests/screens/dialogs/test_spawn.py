@@ -13,15 +13,15 @@ import pytest
 from textual.events import Key
 from textual.widgets import Input, TextArea
 
-from sot_tui.engine.client import CreateRow, Folders, ListFolders, RowDone
+from sot_tui.engine.client import CreateRow, FolderSuggestions, ListFolders, StartRowResult
 from sot_tui.fleet import state as rules
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.help import HelpScreen
-from sot_tui.screens.dialogs.spawn import Form, SpawnScreen
+from sot_tui.screens.dialogs.spawn import StartAgentDialog, StartAgentForm
 from sot_tui.screens.list.nav import NavScreen
-from sot_tui.screens.show import Words
-from sot_tui.screens.widgets.lines import Lines
-from sot_tui.screens.widgets.radio_choice import Pick
+from sot_tui.screens.show import SafeText
+from sot_tui.screens.widgets.lines import LineList
+from sot_tui.screens.widgets.radio_choice import RadioGroup
 from tests.rows.supervised import capsules_below
 from tests.screens.fleets import FakeClient, with_rows
 from tests.screens.list.scenes import cockpit, press
@@ -52,18 +52,18 @@ def project(comm_home: Path, name: str = "Api") -> Path:
     return folder
 
 
-def form(opened: Opened) -> SpawnScreen:
+def form(opened: Opened) -> StartAgentDialog:
     screen = opened.app.screen
-    assert isinstance(screen, SpawnScreen), opened.screen_text()
+    assert isinstance(screen, StartAgentDialog), opened.screen_text()
     return screen
 
 
-def left(opened: Opened) -> Form | None:
-    return opened.app.desk.form
+def left(opened: Opened) -> StartAgentForm | None:
+    return opened.app.window_state.form
 
 
 async def until_open(opened: Opened) -> None:
-    await opened.until(lambda: isinstance(opened.app.screen, SpawnScreen), "the form")
+    await opened.until(lambda: isinstance(opened.app.screen, StartAgentDialog), "the form")
 
 
 async def until_started(opened: Opened, label: str = "Api") -> str:
@@ -75,8 +75,8 @@ async def until_started(opened: Opened, label: str = "Api") -> str:
 
 
 def selected_row(opened: Opened) -> str:
-    one = rules.line_of(opened.fleet, opened.lines.selected or "")
-    row = rules.row_of(opened.fleet, one) if one else None
+    one = rules.find_agent(opened.fleet, opened.lines.selected or "")
+    row = rules.find_row(opened.fleet, one) if one else None
     return row.id if row else ""
 
 
@@ -90,7 +90,7 @@ async def test_new_when_filled_by_keys_then_its_row_runs_and_is_selected(comm_ho
         await opened.pilot.press("n")
         await until_open(opened)
         await opened.pilot.press("shift+tab", *f"{folder.parent}/")
-        known = form(opened).query_one("#spawn-known", Lines)
+        known = form(opened).query_one("#spawn-known", LineList)
         await opened.until(lambda: list(known.keys) == [str(folder), f"{folder.parent}/Web"], "the folders there are")
         await opened.pilot.press("down", "up", "tab")
         assert form(opened).query_one("#spawn-folder", Input).value == f"{folder}/"
@@ -100,7 +100,7 @@ async def test_new_when_filled_by_keys_then_its_row_runs_and_is_selected(comm_ho
         row = await until_started(opened)
         assert opened.fleet.rows[row].root == str(folder)
         await opened.until(lambda: opened.fleet.rows[row].phase == "ready")
-        assert opened.app.desk.said.sentence == f"Started Api in {folder}"
+        assert opened.app.window_state.last_outcome.sentence == f"Started Api in {folder}"
 
 
 async def test_new_when_filled_by_clicks_then_its_row_runs(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -111,13 +111,13 @@ async def test_new_when_filled_by_clicks_then_its_row_runs(comm_home: Path, monk
         await until_open(opened)
         await opened.pilot.click("#spawn-folder")
         form(opened).query_one("#spawn-folder", Input).value = f"{folder.parent}/A"
-        known = form(opened).query_one("#spawn-known", Lines)
+        known = form(opened).query_one("#spawn-known", LineList)
         await opened.until(lambda: list(known.keys) == [str(folder)] and known.region.height, "the folder")
         await opened.pilot.click(known, offset=(4, 0))
         assert form(opened).query_one("#spawn-folder", Input).value == f"{folder}/"
-        pick = form(opened).query_one(Pick)
+        pick = form(opened).query_one(RadioGroup)
         await opened.pilot.click(pick, offset=(f"{pick.content}".index("shell") + 1, 0))
-        await opened.until(lambda: pick.chosen == "none", "the shell")
+        await opened.until(lambda: pick.selected_key == "none", "the shell")
         await opened.pilot.click("#spawn-start")
         row = await until_started(opened)
         assert opened.fleet.rows[row].agent == "none"
@@ -137,10 +137,10 @@ async def test_new_when_the_folder_is_taken_then_a_worktree_is_proposed_and_each
             assert opened.app.focused.id == f"spawn-{field}"
 
         await opened.until(lambda: opened.engine.rows)
-        opened.app.desk.form = Form(str(folder), "command", command=SHELL)
+        opened.app.window_state.form = StartAgentForm(str(folder), "command", command=SHELL)
         await opened.pilot.press("n", "ctrl+s")
         await until_started(opened)
-        assert left(opened) == Form(agent="command")
+        assert left(opened) == StartAgentForm(agent="command")
         await opened.pilot.press("n")
         await opened.until(lambda: opened.says("#spawn-result") == "This folder is in use by Api")
         assert "● a new worktree" in opened.says("#spawn-where")
@@ -154,14 +154,16 @@ async def test_new_when_the_folder_is_taken_then_a_worktree_is_proposed_and_each
         assert form(opened).query_one("#spawn-folder").value == str(tree)
         await opened.pilot.press("tab", "enter", *"cat", "ctrl+s")
         await until_started(opened, tree.name)
-        assert opened.app.desk.said.sentence == f"Started Api/fix-login in {tree}"
+        assert opened.app.window_state.last_outcome.sentence == f"Started Api/fix-login in {tree}"
         assert list(tree.parent.iterdir()) == [tree]
         assert (folder / ".git/worktrees" / tree.name / "sot-tui-worktree").exists()
 
 
 async def test_folder_when_the_form_opens_then_is_the_selected_project_above_the_recent_ones():
     async with cockpit({"a": "o", "b": "o"}, (50, 20)) as opened:
-        opened.engine.answers[ListFolders] = Folders(recent=("/old",), agents=(("copilot", "GitHub Copilot CLI"),))
+        opened.engine.answers[ListFolders] = FolderSuggestions(
+            recent=("/old",), agents=(("copilot", "GitHub Copilot CLI"),)
+        )
         for keys, folder in (
             ("n shift+tab tab", "/src/a"),
             ("j n shift+tab enter", "/src/b"),
@@ -182,7 +184,7 @@ async def test_keys_when_typed_behind_the_start_then_wait_for_the_new_agent(monk
         async def made(_):
             await go.wait()
             scene.put("new", "o")
-            return RowDone(good=True, sentence="", row="new")
+            return StartRowResult(good=True, sentence="", row="new")
 
         scene.answers[CreateRow] = made
         for key in ("n", "t", "ctrl+s", "enter", "x"):
@@ -203,11 +205,11 @@ async def test_form_when_an_agent_has_ended_there_then_a_task_starts_the_same_ag
     program.chmod(0o755)
     async with joined(comm_home, ROOMY) as opened:
         await opened.until(lambda: opened.engine.rows)
-        opened.app.desk.form = Form(str(folder), "pi")
+        opened.app.window_state.form = StartAgentForm(str(folder), "pi")
         await opened.pilot.press("n", "tab", "tab", *"--model 'a b' hello", "ctrl+s")
         first = await until_started(opened)
-        await opened.until(lambda: rules.end_of(opened.fleet.rows[first]), "it has ended")
-        opened.app.desk.form = None  # as in a new window
+        await opened.until(lambda: rules.describe_row_end(opened.fleet.rows[first]), "it has ended")
+        opened.app.window_state.form = None  # as in a new window
         await opened.pilot.press("n")
         await opened.until(lambda: "--model 'a b'" in opened.screen_text(), "the remembered arguments")
         assert "● this folder" in opened.says("#spawn-where")
@@ -221,8 +223,8 @@ async def test_form_when_an_agent_has_ended_there_then_a_task_starts_the_same_ag
 async def test_arguments_when_typed_then_another_projects_do_not_replace_them() -> None:
     client = FakeClient(with_rows())
     remembered = (("claude", ("--model", "opus")), ("codex", ("--search",)))
-    client.answers[ListFolders] = Folders(project="/a", arguments=remembered)
-    client.answers[CreateRow] = RowDone(good=False, sentence="no")
+    client.answers[ListFolders] = FolderSuggestions(project="/a", arguments=remembered)
+    client.answers[CreateRow] = StartRowResult(good=False, sentence="no")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n", "tab", "right", "ctrl+s", "left", "tab", "ctrl+u", "ctrl+s")
@@ -238,25 +240,37 @@ async def test_arguments_when_typed_then_another_projects_do_not_replace_them() 
 @pytest.mark.parametrize(
     ("filled", "field", "words"),
     [
-        (Form(" "), "folder", "Choose a folder first"),
-        (Form("/a", "command"), "command", "Type the command to run"),
-        (Form("/a", "command", command="a 'b"), "command", "Check the command: No closing quotation"),
-        (Form("/a", "none", task="x"), "task", "A shell cannot take a task. Leave it empty, or choose an agent"),
+        (StartAgentForm(" "), "folder", "Choose a folder first"),
+        (StartAgentForm("/a", "command"), "command", "Type the command to run"),
+        (StartAgentForm("/a", "command", command="a 'b"), "command", "Check the command: No closing quotation"),
         (
-            Form("/a", "command", command="vi", task="x"),
+            StartAgentForm("/a", "none", task="x"),
+            "task",
+            "A shell cannot take a task. Leave it empty, or choose an agent",
+        ),
+        (
+            StartAgentForm("/a", "command", command="vi", task="x"),
             "task",
             "This command is not a known agent, so it cannot take a task. Leave it empty",
         ),
-        (Form("/a", typed_arguments={"claude": "'"}), "arguments", "Check the arguments: No closing quotation"),
-        (Form("/a", where="worktree"), "where", "A worktree needs a git repository, and this folder is not in one"),
+        (
+            StartAgentForm("/a", typed_arguments={"claude": "'"}),
+            "arguments",
+            "Check the arguments: No closing quotation",
+        ),
+        (
+            StartAgentForm("/a", where="worktree"),
+            "where",
+            "A worktree needs a git repository, and this folder is not in one",
+        ),
     ],
 )
 async def test_new_when_nobody_can_be_asked_then_says_what_is_missing(filled, field, words):
     client = FakeClient(with_rows())
-    client.answers[ListFolders] = Folders(project="/a")
+    client.answers[ListFolders] = FolderSuggestions(project="/a")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
-        app.desk.form = filled
+        app.window_state.form = filled
         await pilot.press("n", "ctrl+s")
         assert (str(app.screen.query_one("#spawn-result").content), app.focused.id) == (words, f"spawn-{field}")
         assert not client.asked_for(CreateRow)
@@ -265,27 +279,27 @@ async def test_new_when_nobody_can_be_asked_then_says_what_is_missing(filled, fi
 @pytest.mark.parametrize(
     ("code", "filled", "field"),
     [
-        ("no_such_path", Form("/a"), "folder"),
-        ("duplicate_root", Form("/a"), "folder"),
-        ("unknown_account", Form("/a", account="wrok"), "account"),
-        ("unsupported_agent_on_this_host", Form("/a"), "agent"),
-        ("unsupported_agent_on_this_host", Form("/a", "command", command="vmi"), "command"),
-        ("persist_failed", Form("/a"), "task"),
+        ("no_such_path", StartAgentForm("/a"), "folder"),
+        ("duplicate_root", StartAgentForm("/a"), "folder"),
+        ("unknown_account", StartAgentForm("/a", account="wrok"), "account"),
+        ("unsupported_agent_on_this_host", StartAgentForm("/a"), "agent"),
+        ("unsupported_agent_on_this_host", StartAgentForm("/a", "command", command="vmi"), "command"),
+        ("persist_failed", StartAgentForm("/a"), "task"),
     ],
 )
 async def test_new_when_refused_then_the_field_that_the_refusal_is_about_has_the_keys(
-    code: str, filled: Form, field: str
+    code: str, filled: StartAgentForm, field: str
 ) -> None:
     client = FakeClient(with_rows())
-    client.answers[CreateRow] = RowDone(good=False, sentence="no", code=code)
+    client.answers[CreateRow] = StartRowResult(good=False, sentence="no", code=code)
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
-        app.desk.form = filled
+        app.window_state.form = filled
         await pilot.press("n")
         app.screen.query_one("#spawn-task").focus()
         await pilot.press("ctrl+s")
         assert app.focused is app.screen.query_one(f"#spawn-{field}")
-        assert "no" in str(app.screen.query_one("#spawn-result", Words).content)
+        assert "no" in str(app.screen.query_one("#spawn-result", SafeText).content)
 
 
 async def test_help_when_a_field_has_the_keys_then_f1_shows_it_and_the_key_line_says_so() -> None:
@@ -293,15 +307,15 @@ async def test_help_when_a_field_has_the_keys_then_f1_shows_it_and_the_key_line_
     async with app.run_test(size=(50, 20)) as pilot:
         await pilot.pause()
         await pilot.press("n", "question_mark")
-        assert isinstance(app.screen, SpawnScreen)
+        assert isinstance(app.screen, StartAgentDialog)
         assert app.screen.query_one("#spawn-task", TextArea).text == "?"
-        assert "F1 help" in str(app.screen.query_one("#keys", Words).content)
+        assert "F1 help" in str(app.screen.query_one("#keys", SafeText).content)
         await pilot.press("f1")
         await pilot.pause()
         assert isinstance(app.screen, HelpScreen)
         await pilot.press("f1")
         await pilot.pause()
-        assert isinstance(app.screen, SpawnScreen)
+        assert isinstance(app.screen, StartAgentDialog)
 
 
 async def test_folder_when_it_is_completed_then_the_next_tab_goes_into_it(comm_home: Path) -> None:
@@ -322,18 +336,18 @@ async def test_folder_when_an_older_list_comes_after_tab_then_none_of_it_is_take
     """Who typed a whole path and pressed Tab at once got another folder now and then, and an agent ran there."""
     client, held = FakeClient(with_rows()), asyncio.Event()
 
-    async def listed(asked: ListFolders) -> Folders:
+    async def listed(asked: ListFolders) -> FolderSuggestions:
         if asked.prefix == "/new":
-            return Folders()
+            return FolderSuggestions()
         await held.wait()
-        return Folders(("/old",), ("/old",))
+        return FolderSuggestions(("/old",), ("/old",))
 
     client.answers[ListFolders] = listed
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n", "shift+tab")
         screen = app.screen
-        assert isinstance(screen, SpawnScreen)
+        assert isinstance(screen, StartAgentDialog)
         field = screen.query_one("#spawn-folder", Input)
         held.set()  # it is on its way while these keys are answered
         field.value = "/new"
@@ -352,7 +366,7 @@ async def test_account_when_there_are_several_then_one_is_chosen_as_a_folder_is(
         await until_open(opened)
         account, known = (
             form(opened).query_one("#spawn-account", Input),
-            form(opened).query_one("#spawn-accounts", Lines),
+            form(opened).query_one("#spawn-accounts", LineList),
         )
         await opened.until(lambda: form(opened).query_one("#spawn-account-line").display, "the accounts are known")
         await opened.pilot.press("shift+tab", *f"{folder}", "enter", "tab", "enter")
@@ -372,7 +386,7 @@ async def test_account_when_there_are_several_then_one_is_chosen_as_a_folder_is(
 
 async def test_account_when_there_is_only_one_then_none_is_asked_for() -> None:
     client = FakeClient(with_rows())
-    client.answers[ListFolders] = Folders(accounts=("default",))
+    client.answers[ListFolders] = FolderSuggestions(accounts=("default",))
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n")
@@ -384,21 +398,21 @@ async def test_account_when_there_is_only_one_then_none_is_asked_for() -> None:
 @pytest.mark.parametrize(
     ("filled", "wish"),
     [
-        (Form("/a/", task="t"), CreateRow("", "/a", "claude", task="t")),
-        (Form("/", "codex", " api ", "work"), CreateRow("", "/", "codex")),
-        (Form("/a", "claude", account="work"), CreateRow("", "/a", "claude", account="work")),
-        (Form("/a", "none", command="vi"), CreateRow("", "/a", "none")),
-        (Form("/a", "command", command="vi 'a b'"), CreateRow("", "/a", "none", command=("vi", "a b"))),
+        (StartAgentForm("/a/", task="t"), CreateRow("", "/a", "claude", task="t")),
+        (StartAgentForm("/", "codex", " api ", "work"), CreateRow("", "/", "codex")),
+        (StartAgentForm("/a", "claude", account="work"), CreateRow("", "/a", "claude", account="work")),
+        (StartAgentForm("/a", "none", command="vi"), CreateRow("", "/a", "none")),
+        (StartAgentForm("/a", "command", command="vi 'a b'"), CreateRow("", "/a", "none", command=("vi", "a b"))),
     ],
 )
-def test_form_when_whole_then_asks_for_what_its_agent_has(filled: Form, wish: CreateRow) -> None:
-    assert filled.wish(Folders()) == wish
+def test_form_when_whole_then_asks_for_what_its_agent_has(filled: StartAgentForm, wish: CreateRow) -> None:
+    assert filled.build_request(FolderSuggestions()) == wish
 
 
 async def test_new_when_its_folder_cannot_be_listed_then_says_why_and_can_be_started() -> None:
     client = FakeClient(with_rows())
-    client.answers[ListFolders] = Folders(fault="/x: Permission denied")
-    client.answers[CreateRow] = RowDone(good=True, sentence="", row=next(iter(client.fleet.rows)))
+    client.answers[ListFolders] = FolderSuggestions(fault="/x: Permission denied")
+    client.answers[CreateRow] = StartRowResult(good=True, sentence="", row=next(iter(client.fleet.rows)))
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n", "shift+tab", "slash", "x")
@@ -415,5 +429,5 @@ async def test_task_when_the_form_opens_then_has_focus_and_is_kept() -> None:
         task = app.screen.query_one("#spawn-task", TextArea)
         assert app.focused is task
         await pilot.press(*"hi")
-        assert app.desk.form is not None
-        assert app.desk.form.task == "hi"
+        assert app.window_state.form is not None
+        assert app.window_state.form.task == "hi"

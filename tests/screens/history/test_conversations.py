@@ -10,13 +10,13 @@ import pytest
 
 from bench.shared.transcripts import write
 from sot_tui.agents import conversations
-from sot_tui.agents.conversations import Past
+from sot_tui.agents.conversations import PastConversation
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base import paths
-from sot_tui.comm.home import home_here
-from sot_tui.engine.client import CreateRow, EndRow, ResumeLine
+from sot_tui.comm.home import current_home
+from sot_tui.engine.client import CreateRow, EndRow, GetResumeCommand
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.values import Stance
+from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
 from tests.machine import machine
 from tests.screens.fleets import FakeClient, fleet
@@ -66,11 +66,13 @@ async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_ha
         assert "Api-wt-fork-" in starts()[1]
         assert "--resume one --fork-session" in starts()[1]
         (fork,) = opened.fleet.rows.keys() - {row}
-        assert "--resume" not in (await opened.engine.do(ResumeLine(fork))).text
+        assert "--resume" not in (await opened.engine.run_command(GetResumeCommand(fork))).text
 
         for wrong in ("deleted", "*"):
-            past = Past(wrong, str(account))
-            assert not (await opened.engine.do(CreateRow("", str(machine.project), past=past, instead_of=row))).good
+            past = PastConversation(wrong, str(account))
+            assert not (
+                await opened.engine.run_command(CreateRow("", str(machine.project), past=past, instead_of=row))
+            ).good
             assert not opened.engine.rows.find(row).ended
 
         await look_for(opened, "yak")
@@ -81,7 +83,7 @@ async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_ha
         await opened.pilot.press("right", "enter")
         await opened.until(lambda: starts()[2:] and opened.app.screen is opened.nav)
         assert starts()[2].startswith(f"{machine.project} [{account}] --permission-mode acceptEdits --resume two ")
-        assert "--resume two" in (await opened.engine.do(ResumeLine(row))).text
+        assert "--resume two" in (await opened.engine.run_command(GetResumeCommand(row))).text
 
 
 async def test_conversation_when_another_agent_has_ended_in_its_folder_then_it_resumes_with_its_arguments(
@@ -91,12 +93,12 @@ async def test_conversation_when_another_agent_has_ended_in_its_folder_then_it_r
     async with joined(comm_home) as opened:
         await opened.until(lambda: opened.engine.rows)
         wish = CreateRow("", str(machine.project), arguments=("--model", "opus", "--session-id", "one"))
-        first = (await opened.engine.do(wish)).row
+        first = (await opened.engine.run_command(wish)).row
         await opened.until(starts)
-        conversations.follow(home_here(), paths.row_folder(os.environ, first), "claude", "one")
-        await opened.engine.do(EndRow(first, remove=False))
-        second = (await opened.engine.do(CreateRow("", str(machine.project), "none", command=("true",)))).row
-        await opened.until(lambda: rules.end_of(opened.fleet.rows.get(second)))
+        conversations.record_reported_conversation(current_home(), paths.row_folder(os.environ, first), "claude", "one")
+        await opened.engine.run_command(EndRow(first, remove=False))
+        second = (await opened.engine.run_command(CreateRow("", str(machine.project), "none", command=("true",)))).row
+        await opened.until(lambda: rules.describe_row_end(opened.fleet.rows.get(second)))
         await look_for(opened, "ox")
         await opened.pilot.press("enter")
         await opened.until(lambda: starts()[1:] and opened.app.screen is opened.nav)
@@ -109,9 +111,9 @@ async def test_screens_when_read_only_then_all_is_read_at_its_place_and_nothing_
     write(
         comm_home.parent / "home", "codex", "/[b]p", long, time.time() + 86400, second=f"{long}[b]ox\x1b here\n{long}"
     )
-    app = SotApp(FakeClient(fleet(stance=Stance.READ_ONLY, stance_why="It is read-only")))
+    app = SotApp(FakeClient(fleet(stance=EngineRole.READ_ONLY, stance_why="It is read-only")))
     async with app.run_test(size=(50, 20)) as pilot:
-        opened = Opened(None, app.desk.client, app, pilot)
+        opened = Opened(None, app.window_state.client, app, pilot)
         await look_for(opened, "ox")
         await sees(opened, "\n   [b]ox␛ here")
         await pilot.press("F")
@@ -128,7 +130,7 @@ async def test_conversation_when_open_in_another_terminal_then_it_asks_first(com
     write(comm_home.parent / "home", "claude", "/p", "ox", session="one")
     app = SotApp(FakeClient(fleet(sessions={"x": Session("claude", "one", pid=7, terminal="pts/3")})))
     async with app.run_test(size=(80, 24)) as pilot:
-        opened = Opened(None, app.desk.client, app, pilot)
+        opened = Opened(None, app.window_state.client, app, pilot)
         await look_for(opened, "ox")
         await pilot.press("enter")
         await sees(opened, "still open elsewhere")

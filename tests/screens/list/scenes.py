@@ -2,10 +2,18 @@
 
 from contextlib import asynccontextmanager
 
-from sot_tui.agents.report import BLOCKED, IDLE, REPORT, WORKING, Report
-from sot_tui.engine.client import AnswerDialog, ClearDone, NotLive, Outcome, PromptOutcome, SendPrompt, SetAside
+from sot_tui.agents.report import BLOCKED, IDLE, REPORT, WORKING, StatusReport
+from sot_tui.engine.client import (
+    AnswerDialog,
+    CommandOutcome,
+    MarkTurnSeen,
+    PromptOutcome,
+    SendPrompt,
+    SnoozeNeed,
+    TerminalUnavailable,
+)
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.values import PromptQueue, QueuedPrompt, RowSeen
+from sot_tui.fleet.values import PromptQueue, QueuedPrompt, RowSnapshot
 from sot_tui.screens.app import SotApp
 from tests.screens.fleets import NOW, FakeClient, agents, counted, entry, fleet
 from tests.screens.real import Opened, is_still
@@ -71,8 +79,8 @@ class Scene(FakeClient):
         facts = {"+": {"state": "done", "done": True, "note": words}, "~": {"state": "waiting", "waiting": words}}
         one = entry(at=age, workspace_id=name, root=f"/src/{name}", **facts.get(sign, {"state": "idle"}))
         state, says = {"?": (BLOCKED, f"Run {words}?"), "*": (WORKING, words)}.get(sign, (IDLE, ""))
-        report = Report(state, says, REPORT, NOW - age)
-        row = RowSeen(name, name, name, f"/src/{name}", "claude", "ready", handle, report=report, is_agent=True)
+        report = StatusReport(state, says, REPORT, NOW - age)
+        row = RowSnapshot(name, name, name, f"/src/{name}", "claude", "ready", handle, report=report, is_agent=True)
         viewer = self.viewers.setdefault(name, terminal(""))
         shows = f"\x1b[H\x1b[2J{WORK}" + (asking(words, viewer.size[0]) if sign == "?" else f"{name} says: {words}")
         viewer.terminal.feed(shows.replace("\n", "\r\n").encode(), 0.0)
@@ -80,14 +88,16 @@ class Scene(FakeClient):
         if sign in "x-":
             how = "it exited with 134" if sign == "x" else "it was ended by signal 1 (ended at the dashboard)"
             row = row._replace(phase="ended_no_respawn", ended=how, crashed=sign == "x", since=NOW - age)
-            self.viewers[name] = NotLive(how, viewer.terminal.snapshot(0.0), NOW - age)
+            self.viewers[name] = TerminalUnavailable(how, viewer.terminal.snapshot(0.0), NOW - age)
         was = self.fleet
         listed, mail = {**was.agents, **agents({handle: one})}, {**was.mail, handle: counted(0)}
         self.show(was._replace(agents=listed, mail=mail, rows={**was.rows, name: row}))
 
     def make_peers(self, *names):
         """Turn agents into plain programs that only have an inbox."""
-        rows = {name: self.fleet.rows[name]._replace(agent="none", report=Report(), is_agent=False) for name in names}
+        rows = {
+            name: self.fleet.rows[name]._replace(agent="none", report=StatusReport(), is_agent=False) for name in names
+        }
         self.show(self.fleet._replace(rows={**self.fleet.rows, **rows}))
 
     def queue(self, name, *texts, **state):
@@ -102,20 +112,20 @@ class Scene(FakeClient):
         rows = {name: self.fleet.rows[name]._replace(interrupted=NOW - 300) for name in names}
         self.show(self.fleet._replace(rows={**self.fleet.rows, **rows}))
 
-    async def viewer(self, row):
+    async def open_viewer(self, row):
         self.opened.append(row)
-        return await super().viewer(row)
+        return await super().open_viewer(row)
 
-    async def do(self, command):
-        answer = await super().do(command)
+    async def run_command(self, command):
+        answer = await super().run_command(command)
         match command:
             case AnswerDialog(row):
                 self.put(row, "* Going on")
-                return Outcome(good=True, sentence=f"Answered {row}")
-            case ClearDone(handle):
+                return CommandOutcome(good=True, sentence=f"Answered {row}")
+            case MarkTurnSeen(handle):
                 self.put(handle.removesuffix("-box"), "o")
-            case SetAside(handle):
-                self.show(self.fleet._replace(aside={handle: rules.aside_of(self.fleet, self.fleet.agents[handle])}))
+            case SnoozeNeed(handle):
+                self.show(self.fleet._replace(aside={handle: rules.make_snooze(self.fleet, self.fleet.agents[handle])}))
         return answer
 
 

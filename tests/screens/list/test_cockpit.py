@@ -5,10 +5,10 @@ from itertools import pairwise
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.engine.client import AnswerDialog, ClearDone, Key, NotLive, Outcome, Send
-from sot_tui.fleet.glance import Section
+from sot_tui.engine.client import AnswerDialog, CommandOutcome, KeyPress, MarkTurnSeen, SendMessage, TerminalUnavailable
+from sot_tui.fleet.overview import ListSection
 from sot_tui.screens.list import agent_list, layout
-from sot_tui.screens.list.layout import Kind, Slot
+from sot_tui.screens.list.layout import ListRow, ListRowKind
 from sot_tui.screens.terminal import live, question
 from tests.screens.list.scenes import CROWD, DAY, Scene, click_words, cockpit, press, terminal
 from tests.screens.pictures import check
@@ -19,7 +19,7 @@ SIZES = pytest.mark.parametrize("size", [(50, 20), (80, 24), (120, 40), (200, 60
 @pytest.fixture(autouse=True)
 def no_haste(monkeypatch):
     monkeypatch.setattr(question, "READ_SECS", 0)
-    monkeypatch.setattr(agent_list, "STILL_SECS", 600)
+    monkeypatch.setattr(agent_list, "HOLD_SECS", 600)
 
 
 def size_of(viewer):
@@ -46,13 +46,13 @@ async def test_picture_in(theme, svg, txt):
 @SIZES
 async def test_forty_agents_when_eleven_need_me_then_each_takes_two_keys_at_most_and_no_scrolling(size):
     async with cockpit(CROWD, size) as one:
-        desk, counts = one.app.desk, []
+        desk, counts = one.app.window_state, []
         for left in range(11, 0, -1):
-            assert desk.glance.needs == left
+            assert desk.overview.needs == left
             keys = [] if one.nav.selected.why else ["space"]
             await press(one, *keys)
             assert f" {one.nav.selected.name} " in one.line_of(one.lines.selected)
-            while desk.glance.needs == left and len(keys) < 3:
+            while desk.overview.needs == left and len(keys) < 3:
                 keys.append({"BLOCKED": "1", "CRASHED": "z", "DONE": "d"}[one.nav.selected.why.name])
                 await press(one, keys[-1])
             counts.append(len(keys))
@@ -79,7 +79,7 @@ async def test_mouse_when_it_is_all_there_is_then_it_answers_clears_undoes_types
         await click_words(one, "● shop", times=2)
         await press(one, "q")
         await click_words(one, "back to the list")
-        assert one.engine.viewers["shop"].typed == [Key("q")]
+        assert one.engine.viewers["shop"].typed == [KeyPress("q")]
         assert one.lines.has_focus
 
 
@@ -90,19 +90,22 @@ async def test_needs_when_the_cursor_is_at_the_end_then_they_are_still_in_sight(
         assert [name for name in list(CROWD)[:11] if name not in one.screen_text()] == []
 
 
-@given(st.lists(st.sampled_from(Section), min_size=1, max_size=60), st.integers(1, 50), st.booleans(), st.data())
+@given(st.lists(st.sampled_from(ListSection), min_size=1, max_size=60), st.integers(1, 50), st.booleans(), st.data())
 def test_rows_when_any_line_is_selected_then_it_is_in_sight_and_folds_count_all_others(sections, height, narrow, data):
-    lines, rows = [Slot(Kind.LINE, one, f"k{at}") for at, one in enumerate(sorted(sections))], layout.Rows()
+    lines, rows = (
+        [ListRow(ListRowKind.LINE, one, f"k{at}") for at, one in enumerate(sorted(sections))],
+        layout.RowArranger(),
+    )
     for chosen in data.draw(st.lists(st.sampled_from(lines), max_size=4)):
         slots = rows.arrange(lines, height, chosen.key, narrow=narrow)
-        seen = [slot.key for slot in slots if slot.kind in {Kind.LINE, Kind.FIRST}]
+        seen = [slot.key for slot in slots if slot.kind in {ListRowKind.LINE, ListRowKind.FIRST}]
         folded = [
-            int(word) for slot in slots if slot.kind is Kind.FOLD for word in slot.words.split() if word.isdigit()
+            int(word) for slot in slots if slot.kind is ListRowKind.FOLD for word in slot.text.split() if word.isdigit()
         ]
         assert chosen.key in seen
         assert len(slots) <= height
         assert height < 4 or len(seen) + sum(folded) == len(lines)
-        needs = [line.key for line in lines if line.section is Section.NEEDS]
+        needs = [line.key for line in lines if line.section is ListSection.NEEDS]
         assert len(needs) > height - 3 or seen[: len(needs)] == needs
 
 
@@ -124,9 +127,9 @@ async def test_size_when_a_terminal_is_looked_at_then_it_stays_and_typing_sets_i
 
 async def test_cursor_when_it_passes_ten_lines_then_none_of_their_terminals_is_opened(monkeypatch):
     async with cockpit(CROWD) as one:
-        monkeypatch.setattr(live, "PASSING_SECS", 600)
+        monkeypatch.setattr(live, "DEBOUNCE_SECS", 600)
         await one.pilot.press(*"j" * 10)
-        monkeypatch.setattr(live, "PASSING_SECS", 0)
+        monkeypatch.setattr(live, "DEBOUNCE_SECS", 0)
         await press(one, "j")
         assert one.engine.opened == ["ask0", "busy00"]
         one.engine.put("busy00", "* it moves")
@@ -170,7 +173,7 @@ async def test_finished_work_when_it_is_cleared_then_it_stays_until_the_cursor_l
         assert not one.fleet.agents["z-box"].done
         await press(one, "d")
         assert "Nobody needs you" in one.says("#top")
-        assert len(one.engine.asked_for(ClearDone)) == 1
+        assert len(one.engine.asked_for(MarkTurnSeen)) == 1
 
 
 @pytest.mark.parametrize(("keys", "seen"), [((), False), (("enter",), True), (("v",), True)])
@@ -179,7 +182,7 @@ async def test_turn_when_it_ends_then_it_is_seen_only_in_a_terminal_that_was_ent
         await press(one, *keys)
         one.engine.put("a", "+ Done")
         await press(one)
-        assert bool(one.engine.asked_for(ClearDone)) == seen
+        assert bool(one.engine.asked_for(MarkTurnSeen)) == seen
 
 
 async def test_lines_when_the_pointer_is_over_them_then_none_moves_until_it_has_left():
@@ -217,7 +220,7 @@ async def test_wall_when_states_change_then_terminals_keep_their_places_and_a_ne
         assert one.app.screen.shown == after
         await click_words(one, "a2 says")
         await press(one, "x", "f12", "left", "enter", "y", "f12")
-        assert [one.engine.viewers[name].typed for name in ("a2", "a1")] == [[Key("x")], [Key("y")]]
+        assert [one.engine.viewers[name].typed for name in ("a2", "a1")] == [[KeyPress("x")], [KeyPress("y")]]
         assert one.app.screen.shown == after
 
 
@@ -227,14 +230,18 @@ async def test_marked_agents_when_written_to_then_each_gets_it_once_and_the_wall
         fails = ["c-box"]
 
         async def sent(command):
-            return Outcome(command.to not in fails, f"FAILED -> @{command.to}")
+            return CommandOutcome(command.to not in fails, f"FAILED -> @{command.to}")
 
-        one.engine.answers[Send] = sent
+        one.engine.answers[SendMessage] = sent
         await press(one, "j", "plus", "j", "plus", "r", "h", "i", "ctrl+s")
         assert "FAILED -> @c-box" in one.screen_text()
         fails.clear()
         await press(one, "ctrl+s")
-        assert one.engine.asked_for(Send) == [Send("a-box", "hi"), Send("c-box", "hi"), Send("c-box", "hi")]
+        assert one.engine.asked_for(SendMessage) == [
+            SendMessage("a-box", "hi"),
+            SendMessage("c-box", "hi"),
+            SendMessage("c-box", "hi"),
+        ]
         await press(one, "w")
         assert one.app.screen.shown == ["row:a", "row:c"]
 
@@ -242,7 +249,7 @@ async def test_marked_agents_when_written_to_then_each_gets_it_once_and_the_wall
 async def test_terminal_when_its_row_ends_and_runs_again_then_the_pane_follows():
     async with cockpit({"a": "x"}) as one:
         assert "Crashed (exit 134), 50m ago" in one.says("#ask")
-        assert isinstance(one.engine.viewers.pop("a"), NotLive)
+        assert isinstance(one.engine.viewers.pop("a"), TerminalUnavailable)
         one.engine.put("a", "* again")
         await one.until(lambda: "a says: again" in one.screen_text())
 
@@ -291,12 +298,12 @@ async def test_wall_when_a_marked_agent_finds_no_room_then_it_is_named():
 @given(st.integers(0, 4), st.integers(0, 6), st.integers(1, 6), st.integers(3, 14))
 def test_list_when_it_folds_then_no_heading_stands_without_a_line(needs, working, quiet, height):
     lines = [
-        Slot(Kind.LINE, part, f"{part}{at}")
-        for part, count in zip(Section, (needs, working, quiet), strict=True)
+        ListRow(ListRowKind.LINE, part, f"{part}{at}")
+        for part, count in zip(ListSection, (needs, working, quiet), strict=True)
         for at in range(count)
     ]
-    kinds = [slot.kind for slot in layout.Rows().arrange(lines, height, lines[0].key, narrow=False)]
-    assert (Kind.HEADING, Kind.FOLD) not in pairwise(kinds)
+    kinds = [slot.kind for slot in layout.RowArranger().arrange(lines, height, lines[0].key, narrow=False)]
+    assert (ListRowKind.HEADING, ListRowKind.FOLD) not in pairwise(kinds)
 
 
 async def test_filter_when_a_whole_name_is_typed_then_that_line_is_selected():

@@ -5,15 +5,15 @@ from __future__ import annotations
 import pytest
 from textual.theme import BUILTIN_THEMES
 
-from sot_tui.agents.report import Report
+from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import AnswerDialog, ReadWholeDialog, RowDialog
-from sot_tui.fleet.values import RowSeen
+from sot_tui.fleet.values import RowSnapshot
 from sot_tui.screens.terminal import question
 from tests.screens.fleets import NOW, fleet, with_rows
 from tests.screens.list.test_nav_row_pictures import no_second_try, select
 from tests.screens.pictures import SIZES, check, opened
-from tests.screens.pilot import strips
+from tests.screens.pilot import render_screen_lines
 
 __all__ = ["no_second_try"]
 
@@ -27,7 +27,7 @@ WIDE = RowDialog(
 
 
 def text(pilot):
-    return "\n".join(strip.text for strip in strips(pilot.app))
+    return "\n".join(strip.text for strip in render_screen_lines(pilot.app))
 
 
 def asking(dialog):
@@ -42,7 +42,7 @@ async def test_number_when_pressed_again_and_again_then_it_answers_only_once_all
     monkeypatch.setattr(question, "READ_SECS", 0.0)
     async with opened(size, with_rows(), laid_out=asking(dialog)) as pilot:
         await select(pilot, "MyRepo-box")
-        seen, client = "", pilot.app.desk.client
+        seen, client = "", pilot.app.window_state.client
         for _ in range(6):
             if not client.asked_for(AnswerDialog):
                 seen += text(pilot)
@@ -60,23 +60,23 @@ async def test_number_when_held_down_then_it_answers_no_long_dialog(monkeypatch,
         monkeypatch.setattr(question, "READ_SECS", 3600.0)
         await pilot.press(*"11111")
         await pilot.pause()
-        assert not pilot.app.desk.client.asked_for(AnswerDialog)
+        assert not pilot.app.window_state.client.asked_for(AnswerDialog)
         check(pilot, svg, txt)
 
 
 @SIZES
 async def test_nav_with_sessions_of_other_terminals(size, svg, txt):
     def row(name, agent="claude", phase="ready", **more):
-        return RowSeen(name, name, name, f"/src/{name}", agent, phase, since=NOW - 70, **more)
+        return RowSnapshot(name, name, name, f"/src/{name}", agent, phase, since=NOW - 70, **more)
 
-    asks = Report("blocked", "permission prompt", "session file", NOW - 200)
+    asks = StatusReport("blocked", "permission prompt", "session file", NOW - 200)
     sessions = {
         "session:claude:1": Session("claude", "1", "/src/shop", "shop-4f", asks, 4242, terminal="pts/3", pane="%2"),
         "session:claude:2": Session("claude", "2", "/app", "app-01", asks, elsewhere=True),
     }
     rows = (
-        row("api", report=Report("error", "API Error: 529 overloaded", "report", NOW - 30)),
-        row("docs", report=Report("working", "Running the test suite", "report", NOW - 5)),
+        row("api", report=StatusReport("error", "API Error: 529 overloaded", "report", NOW - 30)),
+        row("docs", report=StatusReport("working", "Running the test suite", "report", NOW - 5)),
         row("infra", "codex", "ended_no_respawn", ended="it exited with 134", crashed=True),
         row("notes", "none", running="vim"),
     )

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.engine.client import Broadcast, BroadcastDone, Outcome, Send
+from sot_tui.engine.client import BroadcastResult, CommandOutcome, SendBroadcast, SendMessage
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.values import Fault
+from sot_tui.fleet.values import ServiceFailure
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.messages.compose import ComposeScreen
-from sot_tui.screens.show import Words
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.show import SafeText
+from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import ENTRIES, NOW, FakeClient, agents, counted, entry, fleet
 from tests.screens.mailing import IDLE, body, index, listed, mail_to
 from tests.screens.real import joined, put
@@ -27,12 +27,12 @@ SIZE = (200, 40)
 
 
 def line_of(pilot: Pilot[None], handle: str) -> str:
-    lines = pilot.app.screen.query_one("#fleet", Lines)
+    lines = pilot.app.screen.query_one("#fleet", LineList)
     return lines.render_line(lines.row_of(handle)).text
 
 
 def says(pilot: Pilot[None], selector: str) -> str:
-    return str(pilot.app.screen.query_one(selector, Words).content)
+    return str(pilot.app.screen.query_one(selector, SafeText).content)
 
 
 @pytest.mark.parametrize(
@@ -80,7 +80,7 @@ async def test_search_when_a_broadcast_lies_in_many_inboxes_then_it_is_one_line(
 async def test_need_when_set_aside_then_its_line_looks_another(width: int) -> None:
     shown = fleet()
     one = shown.agents["MyRepo-box"]
-    aside = shown._replace(aside=MappingProxyType({"MyRepo-box": rules.aside_of(shown, one)}))
+    aside = shown._replace(aside=MappingProxyType({"MyRepo-box": rules.make_snooze(shown, one)}))
     app = SotApp(FakeClient(aside))
     async with app.run_test(size=(width, 40)) as pilot:
         await pilot.pause()
@@ -113,13 +113,13 @@ async def test_selection_when_the_first_sessions_come_after_the_person_then_the_
         await pilot.pause()
         client.show(fleet())
         await pilot.pause()
-        lines = app.screen.query_one("#fleet", Lines)
+        lines = app.screen.query_one("#fleet", LineList)
         assert lines.selected == lines.keys[0] == "MyRepo-box"
 
 
 async def test_broadcast_when_it_reached_some_then_it_is_no_failure_and_names_the_way_to_the_others() -> None:
     client = FakeClient(fleet())
-    client.answers[Broadcast] = BroadcastDone(
+    client.answers[SendBroadcast] = BroadcastResult(
         good=False, sentence="Broadcast to 8 of 9 agent(s).", failed=("FAILED -> @x: no",), left=("x",), reached=8
     )
     app = SotApp(client)
@@ -127,9 +127,9 @@ async def test_broadcast_when_it_reached_some_then_it_is_no_failure_and_names_th
         await pilot.press("b", *"hello", "ctrl+s")
         await pilot.pause()
         await pilot.click("#confirm-yes")
-        while app.desk.said is None:
+        while app.window_state.last_outcome is None:
             await pilot.pause(0.02)
-        said = app.desk.said
+        said = app.window_state.last_outcome
         assert said is not None
         assert said.good
         assert said.sentence == "Delivered to 8 of 9 agents. Press u for those it did not reach."
@@ -152,7 +152,7 @@ async def test_palette_when_open_then_its_emoji_is_not_shown() -> None:
 
 
 async def test_fault_when_a_duty_fails_then_says_whether_the_list_is_still_true() -> None:
-    fault = Fault("watch", "No such file or directory (/c/inbox); next try in 1 s", NOW)
+    fault = ServiceFailure("watch", "No such file or directory (/c/inbox); next try in 1 s", NOW)
     app = SotApp(FakeClient(fleet(faults=(fault,))))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
@@ -162,7 +162,7 @@ async def test_fault_when_a_duty_fails_then_says_whether_the_list_is_still_true(
 
 async def test_blocked_when_answered_then_quotes_the_question_and_says_that_it_was_answered() -> None:
     client = FakeClient(fleet())
-    client.answers[Send] = Outcome(good=True, sentence="Sent to @MyRepo-box (filed)")
+    client.answers[SendMessage] = CommandOutcome(good=True, sentence="Sent to @MyRepo-box (filed)")
     app = SotApp(client)
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()

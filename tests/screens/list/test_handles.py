@@ -9,8 +9,8 @@ from textual.events import MouseScrollDown, Paste
 from textual.widgets import Input
 
 from sot_tui.comm import registry
-from sot_tui.fleet import set_aside
-from sot_tui.fleet.values import Mail, MailCount
+from sot_tui.fleet import snoozes
+from sot_tui.fleet.values import Mail, MailCountStatus
 from tests.screens.list.scenes import CROWD, Scene, cockpit, press
 from tests.screens.real import dashboard, joined, put
 
@@ -34,7 +34,7 @@ def handles(opened: Opened) -> list[str]:
 async def test_line_when_there_is_much_unread_mail_then_its_count_is_whole():
     """Ten thousand were shown as `100…`."""
     scene = Scene({"a": "* " + "long " * 30, "b": "o"})
-    mail = {"a-box": Mail(MailCount.COUNTED, 10_000), "b-box": Mail(MailCount.BUSY, 1999)}
+    mail = {"a-box": Mail(MailCountStatus.COUNTED, 10_000), "b-box": Mail(MailCountStatus.BUSY, 1999)}
     scene.show(scene.fleet._replace(mail=mail))
     async with cockpit(scene, (80, 24)) as one:
         assert " 10,000 unread" in one.line_of("a-box")
@@ -134,7 +134,7 @@ async def test_need_when_set_aside_then_is_out_of_the_way_until_something_change
         await opened.until(lambda: "Nobody needs you" in opened.says("#top"), "the header counts it no more")
         await opened.until(lambda: opened.says("#message") == "Snoozed asks until something changes")
         assert "Snoozed" in opened.line_of("asks")
-        assert list(set_aside.read(opened.home, os.environ).by_handle) == ["asks"]
+        assert list(snoozes.read(opened.home, os.environ).by_handle) == ["asks"]
         await opened.pilot.press("space")
         await opened.until(lambda: opened.says("#message") == "Nobody needs you")
         put(comm_home, asks={**BLOCKED, "status_at": "2002-02-02T02:02:02Z"})
@@ -152,7 +152,7 @@ async def test_copy_when_the_name_is_no_handle_then_says_why(comm_home: Path) ->
         book.agents["x; rm -rf ~"] = {"host": "box", "last_seen": "2030-01-01T00:00:00Z", "state": "idle"}
         return True
 
-    registry.replace(home, change, registry.Wait.RULED)
+    registry.update(home, change, registry.RegistryTimeout.RULED)
     async with dashboard(comm_home) as opened:
         await opened.until(lambda: len(handles(opened)) == 2, "the join")
         opened.nav.select("x; rm -rf ~")

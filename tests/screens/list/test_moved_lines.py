@@ -6,17 +6,17 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.engine.client import ClearDone
+from sot_tui.engine.client import MarkTurnSeen
 from sot_tui.fleet.values import LockState
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.dialogs.recover import RecoverDialog
+from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.events import EventsScreen
-from sot_tui.screens.messages.mail import MailScreen
-from sot_tui.screens.messages.mail_search import SearchScreen, SentScreen, ThreadsScreen
-from sot_tui.screens.messages.unsent import UnsentScreen
-from sot_tui.screens.show import Words
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.messages.mail_search import MailSearchScreen, SentMessagesScreen, ThreadListScreen
+from sot_tui.screens.messages.unsent import DraftsScreen
+from sot_tui.screens.show import SafeText
 from sot_tui.screens.widgets import lines as the_lines
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import DEAD, ENTRIES, FREE, FakeClient, agents, entry, fleet
 
 if TYPE_CHECKING:
@@ -42,8 +42,8 @@ async def test_click_when_another_line_came_under_the_pointer_then_nothing_is_cl
     app = SotApp(client)
     async with app.run_test(size=(200, 40)) as pilot:
         await pilot.pause()
-        lines = app.screen.query_one("#fleet", Lines)
-        monkeypatch.setattr(the_lines, "MOVED_SECS", 3600.0)  # however slow this machine is
+        lines = app.screen.query_one("#fleet", LineList)
+        monkeypatch.setattr(the_lines, "CLICK_GRACE_SECS", 3600.0)  # however slow this machine is
         aimed = lines.region.y + lines.row_of("A-box" if how == "the order" else "B-box")
         if how == "a banner":
             await lay_out(pilot, client, lock=WEDGED)
@@ -52,11 +52,11 @@ async def test_click_when_another_line_came_under_the_pointer_then_nothing_is_cl
             await lay_out(pilot, client, agents=agents(ENTRIES | DONE | older))
         before = lines.selected
         await pilot.click(offset=(10, aimed))
-        assert client.asked_for(ClearDone) == []
+        assert client.asked_for(MarkTurnSeen) == []
         assert lines.selected == before
-        assert "click again" in str(app.screen.query_one("#message", Words).content)
-        monkeypatch.setattr(the_lines, "MOVED_SECS", 0.0)
-        key = lines._at(aimed - lines.region.y)
+        assert "click again" in str(app.screen.query_one("#message", SafeText).content)
+        monkeypatch.setattr(the_lines, "CLICK_GRACE_SECS", 0.0)
+        key = lines._key_at(aimed - lines.region.y)
         await pilot.click(offset=(10, aimed))
         assert lines.selected == key, "once the lines have stood for a moment, a click is a click"
 
@@ -66,11 +66,11 @@ async def test_click_when_lines_moved_but_not_this_one_then_it_counts() -> None:
     app = SotApp(client)
     async with app.run_test(size=(200, 40)) as pilot:
         await pilot.pause()
-        lines = app.screen.query_one("#fleet", Lines)
+        lines = app.screen.query_one("#fleet", LineList)
         young = {"Z-box": entry(at=5, state="idle")}
         await lay_out(pilot, client, agents=agents(ENTRIES | DONE | young))
         await pilot.click(offset=(10, lines.region.y + lines.row_of("B-box")))
-        assert client.asked_for(ClearDone) == [ClearDone("B-box")]
+        assert client.asked_for(MarkTurnSeen) == [MarkTurnSeen("B-box")]
 
 
 @pytest.mark.parametrize("way", ["keys", "mouse"])
@@ -78,11 +78,11 @@ async def test_click_when_lines_moved_but_not_this_one_then_it_counts() -> None:
     ("keys", "kind"),
     [
         (("e",), EventsScreen),
-        (("m",), MailScreen),
-        (("m", "t"), ThreadsScreen),
-        (("m", "s"), SentScreen),
-        (("m", "slash"), SearchScreen),
-        (("u",), UnsentScreen),
+        (("m",), InboxScreen),
+        (("m", "t"), ThreadListScreen),
+        (("m", "s"), SentMessagesScreen),
+        (("m", "slash"), MailSearchScreen),
+        (("u",), DraftsScreen),
     ],
 )
 async def test_lock_when_it_is_wedged_then_every_screen_says_so_and_leads_to_recover(
@@ -95,13 +95,13 @@ async def test_lock_when_it_is_wedged_then_every_screen_says_so_and_leads_to_rec
         await pilot.press(*keys)
         await pilot.pause()
         assert isinstance(app.screen, kind)
-        banner = app.screen.query_one("#lock-banner", Words)
+        banner = app.screen.query_one("#lock-banner", SafeText)
         assert banner.styles.display == "none"
         await pilot.press("ctrl+r")
-        assert "is not locked" in str(app.screen.query_one("#message", Words).content)
+        assert "is not locked" in str(app.screen.query_one("#message", SafeText).content)
         await lay_out(pilot, client, lock=WEDGED)
         assert banner.display
         assert "clears it" in str(banner.content)
         await (pilot.press("ctrl+r") if way == "keys" else pilot.click(banner))
         await pilot.pause()
-        assert isinstance(app.screen, RecoverDialog)
+        assert isinstance(app.screen, LockRecoveryDialog)

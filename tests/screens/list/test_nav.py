@@ -8,21 +8,21 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
-from sot_tui.comm.home import Home, ensure_home
+from sot_tui.comm.home import CommHome, ensure_home
 from sot_tui.fleet.values import State
-from sot_tui.screens.messages.mail import MailScreen
+from sot_tui.screens.messages.mail import InboxScreen
 from tests.screens.real import dashboard, entry, joined, put, put_row
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
 
 
-def mail_to(home: Home, handle: str, *texts: str, sender: str = "someone") -> None:
+def mail_to(home: CommHome, handle: str, *texts: str, sender: str = "someone") -> None:
     for text in texts:
-        line = frames.frame(sender, handle, "r", text, stamp(home.clock.now()))
-        assert isinstance(inbox.file_lines(home, handle, line), inbox.Filed)
+        line = frames.encode_frame(sender, handle, "r", text, format_timestamp(home.clock.now()))
+        assert isinstance(inbox.append_lines(home, handle, line), inbox.Filed)
 
 
 async def test_glance_when_opened_then_every_handle_has_shape_name_summary_and_mail(comm_home: Path) -> None:
@@ -36,7 +36,7 @@ async def test_glance_when_opened_then_every_handle_has_shape_name_summary_and_m
     )
     mail_to(home, "busy", "one", "two")
     async with joined(comm_home) as opened:
-        await opened.until(lambda: opened.fleet.mail_of("busy").unread == 2)
+        await opened.until(lambda: opened.fleet.get_mail("busy").unread == 2)
         lines = {handle: opened.line_of(handle) for handle in ("asks", "ready", "busy", "far", "gone")}
         assert "◆ asks" in lines["asks"]
         assert "Allow Bash?" in lines["asks"]
@@ -116,8 +116,8 @@ async def test_double_click_when_the_first_clears_done_then_the_second_opens_the
     put(comm_home, aa=DONE, bb=DONE)
     async with joined(comm_home) as opened:
         await opened.click_line("aa", times=2)
-        await opened.until(lambda: isinstance(opened.app.screen, MailScreen), "the mail")
-        assert isinstance(opened.app.screen, MailScreen)
+        await opened.until(lambda: isinstance(opened.app.screen, InboxScreen), "the mail")
+        assert isinstance(opened.app.screen, InboxScreen)
         assert opened.app.screen.handle == "aa"
         await opened.until(lambda: not opened.fleet.agents["aa"].done, "and done is cleared")
         assert opened.fleet.agents["bb"].done
@@ -132,7 +132,7 @@ async def test_change_on_disk_when_it_comes_then_is_shown_by_the_watch_alone(com
         put(comm_home, aa={"state": "waiting", "waiting": "for CI", "summary": "for CI"}, new=DONE)
         await opened.until(lambda: "for CI" in opened.screen_text() and "new" in opened.lines.keys)
         mail_to(home, "aa", "hello")
-        await opened.until(lambda: opened.fleet.mail_of("aa").unread == 1)
+        await opened.until(lambda: opened.fleet.get_mail("aa").unread == 1)
 
 
 async def test_change_on_disk_when_the_watch_is_broken_then_is_shown_by_the_tick_alone(comm_home: Path) -> None:
@@ -152,7 +152,7 @@ async def test_folder_when_it_was_made_again_then_is_watched_again(comm_home: Pa
         (comm_home / "inbox").mkdir(mode=0o700)
         for number in range(1, 4):
             mail_to(home, "aa", "one more")
-            await opened.until(lambda number=number: opened.fleet.mail_of("aa").unread == number)  # type: ignore[misc]
+            await opened.until(lambda number=number: opened.fleet.get_mail("aa").unread == number)  # type: ignore[misc]
 
 
 async def test_operator_when_a_dashboard_opens_then_joins_by_the_same_rules(comm_home: Path) -> None:

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.engine.client import CreateRow, RowDone
+from sot_tui.engine.client import CreateRow, StartRowResult
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.dialogs.spawn_form import Form
+from sot_tui.screens.dialogs.spawn_form import StartAgentForm
 from sot_tui.screens.terminal import live
 from tests.screens.fleets import FakeClient, with_rows
 from tests.screens.pictures import EXTREMES, Size, check, opened
@@ -27,11 +27,11 @@ REFUSAL = (
 @pytest.fixture(autouse=True)
 def no_second_try(monkeypatch):
     """No row here has a terminal, and a picture does not depend on how long one was waited for."""
-    monkeypatch.setattr(live, "AGAIN_TIMES", 0)
+    monkeypatch.setattr(live, "RETRY_COUNT", 0)
 
 
 def refused(client: FakeClient) -> None:
-    client.answers[CreateRow] = RowDone(good=False, sentence=REFUSAL, code="task_named_label")
+    client.answers[CreateRow] = StartRowResult(good=False, sentence=REFUSAL, code="task_named_label")
 
 
 async def select(pilot: Pilot[None], key: str) -> None:
@@ -41,9 +41,9 @@ async def select(pilot: Pilot[None], key: str) -> None:
     await pilot.pause()
 
 
-def fill(pilot: Pilot[None], filled: Form) -> None:
+def fill(pilot: Pilot[None], filled: StartAgentForm) -> None:
     assert isinstance(pilot.app, SotApp)
-    pilot.app.desk.form = filled
+    pilot.app.window_state.form = filled
 
 
 @EXTREMES
@@ -57,7 +57,9 @@ async def test_form_when_opened(size: Size, theme: str, svg: SnapshotAssertion, 
 async def test_form_when_refused(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """Why, in the daemon's own words, and all that was filled in."""
     async with opened(size, with_rows(), laid_out=refused, theme=theme) as pilot:
-        fill(pilot, Form("/home/me/src/Api", "claude", "fix the login", task="Look at the login.\n\nIt fails."))
+        fill(
+            pilot, StartAgentForm("/home/me/src/Api", "claude", "fix the login", task="Look at the login.\n\nIt fails.")
+        )
         await pilot.press("n", "ctrl+s")
         check(pilot, svg, txt)
 
@@ -66,7 +68,7 @@ async def test_form_when_refused(size: Size, theme: str, svg: SnapshotAssertion,
 async def test_form_of_a_command(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The command in the place of the account; it has the keys."""
     async with opened(size, with_rows(), theme=theme) as pilot:
-        fill(pilot, Form("/home/me/src/Api", "command", command="make -k test"))
+        fill(pilot, StartAgentForm("/home/me/src/Api", "command", command="make -k test"))
         await pilot.press("n", "tab", "enter")
         check(pilot, svg, txt)
 

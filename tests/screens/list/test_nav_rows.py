@@ -13,18 +13,18 @@ from sot_tui.engine.client import (
     AnswerDialog,
     CreateRow,
     EndRow,
-    Line,
+    GetResumeCommand,
     ReadWholeDialog,
-    ResumeLine,
+    ResumeCommandLine,
     ResumeRow,
     RowDialog,
 )
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import State
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.dialogs.confirm import Confirm
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list.nav import NavScreen
-from sot_tui.screens.show import Words
+from sot_tui.screens.show import SafeText
 from sot_tui.screens.terminal import live, question
 from tests.rows.supervised import capsules_below
 from tests.screens.fleets import FakeClient, with_rows
@@ -67,20 +67,20 @@ async def started(opened: Opened, comm_home: Path, command: tuple[str, ...] = SH
     folder = comm_home.parent / "src" / "Api"
     folder.mkdir(parents=True)
     await opened.until(lambda: opened.engine.rows is not None)
-    done = await opened.engine.do(CreateRow("", str(folder), "none", command=command))
+    done = await opened.engine.run_command(CreateRow("", str(folder), "none", command=command))
     assert done.good, done
     await opened.until(lambda: opened.fleet.rows[done.row].phase == "ready")
-    await opened.until(lambda: any(one.workspace_id == done.row for one in rules.lines(opened.fleet)))
+    await opened.until(lambda: any(one.workspace_id == done.row for one in rules.list_agents(opened.fleet)))
     return done.row
 
 
 async def ask(opened: Opened, way: str, key: str, label: str) -> None:
     await (opened.pilot.press(key) if way == "keys" else opened.click_key(label))
-    await opened.until(lambda: isinstance(opened.app.screen, Confirm), "the question")
+    await opened.until(lambda: isinstance(opened.app.screen, ConfirmDialog), "the question")
 
 
 def asked(app: SotApp) -> str:
-    return " ".join(str(words.content) for words in app.screen.query(Words))
+    return " ".join(str(words.content) for words in app.screen.query(SafeText))
 
 
 @WAYS
@@ -156,15 +156,15 @@ async def test_action_when_a_line_has_not_what_it_needs_then_says_why():
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         for key, pressed, words in REFUSALS:
-            app.desk.said = None
+            app.window_state.last_outcome = None
             app.nav.select(key)
             await pilot.press(pressed)
-            assert (app.desk.said.sentence, app.screen) == (words, app.nav)
+            assert (app.window_state.last_outcome.sentence, app.screen) == (words, app.nav)
         assert not client.asked_for(AnswerDialog)
 
 
 async def test_dialog_when_none_is_read_then_its_reason_is_told_and_nothing_is_typed(monkeypatch):
-    monkeypatch.setattr(live, "AGAIN_TIMES", 0)
+    monkeypatch.setattr(live, "RETRY_COUNT", 0)
     client = FakeClient(with_rows())
     client.answers[ReadWholeDialog] = RowDialog(fault="its screen shows no dialog")
     app = SotApp(client)
@@ -172,8 +172,8 @@ async def test_dialog_when_none_is_read_then_its_reason_is_told_and_nothing_is_t
         await pilot.pause()
         await select(pilot, "MyRepo-box")
         await pilot.press("1")
-        assert app.desk.said is not None
-        assert app.desk.said.sentence == "MyRepo: its screen shows no dialog"
+        assert app.window_state.last_outcome is not None
+        assert app.window_state.last_outcome.sentence == "MyRepo: its screen shows no dialog"
         assert not client.asked_for(AnswerDialog)
 
 
@@ -205,13 +205,13 @@ async def test_end_when_the_run_is_over_then_only_removes() -> None:
 
 async def test_run_again_when_its_command_is_not_there_then_says_so_and_asks_nothing() -> None:
     client = FakeClient(with_rows())
-    client.answers[ResumeLine] = Line("", "codex not found (searched: /bin)")
+    client.answers[GetResumeCommand] = ResumeCommandLine("", "codex not found (searched: /bin)")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
         await select(pilot, "row:ws-paper-52")
         await pilot.press("a")
-        assert app.desk.said is not None
-        assert app.desk.said.sentence == "Paper: codex not found (searched: /bin)"
+        assert app.window_state.last_outcome is not None
+        assert app.window_state.last_outcome.sentence == "Paper: codex not found (searched: /bin)"
         assert isinstance(app.screen, NavScreen)
         assert not client.asked_for(ResumeRow)

@@ -5,10 +5,10 @@ from functools import partial
 import pytest
 
 from sot_tui.agents.doors.request_form import NO, STOP, WHY_NOT, YES
-from sot_tui.agents.report import Report
+from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
-from sot_tui.engine.client import AnswerDialog, AnswerNeed, Key, Outcome, SetAway
-from sot_tui.engine.doors.requests import TOO_LATE
+from sot_tui.engine.answers.requests import TOO_LATE
+from sot_tui.engine.client import AnswerDialog, AnswerNeed, CommandOutcome, KeyPress, SetAway
 from sot_tui.fleet.values import Request
 from sot_tui.screens.terminal import question
 from tests.screens.fleets import NOW, FakeClient, fleet
@@ -29,7 +29,7 @@ def _read_at_once(monkeypatch):
 
 
 def asking(**changes):
-    asked, report = ASKED._replace(**changes), Report("blocked", "permission prompt", "session file", NOW - 9)
+    asked, report = ASKED._replace(**changes), StatusReport("blocked", "permission prompt", "session file", NOW - 9)
     session = Session("claude", "s", "/src/shop", "shop-4f", report, 4242, terminal="pts/3")
     return fleet(agents={}, mail={}, sessions={"session:claude:s": session}, requests={asked.id: asked})
 
@@ -42,7 +42,7 @@ def shown_at(size):
 async def answers_after(pilot, *keys):
     await pilot.press(*keys)
     await pilot.pause()
-    return pilot.app.desk.client.asked_for(AnswerNeed)
+    return pilot.app.window_state.client.asked_for(AnswerNeed)
 
 
 @pytest.mark.parametrize("size", [(120, 40), (80, 24), (50, 20)], ids="{0[0]}x{0[1]}".format)
@@ -55,13 +55,13 @@ async def test_request_of_another_terminal_when_all_in_sight_then_a_number_answe
 @SIZES
 async def test_own_words_when_refused_then_they_are_kept(size, svg, txt):
     async with opened(size, asking(), *shown_at(size), "4") as pilot:
-        client, answer = pilot.app.desk.client, AnswerNeed(ASKED.id, (), "no")
-        client.answers[AnswerNeed] = Outcome(good=False, sentence=TOO_LATE)
+        client, answer = pilot.app.window_state.client, AnswerNeed(ASKED.id, (), "no")
+        client.answers[AnswerNeed] = CommandOutcome(good=False, sentence=TOO_LATE)
         assert await answers_after(pilot, *"no", "enter") == [answer]
         check(pilot, svg, txt)
         del client.answers[AnswerNeed]
         assert await answers_after(pilot, "escape", *shown_at(size), "4", "enter") == [answer, answer]
-        assert not pilot.app.desk.unsent_answers
+        assert not pilot.app.window_state.unsent_answers
 
 
 async def test_request_when_long_then_a_number_pages_until_all_was_in_sight():
@@ -79,7 +79,7 @@ async def test_request_when_just_replaced_then_the_key_answers_nothing(monkeypat
     async with opened((80, 24), asking()) as pilot:
         monkeypatch.setattr(question, "READ_SECS", 3600.0)
         pilot.app.screen.selection.by_user = True  # the first one could be answered at once
-        pilot.app.desk.client.show(asking(id="77777777", lines=("command: git push",)))
+        pilot.app.window_state.client.show(asking(id="77777777", lines=("command: git push",)))
         await pilot.pause()
         assert "git push" in text(pilot)
         assert await answers_after(pilot, "1") == []
@@ -104,7 +104,7 @@ async def test_away_when_its_key_is_pressed_then_the_opposite_is_said(away):
     async with opened((80, 24), asking()._replace(away=away), "A") as pilot:
         await pilot.pause()
         assert ("Press A when you are back" in text(pilot)) is away
-        assert pilot.app.desk.client.asked_for(SetAway) == [SetAway(not away)]
+        assert pilot.app.window_state.client.asked_for(SetAway) == [SetAway(not away)]
 
 
 # -- in a row, whose own dialog has "Yes, and don't ask again" where the request has "No" -----------------------------
@@ -130,13 +130,13 @@ def given(one):
 async def test_request_in_a_row_when_a_number_is_pressed_then_it_does_what_is_shown_beside_it(size):
     scene, at_door = Scene({}), AnswerNeed(ASKED.id, (2,))
     scene.viewers["shop"] = terminal("", (50, 16))
-    scene.do = partial(FakeClient.do, scene)  # it goes on asking
+    scene.run_command = partial(FakeClient.run_command, scene)  # it goes on asking
     scene.put("shop", "? make clean")
     async with cockpit(knock(scene), size) as one:
         for keys, wanted in (
             (shown_at(size), at_door),
             (["v"], "2"),
-            (["enter"], Key("2")),
+            (["enter"], KeyPress("2")),
             (["f12", *shown_at(size)], at_door),
         ):
             for key in keys:

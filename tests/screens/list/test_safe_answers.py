@@ -5,9 +5,9 @@ from textual.events import MouseDown, MouseUp
 
 from sot_tui.agents.doors.request_form import OWN_WORDS
 from sot_tui.base.errors import SotError
-from sot_tui.engine.client import AnswerDialog, AnswerNeed, Outcome, RowDialog
+from sot_tui.engine.client import AnswerDialog, AnswerNeed, CommandOutcome, RowDialog
 from sot_tui.fleet import state as rules
-from sot_tui.screens.dialogs.confirm import Confirm
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.requests import questions, rows
 from sot_tui.screens.terminal import question
 from tests.screens.list.scenes import Scene, click_words, cockpit, press, terminal
@@ -78,7 +78,7 @@ def sent(one):
 
 
 def rendered(width=70, **changes):
-    return [row.content.plain for row in rows.text_rows(questions.of_request(ASKED._replace(**changes)), width)]
+    return [row.content.plain for row in rows.render_text(questions.from_request(ASKED._replace(**changes)), width)]
 
 
 # -- 0 ----------------------------------------------------------------------------------------------------------------
@@ -170,7 +170,7 @@ async def test_a_click_does_not_confirm_a_dialog_that_has_just_opened(monkeypatc
 
 def test_a_wrapped_option_is_judged_whole_and_numbers_in_the_text_are_no_options():
     lines = ("1. No", "Proceed?", "❯ 1. Yes", "  2. Yes, and", "     don't ask again", "  3. No", "", "Esc to cancel")
-    asked = questions.of_dialog(RowDialog(lines, ("1", "2", "3")))
+    asked = questions.from_dialog(RowDialog(lines, ("1", "2", "3")))
     assert [(it.key, it.effect) for it in asked.answers] == [
         ("1", "allow"),
         ("2", "lasting"),
@@ -225,7 +225,7 @@ async def test_a_click_on_the_full_screen_answers_and_confirms():
     async with cockpit(door(**LASTING), (50, 20)) as one:
         await press(one, "1")
         await click_words(one, "Yes, for make")
-        assert isinstance(one.app.screen, Confirm)
+        assert isinstance(one.app.screen, ConfirmDialog)
 
 
 async def test_text_that_looks_like_an_answer_is_indented_and_takes_no_click():
@@ -299,7 +299,7 @@ async def test_a_long_plan_scrolls_under_its_answers_and_is_approved_only_at_the
     async with cockpit(door(**PLAN), (120, 24)) as one:
         view, seen = one.nav.pane.request_view, ""
         while "step30." not in seen:
-            assert not one.nav.pane.asked.in_sight
+            assert not one.nav.pane.shown_question.fully_visible
             assert "2  Yes, manually" in one.says("#ask")
             seen += one.says("#ask")
             view.step(1000)
@@ -403,7 +403,7 @@ async def test_words_that_were_not_sent_are_kept_as_a_draft(failure):
         await press(one, *"later")
         if failure == "settled":
             one.engine.show(asking()._replace(requests={}))
-        one.engine.answers[AnswerNeed] = disconnect if failure == "disconnected" else Outcome(False, "not taken")
+        one.engine.answers[AnswerNeed] = disconnect if failure == "disconnected" else CommandOutcome(False, "not taken")
         await press(one, "escape" if failure == "closed" else "enter")
         assert [draft.text for draft in one.engine.kept.values()] == ["later"]
         assert failure == "closed" or "in the drafts" in one.says("#own-fault")
@@ -412,7 +412,9 @@ async def test_words_that_were_not_sent_are_kept_as_a_draft(failure):
 async def test_the_outcome_uses_the_name_in_the_list():
     async with cockpit(door()) as one:
         line = one.nav.selected
-        one.engine.answers[AnswerNeed] = Outcome(True, f"sent “Yes” to {rules.named(line.one)} (Bash)")
+        one.engine.answers[AnswerNeed] = CommandOutcome(
+            True, f"sent “Yes” to {rules.format_agent_name(line.one)} (Bash)"
+        )
         await press(one, "1")
         assert one.says("#message") == f"sent “Yes” to {line.name} (Bash)"
 

@@ -11,20 +11,20 @@ from textual.command import CommandPalette
 from textual.widgets import Button, Input
 
 from sot_tui.comm import registry
-from sot_tui.fleet import explanation, set_aside
-from sot_tui.screens.dialogs.confirm import Confirm
+from sot_tui.fleet import explanation, snoozes
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.messages.compose import ComposeScreen
-from sot_tui.screens.messages.mail import MailScreen
-from sot_tui.screens.messages.unsent import UnsentScreen
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.messages.unsent import DraftsScreen
 from tests.screens.mailing import STALE, until_on
 from tests.screens.real import entry, joined, put
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from tests.screens.real import Opened
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
@@ -53,9 +53,9 @@ def ageless(said: str) -> str:
     return re.sub(r"\d+[smhd]", "", " ".join(said.split()))
 
 
-def is_listed(home: Home, handle: str) -> bool:
+def is_listed(home: CommHome, handle: str) -> bool:
     book = registry.read(home)
-    assert not isinstance(book, registry.Unread)
+    assert not isinstance(book, registry.RegistryReadFailed)
     return book.entry(handle) is not None
 
 
@@ -69,7 +69,7 @@ async def test_detail_when_a_handle_is_selected_then_says_why_as_explain_does(co
         for handle in opened.lines.keys:
             await choose(opened, handle)
             await opened.pilot.press("I")
-            why = dict(explanation.explain(opened.fleet, opened.fleet.agents[handle], opened.engine.now()))["why"]
+            why = dict(explanation.explain_agent(opened.fleet, opened.fleet.agents[handle], opened.engine.now()))["why"]
             assert f"Why {ageless(why)}" in ageless(opened.says("#details")), handle
             await opened.pilot.press("escape")
 
@@ -142,9 +142,9 @@ async def test_mail_when_opened_then_its_done_is_viewed_and_another_boxs_is_not(
                 await opened.click_line(handle, times=2)
             else:
                 await opened.act("mouse" if how == "the key line" else "keys", how, "messages")
-            await until_on(opened, MailScreen)
+            await until_on(opened, InboxScreen)
             screen = opened.app.screen
-            assert isinstance(screen, MailScreen)
+            assert isinstance(screen, InboxScreen)
             assert screen.handle == handle
             await opened.pilot.press("escape")
             await opened.until(lambda: opened.app.screen is opened.nav)
@@ -179,11 +179,11 @@ async def test_aside_when_asked_then_is_kept_and_taken_back_and_says_why_not(com
     async with joined(comm_home, ROOMY) as opened:
         await choose(opened, "asks")
         await opened.act(way, "z", "snooze")
-        await opened.until(lambda: list(set_aside.read(home, os.environ).by_handle) == ["asks"])
+        await opened.until(lambda: list(snoozes.read(home, os.environ).by_handle) == ["asks"])
         await opened.until(lambda: "Nobody needs you" in opened.says("#top"))
         await opened.until(lambda: opened.says("#message") == "Snoozed asks until something changes")
         await opened.act(way, "z", "snooze")
-        await opened.until(lambda: not set_aside.read(home, os.environ).by_handle)
+        await opened.until(lambda: not snoozes.read(home, os.environ).by_handle)
         await opened.until(lambda: "1 needs you" in opened.says("#top"))
         await opened.until(lambda: opened.says("#message") == "asks needs you again")
         await choose(opened, "busy")
@@ -225,14 +225,14 @@ async def test_remove_when_answered_then_no_leaves_all_and_yes_takes_the_entry_a
         before = (comm_home / "registry.json").read_bytes()
         for no in ("escape", "enter") if way == "keys" else ("#confirm-no",):
             await opened.act(way, "x", "end")
-            await until_on(opened, Confirm)
+            await until_on(opened, ConfirmDialog)
             assert all(words in opened.screen_text() for words in ("Remove gone?", "off the list", "its messages"))
             assert opened.app.focused is opened.app.screen.query_one("#confirm-no", Button)
             await (opened.pilot.press(no) if way == "keys" else opened.pilot.click(no))
             await opened.until(lambda: opened.app.screen is opened.nav)
             assert (comm_home / "registry.json").read_bytes() == before
         await opened.act(way, "x", "end")
-        await until_on(opened, Confirm)
+        await until_on(opened, ConfirmDialog)
         await (opened.pilot.press("right", "enter") if way == "keys" else opened.pilot.click("#confirm-yes"))
         await opened.until(lambda: not is_listed(home, "gone"))
         await opened.until(lambda: "gone" not in opened.lines.keys)
@@ -265,7 +265,7 @@ LEADING = [
     pytest.param("b", "", ComposeScreen, "To 1 agent, all online", id="to-all"),
     pytest.param("l", "", LocksScreen, "No inbox is locked", id="locks"),
     pytest.param("e", "", EventsScreen, "joined as @operator-box", id="events"),
-    pytest.param("u", "", UnsentScreen, "No drafts", id="not-sent"),
+    pytest.param("u", "", DraftsScreen, "No drafts", id="not-sent"),
 ]
 
 
@@ -286,7 +286,7 @@ async def test_screen_when_it_is_opened_then_shows_what_it_is_for_and_leads_back
             await opened.act(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
         assert opened.lines.selected == "busy"
-        assert opened.app.desk.drafts.unsent() == [], "nothing was written, so nothing is kept"
+        assert opened.app.window_state.drafts.list_unsent() == [], "nothing was written, so nothing is kept"
 
 
 async def test_palette_when_used_by_the_mouse_alone_then_does_what_is_clicked(comm_home: Path) -> None:

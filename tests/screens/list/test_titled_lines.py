@@ -3,10 +3,10 @@
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, Report
+from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.glance import Section
+from sot_tui.fleet.overview import ListSection
 from sot_tui.screens import show
 from sot_tui.screens.list import columns, layout
 from tests.screens.fleets import NOW
@@ -16,7 +16,7 @@ QUESTION = "Should anonymous calls keep sharing one bucket, or should they be re
 
 
 def session(name, title, state, says="", **more):
-    report = Report(state, says, FILE, NOW - 60)
+    report = StatusReport(state, says, FILE, NOW - 60)
     return Session("codex", name, f"/src/{name}", report=report, pid=7, title=title, place="tmux 2:api", **more)
 
 
@@ -63,7 +63,7 @@ async def test_lines_when_the_screen_is_wide_then_nothing_is_cut():
 @pytest.mark.parametrize(("name", "row"), [("Sale", "docs · Sale"), ("The big spring sale of 2027", "The big spring")])
 async def test_own_name_when_it_does_not_fit_beside_the_project_then_it_has_its_own_row(name, row):
     async with cockpit(show_sessions(Scene({}), DAY[3]), (150, 40)) as opened:
-        opened.app.desk.mark(rules.session_key(DAY[3]), name=name)
+        opened.app.window_state.mark(rules.session_key(DAY[3]), name=name)
         await opened.until(lambda: name in text_of(opened))
         assert any(text[3:].startswith(row) and name in text for text in rows_of(opened))
 
@@ -77,10 +77,10 @@ async def test_lines_when_an_activity_grows_then_no_line_moves():
 
 
 def test_rows_when_the_list_is_crowded_then_empty_rows_go_before_an_activity():
-    sections = [Section.NEEDS] * 7 + [Section.WORKING] * 5 + [Section.QUIET] * 2
-    lines = [layout.Slot(layout.Kind.LINE, section, f"k{at}", rows=2) for at, section in enumerate(sections)]
-    slots = layout.Rows().arrange(lines, 36, "k0", narrow=True)
-    assert sum(slot.kind is layout.Kind.SECOND for slot in slots) == 12
+    sections = [ListSection.NEEDS] * 7 + [ListSection.WORKING] * 5 + [ListSection.QUIET] * 2
+    lines = [layout.ListRow(layout.ListRowKind.LINE, section, f"k{at}", rows=2) for at, section in enumerate(sections)]
+    slots = layout.RowArranger().arrange(lines, 36, "k0", narrow=True)
+    assert sum(slot.kind is layout.ListRowKind.SECOND for slot in slots) == 12
     assert len(slots) <= 36
 
 
@@ -100,8 +100,8 @@ async def test_palette_when_a_title_is_typed_then_it_finds_that_agent():
 
 @given(st.text("a世", min_size=1, max_size=30), st.text("a 世", max_size=60), st.integers(0, 90), st.integers(20, 120))
 def test_row_when_heading_and_words_fit_together_then_neither_is_cut(name, title, length, room):
-    heading, words = columns.Heading(name, title), "w" * length
+    heading, words = columns.EntryHeading(name, title), "w" * length
     cells = min(room, columns.heading_cells(heading, words, room * 2 // 5, room, narrow=False))
-    assert show.width("".join(heading.fit(cells))) == cells
+    assert show.cell_width("".join(heading.fit_to_width(cells))) == cells
     if heading.width + 1 + 2 + length <= room:
         assert heading.width < cells <= room - 1 - length

@@ -10,25 +10,25 @@ from textual.events import Key, Paste
 from textual.widgets import Button, Input
 
 from sot_tui.engine.client import (
-    Broadcast,
-    BroadcastDone,
+    BroadcastResult,
     Command,
-    Drafts,
-    KeepDraft,
-    KeptDraft,
+    CommandOutcome,
     LoadDrafts,
-    Outcome,
-    Send,
+    SavedDraft,
+    SavedDraftList,
+    SaveDraft,
+    SendBroadcast,
+    SendMessage,
 )
-from sot_tui.fleet.values import Stance
+from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.dialogs.confirm import Confirm
-from sot_tui.screens.messages.compose import ComposeScreen, completions, quoted
-from sot_tui.screens.messages.drafts import Draft, DraftBox
-from sot_tui.screens.messages.mail import MailScreen
-from sot_tui.screens.messages.mail_search import SearchScreen
-from sot_tui.screens.messages.unsent import UnsentScreen
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.messages.compose import ComposeScreen, complete_handle, quote_message
+from sot_tui.screens.messages.drafts import Draft, DraftStore
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.messages.mail_search import MailSearchScreen
+from sot_tui.screens.messages.unsent import DraftsScreen
+from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import NOW, FakeClient, fleet, letter
 from tests.screens.mailing import IDLE, ME, STALE, index, lines_of, mail_to, open_mail, until_on, writing
 from tests.screens.real import Opened, dashboard, joined, put
@@ -41,8 +41,8 @@ def receiver(opened: Opened) -> Input:
     return opened.app.screen.query_one("#compose-to", Input)
 
 
-def known(opened: Opened) -> Lines:
-    return opened.app.screen.query_one("#compose-known", Lines)
+def known(opened: Opened) -> LineList:
+    return opened.app.screen.query_one("#compose-known", LineList)
 
 
 def flat(opened: Opened) -> str:
@@ -66,7 +66,7 @@ async def test_reply_when_sent_then_files_a_line_as_the_operator_and_says_so(com
         assert head.startswith("@anna wrote at 2")
         assert quote == "> which branch?\n>\n> main or wt␛?\n\n"
         await opened.pilot.press("m", "a", "i", "n", "ctrl+s")
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
         assert opened.says("#message") == "Delivered to @anna"
         (line,) = lines_of(comm_home, "anna")
         assert {key: line[key] for key in ("from", "to", "msg")} == {
@@ -74,7 +74,7 @@ async def test_reply_when_sent_then_files_a_line_as_the_operator_and_says_so(com
             "to": "anna",
             "msg": f"{head}\n{quote}main",
         }
-        assert opened.app.desk.drafts.unsent() == []
+        assert opened.app.window_state.drafts.list_unsent() == []
 
 
 async def test_reply_when_nothing_was_written_then_leaves_no_draft(comm_home: Path) -> None:
@@ -86,13 +86,13 @@ async def test_reply_when_nothing_was_written_then_leaves_no_draft(comm_home: Pa
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
         await opened.pilot.press("escape")
-        assert opened.app.desk.drafts.unsent() == []
+        assert opened.app.window_state.drafts.list_unsent() == []
         # Two messages of one sender are answered by two drafts.
         for text in ("x", "y"):
             await opened.pilot.press("r", text, "escape")
-            await until_on(opened, MailScreen)
+            await until_on(opened, InboxScreen)
             await opened.pilot.press("j")
-        assert sorted(draft.text[-1] for draft in opened.app.desk.drafts.unsent()) == ["x", "y"]
+        assert sorted(draft.text[-1] for draft in opened.app.window_state.drafts.list_unsent()) == ["x", "y"]
 
 
 @pytest.mark.parametrize(
@@ -110,12 +110,12 @@ async def test_reply_when_it_can_go_to_nobody_then_says_why(comm_home: Path, sen
         await opened.until(lambda: len(index(opened).keys) == 1)
         await opened.pilot.press("r")
         await opened.until(lambda: opened.says("#message") == reason)
-        assert isinstance(opened.app.screen, MailScreen)
+        assert isinstance(opened.app.screen, InboxScreen)
 
 
 def test_quote_when_the_message_is_long_then_its_beginning_and_that_there_is_more() -> None:
     text = "\n".join(f"line {at}" for at in range(50))
-    quote = quoted(letter(1, "anna", text, 10)).split("\n")
+    quote = quote_message(letter(1, "anna", text, 10)).split("\n")
     assert quote[1] == "> line 0"
     assert quote[30:] == ["> line 29", "> […]", "", ""]
 
@@ -173,7 +173,7 @@ async def test_compose_when_the_receiver_is_typed_then_says_whether_it_is_known_
 
 
 def test_completions_when_typed_then_live_handles_those_that_begin_so_first() -> None:
-    assert completions(fleet(), "b", NOW) == [
+    assert complete_handle(fleet(), "b", NOW) == [
         "Backend-box",
         "Analysis-wt-rot-box",
         "Docs-box",
@@ -182,9 +182,9 @@ def test_completions_when_typed_then_live_handles_those_that_begin_so_first() ->
         "Notes-box",
         "Slow-box",
     ]
-    assert completions(fleet(), "REPO", NOW) == ["MyRepo-box"]
-    assert completions(fleet(), "laptop", NOW) == ["Paper-laptop"], "Old-laptop is stale"
-    assert "operator-box" not in completions(fleet(), "", NOW)
+    assert complete_handle(fleet(), "REPO", NOW) == ["MyRepo-box"]
+    assert complete_handle(fleet(), "laptop", NOW) == ["Paper-laptop"], "Old-laptop is stale"
+    assert "operator-box" not in complete_handle(fleet(), "", NOW)
 
 
 async def test_completion_when_by_keys_then_the_marked_handle_is_taken(comm_home: Path) -> None:
@@ -220,26 +220,26 @@ async def test_message_when_send_is_pressed_twice_then_is_sent_once() -> None:
     client = FakeClient(fleet())
     app = SotApp(client)
     answered = asyncio.Event()
-    do = client.do
+    do = client.run_command
 
-    async def slow(command: Command[Outcome]) -> Outcome:
+    async def slow(command: Command[CommandOutcome]) -> CommandOutcome:
         outcome = await do(command)
-        if isinstance(command, Send):
+        if isinstance(command, SendMessage):
             await answered.wait()
         return outcome
 
-    client.do = slow  # type: ignore[assignment, method-assign]  # an answer that takes its time
+    client.run_command = slow  # type: ignore[assignment, method-assign]  # an answer that takes its time
     async with app.run_test(size=(80, 24)) as pilot:
         app.nav.select("Docs-box")
         await pilot.press("r", "h", "i", "ctrl+s", "ctrl+s")
-        assert client.asked_for(Send) == [Send("Docs-box", "hi")]
+        assert client.asked_for(SendMessage) == [SendMessage("Docs-box", "hi")]
         # Closing the window loses neither the answer nor, when it is a refusal, the draft.
         await pilot.press("escape")
         answered.set()
         await pilot.pause()
         await pilot.pause()
-        assert app.desk.said == Outcome(good=True, sentence="Delivered to @Docs-box")
-        assert app.desk.drafts.unsent() == []
+        assert app.window_state.last_outcome == CommandOutcome(good=True, sentence="Delivered to @Docs-box")
+        assert app.window_state.drafts.list_unsent() == []
 
 
 async def test_message_when_more_was_written_while_it_was_sent_then_that_stays_a_draft() -> None:
@@ -248,22 +248,22 @@ async def test_message_when_more_was_written_while_it_was_sent_then_that_stays_a
     async with app.run_test(size=(80, 24)) as pilot:
         app.nav.select("Docs-box")
         await pilot.press("r", "h", "i")
-        draft = app.desk.drafts.get("to:Docs-box")
+        draft = app.window_state.drafts.get("to:Docs-box")
         assert draft is not None
-        assert app.desk.drafts.unsent() == [], "what is being written is not yet among what is not sent"
-        do = client.do
+        assert app.window_state.drafts.list_unsent() == [], "what is being written is not yet among what is not sent"
+        do = client.run_command
 
-        async def written_meanwhile(command: Command[Outcome]) -> Outcome:
-            if isinstance(command, Send):
+        async def written_meanwhile(command: Command[CommandOutcome]) -> CommandOutcome:
+            if isinstance(command, SendMessage):
                 draft.text += " and more"
             return await do(command)
 
-        client.do = written_meanwhile  # type: ignore[assignment, method-assign]
+        client.run_command = written_meanwhile  # type: ignore[assignment, method-assign]
         await pilot.press("ctrl+s")
         await pilot.pause()
-        assert app.desk.said == Outcome(good=True, sentence="Delivered to @Docs-box")
+        assert app.window_state.last_outcome == CommandOutcome(good=True, sentence="Delivered to @Docs-box")
         await pilot.press("escape")
-        assert [one.text for one in app.desk.drafts.unsent()] == ["hi and more"]
+        assert [one.text for one in app.window_state.drafts.list_unsent()] == ["hi and more"]
 
 
 async def test_send_when_the_registry_cannot_be_read_then_nothing_is_sent(comm_home: Path) -> None:
@@ -311,7 +311,7 @@ async def test_paste_when_it_is_too_long_then_says_that_its_end_is_missing(comm_
 
 @pytest.mark.parametrize("key", ["r", "c", "b"])
 async def test_dashboard_when_it_only_looks_then_refuses_to_write_and_says_why(key: str) -> None:
-    looks = fleet(stance=Stance.READ_ONLY, stance_why="this dashboard was opened read-only (--readonly)")
+    looks = fleet(stance=EngineRole.READ_ONLY, stance_why="this dashboard was opened read-only (--readonly)")
     client = FakeClient(looks)
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -319,13 +319,15 @@ async def test_dashboard_when_it_only_looks_then_refuses_to_write_and_says_why(k
         await pilot.press(key)
         await pilot.pause()
         assert not isinstance(app.screen, ComposeScreen)
-        assert app.desk.said == Outcome(good=False, sentence="this dashboard was opened read-only (--readonly)")
+        assert app.window_state.last_outcome == CommandOutcome(
+            good=False, sentence="this dashboard was opened read-only (--readonly)"
+        )
         await pilot.press("m")
         await pilot.pause()
-        assert isinstance(app.screen, MailScreen)
+        assert isinstance(app.screen, InboxScreen)
         await pilot.press(key)
         await pilot.pause()
-        assert isinstance(app.screen, MailScreen)
+        assert isinstance(app.screen, InboxScreen)
 
 
 # -- to all
@@ -339,14 +341,14 @@ async def test_broadcast_when_confirmed_then_every_other_handle_has_a_copy(comm_
         await until_on(opened, ComposeScreen)
         assert "To 2 agents, all online" in opened.screen_text()
         await opened.pilot.press(*"green", "ctrl+s")
-        await until_on(opened, Confirm)
+        await until_on(opened, ConfirmDialog)
         assert "Send this to 2 agents?" in opened.screen_text()
         assert opened.app.screen.query_one("#confirm-no", Button).has_focus
         await opened.pilot.press("enter")
         await until_on(opened, ComposeScreen)
         assert lines_of(comm_home, "anna") == []
         await opened.pilot.press("ctrl+s")
-        await until_on(opened, Confirm)
+        await until_on(opened, ConfirmDialog)
         await opened.pilot.press("right", "enter")
         await opened.until(lambda: opened.app.screen is opened.nav)
         assert opened.says("#message") == "Delivered to 2 of 2 agents."
@@ -364,7 +366,7 @@ async def test_broadcast_when_some_are_refused_then_sending_again_is_for_those_a
         assert "To 2 agents · 1 is offline and will not get it" in opened.screen_text()
         writing(opened).text = "green"
         await opened.pilot.press("ctrl+s")
-        await until_on(opened, Confirm)
+        await until_on(opened, ConfirmDialog)
         assert "Offline  1 will not (bob)" in opened.screen_text()
         await opened.pilot.click("#confirm-yes")
         await until_on(opened, ComposeScreen)
@@ -374,7 +376,7 @@ async def test_broadcast_when_some_are_refused_then_sending_again_is_for_those_a
         put(comm_home, bob=IDLE)
         await opened.until(lambda: "To 1 remaining agent, all online" in opened.screen_text())
         await opened.pilot.press("ctrl+s")
-        await until_on(opened, Confirm)
+        await until_on(opened, ConfirmDialog)
         await opened.pilot.click("#confirm-yes")
         await opened.until(lambda: opened.app.screen is opened.nav)
         assert [len(lines_of(comm_home, handle)) for handle in ("anna", "bob")] == [1, 1]
@@ -383,19 +385,19 @@ async def test_broadcast_when_some_are_refused_then_sending_again_is_for_those_a
 async def test_broadcast_when_it_was_not_even_tried_then_is_for_all_the_next_time() -> None:
     client = FakeClient(fleet())
     refused = "FAILED -> --broadcast: you are not joined; nothing was sent"
-    client.answers[Broadcast] = BroadcastDone(good=False, sentence=refused)
+    client.answers[SendBroadcast] = BroadcastResult(good=False, sentence=refused)
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("b", "x", "ctrl+s")
         await pilot.pause()
         await pilot.click("#confirm-yes")
         await pilot.pause()
-        assert [draft.refused for draft in app.desk.drafts.unsent()] == [refused]
+        assert [draft.send_error for draft in app.window_state.drafts.list_unsent()] == [refused]
         await pilot.press("ctrl+s")
         await pilot.pause()
         await pilot.click("#confirm-yes")
         await pilot.pause()
-        assert client.asked_for(Broadcast) == [Broadcast("x"), Broadcast("x")]
+        assert client.asked_for(SendBroadcast) == [SendBroadcast("x"), SendBroadcast("x")]
 
 
 # -- drafts
@@ -424,8 +426,8 @@ async def test_draft_when_the_dashboard_is_closed_while_it_is_written_then_it_is
         await opened.until(lambda: opened.app.screen is opened.nav)
         await opened.until(lambda: opened.says("#top").strip() == "Nobody needs you")
     async with dashboard(comm_home) as opened:
-        await opened.until(lambda: opened.app.desk.client is not None)
-        assert opened.app.desk.drafts.unsent() == []
+        await opened.until(lambda: opened.app.window_state.client is not None)
+        assert opened.app.window_state.drafts.list_unsent() == []
     assert [line["msg"] for line in lines_of(comm_home, "anna")] == ["half a message"]
 
 
@@ -443,82 +445,84 @@ async def test_draft_when_written_on_then_is_kept_soon_without_being_closed(comm
 
 async def test_drafts_when_the_dashboard_ends_then_each_that_is_not_kept_yet_is() -> None:
     client = FakeClient(fleet())
-    box = DraftBox(client, lambda _: None)
+    box = DraftStore(client, lambda _: None)
     written, begun = box.open(Draft("to:a", "a", "text")), box.open(Draft("to:b", "b", "> quote", prefill="> quote"))
-    await box.settle()
-    await box.settle()
-    assert client.asked == [KeepDraft(written.frozen())]
+    await box.save_all()
+    await box.save_all()
+    assert client.asked == [SaveDraft(written.to_record())]
     written.text = "more"
-    await box.settle()
-    assert client.asked[1:] == [KeepDraft(written.frozen())]
-    assert begun.empty
+    await box.save_all()
+    assert client.asked[1:] == [SaveDraft(written.to_record())]
+    assert begun.is_empty
 
 
 async def test_drafts_when_two_windows_write_to_one_handle_then_what_one_sends_is_all_that_goes() -> None:
     client = FakeClient(fleet())
-    one, two = (DraftBox(client, lambda _: None) for _ in range(2))
-    await one.keep(one.open(Draft("to:a", "a", "a long text")))
+    one, two = (DraftStore(client, lambda _: None) for _ in range(2))
+    await one.save(one.open(Draft("to:a", "a", "a long text")))
     short = two.open(Draft("to:a", "a", "short"))
-    await two.keep(short)
-    await one.load(again=True)
-    assert {draft.text for draft in one.unsent()} == {"short", "a long text"}
+    await two.save(short)
+    await one.load(reload=True)
+    assert {draft.text for draft in one.list_unsent()} == {"short", "a long text"}
     assert await two.send(short)
     assert [kept.text for kept in client.kept.values()] == ["a long text"]
-    await one.load(again=True)
-    assert [draft.text for draft in one.unsent()] == ["a long text"]
+    await one.load(reload=True)
+    assert [draft.text for draft in one.list_unsent()] == ["a long text"]
 
 
 async def test_drafts_when_an_older_version_kept_one_then_it_stands_beside_what_is_being_written() -> None:
     client = FakeClient(fleet())
-    client.answers[LoadDrafts] = Drafts((KeptDraft("to:a", "a", "kept long ago"),))
-    box = DraftBox(client, lambda _: None)
+    client.answers[LoadDrafts] = SavedDraftList((SavedDraft("to:a", "a", "kept long ago"),))
+    box = DraftStore(client, lambda _: None)
     new = box.open(Draft("to:a", "a", "new"))
     await box.load()
     assert box.get("to:a") is new
-    assert {draft.text for draft in box.unsent()} == {"new", "kept long ago"}
+    assert {draft.text for draft in box.list_unsent()} == {"new", "kept long ago"}
 
 
 async def test_draft_when_two_windows_write_on_then_both_texts_are_kept_and_one_is_sent() -> None:
     client = FakeClient(fleet())
-    one, two = (DraftBox(client, lambda _: None) for _ in range(2))
+    one, two = (DraftStore(client, lambda _: None) for _ in range(2))
     draft = one.open(Draft("to:a", "a", "one"))
-    await one.keep(draft)
+    await one.save(draft)
     await two.load()
-    (taken,) = two.unsent()
+    (taken,) = two.list_unsent()
     taken.text = "one, edited by two"
-    await two.keep(taken)
+    await two.save(taken)
     assert [kept.text for kept in client.kept.values()] == ["one, edited by two"]
     draft.text = "one, and more"
-    await one.keep(draft)
+    await one.save(draft)
     assert await one.send(draft)
-    await two.load(again=True)
-    assert [draft.text for draft in two.unsent()] == ["one, edited by two"]
+    await two.load(reload=True)
+    assert [draft.text for draft in two.list_unsent()] == ["one, edited by two"]
 
 
 async def test_draft_when_another_window_has_sent_it_then_is_not_sent_twice_unless_asked_twice() -> None:
     client = FakeClient(fleet())
-    said: list[Outcome] = []
-    one, two = (DraftBox(client, said.append) for _ in range(2))
+    said: list[CommandOutcome] = []
+    one, two = (DraftStore(client, said.append) for _ in range(2))
     draft = one.open(Draft("to:a", "a", "text"))
-    await one.keep(draft)
+    await one.save(draft)
     await two.load()
-    (same,) = two.unsent()
+    (same,) = two.list_unsent()
     assert await one.send(draft)
     assert not await two.send(same)
     assert "another window has already sent or deleted it" in said[-1].sentence
-    assert client.asked_for(Send) == [Send("a", "text")]
+    assert client.asked_for(SendMessage) == [SendMessage("a", "text")]
     assert await two.send(same)
-    assert client.asked_for(Send) == [Send("a", "text")] * 2
+    assert client.asked_for(SendMessage) == [SendMessage("a", "text")] * 2
 
 
 async def test_draft_when_it_cannot_be_kept_then_says_so_and_tries_again() -> None:
     client = FakeClient(fleet())
-    client.answers[KeepDraft] = Outcome(good=False, sentence="this draft could not be kept (No space left on device)")
-    said: list[Outcome] = []
-    box = DraftBox(client, said.append)
+    client.answers[SaveDraft] = CommandOutcome(
+        good=False, sentence="this draft could not be kept (No space left on device)"
+    )
+    said: list[CommandOutcome] = []
+    box = DraftStore(client, said.append)
     draft = box.open(Draft("to:a", "a", "text"))
-    await box.keep(draft)
-    await box.keep(draft)
+    await box.save(draft)
+    await box.save(draft)
     assert len(client.asked) == 2
     assert [outcome.sentence for outcome in said] == ["this draft could not be kept (No space left on device)"] * 2
 
@@ -542,7 +546,7 @@ async def test_not_sent_when_a_message_was_refused_then_it_is_listed_and_sent_ag
         await opened.pilot.press("b", "e", "g", "u", "n", "escape")
         await opened.until(lambda: "2 not sent" in opened.says("#top"))
         await opened.click_top("not sent")
-        await until_on(opened, UnsentScreen)
+        await until_on(opened, DraftsScreen)
         text = opened.screen_text()
         assert "1 failed · 1 unfinished" in text
         assert "FAILED -> @anna: no live session holds @anna" in text
@@ -557,7 +561,7 @@ async def test_not_sent_when_a_message_was_refused_then_it_is_listed_and_sent_ag
         await until_on(opened, ComposeScreen)
         assert writing(opened).text == "begun"
         await opened.pilot.press("ctrl+s")
-        await until_on(opened, UnsentScreen)
+        await until_on(opened, DraftsScreen)
         await opened.until(lambda: "No drafts" in opened.screen_text())
         await opened.pilot.press("ctrl+s")
         await opened.until(lambda: opened.says("#message") == "There are no drafts")
@@ -570,17 +574,17 @@ async def test_not_sent_when_deleted_then_asks_first(comm_home: Path) -> None:
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
         await opened.pilot.press("x", "y", "escape", "u")
-        await until_on(opened, UnsentScreen)
+        await until_on(opened, DraftsScreen)
         state = comm_home.parent / "state"
         await opened.until(lambda: len(list(state.rglob("drafts/*.json"))) == 1)
         await opened.pilot.press("delete")
-        await until_on(opened, Confirm)
+        await until_on(opened, ConfirmDialog)
         assert "“xy”" in opened.screen_text()
         await opened.pilot.press("enter")
-        await until_on(opened, UnsentScreen)
-        assert len(opened.app.desk.drafts.unsent()) == 1
+        await until_on(opened, DraftsScreen)
+        assert len(opened.app.window_state.drafts.list_unsent()) == 1
         await opened.pilot.press("D")
-        await until_on(opened, Confirm)
+        await until_on(opened, ConfirmDialog)
         await opened.pilot.click("#confirm-yes")
         await opened.until(lambda: "No drafts" in opened.screen_text())
         assert list(state.rglob("drafts/*.json")) == []
@@ -620,6 +624,6 @@ async def test_keys_when_they_come_fast_after_a_slash_then_they_are_searched_for
         await opened.until(lambda: len(index(opened).keys) == 2)
         for key in ("slash", "h", "i", "t", "enter", "j"):
             opened.app.post_message(Key(key, key if len(key) == 1 else "/" if key == "slash" else None))
-        await opened.until(lambda: len(index(opened).keys) == 2 and isinstance(opened.app.screen, SearchScreen))
+        await opened.until(lambda: len(index(opened).keys) == 2 and isinstance(opened.app.screen, MailSearchScreen))
         await opened.until(lambda: index(opened).has_focus)
         assert opened.app.screen.query_one("#search-words", Input).value == "hit"

@@ -10,24 +10,26 @@ import pytest
 from textual.events import MouseScrollDown
 
 from sot_tui.comm import frames, inbox
-from sot_tui.engine.client import ReadLetter
-from sot_tui.screens.messages import letters
-from sot_tui.screens.messages.mail import KEPT_LETTERS, PAGE_LETTERS
-from sot_tui.screens.widgets.reader import Reader
+from sot_tui.engine.client import ReadMessage
+from sot_tui.screens.messages import message_list
+from sot_tui.screens.messages.mail import MAX_CACHED_MESSAGES, PAGE_SIZE
+from sot_tui.screens.widgets.reader import TextViewer
 from tests.mailbox import TS
-from tests.screens.mailing import IDLE, ME, MailScreen, body, index, listed, mail_to, open_mail
+from tests.screens.mailing import IDLE, ME, InboxScreen, body, index, listed, mail_to, open_mail
 from tests.screens.real import joined, put
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 
-def fill(home: Home, handle: str, count: int) -> None:
+def fill(home: CommHome, handle: str, count: int) -> None:
     """Put many lines into an inbox at once."""
     with open(home.inbox(handle), "ab") as file:
-        file.write(b"".join(frames.frame("anna", handle, "r", f"number {at}.", TS) for at in range(1, count + 1)))
+        file.write(
+            b"".join(frames.encode_frame("anna", handle, "r", f"number {at}.", TS) for at in range(1, count + 1))
+        )
 
 
 async def test_mail_of_another_handle_when_opened_then_no_cursor_moves(comm_home: Path) -> None:
@@ -45,7 +47,7 @@ async def test_mail_of_another_handle_when_opened_then_no_cursor_moves(comm_home
         await opened.pilot.press("escape")
         assert opened.app.screen is opened.nav
         assert not (comm_home / "read" / "bob.cursor").exists()
-        assert opened.fleet.mail_of("bob").unread == 2
+        assert opened.fleet.get_mail("bob").unread == 2
 
 
 async def test_own_mail_when_opened_then_the_whole_batch_is_listed_and_the_cursor_is_of_its_bytes(
@@ -55,17 +57,17 @@ async def test_own_mail_when_opened_then_the_whole_batch_is_listed_and_the_curso
     async with joined(comm_home) as opened:
         mail_to(opened.home, ME, *(f"number {at}" for at in range(30)))
         mail_to(opened.home, ME, "to all", to="")
-        await opened.until(lambda: opened.fleet.mail_of(ME).unread == 30)
+        await opened.until(lambda: opened.fleet.get_mail(ME).unread == 30)
         assert "30 messages" in opened.says("#top")
         await opened.click_top("message")
-        await opened.until(lambda: isinstance(opened.app.screen, MailScreen))
+        await opened.until(lambda: isinstance(opened.app.screen, InboxScreen))
         await opened.until(lambda: len(index(opened).keys) == 31)
         cursor = comm_home / "read" / f"{ME}.cursor"
         await opened.until(cursor.exists)
         batch = inbox.read_batch(opened.home, ME)
-        assert isinstance(batch, inbox.Batch)
+        assert isinstance(batch, inbox.UnreadBatch)
         assert (batch.start, batch.lines) == (31, [])
-        await opened.until(lambda: opened.fleet.mail_of(ME).unread == 0)
+        await opened.until(lambda: opened.fleet.get_mail(ME).unread == 0)
         await opened.until(lambda: "Delivered, read" in opened.says("#letter-head"))
         # What comes while it is open is listed too, a broadcast as well, which nobody counts.
         mail_to(opened.home, ME, "one more")
@@ -91,7 +93,7 @@ async def test_own_mail_when_a_writer_holds_the_inbox_then_nothing_is_skipped(
     monkeypatch.setenv("SOT_INBOX_READ_WAIT_SECS", "0")
     async with joined(comm_home) as opened:
         mail_to(opened.home, ME, "hello")
-        await opened.until(lambda: opened.fleet.mail_of(ME).unread == 1)
+        await opened.until(lambda: opened.fleet.get_mail(ME).unread == 1)
         descriptor = os.open(comm_home / "inbox" / f"{ME}.lock", os.O_RDWR)
         fcntl.flock(descriptor, fcntl.LOCK_EX)
         try:
@@ -114,7 +116,7 @@ async def test_mark_when_a_message_was_looked_at_then_it_is_opened_and_stays_so_
     """A dot and bold say "new"; what was passed by is still new, what was stayed on, entered or clicked is not."""
     home = put(comm_home, anna=IDLE)
     mail_to(home, ME, "first", "second", "third", "fourth")
-    monkeypatch.setattr(letters, "OPENED_SECS", 1e9)
+    monkeypatch.setattr(message_list, "MARK_OPENED_SECS", 1e9)
     async with joined(comm_home) as opened:
         await open_mail(opened, ME)
         await opened.until(lambda: len(index(opened).keys) == 4)
@@ -125,11 +127,11 @@ async def test_mark_when_a_message_was_looked_at_then_it_is_opened_and_stays_so_
         await opened.pilot.click(index(opened), offset=(8, 3))
         await opened.until(lambda: "●" not in listed(opened)[3])
         assert [line[2] for line in listed(opened)[:2]] == ["●", "●"]
-        monkeypatch.setattr(letters, "OPENED_SECS", 1.0)
+        monkeypatch.setattr(message_list, "MARK_OPENED_SECS", 1.0)
         await opened.pilot.press("g")
         await opened.until(lambda: "●" not in listed(opened)[0], "who stays on a message has opened it")
         assert listed(opened)[1][2] == "●"
-    monkeypatch.setattr(letters, "OPENED_SECS", 1e9)
+    monkeypatch.setattr(message_list, "MARK_OPENED_SECS", 1e9)
     async with joined(comm_home) as opened:
         await open_mail(opened, ME)
         await opened.until(lambda: len(index(opened).keys) == 4)
@@ -144,7 +146,7 @@ async def test_mark_when_a_message_was_looked_at_then_it_is_opened_and_stays_so_
 async def test_mark_when_the_inbox_was_cut_back_or_is_a_new_one_then_no_stranger_is_marked(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(letters, "OPENED_SECS", float("inf"))  # however slowly this machine shows it
+    monkeypatch.setattr(message_list, "MARK_OPENED_SECS", float("inf"))  # however slowly this machine shows it
     home = put(comm_home, anna=IDLE)
     mail_to(home, ME, "first", "second")
     async with joined(comm_home) as opened:
@@ -155,7 +157,7 @@ async def test_mark_when_the_inbox_was_cut_back_or_is_a_new_one_then_no_stranger
         await opened.pilot.press("escape")  # what is open when it changes is read, and marked for that
         path = comm_home / "inbox" / f"{ME}.jsonl"
         first = path.read_bytes().split(b"\n")[0] + b"\n"
-        other = frames.frame("anna", ME, "r", "another second", TS)
+        other = frames.encode_frame("anna", ME, "r", "another second", TS)
         fresh = path.with_name("fresh")
         fresh.write_bytes(first + other)
         fresh.rename(path)
@@ -178,13 +180,13 @@ async def test_inbox_when_it_is_big_then_opens_at_its_tail_and_older_lines_come_
         await opened.until(lambda: f"number {count}." in "".join(listed(opened)))
         assert "3,000 messages" in opened.says("#mail-title")
         assert len(index(opened).keys) == count, "every line has its place from the start"
-        assert len(screen._letters) == PAGE_LETTERS
+        assert len(screen._messages) == PAGE_SIZE
         await opened.pilot.press("g")
         await opened.until(lambda: "number 1." in "".join(listed(opened)))
         assert body(opened) == "number 1."
         index(opened).select("1500")
         await opened.until(lambda: "number 1500." in "".join(listed(opened)))
-        assert len(screen._letters) <= 3 * PAGE_LETTERS
+        assert len(screen._messages) <= 3 * PAGE_SIZE
         for _ in range(20):
             await opened.pilot.press("pageup")
         await opened.until(lambda: "…" not in "".join(listed(opened)))
@@ -215,17 +217,17 @@ async def test_inbox_when_it_is_replaced_or_shrinks_then_its_new_lines_are_shown
         await opened.until(lambda: "number 600." in "".join(listed(opened)))
         await opened.pilot.press("g")
         await opened.until(lambda: body(opened) == "number 1.")
-        (comm_home / "inbox" / "bob.jsonl").write_bytes(frames.frame("anna", "bob", "r", "all that is left", TS))
+        (comm_home / "inbox" / "bob.jsonl").write_bytes(frames.encode_frame("anna", "bob", "r", "all that is left", TS))
         await opened.until(lambda: len(index(opened).keys) == 1)
         await opened.until(lambda: body(opened) == "all that is left")
-        assert set(screen._letters) == {1}
+        assert set(screen._messages) == {1}
 
 
 async def test_inbox_when_more_is_looked_at_than_is_held_then_the_rest_is_read_again(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert KEPT_LETTERS > 50 * PAGE_LETTERS
-    monkeypatch.setattr("sot_tui.screens.messages.mail.KEPT_LETTERS", 600)
+    assert MAX_CACHED_MESSAGES > 50 * PAGE_SIZE
+    monkeypatch.setattr("sot_tui.screens.messages.mail.MAX_CACHED_MESSAGES", 600)
     home = put(comm_home, anna=IDLE, bob=IDLE)
     fill(home, "bob", 3000)
     async with joined(comm_home) as opened:
@@ -234,7 +236,7 @@ async def test_inbox_when_more_is_looked_at_than_is_held_then_the_rest_is_read_a
         for line in (2500, 2000, 1500, 1000, 500, 1, 3000):
             index(opened).select(f"{line}")
             await opened.until(lambda line=line: body(opened) == f"number {line}.")  # type: ignore[misc]
-            assert len(screen._letters) <= 600
+            assert len(screen._messages) <= 600
 
 
 async def test_inbox_when_it_cannot_be_read_any_more_then_what_was_listed_stays_and_the_reason_is_said(
@@ -282,15 +284,15 @@ async def test_message_when_it_is_gone_before_the_rest_of_it_was_read_then_says_
     async with joined(comm_home) as opened:
         screen = await open_mail(opened, "bob")
         await opened.until(lambda: body(opened) == "x" * 5000 or len(body(opened)) > 5000)
-        letter = screen.letter()
+        letter = screen.selected_message()
         assert letter is not None
         path = comm_home / "inbox" / "bob.jsonl"
-        for left in (frames.frame("anna", "bob", "r", "y" * 5000, TS), b""):
+        for left in (frames.encode_frame("anna", "bob", "r", "y" * 5000, TS), b""):
             path.write_bytes(left)
-            gone = await opened.engine.do(ReadLetter(letter))
+            gone = await opened.engine.run_command(ReadMessage(letter))
             assert gone.text == ""
             assert gone.fault == "it is no longer there: the inbox of @bob was cut back, or is another one"
-            screen._say_body(letter, gone)
+            screen._show_body(letter, gone)
         assert "it is no longer there" in body(opened)
 
 
@@ -303,7 +305,7 @@ async def test_wheel_when_it_turns_over_a_panel_then_that_panel_alone_scrolls(co
     mail_to(home, "bob", "\n".join(f"line {at}" for at in range(100)))
     async with joined(comm_home) as opened:
         await open_mail(opened, "bob")
-        reader = opened.app.screen.query_one("#letter-text", Reader)
+        reader = opened.app.screen.query_one("#letter-text", TextViewer)
         await opened.until(lambda: len(index(opened).keys) == 101)
         await opened.pilot.press("G")
         await opened.until(lambda: "line 99" in body(opened))
@@ -320,7 +322,7 @@ async def test_double_click_when_on_a_message_then_the_message_gets_the_keys(com
         await open_mail(opened, "bob")
         await opened.until(lambda: len(index(opened).keys) == 2)
         await opened.pilot.click(index(opened), offset=(8, 1), times=2)
-        reader = opened.app.screen.query_one("#letter-text", Reader)
+        reader = opened.app.screen.query_one("#letter-text", TextViewer)
         await opened.until(lambda: reader.has_focus)
         await opened.pilot.press("j", "j", "pagedown")
         assert reader.scroll_offset.y > 2

@@ -6,30 +6,30 @@ import asyncio
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.engine.client import (
-    Body,
-    Broadcast,
-    BroadcastDone,
-    Drafts,
-    Found,
-    KeptDraft,
-    Kind,
+    BroadcastResult,
+    CommandOutcome,
     LoadDrafts,
-    OpenMail,
-    Outcome,
-    Page,
-    ReadLetter,
-    Search,
-    Send,
+    MailSearchResult,
+    MessageBody,
+    MessageKind,
+    MessagePage,
+    ReadInbox,
+    ReadMessage,
+    SavedDraft,
+    SavedDraftList,
+    SearchMail,
+    SendBroadcast,
+    SendMessage,
 )
-from sot_tui.fleet.values import Stance
+from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.messages import mail_search
 from tests.screens.fleets import DEAD, NOW, fleet, letter
 from tests.screens.pictures import check_when, opened, states
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import Letter
+    from sot_tui.engine.client import InboxMessage
 
 ME = "operator-box"
 SCHEMA = (
@@ -40,25 +40,25 @@ SCHEMA = (
 TO_ME = (
     letter(1, "Docs-box", "numbers please", 86_000, read=True, opened=True),
     letter(2, "Analysis-wt-rot-box", "the rotation fit converges, chi² = 1.03", 8000, read=True, opened=True),
-    letter(3, "Backend-box", "going down for CI", 900, kind=Kind.BROADCAST, read=True, opened=True),
+    letter(3, "Backend-box", "going down for CI", 900, kind=MessageKind.BROADCAST, read=True, opened=True),
     letter(4, "Backend-box", SCHEMA, 240, read=True),
     letter(5, "Paper-laptop", "漢字 und 👍🏽: figures are in\x1b]2;pwned\x07", 120, read=True),
-    letter(6, "", "{not json", None, kind=Kind.UNPARSED, read=True),
+    letter(6, "", "{not json", None, kind=MessageKind.UNPARSED, read=True),
 )
 TO_OTHERS = (
     letter(3, ME, "please fit again with the new schema", 7000, inbox="Analysis-wt-rot-box", read=True),
     letter(9, ME, "keep it for one release", 200, inbox="Backend-box"),
-    letter(4, ME, "freeze at noon: only fixes to the schema", 90, inbox="Docs-box", kind=Kind.BROADCAST),
+    letter(4, ME, "freeze at noon: only fixes to the schema", 90, inbox="Docs-box", kind=MessageKind.BROADCAST),
     letter(2, "Docs-box", "which schema do the docs describe?", 3000, inbox="Backend-box", read=True),
 )
 REFUSED = "FAILED -> @Old-laptop: no live session holds @Old-laptop"
 
 
-def draft(slot: str, to: str, text: str, age: float, **more: object) -> KeptDraft:
-    return replace(KeptDraft(slot, to, text, at=stamp(NOW - age)), **more)  # type: ignore[arg-type]
+def draft(slot: str, to: str, text: str, age: float, **more: object) -> SavedDraft:
+    return replace(SavedDraft(slot, to, text, at=format_timestamp(NOW - age)), **more)  # type: ignore[arg-type]
 
 
-UNSENT = Drafts(
+UNSENT = SavedDraftList(
     (
         draft("to:Docs-box", "Docs-box", "Can you also", 4000),
         draft("to:Old-laptop", "Old-laptop", "Are you still there?\n\nThe figures are due.", 300, refused=REFUSED),
@@ -75,10 +75,10 @@ UNSENT = Drafts(
 )
 
 
-async def found(command: Search) -> Found:
+async def found(command: SearchMail) -> MailSearchResult:
     """Search as the engine does, in the few letters there are."""
 
-    def wanted(one: Letter) -> bool:
+    def wanted(one: InboxMessage) -> bool:
         text = f"{one.sender} {one.inbox} {one.text}".lower()
         if command.sender:
             return one.sender == command.sender
@@ -86,7 +86,7 @@ async def found(command: Search) -> Found:
             return command.owner in {one.inbox, one.sender}
         return all(word in text for word in command.words)
 
-    return Found(tuple(filter(wanted, (*TO_ME, *TO_OTHERS))))
+    return MailSearchResult(tuple(filter(wanted, (*TO_ME, *TO_OTHERS))))
 
 
 async def never(_):
@@ -95,17 +95,17 @@ async def never(_):
 
 NIGHT = "The log of the night, line by line. " * 30
 LONG = {
-    OpenMail: Page(ME, (replace(letter(1, "Docs-box", NIGHT[:400], 60), chars=10_000_000),), 1),
-    ReadLetter: Body(NIGHT, 10_000_000),
+    ReadInbox: MessagePage(ME, (replace(letter(1, "Docs-box", NIGHT[:400], 60), chars=10_000_000),), 1),
+    ReadMessage: MessageBody(NIGHT, 10_000_000),
 }
 PEEK = (
     letter(1, "Docs-box", "which schema do the docs describe?", 3000, inbox="Backend-box", read=True),
     letter(2, ME, "keep it for one release", 200, inbox="Backend-box", opened=True),
     letter(3, "Analysis-wt-rot-box", "thanks, refitting", 100, inbox="Backend-box"),
 )
-BROKEN = Page(ME, fault=f"the inbox of @{ME} could not be read: Input/output error")
-SOME = BroadcastDone(False, "Broadcast to 8 of 9 agent(s).", failed=(REFUSED,), left=("Old-laptop",), reached=8)
-READ_ONLY = fleet(stance=Stance.READ_ONLY, stance_why="this dashboard was opened read-only (--readonly)")
+BROKEN = MessagePage(ME, fault=f"the inbox of @{ME} could not be read: Input/output error")
+SOME = BroadcastResult(False, "Broadcast to 8 of 9 agent(s).", failed=(REFUSED,), left=("Old-laptop",), reached=8)
+READ_ONLY = fleet(stance=EngineRole.READ_ONLY, stance_why="this dashboard was opened read-only (--readonly)")
 
 STATES = {
     "inbox": ("SL", "m", ME, "Please look", {}),
@@ -114,10 +114,10 @@ STATES = {
     "dead-lock": ("M", "m", ME, "Please look", {"fleet": fleet(lock=DEAD)}),
     "read-only": ("M", "m r", ME, "opened read-only", {"fleet": READ_ONLY}),
     "reading": ("S", "m enter", ME, "Please look", {}),
-    "of-an-agent": ("SM", "m", "Backend-box", "keep it", {OpenMail: Page("Backend-box", PEEK, 3)}),
+    "of-an-agent": ("SM", "m", "Backend-box", "keep it", {ReadInbox: MessagePage("Backend-box", PEEK, 3)}),
     "long": ("L", "m", ME, "9,998,920", LONG),
-    "empty": ("S", "m", ME, "No messages", {OpenMail: Page(ME, (), 0)}),
-    "unreadable": ("S", "m", ME, "Input/output", {OpenMail: BROKEN}),
+    "empty": ("S", "m", ME, "No messages", {ReadInbox: MessagePage(ME, (), 0)}),
+    "unreadable": ("S", "m", ME, "Input/output", {ReadInbox: BROKEN}),
     "search": ("SL", "m slash s c h e m a enter", ME, "4 found", {}),
     "search-begun": ("S", "m slash", ME, "Type words", {}),
     "search-in-vain": ("S", "m slash q", ME, "Nothing found", {}),
@@ -126,10 +126,16 @@ STATES = {
     "thread": ("M", "m t j j enter", ME, "3 messages", {}),
     "compose": ("SM", "c b o down", ME, "Press tab", {}),
     "reply": ("SL", "m r", ME, "Reply to", {}),
-    "refused": ("SM", "r h i ctrl+s", "Old-laptop", "FAILED", {Send: Outcome(good=False, sentence=REFUSED)}),
-    "sending": ("S", "r h i ctrl+s", "Docs-box", "Sending …", {Send: never}),
+    "refused": (
+        "SM",
+        "r h i ctrl+s",
+        "Old-laptop",
+        "FAILED",
+        {SendMessage: CommandOutcome(good=False, sentence=REFUSED)},
+    ),
+    "sending": ("S", "r h i ctrl+s", "Docs-box", "Sending …", {SendMessage: never}),
     "to-all": ("S", "b h i ctrl+s", ME, "Send this to 9", {}),
-    "to-all-refused": ("M", "b h i ctrl+s right enter", ME, "8 of 9", {Broadcast: SOME}),
+    "to-all-refused": ("M", "b h i ctrl+s right enter", ME, "8 of 9", {SendBroadcast: SOME}),
     "drafts": ("SL", "u", ME, "2 failed", {LoadDrafts: UNSENT}),
     "drafts-none": ("S", "u", ME, "No drafts", {}),
     "drafts-delete": ("M", "u delete", ME, "Delete this", {LoadDrafts: UNSENT}),
@@ -140,11 +146,11 @@ STATES = {
 
 @states(STATES)
 async def test_picture(size, look, keys, state, svg, txt, monkeypatch):
-    monkeypatch.setattr(mail_search, "TYPING_SECS", 0)  # else a part of the word may be what is marked
+    monkeypatch.setattr(mail_search, "DEBOUNCE_SECS", 0)  # else a part of the word may be what is marked
     who, words, answers = state
 
     def laid_out(client):
-        client.answers |= {OpenMail: Page(ME, TO_ME, len(TO_ME)), Search: found} | answers
+        client.answers |= {ReadInbox: MessagePage(ME, TO_ME, len(TO_ME)), SearchMail: found} | answers
 
     async with opened(size, answers.get("fleet", fleet()), laid_out=laid_out, **look) as pilot:
         app = pilot.app

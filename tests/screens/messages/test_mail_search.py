@@ -10,15 +10,31 @@ from typing import TYPE_CHECKING
 import pytest
 from textual.widgets import Input
 
-from sot_tui.engine.client import Body, Found, Kind, Known, OpenMail, Page, ReadLetter, Search, Spot
+from sot_tui.engine.client import (
+    MailSearchPosition,
+    MailSearchResult,
+    MessageBody,
+    MessageKind,
+    MessagePage,
+    ReadInbox,
+    ReadMessage,
+    SearchMail,
+    YesNoUnknown,
+)
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.messages import letters
+from sot_tui.screens.messages import message_list
 from sot_tui.screens.messages.compose import ComposeScreen
-from sot_tui.screens.messages.letters import COPY_BYTES, known
-from sot_tui.screens.messages.mail import MailScreen
-from sot_tui.screens.messages.mail_search import HITS_LIMIT, SearchScreen, SentScreen, ThreadScreen, ThreadsScreen
-from sot_tui.screens.widgets.lines import Lines
-from sot_tui.screens.widgets.reader import Reader
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.messages.mail_search import (
+    MAX_RESULTS,
+    MailSearchScreen,
+    SentMessagesScreen,
+    ThreadListScreen,
+    ThreadScreen,
+)
+from sot_tui.screens.messages.message_list import MAX_COPY_BYTES, describe_delivery
+from sot_tui.screens.widgets.lines import LineList
+from sot_tui.screens.widgets.reader import TextViewer
 from tests.screens.fleets import FakeClient, fleet, letter
 from tests.screens.mailing import IDLE, ME, body, index, lines_of, listed, mail_to, open_mail, read_by, until_on
 from tests.screens.real import joined, put
@@ -26,11 +42,11 @@ from tests.screens.real import joined, put
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from tests.screens.real import Opened
 
 
-def talk(path: Path) -> Home:
+def talk(path: Path) -> CommHome:
     """Put some talk into the inboxes of three."""
     home = put(path, anna=IDLE, bob=IDLE)
     mail_to(home, ME, "the schema is on main", age=400)
@@ -42,12 +58,12 @@ def talk(path: Path) -> Home:
     return home
 
 
-async def search(opened: Opened, words: str) -> SearchScreen:
+async def search(opened: Opened, words: str) -> MailSearchScreen:
     await open_mail(opened, "anna")
     await opened.pilot.press("slash")
-    await until_on(opened, SearchScreen)
+    await until_on(opened, MailSearchScreen)
     screen = opened.app.screen
-    assert isinstance(screen, SearchScreen)
+    assert isinstance(screen, MailSearchScreen)
     field = screen.query_one("#search-words", Input)
     assert field.has_focus
     field.value = words
@@ -65,8 +81,8 @@ async def test_search_when_words_are_typed_then_hits_of_every_inbox_the_newest_f
             "carl → ghost", "you → bob", "anna → you", "you → anna", "anna → you"
         ]  # fmt: skip
         assert "5 found" in opened.says("#mail-title")
-        reader = opened.app.screen.query_one("#letter-text", Reader)
-        assert reader._words == ("schema",)
+        reader = opened.app.screen.query_one("#letter-text", TextViewer)
+        assert reader._search_terms == ("schema",)
         styled = [segment for segment in reader.render_line(0) if segment.text == "schema"]
         assert styled
         assert styled[0].style is not None
@@ -81,7 +97,7 @@ async def test_search_when_a_hit_is_opened_then_in_the_inbox_where_it_lies(comm_
         found = await search(opened, "which from:operator to:anna")
         await opened.until(lambda: len(index(opened).keys) == 1)
         await opened.pilot.press("enter", "enter")
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
         await opened.until(lambda: body(opened) == "which schema?")
         assert "Messages to anna" in opened.says("#mail-title")
         assert index(opened).selected == "1"
@@ -91,7 +107,7 @@ async def test_search_when_a_hit_is_opened_then_in_the_inbox_where_it_lies(comm_
         await opened.pilot.press("slash")
         assert found.query_one("#search-words", Input).has_focus
         await opened.pilot.press("escape")
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
 
 
 async def test_search_when_the_words_change_then_the_old_search_ends(comm_home: Path) -> None:
@@ -110,18 +126,20 @@ async def test_search_when_the_words_change_then_the_old_search_ends(comm_home: 
 async def test_search_when_the_words_change_while_it_goes_on_then_only_the_new_hits_are_shown() -> None:
     client = FakeClient(fleet())
 
-    async def found(command: Search) -> Found:
+    async def found(command: SearchMail) -> MailSearchResult:
         await asyncio.sleep(0.05)
         asked = len(client.asked)
         if command.words == ("old",):
-            return Found((letter(asked, "Docs-box", "old", 9, inbox="Docs-box"),), Spot(("Docs-box",), asked))
-        return Found((letter(1, "Docs-box", "new", 9, inbox="Notes-box"),))
+            return MailSearchResult(
+                (letter(asked, "Docs-box", "old", 9, inbox="Docs-box"),), MailSearchPosition(("Docs-box",), asked)
+            )
+        return MailSearchResult((letter(1, "Docs-box", "new", 9, inbox="Notes-box"),))
 
-    client.answers[Search] = found
+    client.answers[SearchMail] = found
     app = SotApp(client)
     async with app.run_test(size=(120, 30)) as pilot:
         await pilot.press("m", "slash", *"old")
-        lines = app.screen.query_one("#index", Lines)
+        lines = app.screen.query_one("#index", LineList)
         while len(lines.keys) < 2:
             await pilot.pause(0.01)
         app.screen.query_one("#search-words", Input).value = "new"
@@ -137,29 +155,29 @@ async def test_search_when_it_goes_on_in_parts_then_hits_come_in_and_leaving_end
     client = FakeClient(fleet())
     parts = [0]
 
-    async def more(_: Search) -> Found:
+    async def more(_: SearchMail) -> MailSearchResult:
         await asyncio.sleep(0.05)
         parts[0] += 1
         one = letter(parts[0], "Docs-box", f"hit {parts[0]}", 100 - parts[0], inbox="Docs-box")
-        return Found((one,), Spot(("Docs-box", "Notes-box"), 5, seen=parts[0]))
+        return MailSearchResult((one,), MailSearchPosition(("Docs-box", "Notes-box"), 5, seen=parts[0]))
 
-    client.answers[Search] = more
+    client.answers[SearchMail] = more
     app = SotApp(client)
     async with app.run_test(size=(120, 30)) as pilot:
         await pilot.press("m", "slash", "x")
         lines = None
         for _ in range(200):
             await pilot.pause(0.02)
-            if isinstance(app.screen, SearchScreen):
-                lines = app.screen.query_one("#index", Lines)
+            if isinstance(app.screen, MailSearchScreen):
+                lines = app.screen.query_one("#index", LineList)
                 if len(lines.keys) > 3:
                     break
         assert lines is not None
         assert len(lines.keys) > 3
         assert "inboxes …" in str(app.screen.query_one("#mail-title").render())
-        first, second = client.asked_for(Search)[:2]
-        assert first == Search(("x",))
-        assert second == Search(("x",), spot=Spot(("Docs-box", "Notes-box"), 5, seen=1))
+        first, second = client.asked_for(SearchMail)[:2]
+        assert first == SearchMail(("x",))
+        assert second == SearchMail(("x",), spot=MailSearchPosition(("Docs-box", "Notes-box"), 5, seen=1))
         await pilot.press("escape", "escape")
         await pilot.pause()
         asked = parts[0]
@@ -168,23 +186,25 @@ async def test_search_when_it_goes_on_in_parts_then_hits_come_in_and_leaving_end
 
 
 async def test_search_when_too_much_is_found_then_it_stops_and_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert HITS_LIMIT >= 1000
-    monkeypatch.setattr("sot_tui.screens.messages.mail_search.HITS_LIMIT", 3)
+    assert MAX_RESULTS >= 1000
+    monkeypatch.setattr("sot_tui.screens.messages.mail_search.MAX_RESULTS", 3)
     client = FakeClient(fleet())
     many = tuple(letter(at, "Docs-box", "hit", at, inbox="Docs-box") for at in range(1, 5))
-    client.answers[Search] = Found(many, Spot(("Docs-box",), 5), ("@x: only the newest 500 are shown",))
+    client.answers[SearchMail] = MailSearchResult(
+        many, MailSearchPosition(("Docs-box",), 5), ("@x: only the newest 500 are shown",)
+    )
     app = SotApp(client)
     async with app.run_test(size=(120, 30)) as pilot:
         await pilot.press("m", "slash", "x")
         for _ in range(100):
             await pilot.pause(0.02)
-            if client.asked_for(Search):
+            if client.asked_for(SearchMail):
                 break
         await pilot.pause()
-        assert len(client.asked_for(Search)) == 1
+        assert len(client.asked_for(SearchMail)) == 1
         assert "stopped at 3; add words to narrow it down" in str(app.screen.query_one("#mail-title").render())
-        assert app.desk.said is not None
-        assert app.desk.said.sentence == "@x: only the newest 500 are shown"
+        assert app.window_state.last_outcome is not None
+        assert app.window_state.last_outcome.sentence == "@x: only the newest 500 are shown"
 
 
 # -- sent
@@ -197,7 +217,7 @@ async def test_sent_when_opened_then_what_was_sent_and_whether_it_was_read(comm_
         await open_mail(opened, ME)
         await opened.until(lambda: len(index(opened).keys) == 2)
         await opened.pilot.press("s")
-        await until_on(opened, SentScreen)
+        await until_on(opened, SentMessagesScreen)
         await opened.until(lambda: len(index(opened).keys) == 2)
         await opened.until(
             lambda: [line[2:].split("  ")[0] for line in listed(opened)] == ["○ → bob (all)", "○ → anna"]
@@ -210,7 +230,7 @@ async def test_sent_when_opened_then_what_was_sent_and_whether_it_was_read(comm_
         await opened.until(lambda: listed(opened)[1][2] == "✓", "the tick")
         assert index(opened).selected == index(opened).keys[1], "the selection stays with its message"
         await opened.pilot.press("s")
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
 
 
 @pytest.mark.parametrize(
@@ -218,16 +238,19 @@ async def test_sent_when_opened_then_what_was_sent_and_whether_it_was_read(comm_
     [
         (letter(1, "a", "x", 1, inbox="b"), "Delivered, not read yet"),
         (letter(1, "a", "x", 1, inbox="b", read=True), "Delivered, read"),
-        (replace(letter(1, "a", "x", 1, inbox="b"), rung=Known.YES), "Delivered, agent told, not read yet"),
-        (replace(letter(1, "a", "x", 1, inbox="b"), rung=Known.NO), "Delivered, agent not told yet, not read yet"),
-        (letter(1, "", "x", 1, inbox="b", kind=Kind.UNPARSED), "In the inbox"),
+        (replace(letter(1, "a", "x", 1, inbox="b"), rung=YesNoUnknown.YES), "Delivered, agent told, not read yet"),
+        (
+            replace(letter(1, "a", "x", 1, inbox="b"), rung=YesNoUnknown.NO),
+            "Delivered, agent not told yet, not read yet",
+        ),
+        (letter(1, "", "x", 1, inbox="b", kind=MessageKind.UNPARSED), "In the inbox"),
     ],
 )
 def test_known_when_a_fact_is_not_known_then_it_is_not_said(one: object, words: str) -> None:
-    from sot_tui.engine.client import Letter
+    from sot_tui.engine.client import InboxMessage
 
-    assert isinstance(one, Letter)
-    assert known(one) == words
+    assert isinstance(one, InboxMessage)
+    assert describe_delivery(one) == words
 
 
 # -- threads
@@ -237,13 +260,13 @@ async def test_threads_when_opened_then_peers_and_a_thread_has_both_ways(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """One line for each peer, who wrote last first, how many are new and how many there are; then the talk itself."""
-    monkeypatch.setattr(letters, "OPENED_SECS", float("inf"))  # however slowly this machine shows it
+    monkeypatch.setattr(message_list, "MARK_OPENED_SECS", float("inf"))  # however slowly this machine shows it
     talk(comm_home)
     async with joined(comm_home) as opened:
         await open_mail(opened, ME)
         await opened.until(lambda: len(index(opened).keys) == 2)
         await opened.pilot.press("t")
-        await until_on(opened, ThreadsScreen)
+        await until_on(opened, ThreadListScreen)
         await opened.until(lambda: list(index(opened).keys) == ["bob", "anna"])
         assert "2 threads" in opened.says("#mail-title")
         await opened.until(lambda: listed(opened)[1].split()[:3] == ["●", "anna", "3"])
@@ -262,9 +285,9 @@ async def test_threads_when_opened_then_peers_and_a_thread_has_both_ways(
         await until_on(opened, ComposeScreen)
         assert "In reply to: one more" in opened.screen_text()
         await opened.pilot.press("escape", "t")
-        await until_on(opened, ThreadsScreen)
+        await until_on(opened, ThreadListScreen)
         await opened.pilot.press("t")
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
 
 
 async def test_threads_when_of_somebody_elses_inbox_then_its_own_and_nothing_is_moved(comm_home: Path) -> None:
@@ -272,7 +295,7 @@ async def test_threads_when_of_somebody_elses_inbox_then_its_own_and_nothing_is_
     async with joined(comm_home) as opened:
         await open_mail(opened, "anna")
         await opened.pilot.press("t")
-        await until_on(opened, ThreadsScreen)
+        await until_on(opened, ThreadListScreen)
         await opened.until(lambda: set(index(opened).keys) == {"bob", ME})
         assert "Threads with anna" in opened.says("#mail-title")
         assert not list((comm_home / "read").iterdir())
@@ -299,7 +322,7 @@ async def test_copy_when_the_message_is_long_then_a_bounded_part_and_says_so(com
         await open_mail(opened, "bob")
         await opened.until(lambda: len(index(opened).keys) == 1)
         await opened.pilot.press("y")
-        await opened.until(lambda: opened.app.clipboard == "é" * (COPY_BYTES // 2))
+        await opened.until(lambda: opened.app.clipboard == "é" * (MAX_COPY_BYTES // 2))
         assert len(base64.b64encode(opened.app.clipboard.encode())) < 100_000
         assert opened.says("#message").startswith("Copied the first 35,000 of 90,000 characters")
 
@@ -310,27 +333,27 @@ async def test_copy_when_the_message_is_long_then_a_bounded_part_and_says_so(com
 async def test_reader_when_a_text_is_long_then_is_wrapped_between_two_turns_of_the_loop() -> None:
     client = FakeClient(fleet())
     long = replace(letter(1, "Docs-box", "word " * 800, 5), chars=100_000)
-    client.answers[OpenMail] = Page(ME, (long,), 1)
-    client.answers[ReadLetter] = Body("word " * 20_000, 100_000)
+    client.answers[ReadInbox] = MessagePage(ME, (long,), 1)
+    client.answers[ReadMessage] = MessageBody("word " * 20_000, 100_000)
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("m")
         await pilot.pause()
-        reader = app.screen.query_one("#letter-text", Reader)
+        reader = app.screen.query_one("#letter-text", TextViewer)
         for _ in range(100):
             await pilot.pause(0.01)
-            if len(reader.shown.split()) == 20_000:
+            if len(reader.wrapped_text.split()) == 20_000:
                 break
-        assert len(reader.shown.split()) == 20_000
-        assert max(map(len, reader.shown.split("\n"))) <= reader.room
+        assert len(reader.wrapped_text.split()) == 20_000
+        assert max(map(len, reader.wrapped_text.split("\n"))) <= reader.line_width
         # Another width wraps it anew, and what was begun for the old one is dropped.
-        before = reader.room
+        before = reader.line_width
         await pilot.resize_terminal(50, 20)
         for _ in range(100):
             await pilot.pause(0.01)
-            if reader.room < before and len(reader.shown.split()) == 20_000:
+            if reader.line_width < before and len(reader.wrapped_text.split()) == 20_000:
                 break
-        assert max(map(len, reader.shown.split("\n"))) <= reader.room
+        assert max(map(len, reader.wrapped_text.split("\n"))) <= reader.line_width
 
 
 # -- by the mouse alone
@@ -341,23 +364,23 @@ async def test_mouse_when_nothing_else_is_used_then_a_message_is_found_answered_
     talk(comm_home)
     async with joined(comm_home, size=(120, 30)) as opened:
         await opened.click_top("message")
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
         await opened.until(lambda: len(index(opened).keys) == 2)
         await opened.click_key("search")
-        await until_on(opened, SearchScreen)
+        await until_on(opened, MailSearchScreen)
         await opened.pilot.press(*"course")
         await opened.until(lambda: len(index(opened).keys) == 1)
         await opened.pilot.click(index(opened), offset=(8, 0), times=2)
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
         await opened.until(lambda: "of course" in body(opened))
         await opened.click_key("reply")
         await until_on(opened, ComposeScreen)
         await opened.pilot.press("o", "k")
         await opened.pilot.click("#compose-send")
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
         await opened.until(lambda: opened.says("#message") == "Delivered to @anna")
         assert str(lines_of(comm_home, "anna")[-1]["msg"]).endswith("> of course\n\nok")
         await opened.click_key("new message")
         await until_on(opened, ComposeScreen)
         await opened.pilot.click("#compose-close")
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)

@@ -6,9 +6,9 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base import config
-from sot_tui.fleet import as_json, look
+from sot_tui.fleet import as_json, scan
 from sot_tui.fleet.values import Fleet
-from sot_tui.screens.messages import letters
+from sot_tui.screens.messages import message_list
 from tests.screens.mailing import IDLE, ME, body, index, mail_to, open_mail
 from tests.screens.real import HOST, joined, put
 
@@ -17,12 +17,12 @@ if TYPE_CHECKING:
 
     import pytest
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 SMALL = (80, 24)
 
 
-def broadcasts(home: Home, count: int) -> None:
+def broadcasts(home: CommHome, count: int) -> None:
     mail_to(home, ME, *(f"to all {at}" for at in range(count)), to="")
 
 
@@ -43,15 +43,15 @@ async def test_own_mail_when_left_before_a_direct_message_was_opened_then_it_sta
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The cursor passes the batch; header, line, title, jump key and `--json` go on counting what was not opened."""
-    monkeypatch.setattr(letters, "OPENED_SECS", 1e9)
+    monkeypatch.setattr(message_list, "MARK_OPENED_SECS", 1e9)
     home = put(comm_home, anna=IDLE)
     mail_to(home, ME, "first", "second")
     async with joined(comm_home, SMALL) as opened:
         await open_mail(opened, ME)
         cursor = comm_home / "read" / f"{ME}.cursor"
         await opened.until(lambda: cursor.exists() and cursor.read_text().startswith("2 "))
-        await opened.until(lambda: opened.fleet.mail_of(ME).waiting == 2)
-        assert opened.fleet.mail_of(ME).unread == 0
+        await opened.until(lambda: opened.fleet.get_mail(ME).waiting == 2)
+        assert opened.fleet.get_mail(ME).unread == 0
         assert "Delivered, read" in opened.says("#letter-head"), "what a sender is told follows the cursor"
         await opened.pilot.press("escape")
         assert "2 messages" in opened.says("#top")
@@ -61,9 +61,9 @@ async def test_own_mail_when_left_before_a_direct_message_was_opened_then_it_sta
         assert opened.lines.selected == ME
         # What `sot-tui list --json` prints is made of this look.
         environ = {**os.environ, "SOT_SELF_HOST": HOST}
-        seen = look.fleet(home, environ, config.read(environ))
+        seen = scan.read_fleet(home, environ, config.load_config(environ))
         assert isinstance(seen, Fleet)
-        said = as_json.fleet_object(seen, home.clock.now())
+        said = as_json.serialize_fleet(seen, home.clock.now())
         assert said["counts"]["mail"] == 2
         mine = next(one for one in said["agents"] if one["handle"] == said["operator"])
         assert (mine["mail"]["unread"], mine["mail"]["waiting"], mine["needs_you"]) == (0, 2, "mail")
@@ -73,11 +73,11 @@ async def test_own_mail_when_left_before_a_direct_message_was_opened_then_it_sta
         await open_mail(opened, ME)
         await opened.until(lambda: body(opened) == "first")
         await opened.pilot.press("enter")
-        await opened.until(lambda: opened.fleet.mail_of(ME).waiting == 1)
+        await opened.until(lambda: opened.fleet.get_mail(ME).waiting == 1)
         await opened.pilot.press("escape", "space")
         await opened.until(lambda: body(opened) == "second")
         await opened.pilot.press("enter")
-        await opened.until(lambda: opened.fleet.mail_of(ME).waiting == 0)
+        await opened.until(lambda: opened.fleet.get_mail(ME).waiting == 0)
         await opened.pilot.press("escape", "escape")
         assert "message" not in opened.says("#top")
         assert "Nobody needs you" in opened.says("#top")
@@ -101,7 +101,7 @@ async def test_own_mail_when_a_direct_message_comes_out_of_sight_then_it_is_told
             else:
                 await opened.pilot.click("#mail-title")
             await opened.until(lambda text=text: body(opened) == text)  # type: ignore[misc]  # its default binds it
-            await opened.until(lambda: opened.fleet.mail_of(ME).for_person == 0, "it was shown for a second")
+            await opened.until(lambda: opened.fleet.get_mail(ME).unseen_count == 0, "it was shown for a second")
             assert "unread" not in opened.says("#mail-title")
             await opened.pilot.press("g")
         await opened.pilot.press("space")
@@ -111,18 +111,18 @@ async def test_own_mail_when_a_direct_message_comes_out_of_sight_then_it_is_told
 async def test_own_mail_when_an_older_direct_message_is_out_of_what_is_read_at_once_then_it_is_selected(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(letters, "OPENED_SECS", 1e9)
+    monkeypatch.setattr(message_list, "MARK_OPENED_SECS", 1e9)
     home = put(comm_home, anna=IDLE)
     mail_to(home, ME, "for you alone")
     async with joined(comm_home, SMALL) as opened:
         await open_mail(opened, ME)
-        await opened.until(lambda: opened.fleet.mail_of(ME).waiting == 1)
+        await opened.until(lambda: opened.fleet.get_mail(ME).waiting == 1)
         await opened.pilot.press("escape")
         broadcasts(home, 400)
-        await opened.until(lambda: opened.fleet.mail_of(ME).total == 401)
+        await opened.until(lambda: opened.fleet.get_mail(ME).total == 401)
         screen = await open_mail(opened, ME)
         await opened.until(lambda: len(index(opened).keys) == 401)
-        assert len(screen._letters) < 401
+        assert len(screen._messages) < 401
     async with joined(comm_home, SMALL) as opened:
         await open_mail(opened, ME)
         await opened.pilot.press("G")
@@ -135,14 +135,14 @@ async def test_waiting_when_the_inbox_is_a_new_one_then_nothing_waits(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """What an inbox holds no more can never be opened, so it must not be a need for good."""
-    monkeypatch.setattr(letters, "OPENED_SECS", 1e9)
+    monkeypatch.setattr(message_list, "MARK_OPENED_SECS", 1e9)
     home = put(comm_home, anna=IDLE)
     mail_to(home, ME, "first", "second", "third")
     async with joined(comm_home, SMALL) as opened:
         await open_mail(opened, ME)
-        await opened.until(lambda: opened.fleet.mail_of(ME).waiting == 3)
+        await opened.until(lambda: opened.fleet.get_mail(ME).waiting == 3)
         path = comm_home / "inbox" / f"{ME}.jsonl"
         fresh = path.with_name("fresh")
         fresh.write_bytes(b"".join(path.read_bytes().splitlines(keepends=True)[:1]))
         fresh.rename(path)
-        await opened.until(lambda: opened.fleet.mail_of(ME).waiting == 1)
+        await opened.until(lambda: opened.fleet.get_mail(ME).waiting == 1)

@@ -9,19 +9,19 @@ from textual.events import MouseScrollDown
 from textual.widgets import Input
 
 from sot_tui.comm import inbox
-from sot_tui.engine.client import OpenMail
+from sot_tui.engine.client import ReadInbox
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.dialogs.confirm import Confirm
-from sot_tui.screens.messages import letters
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.messages import message_list
 from sot_tui.screens.messages.compose import ComposeScreen
-from sot_tui.screens.messages.mail_search import SearchScreen, SentScreen, ThreadScreen, ThreadsScreen
-from sot_tui.screens.messages.unsent import UnsentScreen
-from sot_tui.screens.widgets.reader import Reader
+from sot_tui.screens.messages.mail_search import MailSearchScreen, SentMessagesScreen, ThreadListScreen, ThreadScreen
+from sot_tui.screens.messages.unsent import DraftsScreen
+from sot_tui.screens.widgets.reader import TextViewer
 from tests.screens.fleets import FakeClient, fleet
 from tests.screens.mailing import (
     IDLE,
     ME,
-    MailScreen,
+    InboxScreen,
     body,
     index,
     lines_of,
@@ -36,7 +36,7 @@ from tests.screens.real import joined, put
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from tests.screens.real import Opened
 
 ROOMY = (240, 40)
@@ -49,10 +49,10 @@ async def click_row(opened: Opened, row: int, times: int = 1) -> None:
     await opened.pilot.click(index(opened), offset=(8, row), times=times)
 
 
-def cursor_of(home: Home, handle: str) -> int:
+def cursor_of(home: CommHome, handle: str) -> int:
     """Return how many lines the cursor of a handle has passed."""
     batch = inbox.read_batch(home, handle)
-    assert isinstance(batch, inbox.Batch)
+    assert isinstance(batch, inbox.UnreadBatch)
     return batch.start
 
 
@@ -66,17 +66,17 @@ async def test_own_mail_when_opened_then_the_whole_batch_is_listed_before_the_cu
     home = put(comm_home, anna=IDLE)
     async with joined(comm_home, ROOMY) as opened:
         mail_to(home, ME, "one", "two", "three")
-        await opened.until(lambda: opened.fleet.mail_of(ME).unread == 3)
+        await opened.until(lambda: opened.fleet.get_mail(ME).unread == 3)
         if way == "keys":
             opened.nav.select(ME)
             await opened.pilot.press("m")
         else:
             await opened.click_top("message")
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
         await opened.until(lambda: len(index(opened).keys) == 3)
         await opened.until(lambda: cursor_of(home, ME) == 3)
         assert "your inbox" in opened.says("#mail-title")
-        await opened.until(lambda: opened.fleet.mail_of(ME).unread == 0)
+        await opened.until(lambda: opened.fleet.get_mail(ME).unread == 0)
 
 
 @WAYS
@@ -91,7 +91,7 @@ async def test_other_mail_when_looked_at_then_each_message_is_shown_and_no_curso
             await opened.pilot.press("enter")
         else:
             await opened.click_line("bob", times=2)
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
         await opened.until(lambda: len(index(opened).keys) == 3)
         assert "they stay unread" in opened.says("#mail-title")
         for row, key, text in ((2, "G", "three"), (1, "k", "two\n\nwith more"), (0, "g", "one")):
@@ -110,7 +110,7 @@ async def test_message_when_gone_into_then_scrolls_and_one_step_back_is_the_inde
     async with joined(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
         await opened.until(lambda: len(index(opened).keys) == 1)
-        reader = opened.app.screen.query_one("#letter-text", Reader)
+        reader = opened.app.screen.query_one("#letter-text", TextViewer)
         await (opened.pilot.press("enter") if way == "keys" else click_row(opened, 0, times=2))
         await opened.until(lambda: reader.has_focus)
         if way == "keys":
@@ -120,7 +120,7 @@ async def test_message_when_gone_into_then_scrolls_and_one_step_back_is_the_inde
         await opened.until(lambda: reader.scroll_offset.y > 0)
         await opened.act(way, "escape", "back")
         await opened.until(lambda: index(opened).has_focus)
-        assert isinstance(opened.app.screen, MailScreen)
+        assert isinstance(opened.app.screen, InboxScreen)
         await opened.act(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
 
@@ -140,7 +140,7 @@ async def test_wheel_when_turned_over_the_index_then_the_index_alone_scrolls_and
         await opened.pilot._post_mouse_events([MouseScrollDown], "#index", offset=(5, 3))
         await opened.until(lambda: index(opened).scroll_offset.y > 0)
         assert (index(opened).selected, body(opened)) == ("1", "number 0")
-        assert opened.app.screen.query_one("#letter-text", Reader).scroll_offset.y == 0
+        assert opened.app.screen.query_one("#letter-text", TextViewer).scroll_offset.y == 0
         assert opened.lines.scroll_offset.y == nav_at
 
 
@@ -158,7 +158,7 @@ async def test_reply_when_sent_then_quotes_what_is_answered_and_is_filed(comm_ho
         await until_on(opened, ComposeScreen)
         await opened.pilot.press(*"main")
         await (opened.pilot.press("ctrl+s") if way == "keys" else opened.pilot.click("#compose-send"))
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
         assert opened.says("#message") == "Delivered to @anna"
         (line,) = lines_of(comm_home, "anna")
         assert str(line["msg"]).endswith("> which branch?\n\nmain")
@@ -172,21 +172,21 @@ async def test_search_when_a_hit_is_opened_then_in_its_inbox_and_nothing_is_move
     async with joined(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
         await opened.act(way, "slash", "search")
-        await until_on(opened, SearchScreen)
+        await until_on(opened, MailSearchScreen)
         await opened.pilot.press(*"schema from:bob")
         await opened.until(lambda: len(index(opened).keys) == 1 and "1 found" in opened.says("#mail-title"))
         if way == "keys":
             await opened.pilot.press("enter", "enter")
         else:
             await click_row(opened, 0, times=2)
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
         await opened.until(lambda: body(opened) == "schema v3")
         assert "Messages to anna" in opened.says("#mail-title")
         await opened.act(way, "escape", "back")
-        await until_on(opened, SearchScreen)
+        await until_on(opened, MailSearchScreen)
         assert opened.app.screen.query_one("#search-words", Input).value == "schema from:bob"
         await opened.act(way, "escape", "back")
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
         assert not list((comm_home / "read").iterdir())
 
 
@@ -194,7 +194,7 @@ async def test_search_when_a_hit_is_opened_then_in_its_inbox_and_nothing_is_move
 async def test_threads_when_one_is_opened_then_both_ways_are_there_and_it_leads_back(
     comm_home: Path, way: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(letters, "OPENED_SECS", float("inf"))  # however slowly this machine shows it
+    monkeypatch.setattr(message_list, "MARK_OPENED_SECS", float("inf"))  # however slowly this machine shows it
     home = put(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, ME, "from anna", sender="anna", age=30)
     mail_to(home, "anna", "to anna", sender=ME, age=20)
@@ -203,7 +203,7 @@ async def test_threads_when_one_is_opened_then_both_ways_are_there_and_it_leads_
         await open_mail(opened, ME)
         await opened.until(lambda: len(index(opened).keys) == 2)
         await opened.act(way, "t", "threads")
-        await until_on(opened, ThreadsScreen)
+        await until_on(opened, ThreadListScreen)
         await opened.until(lambda: list(index(opened).keys) == ["bob", "anna"])
         await (opened.pilot.press("G", "enter") if way == "keys" else click_row(opened, 1, times=2))
         await until_on(opened, ThreadScreen)
@@ -214,9 +214,9 @@ async def test_threads_when_one_is_opened_then_both_ways_are_there_and_it_leads_
 
         await opened.until(lambda: heads() == ["● anna", "○ → anna"])
         await opened.act(way, "escape", "back")
-        await until_on(opened, ThreadsScreen)
+        await until_on(opened, ThreadListScreen)
         await opened.act(way, "t", "threads")
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
 
 
 @WAYS
@@ -230,7 +230,7 @@ async def test_sent_when_opened_then_each_message_says_whether_its_reader_has_re
     async with joined(comm_home, ROOMY) as opened:
         await open_mail(opened, ME)
         await opened.act(way, "s", "sent")
-        await until_on(opened, SentScreen)
+        await until_on(opened, SentMessagesScreen)
         await opened.until(lambda: len(index(opened).keys) == 2)
         assert [line[2] for line in listed(opened)] == ["○", "✓"]
         await (opened.pilot.press("G") if way == "keys" else click_row(opened, 1))
@@ -239,7 +239,7 @@ async def test_sent_when_opened_then_each_message_says_whether_its_reader_has_re
         await (opened.pilot.press("g") if way == "keys" else click_row(opened, 0))
         await opened.until(lambda: "Delivered, not read yet" in opened.says("#letter-head"))
         await opened.act(way, "s", "sent")
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
 
 
 @WAYS
@@ -251,9 +251,9 @@ async def test_broadcast_when_begun_in_the_mail_then_asks_and_files_a_copy_for_e
         await until_on(opened, ComposeScreen)
         await opened.pilot.press(*"green")
         await (opened.pilot.press("ctrl+s") if way == "keys" else opened.pilot.click("#compose-send"))
-        await until_on(opened, Confirm)
+        await until_on(opened, ConfirmDialog)
         await (opened.pilot.press("right", "enter") if way == "keys" else opened.pilot.click("#confirm-yes"))
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
         assert opened.says("#message") == "Delivered to 2 of 2 agents."
         assert [line["msg"] for handle in ("anna", "bob") for line in lines_of(comm_home, handle)] == ["green"] * 2
 
@@ -267,12 +267,12 @@ async def test_compose_when_begun_in_the_mail_then_a_new_message_and_back(comm_h
         await until_on(opened, ComposeScreen)
         assert opened.app.screen.query_one("#compose-to", Input).value == ""
         await (opened.pilot.press("escape") if way == "keys" else opened.pilot.click("#compose-close"))
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
         await opened.act(way, "u", "drafts")
-        await until_on(opened, UnsentScreen)
+        await until_on(opened, DraftsScreen)
         await opened.until(lambda: "No drafts" in opened.screen_text())
         await opened.act(way, "escape", "back")
-        await until_on(opened, MailScreen)
+        await until_on(opened, InboxScreen)
 
 
 # -- copying and the editor -------------------------------------------------------------------------------------------
@@ -326,14 +326,14 @@ async def test_reload_when_asked_then_the_inbox_is_read_again(way: str) -> None:
         await pilot.press("m")
         await pilot.pause()
         await pilot.pause()
-        before = len([command for command in client.asked if isinstance(command, OpenMail) and command.newest > 2])
+        before = len([command for command in client.asked if isinstance(command, ReadInbox) and command.newest > 2])
         if way == "keys":
             await pilot.press("R")
         else:
             line = app.screen.query_one("#keys")
             await pilot.click(line, offset=(str(line.render()).index(" refresh") + 2, 0))
         await pilot.pause()
-        after = [command for command in client.asked if isinstance(command, OpenMail) and command.newest > 2]
+        after = [command for command in client.asked if isinstance(command, ReadInbox) and command.newest > 2]
         assert len(after) == before + 1
 
 
@@ -342,8 +342,8 @@ async def test_key_when_there_is_no_message_then_is_not_offered_and_says_so(comm
     async with joined(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
         for key, label in (("enter", "open"), ("r", "reply"), ("y", "copy"), ("o", "editor")):
-            opened.app.desk.said = None
+            opened.app.window_state.last_outcome = None
             assert f" {label}  " not in opened.says("#keys")
             await opened.pilot.press(key)
             await opened.until(lambda: opened.says("#message") == "No message is selected")
-            assert isinstance(opened.app.screen, MailScreen)
+            assert isinstance(opened.app.screen, InboxScreen)

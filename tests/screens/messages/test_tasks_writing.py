@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 import pytest
 from textual.widgets import Button, Input
 
-from sot_tui.screens.dialogs.confirm import Confirm
-from sot_tui.screens.messages.unsent import UnsentScreen
-from sot_tui.screens.widgets.lines import Lines
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.messages.unsent import DraftsScreen
+from sot_tui.screens.widgets.lines import LineList
 from tests.screens.mailing import IDLE, ME, STALE, ComposeScreen, index, lines_of, until_on, writing
 from tests.screens.real import joined, put
 
@@ -47,7 +47,7 @@ async def test_message_when_written_anew_then_goes_to_who_was_chosen_and_says_th
     async with joined(comm_home, ROOMY) as opened:
         await opened.act(way, "c")
         await until_on(opened, ComposeScreen)
-        known = opened.app.screen.query_one("#compose-known", Lines)
+        known = opened.app.screen.query_one("#compose-known", LineList)
         await opened.until(lambda: list(known.keys) == ["anna", "bob"])
         if way == "keys":
             await opened.pilot.press("down", "tab", "tab", *"hello", "ctrl+s")
@@ -120,7 +120,7 @@ async def test_draft_when_it_is_closed_then_is_kept_and_counted_and_taken_up_aga
         await opened.until(lambda: "1 draft" in opened.says("#top"))
         await opened.until(lambda: ['"text": "half"' in kept for kept in drafts(comm_home)] == [True])
         await (opened.pilot.press("u") if way == "keys" else opened.click_top("draft"))
-        await until_on(opened, UnsentScreen)
+        await until_on(opened, DraftsScreen)
         if way == "keys":
             await opened.pilot.press("enter")
         else:
@@ -129,7 +129,7 @@ async def test_draft_when_it_is_closed_then_is_kept_and_counted_and_taken_up_aga
         assert writing(opened).text == "half"
         await opened.pilot.press(*" and half")
         await (opened.pilot.press("ctrl+s") if way == "keys" else opened.pilot.click("#compose-send"))
-        await until_on(opened, UnsentScreen)
+        await until_on(opened, DraftsScreen)
         await opened.until(lambda: "No drafts" in opened.screen_text())
         assert [line["msg"] for line in lines_of(comm_home, "anna")] == ["half and half"]
         await opened.act(way, "escape", "back")
@@ -143,9 +143,9 @@ async def test_not_sent_when_tried_again_then_is_refused_or_filed_and_only_then_
     async with joined(comm_home, ROOMY) as opened:
         await refused(opened, "anna", "hi")
         await (opened.pilot.press("u") if way == "keys" else opened.click_top("not sent"))
-        await until_on(opened, UnsentScreen)
+        await until_on(opened, DraftsScreen)
         assert "FAILED -> @anna: no live session holds @anna" in opened.says("#letter-head")
-        opened.app.desk.said = None
+        opened.app.window_state.last_outcome = None
         await opened.act(way, "ctrl+s", "send again")
         await opened.until(lambda: opened.says("#message") == "FAILED -> @anna: no live session holds @anna")
         assert len(index(opened).keys) == 1
@@ -165,15 +165,15 @@ async def test_not_sent_when_deleted_then_no_keeps_it_and_yes_takes_it_off_the_d
     async with joined(comm_home, ROOMY) as opened:
         await refused(opened, "anna", "hi")
         await opened.pilot.press("u")
-        await until_on(opened, UnsentScreen)
+        await until_on(opened, DraftsScreen)
         await opened.until(lambda: len(drafts(comm_home)) == 1)
         await opened.act(way, "D", "delete")
-        await until_on(opened, Confirm)
+        await until_on(opened, ConfirmDialog)
         await (opened.pilot.press("escape") if way == "keys" else opened.pilot.click("#confirm-no"))
-        await until_on(opened, UnsentScreen)
+        await until_on(opened, DraftsScreen)
         assert len(drafts(comm_home)) == 1
         await opened.act(way, "delete", "delete")
-        await until_on(opened, Confirm)
+        await until_on(opened, ConfirmDialog)
         await (opened.pilot.press("left", "enter") if way == "keys" else opened.pilot.click("#confirm-yes"))
         await opened.until(lambda: not drafts(comm_home))
         await opened.until(lambda: "No drafts" in opened.screen_text())
@@ -190,13 +190,13 @@ async def test_broadcast_when_answered_no_then_nothing_is_filed_and_yes_files_a_
         await opened.pilot.press(*"green")
         for yes in (False, True):
             await (opened.pilot.press("ctrl+s") if way == "keys" else opened.pilot.click("#compose-send"))
-            await until_on(opened, Confirm)
+            await until_on(opened, ConfirmDialog)
             assert "Send this to 2 agents?" in opened.screen_text()
             if way == "keys":
                 await opened.pilot.press(*(("right", "enter") if yes else ("enter",)))
             else:
                 await opened.pilot.click("#confirm-yes" if yes else "#confirm-no")
-            await opened.until(lambda: not isinstance(opened.app.screen, Confirm))
+            await opened.until(lambda: not isinstance(opened.app.screen, ConfirmDialog))
             if not yes:
                 assert lines_of(comm_home, "anna") == lines_of(comm_home, "bob") == []
         await opened.until(lambda: opened.app.screen is opened.nav)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.engine.client import ContinueLimited
+from sot_tui.engine.client import ContinueStoppedAgents
 from tests.screens.list.scenes import cockpit, press
 
 AGENTS = {"running": "o", "ended": "-", "crashed": "x", "other": "o"}
@@ -15,7 +15,7 @@ async def test_continue_when_an_interrupted_agent_is_selected_then_only_that_one
         one.nav.select(f"{name}-box")
         await one.until(lambda: "C continues it" in one.says("#ask"))
         await one.click_key("continue")
-        assert one.engine.asked_for(ContinueLimited) == [ContinueLimited(only=f"row:{name}")]
+        assert one.engine.asked_for(ContinueStoppedAgents) == [ContinueStoppedAgents(only=f"row:{name}")]
 
 
 async def test_continue_when_another_agent_is_selected_then_it_names_all_and_asks_first():
@@ -27,6 +27,6 @@ async def test_continue_when_another_agent_is_selected_then_it_names_all_and_ask
         await press(one, "C")
         assert "ended, running" in one.says("#confirm-lines")
         await press(one, "enter")
-        assert not one.engine.asked_for(ContinueLimited)
+        assert not one.engine.asked_for(ContinueStoppedAgents)
         await press(one, "C", "right", "enter")
-        assert one.engine.asked_for(ContinueLimited) == [ContinueLimited()]
+        assert one.engine.asked_for(ContinueStoppedAgents) == [ContinueStoppedAgents()]

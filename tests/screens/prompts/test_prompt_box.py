@@ -8,12 +8,12 @@ from textual.events import Key, Paste
 from sot_tui.engine.client import (
     UNSENT_PROMPT,
     AnswerDialog,
+    CommandOutcome,
     EditPrompt,
-    KeptDraft,
     LoadDrafts,
-    Outcome,
     PromptOutcome,
-    Send,
+    SavedDraft,
+    SendMessage,
     SendPrompt,
 )
 from tests.screens.fleets import agents, entry
@@ -47,7 +47,7 @@ async def test_keys_when_typed_in_one_burst_then_each_prompt_is_whole_and_none_a
         await burst(one, "r", *"1xq", "tab", "ctrl+j", "n", "enter", "j", "r", *"/clear", "ctrl+s")
         assert prompts(one.engine) == [("row:a", "1xq\nn"), ("row:b", "/clear")]
         assert not one.engine.asked_for(AnswerDialog)
-        assert not one.engine.asked_for(Send)
+        assert not one.engine.asked_for(SendMessage)
         assert (kept(one.engine), one.app.focused) == ([], one.lines)
         assert one.says("#message") == "Sent your prompt to b"
 
@@ -145,8 +145,8 @@ async def test_draft_when_it_is_sent_while_the_drafts_are_being_read_then_it_doe
     class SlowToLoad(Scene):
         loaded = None
 
-        async def do(self, command):
-            answer = await super().do(command)
+        async def run_command(self, command):
+            answer = await super().run_command(command)
             if isinstance(command, LoadDrafts) and (loaded := self.loaded):
                 self.loaded = None
                 await loaded.wait()
@@ -155,7 +155,7 @@ async def test_draft_when_it_is_sent_while_the_drafts_are_being_read_then_it_doe
     async with cockpit(SlowToLoad(IDLE)) as one:
         await press(one, "r", *"go", "escape")
         loaded = one.engine.loaded = asyncio.Event()
-        loading = asyncio.create_task(one.app.desk.drafts.load(again=True))
+        loading = asyncio.create_task(one.app.window_state.drafts.load(reload=True))
         await press(one, "r", "enter")
         loaded.set()
         await loading
@@ -182,7 +182,7 @@ async def test_marked_agents_when_one_refuses_then_only_that_one_is_tried_again(
         refusing.clear()
         await press(one, "enter")
         assert [to for to, _ in prompts(one.engine)] == ["row:a", "row:b", "row:b"]
-        assert one.engine.asked_for(Send) == [Send("c-box", "hi")]
+        assert one.engine.asked_for(SendMessage) == [SendMessage("c-box", "hi")]
 
 
 async def test_peer_when_it_only_has_an_inbox_then_r_writes_a_message_and_says_so():
@@ -192,7 +192,7 @@ async def test_peer_when_it_only_has_an_inbox_then_r_writes_a_message_and_says_s
         await press(one, "r", *"hi")
         assert one.says("#compose-about") == "It takes no prompts, so this is a message"
         await press(one, "ctrl+s")
-        assert (one.engine.asked_for(Send), prompts(one.engine)) == ([Send("a-box", "hi")], [])
+        assert (one.engine.asked_for(SendMessage), prompts(one.engine)) == ([SendMessage("a-box", "hi")], [])
 
 
 async def test_box_when_used_with_the_mouse_then_it_sends_and_a_click_elsewhere_keeps_the_draft():
@@ -210,7 +210,7 @@ async def test_box_when_used_with_the_mouse_then_it_sends_and_a_click_elsewhere_
 async def test_edit_when_it_comes_too_late_then_it_is_the_agents_draft():
     async with cockpit(IDLE) as one:
         one.engine.queue("a", "first")
-        one.engine.answers[EditPrompt] = Outcome(False, "it has been sent")
+        one.engine.answers[EditPrompt] = CommandOutcome(False, "it has been sent")
         await press(one)
         await click_words(one, "Q opens it")
         await press(one, "enter", "2")
@@ -232,16 +232,16 @@ async def test_edit_when_left_unfinished_then_it_is_resumed_in_the_queue_and_is_
 
 async def test_first_task_when_a_release_kept_it_as_a_message_then_it_still_opens():
     scene = Scene(IDLE)
-    scene.kept["task:a#0a1b2c3d"] = KeptDraft("task:a#0a1b2c3d", "a-box", "old task")
+    scene.kept["task:a#0a1b2c3d"] = SavedDraft("task:a#0a1b2c3d", "a-box", "old task")
     async with cockpit(scene) as one:
         await press(one, "u", "enter", "ctrl+s")
-        assert (scene.asked_for(Send), kept(scene)) == ([Send("a-box", "old task")], [])
+        assert (scene.asked_for(SendMessage), kept(scene)) == ([SendMessage("a-box", "old task")], [])
 
 
 @pytest.mark.parametrize("slot", [f"{UNSENT_PROMPT}1", "task:ws-old#0a1b2c3d"])
 async def test_draft_when_it_has_no_agent_then_it_can_be_copied_and_given_to_another(slot):
     scene = Scene(IDLE)
-    scene.kept[slot] = KeptDraft(slot, "", "left over", "Prompt for c", "Not sent: c is gone")
+    scene.kept[slot] = SavedDraft(slot, "", "left over", "Prompt for c", "Not sent: c is gone")
     async with cockpit(scene) as one:
         await one.until(lambda: "1 not sent" in one.says("#top"))
         await press(one, "u", "y")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.engine.client import UNSENT_PROMPT, KeptDraft, PromptOutcome, SendPrompt
+from sot_tui.engine.client import UNSENT_PROMPT, PromptOutcome, SavedDraft, SendPrompt
 from tests.screens.list.scenes import DAY, Scene, cockpit, press
 from tests.screens.pictures import check
 
@@ -33,10 +33,10 @@ async def test_picture(name, size, svg, txt):
         scene.interrupt("website", "parser-wt-fuzz")
     if keys[:1] == ["u"]:
         slot = f"{UNSENT_PROMPT}1"
-        scene.kept[slot] = KeptDraft(slot, "", "Update the changelog", "Prompt for api", "Not sent: api is gone")
+        scene.kept[slot] = SavedDraft(slot, "", "Update the changelog", "Prompt for api", "Not sent: api is gone")
     async with cockpit(scene, SIZES[size], "sot-mono" if size == "S" else "sot-dark") as one:
         one.nav.select(f"{agent}-box")
         await press(one, *keys)
-        one.app._time_passed()
+        one.app._refresh_screens()
         await one.pilot.pause(0.3)
         check(one.pilot, svg, txt)

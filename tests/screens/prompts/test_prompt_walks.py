@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.box import COMMAND
-from tests.machine import InRow, until
+from tests.machine import AgentInRow, until
 from tests.merging.conftest import box, machine, open_dashboard, project
 from tests.screens.mailing import lines_of
 
@@ -30,7 +30,7 @@ class Agents:
         until(lambda: self._machine.ask("ping"))
         made = self._machine.do("create_row", label="", root=str(self._project.work), agent="pi", worktree=name)
         assert made["good"], made
-        row = InRow(self._machine, made["row"])
+        row = AgentInRow(self._machine, made["row"])
         row.becomes("working" if self.busy.exists() else "idle")
         return row
 

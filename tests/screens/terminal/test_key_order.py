@@ -6,10 +6,10 @@ import pytest
 from textual._xterm_parser import XTermParser
 
 from sot_tui.base import config
-from sot_tui.engine.client import AnswerDialog, Folders, Key, ListFolders, OpenShell, SendPrompt
+from sot_tui.engine.client import AnswerDialog, FolderSuggestions, KeyPress, ListFolders, OpenShell, SendPrompt
 from sot_tui.screens import key_queue
 from sot_tui.screens.list import terminal_focus
-from sot_tui.screens.terminal import own_keys, question
+from sot_tui.screens.terminal import question, reserved_keys
 from tests.screens.list.scenes import Scene, cockpit, press
 
 F12, BRACKET = "\x1b[24~", "\x1d"
@@ -17,9 +17,9 @@ TWO = {"a": "o", "b": "o"}
 
 
 class Slow(Scene):
-    async def viewer(self, row):
+    async def open_viewer(self, row):
         await asyncio.sleep(0.05)
-        return await super().viewer(row)
+        return await super().open_viewer(row)
 
 
 async def burst(one, sent):
@@ -32,7 +32,9 @@ async def burst(one, sent):
 
 
 def typed(one, name):
-    return "".join(key if isinstance(key, str) else own_keys.spoken(key) for key in one.engine.viewers[name].typed)
+    return "".join(
+        key if isinstance(key, str) else reserved_keys.format_key(key) for key in one.engine.viewers[name].typed
+    )
 
 
 @pytest.mark.parametrize("size", [(50, 20), (120, 40)])
@@ -73,7 +75,7 @@ async def test_burst_when_it_opens_the_form_then_the_rest_is_its_task():
 async def test_burst_when_it_has_a_tab_for_the_folder_then_the_rest_follows_the_completion():
     async def listed(_):
         await asyncio.sleep(0.1)
-        return Folders(names=("/srv",))
+        return FolderSuggestions(names=("/srv",))
 
     async with cockpit(TWO) as one:
         one.engine.answers[ListFolders] = listed
@@ -126,20 +128,20 @@ async def test_leave_key_when_pressed_once_then_it_leaves_and_twice_it_is_typed(
 async def test_leave_key_when_the_second_comes_late_or_is_the_other_then_nothing_is_typed(monkeypatch):
     async with cockpit(TWO) as one:
         await burst(one, f"\r{F12}{BRACKET}")
-        monkeypatch.setattr(own_keys, "AGAIN_SECS", 0)
+        monkeypatch.setattr(reserved_keys, "DOUBLE_PRESS_SECS", 0)
         await burst(one, f"\r{F12}")
         await burst(one, F12)
-        assert (typed(one, "a"), one.nav.takes_keys) == ("", False)
+        assert (typed(one, "a"), one.nav.keys_go_to_agent) == ("", False)
 
 
 async def test_leave_key_when_its_agent_is_gone_before_the_second_then_no_other_gets_it(monkeypatch):
-    monkeypatch.setattr(own_keys, "AGAIN_SECS", 600)
+    monkeypatch.setattr(reserved_keys, "DOUBLE_PRESS_SECS", 600)
     async with cockpit(TWO) as one:
         await burst(one, f"\r{F12}")
         one.engine.show(Scene({"b": "o"}).fleet)
         await one.until(lambda: one.lines.selected == "b-box")
         await burst(one, F12)
-        assert (typed(one, "b"), one.nav.takes_keys) == ("", False)
+        assert (typed(one, "b"), one.nav.keys_go_to_agent) == ("", False)
 
 
 async def test_keys_when_the_terminal_ends_under_them_then_they_are_no_commands(monkeypatch):
@@ -148,18 +150,20 @@ async def test_keys_when_the_terminal_ends_under_them_then_they_are_no_commands(
         await burst(one, "\rab")
         one.engine.put("a", "x")
         await burst(one, "xq")
-        assert (one.app.is_running, one.app.screen, one.nav.takes_keys) == (True, one.nav, False)
+        assert (one.app.is_running, one.app.screen, one.nav.keys_go_to_agent) == (True, one.nav, False)
         await burst(one, f"{F12}j")
         assert one.lines.selected == "b-box"
 
 
 def keys_of(**said):
-    return own_keys.read(config.Config("tui.toml", {key.name: key.default for key in config.KEYS} | said, {}))
+    return reserved_keys.read_reserved_keys(
+        config.Config("tui.toml", {key.name: key.default for key in config.KEYS} | said, {})
+    )
 
 
 async def test_own_keys_when_they_are_set_or_empty_then_the_usual_ones_go_to_the_agent():
     async with cockpit(TWO) as one:
-        one.app.desk.keys, _ = keys_of(leave_key="Ctrl-G", second_leave_key="", next_need_key="")
+        one.app.window_state.keys, _ = keys_of(leave_key="Ctrl-G", second_leave_key="", next_need_key="")
         await burst(one, f"\r{F12}{BRACKET}\x1b[20~")
         assert "^g back to the list" in one.says("#keys")
         await burst(one, "\x07j")
@@ -168,13 +172,13 @@ async def test_own_keys_when_they_are_set_or_empty_then_the_usual_ones_go_to_the
 
 def test_own_key_when_it_is_set_for_both_jobs_then_it_leaves_and_that_is_said():
     keys, fault = keys_of(leave_key="F9")
-    assert (keys.leave_key, keys.next_need_key) == (Key("f9"), None)
+    assert (keys.leave_key, keys.next_need_key) == (KeyPress("f9"), None)
     assert "next_need_key" in fault
 
 
 @pytest.mark.parametrize("said", ["q", "enter", "hyper+x", "ctrl+nosuch", "f99"])
 def test_own_key_when_it_is_text_or_no_key_then_the_default_stays_with_a_word(said):
     keys, fault = keys_of(leave_key=said)
-    assert keys.leave_key == Key("f12")
+    assert keys.leave_key == KeyPress("f12")
     assert f'leave_key = "{said}" is not used' in fault
-    assert keys_of() == (own_keys.OwnKeys(), "")
+    assert keys_of() == (reserved_keys.ReservedKeys(), "")

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from bench.shared.transcripts import write
-from sot_tui.engine.client import CreateRow, Folders, ListFolders, ResumeRow, RowDone
+from sot_tui.engine.client import CreateRow, FolderSuggestions, ListFolders, ResumeRow, StartRowResult
 from sot_tui.screens import key_queue
 from tests.screens.list.scenes import cockpit
 from tests.screens.terminal.test_key_order import burst, typed
@@ -21,11 +21,11 @@ async def test_keys_when_typed_behind_a_start_then_the_agent_gets_them(comm_home
             await asyncio.sleep(0.5)
             del one.engine.viewers["a"]
             one.engine.put("a", "o")
-            return RowDone(good=True, sentence="", row="a")
+            return StartRowResult(good=True, sentence="", row="a")
 
-        one.engine.answers |= {CreateRow: started, ResumeRow: started, ListFolders: Folders(project="/src/a")}
+        one.engine.answers |= {CreateRow: started, ResumeRow: started, ListFolders: FolderSuggestions(project="/src/a")}
         await burst(one, keys)
         await one.until(lambda: shown in one.screen_text())
         await burst(one, "\r\rjk")
-        assert one.nav.takes_keys
+        assert one.nav.keys_go_to_agent
         await one.until(lambda: typed(one, "a") == "jk")

@@ -5,7 +5,7 @@ from textual import events
 from textual.screen import ModalScreen
 
 from tests.screens.list.scenes import press
-from tests.screens.pilot import strips
+from tests.screens.pilot import render_screen_lines
 from tests.screens.terminal.test_row import entered
 from tests.screens.viewers import FakeViewer
 
@@ -16,7 +16,12 @@ async def test_link_when_scrolled_back_to_then_its_address_is_sent_with_its_text
         view.action_first()
         await one.until(lambda: "pull after" in view.text)
         await press(one)
-        segments = [segment for strip in strips(one.app) for segment in strip if segment.style and segment.style.link]
+        segments = [
+            segment
+            for strip in render_screen_lines(one.app)
+            for segment in strip
+            if segment.style and segment.style.link
+        ]
         assert [(segment.text, segment.style.link) for segment in segments] == [("pull", "https://example.org/7")]
 
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.engine.client import FarScreen, LookElsewhere
+from sot_tui.engine.client import ReadRemoteScreen, RemoteScreen
 from sot_tui.screens.terminal import remote_row
 from tests.screens.fleets import FakeClient, with_rows
 from tests.screens.pictures import EXTREMES, SIZES, Size, check, opened
@@ -21,22 +21,22 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.usefixtures("one_time_zone")
 TO_IT = ("slash", *"r-l", "enter")
-SHOWN = FarScreen(("$ make test", "412 passed in 31.2s", "\x1b[31mnot red\x1b[0m [b]not bold[/b]", "", "$ "))
-SILENT = FarScreen(fault="the daemon on laptop did not answer at ssh:laptop: Connection timed out")
+SHOWN = RemoteScreen(("$ make test", "412 passed in 31.2s", "\x1b[31mnot red\x1b[0m [b]not bold[/b]", "", "$ "))
+SILENT = RemoteScreen(fault="the daemon on laptop did not answer at ssh:laptop: Connection timed out")
 
 
-def laid_out(*answers: FarScreen) -> Callable[[FakeClient], None]:
+def laid_out(*answers: RemoteScreen) -> Callable[[FakeClient], None]:
     """Answer one after the other; the last one again and again."""
     left = list(answers)
 
-    async def answer(asked: LookElsewhere) -> FarScreen:
+    async def answer(asked: ReadRemoteScreen) -> RemoteScreen:
         assert asked.handle == "Paper-laptop"
         if not left:
             await asyncio.Event().wait()
         return left.pop(0)
 
     def lay_out(client: FakeClient) -> None:
-        client.answers[LookElsewhere] = answer
+        client.answers[ReadRemoteScreen] = answer
 
     return lay_out
 
@@ -64,7 +64,7 @@ async def test_silent_after_a_while(
     svg: SnapshotAssertion, txt: SnapshotAssertion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The last picture stays, and is said to be old."""
-    monkeypatch.setattr(remote_row, "AGAIN_SECS", 0.0)
+    monkeypatch.setattr(remote_row, "POLL_SECS", 0.0)
     async with opened((80, 24), over_there(), *TO_IT, "enter", laid_out=laid_out(SHOWN, SILENT)) as pilot:
         check(pilot, svg, txt)
 

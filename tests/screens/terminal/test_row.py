@@ -5,11 +5,11 @@ from contextlib import asynccontextmanager
 import pytest
 from textual import events
 
-from sot_tui.engine.client import Key, Mouse
-from sot_tui.fleet.values import Stance
+from sot_tui.engine.client import KeyPress, MouseInput
+from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.terminal.view import TerminalView
 from tests.screens.list.scenes import Scene, cockpit, press
-from tests.screens.pilot import strips
+from tests.screens.pilot import render_screen_lines
 from tests.screens.viewers import FakeViewer
 
 
@@ -36,7 +36,7 @@ async def test_rows_when_one_changed_then_no_other_is_painted_again(monkeypatch)
         painted, before = [], TerminalView.render_line
         monkeypatch.setattr(TerminalView, "render_line", lambda view, y: painted.append(y) or before(view, y))
         draw(viewer, b"\x1b[4;1Hanother")
-        one.app._time_passed()
+        one.app._refresh_screens()
         await one.until(lambda: "another" in view.text)
         assert painted == [3]
 
@@ -44,8 +44,8 @@ async def test_rows_when_one_changed_then_no_other_is_painted_again(monkeypatch)
 async def test_screen_when_nothing_changes_then_it_is_not_asked_for():
     async with entered(FakeViewer(b"still"), "v") as (one, view):
         first = view.snapshot
-        one.app._time_passed()
-        await one.until(lambda: view._news._waiters, "it waits for news")
+        one.app._refresh_screens()
+        await one.until(lambda: view._has_update._waiters, "it waits for news")
         assert view.snapshot is first
         assert view.text == "still"
 
@@ -53,10 +53,10 @@ async def test_screen_when_nothing_changes_then_it_is_not_asked_for():
 async def test_row_when_the_dashboard_may_only_look_then_nothing_is_typed_and_no_size_changed():
     """`--readonly` hosts nothing, joins nobody, writes nothing."""
     viewer = FakeViewer(b"prompt", (120, 40))
-    async with entered(viewer, "enter", stance=Stance.READ_ONLY, stance_why="it was opened to look") as (one, view):
+    async with entered(viewer, "enter", stance=EngineRole.READ_ONLY, stance_why="it was opened to look") as (one, view):
         await one.pilot.click(view)
         await press(one, "Z", "i", "x", "enter")
-        assert (one.nav.takes_keys, viewer.typed, viewer.terminal.snapshot(0.0).columns) == (False, [], 120)
+        assert (one.nav.keys_go_to_agent, viewer.typed, viewer.terminal.snapshot(0.0).columns) == (False, [], 120)
         assert "it was opened to look" in one.says("#message")
         await press(one, "escape")
         assert one.lines.has_focus
@@ -69,7 +69,13 @@ async def test_typed_when_many_keys_come_then_they_are_given_in_order_and_pastes
         one.app.post_message(events.Paste("two\nlines"))
         await press(one, "ctrl+w", "b", "ctrl+right_square_bracket")
         assert one.lines.has_focus
-        assert viewer.typed == [Key("a"), Key("tab", shift=True), "two\nlines", Key("w", ctrl=True), Key("b")]
+        assert viewer.typed == [
+            KeyPress("a"),
+            KeyPress("tab", shift=True),
+            "two\nlines",
+            KeyPress("w", ctrl=True),
+            KeyPress("b"),
+        ]
 
 
 async def test_wheel_when_the_alternate_screen_is_shown_then_it_is_the_agents_and_else_of_the_panel():
@@ -79,20 +85,20 @@ async def test_wheel_when_the_alternate_screen_is_shown_then_it_is_the_agents_an
         async def turned(way):
             view.post_message(way(view, 4, 3, 0, 0, 0, False, False, False))
             await press(one)
-            return view.looks_back, viewer.typed
+            return view.rows_scrolled_up, viewer.typed
 
         assert await turned(events.MouseScrollUp) == (3, [])
         assert await turned(events.MouseScrollDown) == (0, [])
         draw(viewer, b"\x1b[?1049h")
         await one.until(lambda: view.screen_shown.alternate)
-        assert await turned(events.MouseScrollUp) == (0, [Mouse("press", 4, 3, "up")])
+        assert await turned(events.MouseScrollUp) == (0, [MouseInput("press", 4, 3, "up")])
 
 
 async def test_cells_when_an_agent_draws_anything_then_no_control_of_it_is_painted():
     hostile = "\x1b]0;title \u202e\x07a\u202eb\u2066c\x9b31md\u200be\ufeff\x1b[8;1Hz\u0301\u0301\u0301\u0301\u0301"
     viewer = FakeViewer(hostile.encode())
     async with entered(viewer, "enter") as (one, _):
-        whole = "".join(strip.text for strip in strips(one.app))
+        whole = "".join(strip.text for strip in render_screen_lines(one.app))
         assert not set(whole) & {chr(code) for code in (*range(0x20), *range(0x7F, 0xA0))}
         assert not set(whole) & set("\u202e\u2066\u200b\ufeff")
         assert whole.count("\u0301") == 2
@@ -146,12 +152,12 @@ async def test_key_line_when_the_terminal_is_searched_then_it_names_the_searchs_
     async with entered(FakeViewer(b"".join(b"line %d\r\n" % at for at in range(200))), "v") as (one, view):
         for keys, hit in ((("slash", *"line 12"), 11), (("enter", "up"), 9), (("down",), 10)):
             await press(one, *keys)
-            assert view.found == (hit, 11)
+            assert view.match_position == (hit, 11)
         assert one.says("#keys") == "↑ up  ↓ down  esc close"
         for word, found in (("up", (9, 11)), ("down", (10, 11)), ("close", (0, 0))):
             await one.click_key(word)
             await press(one)
-            assert view.found == found
+            assert view.match_position == found
         assert one.says("#keys").startswith("enter type  / search")
 
 

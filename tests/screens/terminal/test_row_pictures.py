@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.engine.client import NotLive
+from sot_tui.engine.client import TerminalUnavailable
 from tests.screens.list.scenes import press
 from tests.screens.pictures import EXTREMES, check
 from tests.screens.terminal.test_row import entered
@@ -41,11 +41,11 @@ async def test_searched(size, theme, svg, txt):
 
 @EXTREMES
 async def test_ended(size, theme, svg, txt):
-    gone = NotLive("it exited with 134", FakeViewer(PERMISSION).terminal.snapshot(0.0))
+    gone = TerminalUnavailable("it exited with 134", FakeViewer(PERMISSION).terminal.snapshot(0.0))
     async with entered(gone, "enter", size, theme, "x") as (one, _):
         check(one.pilot, svg, txt)
 
 
 async def test_nothing_kept(svg, txt):
-    async with entered(NotLive("no screen was kept"), "enter", does="-") as (one, _):
+    async with entered(TerminalUnavailable("no screen was kept"), "enter", does="-") as (one, _):
         check(one.pilot, svg, txt)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import config
-from sot_tui.base.config import KEYS, Config, Kind, Source
+from sot_tui.base.config import KEYS, Config, SettingSource, SettingType
 
 TOLD = 10
 """Unknown keys of a table that are told by name."""
@@ -19,7 +19,7 @@ def said(text: str | bytes, **environ: str) -> Config:
     folder = Path(os.environ["XDG_CONFIG_HOME"], "sot")
     folder.mkdir(exist_ok=True)
     folder.joinpath("tui.toml").write_bytes(text if isinstance(text, bytes) else text.encode())
-    return config.read(os.environ | environ)
+    return config.load_config(os.environ | environ)
 
 
 def path() -> str:
@@ -27,9 +27,11 @@ def path() -> str:
 
 
 def test_settings_when_there_is_no_file_then_every_default_and_no_warning() -> None:
-    found = config.read(os.environ | {"VISUAL": "", "EDITOR": ""})
+    found = config.load_config(os.environ | {"VISUAL": "", "EDITOR": ""})
     assert found == Config(
-        path(), {key.name: key.default for key in KEYS}, dict.fromkeys((key.name for key in KEYS), Source.DEFAULT)
+        path(),
+        {key.name: key.default for key in KEYS},
+        dict.fromkeys((key.name for key in KEYS), SettingSource.DEFAULT),
     )
     assert not Path(path()).parent.exists()
 
@@ -44,29 +46,29 @@ def test_settings_when_the_file_sets_every_key_then_each_is_of_the_file() -> Non
         EDITOR="x",
     )
     assert found.warnings == ()
-    assert set(found.sources.values()) == {Source.FILE}
-    assert found.lines("phone_allow") == ["just test", "git add *"]
-    assert (found.of("operator"), found.of("theme"), found.of("editor")) == ("anna", "nord", "ed")
-    assert found.of("on_leave") == "never"
-    assert (found.hours("quiet_hours"), found.switch("quiet_blocked")) == ((1320, 450), True)
-    assert (found.of("osc"), found.switch("bell")) == ("777", True)
-    assert (found.switch("ascii"), found.switch("mouse"), found.seconds("doubt_secs")) == (True, False, 12.5)
+    assert set(found.sources.values()) == {SettingSource.FILE}
+    assert found.get_lines("phone_allow") == ["just test", "git add *"]
+    assert (found.get_str("operator"), found.get_str("theme"), found.get_str("editor")) == ("anna", "nord", "ed")
+    assert found.get_str("on_leave") == "never"
+    assert (found.get_time_range("quiet_hours"), found.get_bool("quiet_blocked")) == ((1320, 450), True)
+    assert (found.get_str("osc"), found.get_bool("bell")) == ("777", True)
+    assert (found.get_bool("ascii"), found.get_bool("mouse"), found.get_seconds("doubt_secs")) == (True, False, 12.5)
     assert set(found.values) == {key.name for key in KEYS}
 
 
 @pytest.mark.parametrize(
     ("environ", "editor", "source"),
     [
-        ({"VISUAL": "emacs -nw", "EDITOR": "ed"}, "emacs -nw", Source.ENVIRONMENT),
-        ({"VISUAL": "", "EDITOR": "ed"}, "ed", Source.ENVIRONMENT),
-        ({"VISUAL": "", "EDITOR": ""}, "vi", Source.DEFAULT),
+        ({"VISUAL": "emacs -nw", "EDITOR": "ed"}, "emacs -nw", SettingSource.ENVIRONMENT),
+        ({"VISUAL": "", "EDITOR": "ed"}, "ed", SettingSource.ENVIRONMENT),
+        ({"VISUAL": "", "EDITOR": ""}, "vi", SettingSource.DEFAULT),
     ],
 )
 def test_editor_when_the_file_names_none_then_the_environment_does(
-    environ: dict[str, str], editor: str, source: Source
+    environ: dict[str, str], editor: str, source: SettingSource
 ) -> None:
-    found = config.read(os.environ | environ)
-    assert (found.of("editor"), found.sources["editor"]) == (editor, source)
+    found = config.load_config(os.environ | environ)
+    assert (found.get_str("editor"), found.sources["editor"]) == (editor, source)
 
 
 @pytest.mark.parametrize(
@@ -91,12 +93,12 @@ def test_editor_when_the_file_names_none_then_the_environment_does(
 def test_settings_when_a_line_makes_no_sense_then_one_warning_and_the_default(line: str, warning: str) -> None:
     found = said(f"{line}\n")
     assert found.warnings == (f"{path()}: {warning} (line 1)",)
-    assert found.values == config.read({"HOME": "/nowhere"}).values
+    assert found.values == config.load_config({"HOME": "/nowhere"}).values
 
 
 def test_settings_when_one_key_is_wrong_then_the_others_still_count() -> None:
     found = said("mouse = 2\ntheme = 'nord'\nwrong = 1\n")
-    assert found.of("theme") == "nord"
+    assert found.get_str("theme") == "nord"
     assert len(found.warnings) == 2
 
 
@@ -109,11 +111,11 @@ def test_settings_when_the_file_is_no_toml_then_one_warning_and_the_defaults(dat
     found = said(data)
     assert len(found.warnings) == 1
     assert found.warnings[0].startswith(f"{path()} is not used: ")
-    assert found.of("theme") == "sot-dark"
+    assert found.get_str("theme") == "sot-dark"
 
 
 def test_settings_when_the_file_begins_with_a_byte_order_mark_then_it_is_passed_over() -> None:
-    assert said(b"\xef\xbb\xbftheme = 'nord'\n").of("theme") == "nord"
+    assert said(b"\xef\xbb\xbftheme = 'nord'\n").get_str("theme") == "nord"
 
 
 @pytest.mark.parametrize("kind", ["a folder", "a pipe"])
@@ -123,26 +125,26 @@ def test_settings_when_the_path_is_no_file_then_one_warning_and_no_wait(kind: st
         Path(path()).mkdir()
     else:
         os.mkfifo(path())
-    found = config.read(os.environ)
+    found = config.load_config(os.environ)
     assert len(found.warnings) == 1
-    assert found.of("theme") == "sot-dark"
+    assert found.get_str("theme") == "sot-dark"
 
 
 @pytest.mark.parametrize(("chars", "cut"), [(80, False), (81, True)])
 def test_key_when_its_name_is_too_long_to_quote_then_it_is_cut(chars: int, cut: bool) -> None:
-    assert config.quoted("k" * chars) == f"'{'k' * 80}{'…' if cut else ''}'"
+    assert config.quote_and_truncate("k" * chars) == f"'{'k' * 80}{'…' if cut else ''}'"
 
 
 @pytest.mark.parametrize(("odd", "told"), [(TOLD, []), (TOLD + 1, ["f: 1 more of its keys are not known"])])
 def test_unknown_keys_when_there_are_many_then_the_last_ones_are_told_together(odd: int, told: list[str]) -> None:
-    assert config.unknown_keys("f", [f"k{number}" for number in range(odd)], ())[TOLD:] == told
+    assert config.unknown_key_warnings("f", [f"k{number}" for number in range(odd)], ())[TOLD:] == told
 
 
 def test_keys_when_listed_then_every_default_is_of_its_kind_and_every_help_one_sentence() -> None:
     for key in KEYS:
-        assert config._fitting(key, key.default) == key.default
+        assert config._coerce_value(key, key.default) == key.default
         assert key.help.endswith(".")
-        assert key.kind is not Kind.SWITCH or isinstance(key.default, bool)
+        assert key.kind is not SettingType.SWITCH or isinstance(key.default, bool)
     assert len({key.name for key in KEYS}) == len(KEYS)
 
 
@@ -151,13 +153,13 @@ def test_keys_when_listed_then_every_default_is_of_its_kind_and_every_help_one_s
 )
 def test_quiet_hours_when_they_are_no_span_then_a_warning_and_none(said_hours: str | int) -> None:
     found = said(f"quiet_hours = {said_hours!r}\n")
-    assert found.hours("quiet_hours") is None
+    assert found.get_time_range("quiet_hours") is None
     assert found.warnings == (f"{path()}: 'quiet_hours' is not a span of hours like 22:00-07:00, or empty (line 1)",)
 
 
 def test_quiet_hours_when_the_text_is_empty_then_none_and_no_warning() -> None:
     found = said('quiet_hours = ""\n')
-    assert (found.hours("quiet_hours"), found.warnings) == (None, ())
+    assert (found.get_time_range("quiet_hours"), found.warnings) == (None, ())
 
 
 @pytest.mark.parametrize(
@@ -166,7 +168,7 @@ def test_quiet_hours_when_the_text_is_empty_then_none_and_no_warning() -> None:
         ".".join(["a"] * 3000) + " = 1",
         " \t.\t ".join(['"a b"'] * 3000) + " = 1",
         "[" + ".".join(["'a'", "b-c"] * 1500) + "]",
-        'x = """\n"""\n' + ".".join(["a"] * (config.PARTS_LIMIT + 1)) + " = 1",
+        'x = """\n"""\n' + ".".join(["a"] * (config.MAX_KEY_PARTS + 1)) + " = 1",
     ],
     ids=["key", "quoted", "table", "after a text"],
 )
@@ -192,4 +194,4 @@ def test_toml_when_it_is_nested_past_the_readers_stack_then_it_is_refused_in_wor
 @pytest.mark.parametrize("seconds", [1, 86_400])
 def test_seconds_when_they_are_just_within_the_bounds_then_they_count(seconds: int) -> None:
     found = said(f"doubt_secs = {seconds}\n")
-    assert (found.of("doubt_secs"), found.warnings) == (str(seconds), ())
+    assert (found.get_str("doubt_secs"), found.warnings) == (str(seconds), ())

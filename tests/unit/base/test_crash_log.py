@@ -30,39 +30,39 @@ def crash():
 
 
 def test_report_when_errors_hold_a_secret_then_a_private_log_has_only_types_and_lines(environ):
-    assert crash_log.last_crash(Disk(), environ) is None
-    sentence = crash_log.report(environ, crash())
-    log = Path(crash_log.path(environ))
+    assert crash_log.last_crash_time(Disk(), environ) is None
+    sentence = crash_log.report_crash(environ, crash())
+    log = Path(crash_log.crash_log_path(environ))
     assert sentence == f"internal error: ValueError. The traceback is in {log}"
     assert "KeyError" in log.read_text()
     assert "in fail_with" in log.read_text()
     assert SECRET not in log.read_text()
     assert log.stat().st_mode & 0o777 == 0o600
-    assert crash_log.last_crash(Disk(), environ) == log.stat().st_mtime
+    assert crash_log.last_crash_time(Disk(), environ) == log.stat().st_mtime
 
 
 def test_report_when_messages_are_asked_for_then_they_are_logged(environ):
-    crash_log.report({**environ, "SOT_TRACEBACK": "1"}, crash())
-    assert SECRET in Path(crash_log.path(environ)).read_text()
+    crash_log.report_crash({**environ, "SOT_TRACEBACK": "1"}, crash())
+    assert SECRET in Path(crash_log.crash_log_path(environ)).read_text()
 
 
 def test_report_when_it_crashes_again_and_again_then_the_log_is_bounded(environ, monkeypatch):
-    monkeypatch.setattr(crash_log, "FILE_BYTES", 4000)
+    monkeypatch.setattr(crash_log, "MAX_LOG_BYTES", 4000)
     for _ in range(50):
-        crash_log.report(environ, crash())
-    logs = list(Path(crash_log.path(environ)).parent.iterdir())
+        crash_log.report_crash(environ, crash())
+    logs = list(Path(crash_log.crash_log_path(environ)).parent.iterdir())
     assert len(logs) == 2
     assert all(0 < log.stat().st_size <= 4000 for log in logs)
 
 
 def test_report_when_the_log_cannot_be_written_then_the_user_gets_the_traceback(environ):
-    os.makedirs(crash_log.path(environ))
-    sentence = crash_log.report(environ, crash())
+    os.makedirs(crash_log.crash_log_path(environ))
+    sentence = crash_log.report_crash(environ, crash())
     assert "could not be written: Is a directory" in sentence
     assert "in fail_with" in sentence
 
 
 def test_warning_when_logged_then_it_is_no_crash(environ):
-    crash_log.warn(environ, "asyncio", crash())
+    crash_log.log_warning(environ, "asyncio", crash())
     assert "KeyError" in Path(crash_log.warnings_path(environ)).read_text()
-    assert crash_log.last_crash(Disk(), environ) is None
+    assert crash_log.last_crash_time(Disk(), environ) is None

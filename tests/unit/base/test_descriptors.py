@@ -11,9 +11,9 @@ import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.comm import frames, inbox, inbox_pages, registry
-from sot_tui.comm.inbox import Batch, Count, Failed, Filed
-from sot_tui.fleet import set_aside
-from sot_tui.fleet.values import Aside
+from sot_tui.comm.inbox import Filed, InboxReadFailed, UnreadBatch, UnreadCount
+from sot_tui.fleet import snoozes
+from sot_tui.fleet.values import Snooze
 from sot_tui.hooks import settings as hook_settings, turn_report
 from sot_tui.session import identity, scratch
 from sot_tui.setup import scripts
@@ -25,11 +25,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 pytestmark = pytest.mark.skipif(not os.path.isdir("/proc/self/fd"), reason="only Linux names what is open")
 
-LINE = frames.frame("b", "a", "beta", "hello", TS)
+LINE = frames.encode_frame("b", "a", "beta", "hello", TS)
 
 
 def open_below(folder: Path) -> list[str]:
@@ -71,92 +71,94 @@ class Lockless(MountedDisk):
         raise OSError(errno.ENOLCK, f"No locks available for {descriptor} {operation}")
 
 
-def filed(home: Home) -> None:
-    assert inbox.file_lines(home, "a", LINE) == Filed(0)
+def filed(home: CommHome) -> None:
+    assert inbox.append_lines(home, "a", LINE) == Filed(0)
 
 
-def polled(home: Home) -> None:
+def polled(home: CommHome) -> None:
     batch = inbox.read_batch(home, "a")
-    assert isinstance(batch, Batch)
-    inbox.write_cursor(home, "a", Batch([LINE[:-1]]))
+    assert isinstance(batch, UnreadBatch)
+    inbox.write_cursor(home, "a", UnreadBatch([LINE[:-1]]))
 
 
-def counted(home: Home) -> None:
-    assert isinstance(inbox.unread(home, "a"), Count)
-    assert isinstance(inbox.unread(home, "a", most=1), Count)
-    assert inbox.unread(home, "nobody") == Count(0)
+def counted(home: CommHome) -> None:
+    assert isinstance(inbox.count_unread(home, "a"), UnreadCount)
+    assert isinstance(inbox.count_unread(home, "a", limit=1), UnreadCount)
+    assert inbox.count_unread(home, "nobody") == UnreadCount(0)
 
 
-def not_read(home: Home) -> None:
+def not_read(home: CommHome) -> None:
     torn = home._replace(disk=Torn())
-    assert inbox.read_batch(torn, "a") == Failed("Input/output error")
-    assert inbox.unread(torn, "a") == Failed("Input/output error")
-    assert inbox.unread(home._replace(disk=TornLater()), "a") == Failed("Input/output error")
+    assert inbox.read_batch(torn, "a") == InboxReadFailed("Input/output error")
+    assert inbox.count_unread(torn, "a") == InboxReadFailed("Input/output error")
+    assert inbox.count_unread(home._replace(disk=TornLater()), "a") == InboxReadFailed("Input/output error")
 
 
-def engine(home: Home) -> None:
-    held = daemon_lock.take(home, os.environ)
-    assert isinstance(held, daemon_lock.Held)
-    assert isinstance(daemon_lock.take(home, os.environ), daemon_lock.HeldBy)
-    assert daemon_lock.last_holder(home, os.environ).pid
+def engine(home: CommHome) -> None:
+    held = daemon_lock.try_acquire(home, os.environ)
+    assert isinstance(held, daemon_lock.HeldDaemonLock)
+    assert isinstance(daemon_lock.try_acquire(home, os.environ), daemon_lock.DaemonLockHolder)
+    assert daemon_lock.read_last_holder(home, os.environ).pid
     daemon_lock.release(home, held)
-    refused = daemon_lock.take(home._replace(disk=Lockless()), os.environ)
-    assert isinstance(refused, daemon_lock.NotHere)
+    refused = daemon_lock.try_acquire(home._replace(disk=Lockless()), os.environ)
+    assert isinstance(refused, daemon_lock.DaemonLockUnavailable)
 
 
-def slot(home: Home) -> None:
-    path = f"{home.selves}/x.txt"
+def slot(home: CommHome) -> None:
+    path = f"{home.self_folder}/x.txt"
     identity.write_self_file(home, path, "h", identity.make_project("/p"))
-    assert identity.handle_in_slot(home, path) == "h"
+    assert identity.read_self_file_handle(home, path) == "h"
 
 
-def settings(home: Home) -> None:
+def settings(home: CommHome) -> None:
     path = f"{home.path}/settings.json"
-    home.disk.put(path, b'{"a":1}')
-    assert isinstance(hook_settings.change(home, path, lambda said: {**said, "b": 2}), hook_settings.Changed)
+    home.disk.write_new_file(path, b'{"a":1}')
+    assert isinstance(
+        hook_settings.edit_settings(home, path, lambda said: {**said, "b": 2}), hook_settings.SettingsChanged
+    )
     home.disk.unlink(path)
 
 
-def looked_into(home: Home) -> None:
-    assert isinstance(inbox_pages.peek(home, "a", 1), inbox_pages.Peek)
-    assert isinstance(inbox_pages.peek(home, "a", 1, 2), inbox_pages.Peek)
-    assert isinstance(inbox_pages.look_back(home, "a", None, 10, bool), inbox_pages.Stretch)
+def looked_into(home: CommHome) -> None:
+    assert isinstance(inbox_pages.peek_inbox(home, "a", 1), inbox_pages.InboxPage)
+    assert isinstance(inbox_pages.peek_inbox(home, "a", 1, 2), inbox_pages.InboxPage)
+    assert isinstance(inbox_pages.search_backwards(home, "a", None, 10, bool), inbox_pages.InboxMatches)
     torn = home._replace(disk=Torn())
-    assert inbox_pages.peek(torn, "a", 1) == Failed("Input/output error")
-    assert inbox_pages.look_back(torn, "a", None, 10, bool) == Failed("Input/output error")
+    assert inbox_pages.peek_inbox(torn, "a", 1) == InboxReadFailed("Input/output error")
+    assert inbox_pages.search_backwards(torn, "a", None, 10, bool) == InboxReadFailed("Input/output error")
 
 
-def stamped(home: Home) -> None:
-    home.disk.put(home.registry, b'{"agents": {"h": {}}}')
-    assert isinstance(registry.touch(home, "h"), registry.Written)
+def stamped(home: CommHome) -> None:
+    home.disk.write_new_file(home.registry, b'{"agents": {"h": {}}}')
+    assert isinstance(registry.update_last_seen(home, "h"), registry.RegistryWritten)
     home.disk.unlink(home.registry)
 
 
-def small_files(home: Home) -> None:
+def small_files(home: CommHome) -> None:
     assert scratch.write(home, "x", "1")
     assert scratch.read(home, "x") == "1"
-    assert set_aside.write(home, os.environ, {"h": Aside("done")}) == ""
-    assert set_aside.read(home, os.environ).by_handle
+    assert snoozes.write(home, os.environ, {"h": Snooze("done")}) == ""
+    assert snoozes.read(home, os.environ).by_handle
     scripts.install(home, "1")
     scripts.install(home, "1")
 
 
-def transcript(home: Home) -> None:
+def transcript(home: CommHome) -> None:
     path = f"{home.path}/transcript"
-    home.disk.put(path, b'{"type":"assistant","message":{"role":"assistant","content":"SITREP: x"}}\n' * 2)
-    assert turn_report.marker_of_turn(home, path, "", "", ()) is not None
+    home.disk.write_new_file(path, b'{"type":"assistant","message":{"role":"assistant","content":"SITREP: x"}}\n' * 2)
+    assert turn_report.find_turn_marker(home, path, "", "", ()) is not None
 
 
-def whole_files(home: Home) -> None:
+def whole_files(home: CommHome) -> None:
     path = f"{home.path}/x"
-    home.disk.put(path, b"12345")
+    home.disk.write_new_file(path, b"12345")
     assert home.disk.read(path) == home.disk.read_up_to(path, 5) == b"12345"
     with pytest.raises(OSError, match="File too large"):
         home.disk.read_up_to(path, 4)
     home.disk.unlink(path)
 
 
-def folders(home: Home) -> None:
+def folders(home: CommHome) -> None:
     home.disk.flush_folder(home.path)
     home.disk.revalidate(home.path)
     with pytest.raises(IsADirectoryError):
@@ -183,7 +185,7 @@ def folders(home: Home) -> None:
     ids=lambda act: act.__name__,
 )
 def test_descriptors_when_it_is_done_then_none_of_its_own_stays_open(
-    comm_home: Path, act: Callable[[Home], None]
+    comm_home: Path, act: Callable[[CommHome], None]
 ) -> None:
     home = mail_home(comm_home)
     (comm_home / "inbox" / "a.jsonl").write_bytes(LINE * 3)

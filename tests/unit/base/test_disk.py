@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base.disk import Disk, NotRegular
+from sot_tui.base.disk import Disk, NotRegularFile
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -51,7 +51,7 @@ def test_open_when_it_is_no_regular_file_then_says_so_at_once(
     path = str(tmp_path / "x")
     thing(path)
     before = os.listdir("/proc/self/fd")
-    with pytest.raises(NotRegular) as caught:
+    with pytest.raises(NotRegularFile) as caught:
         DISK.open(path, flags)
     assert (caught.value.strerror, caught.value.filename) == ("it is no regular file", path)
     assert not isinstance(caught.value, FileNotFoundError)
@@ -61,9 +61,9 @@ def test_open_when_it_is_no_regular_file_then_says_so_at_once(
 def test_open_when_a_pipe_has_another_end_then_it_is_no_regular_file_all_the_same(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "x")
     end = os.open(tmp_path / "x", os.O_RDWR)
-    with pytest.raises(NotRegular):
+    with pytest.raises(NotRegularFile):
         DISK.open(f"{tmp_path}/x", os.O_WRONLY)
-    with pytest.raises(NotRegular):
+    with pytest.raises(NotRegularFile):
         DISK.read(f"{tmp_path}/x")
     os.close(end)
 
@@ -77,7 +77,7 @@ def test_open_when_a_link_leads_to_a_file_then_it_is_as_good_as_one_unless_links
     (tmp_path / "file").write_bytes(b"x")
     (tmp_path / "link").symlink_to(tmp_path / "file")
     assert DISK.read(f"{tmp_path}/link") == b"x"
-    with pytest.raises(NotRegular):
+    with pytest.raises(NotRegularFile):
         DISK.open(f"{tmp_path}/link", os.O_RDONLY | os.O_NOFOLLOW)
     (tmp_path / "circle").symlink_to(tmp_path / "circle")
     with pytest.raises(OSError, match="symbolic links") as caught:

@@ -3,12 +3,12 @@
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.errors import Unreadable
-from sot_tui.base.json_file import JsonFile, expect
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.json_file import JsonFile, expect_type
 
 
 def names(fields):
-    return expect(list, fields["names"])
+    return expect_type(list, fields["names"])
 
 
 def test_file_when_written_into_a_new_folder_then_it_reads_back_and_leaves_nothing_else(tmp_path):
@@ -23,14 +23,14 @@ def test_file_when_written_into_a_new_folder_then_it_reads_back_and_leaves_nothi
 def test_file_when_damaged_then_it_does_not_count_as_absent(tmp_path, text):
     (tmp_path / "names.json").write_text(text)
     file = JsonFile(Disk(), f"{tmp_path}/names.json")
-    with pytest.raises(Unreadable, match=r"names\.json could not be read: it is damaged"):
+    with pytest.raises(UnreadableError, match=r"names\.json could not be read: it is damaged"):
         file.load(names, "absent")
     assert file.read_or(names, "fallback") == "fallback"
 
 
 def test_file_when_of_a_newer_format_then_it_is_not_replaced(tmp_path):
     (tmp_path / "names.json").write_text('{"format": 2}')
-    with pytest.raises(Unreadable, match="a newer sot-tui wrote it"):
+    with pytest.raises(UnreadableError, match="a newer sot-tui wrote it"):
         JsonFile(Disk(), f"{tmp_path}/names.json").save({})
     assert (tmp_path / "names.json").read_text() == '{"format": 2}'
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from sot_tui.base.errors import Refused
-from sot_tui.base.jsonline import NotStrict, decode, decode_like_jq, decode_object, encode
-from sot_tui.base.text import ACTING
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.jsonline import StrictJsonError, decode, decode_like_jq, decode_object, encode
+from sot_tui.base.text import UNSAFE_CODE_POINTS
 
 
 def nested(depth: int) -> bytes:
@@ -66,10 +66,10 @@ def test_decode_when_strict_json_then_its_value(data: bytes, value: object) -> N
     ids=lambda value: repr(value)[:40],
 )
 def test_decode_when_not_strict_then_refused_with_the_reason(data: bytes, why: str) -> None:
-    with pytest.raises(NotStrict) as caught:
+    with pytest.raises(StrictJsonError) as caught:
         decode(data)
-    assert caught.value.sentence.startswith(why)
-    assert isinstance(caught.value, Refused)
+    assert caught.value.message.startswith(why)
+    assert isinstance(caught.value, RefusedError)
 
 
 def test_decode_when_nested_127_times_then_taken_and_breadth_does_not_count() -> None:
@@ -81,13 +81,13 @@ def test_decode_when_nested_127_times_then_taken_and_breadth_does_not_count() ->
 @pytest.mark.parametrize("data", [b'{"a":1,"a":1}', b'{"b":{"a":1,"\\u0061":2}}', b'[{"":0,"":0}]'])
 def test_decode_when_keys_must_be_unique_then_a_second_one_is_refused(data: bytes) -> None:
     assert decode(data) is not None
-    with pytest.raises(NotStrict, match="a key stands twice"):
+    with pytest.raises(StrictJsonError, match="a key stands twice"):
         decode(data, unique_keys=True)
 
 
 @pytest.mark.parametrize("data", [b"[]", b"null", b'"x"', b"1", b"true"])
 def test_decode_object_when_another_value_then_refused(data: bytes) -> None:
-    with pytest.raises(NotStrict, match="not an object"):
+    with pytest.raises(StrictJsonError, match="not an object"):
         decode_object(data)
 
 
@@ -131,7 +131,7 @@ def test_decode_like_jq_when_not_strict_then_what_jq_makes_of_it(data: bytes, va
 def test_encode_when_text_is_foreign_then_a_reader_gets_it_and_a_terminal_nothing(text: str) -> None:
     document = encode({"k": [text]})
     assert decode(document.encode()) == {"k": [text]}
-    assert not set(map(ord, document)) - {0x0A} & ACTING
+    assert not set(map(ord, document)) - {0x0A} & UNSAFE_CODE_POINTS
 
 
 @pytest.mark.parametrize("code", [0xDCFF, 0xD800], ids=["no-utf8", "half-a-pair"])

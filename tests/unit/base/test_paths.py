@@ -38,7 +38,7 @@ def test_folders_when_variables_are_set_then_these(environ: dict[str, str], conf
     assert paths.config_folder(environ) == config
     assert paths.settings_file(environ) == f"{config}/tui.toml"
     assert paths.state_root(environ) == state
-    assert paths.own_state(environ) == f"{state}/tui"
+    assert paths.tui_state_folder(environ) == f"{state}/tui"
 
 
 def test_topology_when_a_variable_names_it_then_that_file() -> None:
@@ -47,11 +47,11 @@ def test_topology_when_a_variable_names_it_then_that_file() -> None:
 
 
 def test_lane_socket_when_its_path_is_as_long_as_a_socket_s_may_be_then_it_is_used_and_a_longer_one_not() -> None:
-    longest = "/" + "r" * (paths.SOCKET_PATH_BYTES - len("//lane.sock"))
-    assert paths.lane_socket(longest) == f"{longest}/lane.sock"
-    assert paths.lane_socket(f"{longest}r").startswith(f"{paths.short_lanes()}/")
+    longest = "/" + "r" * (paths.MAX_SOCKET_PATH_BYTES - len("//lane.sock"))
+    assert paths.capsule_socket_path(longest) == f"{longest}/lane.sock"
+    assert paths.capsule_socket_path(f"{longest}r").startswith(f"{paths.short_socket_folder()}/")
     accented = "/" + "é" * 60  # bytes count, not signs
-    assert paths.lane_socket(accented).startswith(f"{paths.short_lanes()}/")
+    assert paths.capsule_socket_path(accented).startswith(f"{paths.short_socket_folder()}/")
 
 
 def test_state_root_when_its_disk_is_not_there_then_the_step_that_failed_is_raised(

@@ -11,26 +11,26 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.process_proof import (
-    Proof,
-    Record,
-    SystemProcs,
-    _boot_id,
-    _machine_id,
-    _pid_namespace,
-    _printed_by_ps,
-    _start_of,
-    is_own,
-    judge,
-    own_record,
+    ProcessLiveness,
+    ProcessRecord,
+    SystemProcessInfo,
+    _read_boot_id,
+    _read_machine_id,
+    _read_pid_namespace,
+    _read_start_time,
+    _run_ps,
+    check_liveness,
+    current_process_record,
+    is_current_process,
     parse_record,
 )
-from sot_tui.comm.home import Home
-from sot_tui.comm.mounts import proves_fresh_reads
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.mounts import home_has_fresh_reads
 from tests.seams import Machine
 
-ME = Record("box", "m1", "b1", "4026531836", "10", "100")
-NOBODY = Record("box", "-", "-", "-", "10", "-")
-D = Record("box", "m1", "b1", "4026531836", "42", "77")
+ME = ProcessRecord("box", "m1", "b1", "4026531836", "10", "100")
+NOBODY = ProcessRecord("box", "-", "-", "-", "10", "-")
+D = ProcessRecord("box", "m1", "b1", "4026531836", "42", "77")
 
 
 def never_asked(pid: int) -> str | None:
@@ -39,38 +39,50 @@ def never_asked(pid: int) -> str | None:
 
 TABLE = [
     # the holder's record, who judges, what its pid's start is now, the proof
-    pytest.param(D, ME, None, Proof.GONE, id="same boot, pid gone"),
-    pytest.param(D, ME, "78", Proof.REUSED, id="same boot, another start"),
-    pytest.param(D, ME, "77", Proof.RUNNING, id="same boot, same start"),
-    pytest.param(D, ME, "-", Proof.RUNNING, id="same boot, its start now unreadable"),
-    pytest.param(D._replace(start="-"), ME, "77", Proof.RUNNING, id="no start in the record, pid runs"),
-    pytest.param(D._replace(start="-"), ME, None, Proof.GONE, id="no start in the record, pid gone"),
-    pytest.param(D._replace(start="077"), ME, "77", Proof.REUSED, id="starts are compared as text"),
-    pytest.param(D._replace(name="renamed"), ME, None, Proof.GONE, id="same boot, whatever the name"),
-    pytest.param(D._replace(machine="-"), ME, None, Proof.GONE, id="same boot, no machine id in the record"),
-    pytest.param(D, ME._replace(machine="-"), "77", Proof.RUNNING, id="same boot, no machine id here"),
-    pytest.param(D._replace(namespace="4026532200"), ME, ..., Proof.NAMESPACE, id="another pid namespace"),
-    pytest.param(D._replace(namespace="-"), ME, ..., Proof.NAMESPACE, id="no pid namespace in the record"),
-    pytest.param(D, ME._replace(namespace="-"), ..., Proof.NAMESPACE, id="no pid namespace here"),
-    pytest.param(D._replace(boot="b0"), ME, ..., Proof.REBOOTED, id="same machine and name, another boot"),
-    pytest.param(D._replace(boot="b0", namespace="1"), ME, ..., Proof.REBOOTED, id="a reboot, whatever the namespace"),
-    pytest.param(D._replace(boot="b0", start="-"), ME, ..., Proof.REBOOTED, id="a reboot, whatever the start"),
-    pytest.param(D._replace(boot="b0", name="twin"), ME, ..., Proof.ELSEWHERE, id="another boot and name: a clone"),
-    pytest.param(D._replace(boot="b0", machine="m2"), ME, ..., Proof.ELSEWHERE, id="another machine of one name"),
-    pytest.param(D._replace(machine="m2"), ME, ..., Proof.ELSEWHERE, id="one boot, two machines: a resumed snapshot"),
-    pytest.param(D._replace(boot="b0", machine="-"), ME, ..., Proof.ELSEWHERE, id="another boot, no machine id"),
-    pytest.param(D._replace(boot="-"), ME, ..., Proof.ELSEWHERE, id="no boot in the record"),
-    pytest.param(D._replace(boot="b0"), ME._replace(machine="-"), ..., Proof.UNABLE, id="no machine id here"),
-    pytest.param(D._replace(boot="b0"), ME._replace(boot="-"), ..., Proof.UNABLE, id="no boot id here"),
-    pytest.param(D, NOBODY, ..., Proof.UNABLE, id="this box has no proof fields here"),
-    pytest.param(NOBODY, ME, ..., Proof.NO_FIELDS, id="the record has no proof fields"),
-    pytest.param(NOBODY, NOBODY, ..., Proof.NO_FIELDS, id="neither has: - equals nothing, itself included"),
+    pytest.param(D, ME, None, ProcessLiveness.GONE, id="same boot, pid gone"),
+    pytest.param(D, ME, "78", ProcessLiveness.REUSED, id="same boot, another start"),
+    pytest.param(D, ME, "77", ProcessLiveness.RUNNING, id="same boot, same start"),
+    pytest.param(D, ME, "-", ProcessLiveness.RUNNING, id="same boot, its start now unreadable"),
+    pytest.param(D._replace(start="-"), ME, "77", ProcessLiveness.RUNNING, id="no start in the record, pid runs"),
+    pytest.param(D._replace(start="-"), ME, None, ProcessLiveness.GONE, id="no start in the record, pid gone"),
+    pytest.param(D._replace(start="077"), ME, "77", ProcessLiveness.REUSED, id="starts are compared as text"),
+    pytest.param(D._replace(name="renamed"), ME, None, ProcessLiveness.GONE, id="same boot, whatever the name"),
+    pytest.param(D._replace(machine="-"), ME, None, ProcessLiveness.GONE, id="same boot, no machine id in the record"),
+    pytest.param(D, ME._replace(machine="-"), "77", ProcessLiveness.RUNNING, id="same boot, no machine id here"),
+    pytest.param(D._replace(namespace="4026532200"), ME, ..., ProcessLiveness.NAMESPACE, id="another pid namespace"),
+    pytest.param(D._replace(namespace="-"), ME, ..., ProcessLiveness.NAMESPACE, id="no pid namespace in the record"),
+    pytest.param(D, ME._replace(namespace="-"), ..., ProcessLiveness.NAMESPACE, id="no pid namespace here"),
+    pytest.param(D._replace(boot="b0"), ME, ..., ProcessLiveness.REBOOTED, id="same machine and name, another boot"),
+    pytest.param(
+        D._replace(boot="b0", namespace="1"), ME, ..., ProcessLiveness.REBOOTED, id="a reboot, whatever the namespace"
+    ),
+    pytest.param(
+        D._replace(boot="b0", start="-"), ME, ..., ProcessLiveness.REBOOTED, id="a reboot, whatever the start"
+    ),
+    pytest.param(
+        D._replace(boot="b0", name="twin"), ME, ..., ProcessLiveness.ELSEWHERE, id="another boot and name: a clone"
+    ),
+    pytest.param(
+        D._replace(boot="b0", machine="m2"), ME, ..., ProcessLiveness.ELSEWHERE, id="another machine of one name"
+    ),
+    pytest.param(
+        D._replace(machine="m2"), ME, ..., ProcessLiveness.ELSEWHERE, id="one boot, two machines: a resumed snapshot"
+    ),
+    pytest.param(
+        D._replace(boot="b0", machine="-"), ME, ..., ProcessLiveness.ELSEWHERE, id="another boot, no machine id"
+    ),
+    pytest.param(D._replace(boot="-"), ME, ..., ProcessLiveness.ELSEWHERE, id="no boot in the record"),
+    pytest.param(D._replace(boot="b0"), ME._replace(machine="-"), ..., ProcessLiveness.UNABLE, id="no machine id here"),
+    pytest.param(D._replace(boot="b0"), ME._replace(boot="-"), ..., ProcessLiveness.UNABLE, id="no boot id here"),
+    pytest.param(D, NOBODY, ..., ProcessLiveness.UNABLE, id="this box has no proof fields here"),
+    pytest.param(NOBODY, ME, ..., ProcessLiveness.NO_FIELDS, id="the record has no proof fields"),
+    pytest.param(NOBODY, NOBODY, ..., ProcessLiveness.NO_FIELDS, id="neither has: - equals nothing, itself included"),
 ]
 
 
 @pytest.mark.parametrize(("holder", "me", "start_now", "proof"), TABLE)
 def test_judge_when_a_holder_is_of_a_kind_then_says_what_the_contract_says(
-    holder: Record, me: Record, start_now: object, proof: Proof
+    holder: ProcessRecord, me: ProcessRecord, start_now: object, proof: ProcessLiveness
 ) -> None:
     """PRF-01: a holder is dead if its pid has vanished or been reused, or its machine has rebooted."""
     asked = []
@@ -79,9 +91,9 @@ def test_judge_when_a_holder_is_of_a_kind_then_says_what_the_contract_says(
         asked.append(pid)
         return start_now if isinstance(start_now, str) else None
 
-    verdict = judge(holder, me, never_asked if start_now is ... else table)
-    assert verdict.proof is proof
-    assert verdict.dead is (proof in {Proof.GONE, Proof.REUSED, Proof.REBOOTED})
+    verdict = check_liveness(holder, me, never_asked if start_now is ... else table)
+    assert verdict.liveness is proof
+    assert verdict.dead is (proof in {ProcessLiveness.GONE, ProcessLiveness.REUSED, ProcessLiveness.REBOOTED})
     assert asked == ([] if start_now is ... else [42])
 
 
@@ -98,19 +110,19 @@ def test_judge_when_a_holder_is_of_a_kind_then_says_what_the_contract_says(
     ],
 )
 def test_judge_when_asked_for_plain_words_then_a_person_understands_them(
-    holder: Record, start_now: str | None, words: str
+    holder: ProcessRecord, start_now: str | None, words: str
 ) -> None:
-    assert judge(holder, ME, lambda _: start_now).words == words
+    assert check_liveness(holder, ME, lambda _: start_now).explanation == words
 
 
 def test_judge_when_any_field_is_unread_then_a_death_never_gets_easier_to_prove() -> None:
     """Fail closed: taking a field away from either record never turns a live verdict into a death."""
     for holder in (D, D._replace(boot="b0"), D._replace(machine="m2"), D._replace(namespace="1")):
         for start_now in (None, "77", "78"):
-            alive = not judge(holder, ME, lambda _, now=start_now: now).dead  # type: ignore[misc]
+            alive = not check_liveness(holder, ME, lambda _, now=start_now: now).dead  # type: ignore[misc]
             for field in ("name", "machine", "boot", "namespace"):
                 for one, other in ((holder._replace(**{field: "-"}), ME), (holder, ME._replace(**{field: "-"}))):
-                    judged = judge(one, other, lambda _, now=start_now: now)  # type: ignore[misc]
+                    judged = check_liveness(one, other, lambda _, now=start_now: now)  # type: ignore[misc]
                     # A record without its machine may still be of this very boot and namespace, which says as much.
                     same_boot = field == "machine" and holder.machine == "m2"
                     assert not (alive and judged.dead) or same_boot
@@ -155,24 +167,26 @@ def test_record_when_it_is_not_one_whole_line_of_six_fields_then_is_none(data: b
 
 def test_own_when_all_fields_are_equal_and_read_then_only_it_is_this_processs() -> None:
     """LCK-04, RCL-07: a process cannot recognise a record as its own if the proof fields are `-`."""
-    assert is_own(ME, ME)
-    assert not is_own(NOBODY, NOBODY)
-    assert not is_own(ME._replace(start="101"), ME)
+    assert is_current_process(ME, ME)
+    assert not is_current_process(NOBODY, NOBODY)
+    assert not is_current_process(ME._replace(start="101"), ME)
     for field in ("machine", "boot", "namespace", "start"):
         partly = ME._replace(**{field: "-"})
-        assert not is_own(partly, partly)
+        assert not is_current_process(partly, partly)
 
 
 def test_own_record_when_reads_are_not_fresh_then_the_last_four_proof_fields_are_unread() -> None:
     """LCK-05: on a mount that may serve stale data, boot, namespace, pid and start are written as `-`."""
     process = Machine("Box.example.org").start(42)
-    assert own_record(process, fresh_reads=True) == Record("box", "m1", "b1", "4026531836", "42", "101")
-    assert own_record(process, fresh_reads=False) == Record("box", "-", "-", "-", "42", "-")
+    assert current_process_record(process, fresh_reads=True) == ProcessRecord(
+        "box", "m1", "b1", "4026531836", "42", "101"
+    )
+    assert current_process_record(process, fresh_reads=False) == ProcessRecord("box", "-", "-", "-", "42", "-")
 
 
 @pytest.mark.parametrize("name", ["", "a:b", "a/b", "a b", "\x1b[31m"])
 def test_own_record_when_a_field_would_break_the_line_then_it_counts_as_unread(name: str) -> None:
-    record = own_record(Machine(name).start(), fresh_reads=True)
+    record = current_process_record(Machine(name).start(), fresh_reads=True)
     assert record.name == "-"
     assert parse_record(record.line.encode()) == record
 
@@ -190,27 +204,27 @@ linux_only = pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
 
 @linux_only
 def test_system_when_asked_for_itself_then_agrees_with_the_kernel(tmp_path: Path) -> None:
-    procs = SystemProcs()
-    assert procs.start_of(os.getpid()) == start_by_ps(os.getpid())
+    procs = SystemProcessInfo()
+    assert procs.start_time(os.getpid()) == start_by_ps(os.getpid())
     assert procs.boot_id() == Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
     assert f"pid:[{procs.pid_namespace()}]" == os.readlink("/proc/self/ns/pid")
-    record = own_record(procs, fresh_reads=proves_fresh_reads(Home(str(tmp_path))))
+    record = current_process_record(procs, fresh_reads=home_has_fresh_reads(CommHome(str(tmp_path))))
     assert parse_record(record.line.encode()) == record
 
 
 @linux_only
 def test_system_when_a_process_runs_and_ends_then_its_start_is_there_and_then_gone() -> None:
-    procs = SystemProcs()
+    procs = SystemProcessInfo()
     child = subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE)
     try:
-        assert procs.start_of(child.pid) == start_by_ps(child.pid)
+        assert procs.start_time(child.pid) == start_by_ps(child.pid)
     finally:
         child.kill()
         # Killed and not yet waited for, its pid is still taken: that is no death yet.
         os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOWAIT)
-        assert procs.start_of(child.pid) not in {None, "-"}
+        assert procs.start_time(child.pid) not in {None, "-"}
         child.communicate()
-    assert procs.start_of(child.pid) is None
+    assert procs.start_time(child.pid) is None
 
 
 @linux_only
@@ -232,7 +246,7 @@ def test_start_when_a_process_is_called_anything_or_is_hidden_then_it_is_never_t
     if content is not None:
         (tmp_path / str(os.getpid())).mkdir()
         (tmp_path / str(os.getpid()) / "stat").write_bytes(content)
-    assert _start_of(os.getpid(), str(tmp_path)) == start
+    assert _read_start_time(os.getpid(), str(tmp_path)) == start
 
 
 @linux_only
@@ -253,7 +267,7 @@ def test_start_when_the_boot_clock_is_not_the_machines_then_it_is_unread(
     (tmp_path / str(os.getpid())).mkdir()
     (tmp_path / str(os.getpid()) / "stat").write_text(f"{os.getpid()} (python) S {'1 ' * 18}4242 20 21")
     (tmp_path / str(os.getpid()) / "timens_offsets").write_text(offsets)
-    assert _start_of(os.getpid(), str(tmp_path)) == start
+    assert _read_start_time(os.getpid(), str(tmp_path)) == start
 
 
 @linux_only
@@ -261,26 +275,26 @@ def test_start_when_there_is_no_such_process_then_it_is_gone_unless_proc_is_not_
     child = subprocess.Popen([sys.executable, "-c", ""])
     child.wait()
     (tmp_path / "self").symlink_to(str(os.getpid()))
-    assert _start_of(child.pid, str(tmp_path)) is None
-    assert _start_of(2**63, str(tmp_path)) == "-"
+    assert _read_start_time(child.pid, str(tmp_path)) is None
+    assert _read_start_time(2**63, str(tmp_path)) == "-"
     (tmp_path / "self").unlink()
-    assert _start_of(child.pid, str(tmp_path)) == "-"
+    assert _read_start_time(child.pid, str(tmp_path)) == "-"
 
 
 def test_system_when_it_hands_out_serials_then_none_comes_twice() -> None:
-    procs = SystemProcs()
-    assert len({procs.serial() for _ in range(100)} | {SystemProcs().serial()}) == 101
+    procs = SystemProcessInfo()
+    assert len({procs.next_serial() for _ in range(100)} | {SystemProcessInfo().next_serial()}) == 101
 
 
 def _child_record(connection: multiprocessing.connection.Connection) -> None:
-    connection.send(own_record(SystemProcs(), fresh_reads=True))
+    connection.send(current_process_record(SystemProcessInfo(), fresh_reads=True))
 
 
 @linux_only
 @pytest.mark.filterwarnings("ignore:This process:DeprecationWarning")
 def test_system_when_forked_then_the_child_has_a_record_of_its_own() -> None:
     """What is read once is read once in each process, not once before a fork."""
-    mine = own_record(SystemProcs(), fresh_reads=True)
+    mine = current_process_record(SystemProcessInfo(), fresh_reads=True)
     ours, theirs = multiprocessing.Pipe()
     child = multiprocessing.get_context("fork").Process(target=_child_record, args=(theirs,))
     child.start()
@@ -317,15 +331,15 @@ def test_machine_id_when_its_file_says_one_then_that_and_no_placeholder_of_a_fir
     """machine-id(5): every machine whose first boot is not over has the very same placeholder."""
     if text is not None:
         (tmp_path / "machine-id").write_text(text)
-    assert _machine_id(str(tmp_path / "machine-id")) == said
+    assert _read_machine_id(str(tmp_path / "machine-id")) == said
 
 
 @linux_only
 def test_boot_and_namespace_when_the_kernel_is_asked_then_they_are_read_anew_and_are_its_own() -> None:
-    assert _boot_id() == Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
-    assert f"pid:[{_pid_namespace()}]" == os.readlink("/proc/self/ns/pid")
+    assert _read_boot_id() == Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
+    assert f"pid:[{_read_pid_namespace()}]" == os.readlink("/proc/self/ns/pid")
 
 
 @pytest.mark.skipif(not os.access("/bin/ps", os.X_OK), reason="prints what /bin/ps prints")
 def test_listing_when_ps_prints_it_then_every_process_is_there_with_its_parent() -> None:
-    assert [str(os.getpid()), str(os.getppid())] in [line.split()[:2] for line in _printed_by_ps().splitlines()]
+    assert [str(os.getpid()), str(os.getppid())] in [line.split()[:2] for line in _run_ps().splitlines()]

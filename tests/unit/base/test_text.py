@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base import text
-from sot_tui.base.text import INDENT, visible
+from sot_tui.base.text import INDENT, sanitize
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -44,7 +44,7 @@ FOREIGN = "a\x1b[2Jb\n\tc\n"
     ids=hex,
 )
 def test_visible_when_a_sign_can_act_or_hide_then_another_one_is_shown_in_its_place(code: int) -> None:
-    shown = visible(f"a{chr(code)}b")
+    shown = sanitize(f"a{chr(code)}b")
     assert len(shown) == 3
     assert shown[1].isprintable() or shown[1] == "\ufffd"
     assert shown[1] != chr(code)
@@ -72,18 +72,18 @@ def test_stdout_when_it_is_a_terminal_then_nothing_acts_on_it_and_stderr_goes_by
     only: Callable[[str], None],
 ) -> None:
     only("stdout")
-    assert text.printable(FOREIGN) == "a␛[2Jb\n c\n"
-    assert text.printable_line(FOREIGN) == "a␛[2Jb␊ c␊"
-    assert text.printable_entry(FOREIGN) == f"a␛[2Jb\n{INDENT} c\n"
-    assert text.printable_error(FOREIGN) == FOREIGN
+    assert text.sanitize_for_stdout(FOREIGN) == "a␛[2Jb\n c\n"
+    assert text.sanitize_line_for_stdout(FOREIGN) == "a␛[2Jb␊ c␊"
+    assert text.format_stdout_entry(FOREIGN) == f"a␛[2Jb\n{INDENT} c\n"
+    assert text.sanitize_for_stderr(FOREIGN) == FOREIGN
 
 
 def test_stderr_when_it_is_a_terminal_then_nothing_acts_on_it_and_stdout_goes_by_its_own(
     only: Callable[[str], None],
 ) -> None:
     only("stderr")
-    assert text.printable_error(FOREIGN) == "a␛[2Jb\n c\n"
-    for shown in (text.printable, text.printable_line, text.printable_entry):
+    assert text.sanitize_for_stderr(FOREIGN) == "a␛[2Jb\n c\n"
+    for shown in (text.sanitize_for_stdout, text.sanitize_line_for_stdout, text.format_stdout_entry):
         assert shown(FOREIGN) == FOREIGN
 
 
@@ -101,4 +101,4 @@ def test_stderr_when_it_is_a_terminal_then_nothing_acts_on_it_and_stdout_goes_by
 def test_locale_when_variables_name_it_then_the_first_that_counts_decides(
     environ: dict[str, str], speaks: bool
 ) -> None:
-    assert text.speaks_utf8(environ) is speaks
+    assert text.is_utf8_locale(environ) is speaks

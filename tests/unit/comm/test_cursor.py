@@ -4,8 +4,16 @@ from __future__ import annotations
 
 import pytest
 
-from sot_tui.comm.cursor import Offset, count_in, line_hash, line_start, offset, posix_cksum, text
-from sot_tui.comm.frames import counts
+from sot_tui.comm.cursor import (
+    ReadPosition,
+    format_cursor,
+    line_hash,
+    line_start,
+    parse_count,
+    posix_cksum,
+    read_position,
+)
+from sot_tui.comm.frames import is_mail_for
 
 WORKED = (
     b'{"from":"api-boxa","to":"web-boxb","repo":"api","msg":"one","ts":"2026-02-03T10:00:00Z"}',
@@ -68,9 +76,9 @@ def test_line_hash_when_of_the_worked_example_then_as_listed(line: bytes, hashed
     ids=lambda value: repr(value)[:40],
 )
 def test_offset_when_each_form_then_as_the_shell_reads_it(cursor: bytes, where: tuple[int, bool], unread: int) -> None:
-    found = offset(cursor, INBOX)
+    found = read_position(cursor, INBOX)
     assert (found.lines, found.stepped_back, found.total) == (*where, 4)
-    assert sum(counts(line, "web-boxb") for line in WORKED[found.lines :]) == unread
+    assert sum(is_mail_for(line, "web-boxb") for line in WORKED[found.lines :]) == unread
 
 
 @pytest.mark.parametrize(
@@ -90,7 +98,7 @@ def test_offset_when_each_form_then_as_the_shell_reads_it(cursor: bytes, where: 
 def test_offset_when_the_inbox_is_odd_then_only_whole_lines_count(
     cursor: bytes, inbox: bytes, where: tuple[int, bool]
 ) -> None:
-    assert offset(cursor, inbox) == Offset(where[0], inbox.count(b"\n"), where[1])
+    assert read_position(cursor, inbox) == ReadPosition(where[0], inbox.count(b"\n"), where[1])
 
 
 @pytest.mark.parametrize(
@@ -109,13 +117,13 @@ def test_offset_when_the_inbox_is_odd_then_only_whole_lines_count(
     ],
 )
 def test_offset_when_a_timestamp_cursor_then_ts_is_compared_in_jqs_order(ts: bytes, *, later: bool) -> None:
-    assert offset(b"m", b'{"ts":' + ts + b"}\n").lines == (0 if later else 1)
+    assert read_position(b"m", b'{"ts":' + ts + b"}\n").lines == (0 if later else 1)
 
 
 def test_text_when_lines_were_shown_then_count_and_hash_which_offset_takes() -> None:
-    cursor = text(4, WORKED[3] + b"\n")
+    cursor = format_cursor(4, WORKED[3] + b"\n")
     assert cursor == "4 2750562323-80"
-    assert offset(cursor.encode(), INBOX) == Offset(4, 4)
+    assert read_position(cursor.encode(), INBOX) == ReadPosition(4, 4)
 
 
 def test_posix_cksum_when_known_then_as_the_command_prints() -> None:
@@ -140,5 +148,5 @@ def test_line_start_when_there_are_many_lines_then_the_same_from_either_end(tail
 
 
 def test_count_when_it_has_more_digits_than_any_inbox_has_lines_then_is_past_the_end_of_all() -> None:
-    assert count_in(b"0" * 30 + b"9" * 18) == 10**18 - 1
-    assert count_in(b"9" * 19) == count_in(b"9" * 9000) == 10**18
+    assert parse_count(b"0" * 30 + b"9" * 18) == 10**18 - 1
+    assert parse_count(b"9" * 19) == parse_count(b"9" * 9000) == 10**18

@@ -6,14 +6,15 @@ import json
 
 import pytest
 
-from sot_tui.comm.frames import Frame, counts, frame, parse_line, shown
+from sot_tui.comm.frames import MessageFrame, encode_frame, format_for_poll, is_mail_for, parse_line
 
 TS = "2026-01-02T03:04:05Z"
 
 
 def test_frame_when_written_then_compact_in_the_contracts_order_with_a_newline() -> None:
     assert (
-        frame("a", "b", "r", "hi", TS) == b'{"from":"a","to":"b","repo":"r","msg":"hi","ts":"2026-01-02T03:04:05Z"}\n'
+        encode_frame("a", "b", "r", "hi", TS)
+        == b'{"from":"a","to":"b","repo":"r","msg":"hi","ts":"2026-01-02T03:04:05Z"}\n'
     )
 
 
@@ -32,18 +33,18 @@ def test_frame_when_written_then_compact_in_the_contracts_order_with_a_newline()
     ],
 )
 def test_frame_when_the_body_is_special_then_as_jq_writes_it(msg: str, written: bytes) -> None:
-    line = frame("a", "", "r", msg, TS)
+    line = encode_frame("a", "", "r", msg, TS)
     assert line == b'{"from":"a","to":"","repo":"r","msg":"' + written + b'","ts":"2026-01-02T03:04:05Z"}\n'
 
 
 def test_frame_when_any_field_holds_a_newline_then_still_one_line() -> None:
-    assert frame("a\n", "b\n", "r\r\n", "m\n", "t\n").count(b"\n") == 1
+    assert encode_frame("a\n", "b\n", "r\r\n", "m\n", "t\n").count(b"\n") == 1
 
 
 @pytest.mark.parametrize(
     ("line", "text"),
     [
-        (frame("b", "a", "beta", "first", TS), b"[2026-01-02T03:04:05Z] [b:beta] first\n"),
+        (encode_frame("b", "a", "beta", "first", TS), b"[2026-01-02T03:04:05Z] [b:beta] first\n"),
         (b'{"from":"x","msg":"line one\\nline two\\n"}', b"[] [x:] line one\nline two\n"),
         (b'{"from":"x","msg":"ends\\n\\n\\n"}', b"[] [x:] ends\n"),
         (b'{"from":"x","msg":"cr\\r\\nlf"}', b"[] [x:] cr\r\nlf\n"),
@@ -57,19 +58,19 @@ def test_frame_when_any_field_holds_a_newline_then_still_one_line() -> None:
     ],
 )
 def test_shown_when_a_json_object_then_one_entry(line: bytes, text: bytes) -> None:
-    assert shown(line) == text
+    assert format_for_poll(line) == text
 
 
 @pytest.mark.parametrize("line", [b"", b"\n", b"garbage", b"[1,2]", b'"text"', b"null", b"7", b'{"from":"b"', b"{}{}"])
 def test_shown_when_not_one_json_object_then_skipped(line: bytes) -> None:
-    assert shown(line) is None
+    assert format_for_poll(line) is None
     assert parse_line(line) is None
-    assert not counts(line, "a")
+    assert not is_mail_for(line, "a")
 
 
 def test_parse_line_when_to_is_a_text_or_not_then_a_broadcast_is_told_from_a_line_to_nobody() -> None:
-    assert parse_line(frame("b", "", "r", "m", TS)) == Frame("b", "", "r", "m", TS)
-    assert parse_line(b'{"from":"b","to":7}') == Frame("b", None, "", "", "")
+    assert parse_line(encode_frame("b", "", "r", "m", TS)) == MessageFrame("b", "", "r", "m", TS)
+    assert parse_line(b'{"from":"b","to":7}') == MessageFrame("b", None, "", "", "")
 
 
 @pytest.mark.parametrize(("depth", "is_shown"), [(255, True), (256, False), (985, False), (100_000, False)])
@@ -78,7 +79,7 @@ def test_shown_when_a_line_is_nested_then_its_depth_decides_and_no_stack(depth: 
     line = b'{"msg":' + b"[" * depth + b"]" * depth + b"}"
 
     def deeper(left: int) -> bytes | None:
-        return shown(line) if not left else deeper(left - 1)
+        return format_for_poll(line) if not left else deeper(left - 1)
 
     for below in (0, 300):
         assert (deeper(below) is not None) is is_shown
@@ -101,7 +102,7 @@ def test_shown_when_a_line_is_nested_then_its_depth_decides_and_no_stack(depth: 
     ],
 )
 def test_counts_when_directed_by_another_then_only_then(fields: dict[str, object], *, unread: bool) -> None:
-    assert counts(json.dumps(fields).encode(), "a") is unread
+    assert is_mail_for(json.dumps(fields).encode(), "a") is unread
 
 
 @pytest.mark.parametrize(
@@ -120,4 +121,4 @@ def test_counts_when_directed_by_another_then_only_then(fields: dict[str, object
     ],
 )
 def test_counts_when_odd_json_then_strict_json_alone_counts(line: bytes, *, unread: bool) -> None:
-    assert counts(line, "a") is unread
+    assert is_mail_for(line, "a") is unread

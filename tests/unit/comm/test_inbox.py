@@ -12,15 +12,24 @@ import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.comm import cursor, frames, inbox, inbox_pages
-from sot_tui.comm.inbox import Batch, Busy, Count, CursorMoved, CursorStays, Failed, Filed, NotFiled
-from sot_tui.comm.inbox_pages import PeekedLine
+from sot_tui.comm.inbox import (
+    CursorNotSaved,
+    CursorSaved,
+    Filed,
+    InboxBusy,
+    InboxReadFailed,
+    NotFiled,
+    UnreadBatch,
+    UnreadCount,
+)
+from sot_tui.comm.inbox_pages import InboxLine
 from tests.mailbox import NAMELESS, TS, mail_home
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-LINE = frames.frame("b", "a", "beta", "hello", TS)
-WHOLE = frames.frame("x", "a", "beta", "whole", TS)
+LINE = frames.encode_frame("b", "a", "beta", "hello", TS)
+WHOLE = frames.encode_frame("x", "a", "beta", "whole", TS)
 
 
 class WatchedDisk(Disk):
@@ -79,7 +88,7 @@ def held(folder: Path, operation: int) -> int:
 def test_file_line_when_there_is_no_inbox_then_it_is_made_private_and_its_name_flushed(comm_home: Path) -> None:
     disk = WatchedDisk()
     home = mail_home(comm_home, disk=disk)
-    assert inbox.file_lines(home, "a", LINE) == Filed(0)
+    assert inbox.append_lines(home, "a", LINE) == Filed(0)
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == LINE
     for name in ("a.jsonl", "a.lock"):
         assert stat.S_IMODE((comm_home / "inbox" / name).stat().st_mode) == 0o600
@@ -93,7 +102,7 @@ def test_file_line_when_the_inbox_has_lines_then_opened_inside_the_lock_and_clos
     disk = WatchedDisk()
     home = mail_home(comm_home, disk=disk)
     put(comm_home, WHOLE)
-    assert inbox.file_lines(home, "a", LINE, "local m1") == Filed(0)
+    assert inbox.append_lines(home, "a", LINE, "local m1") == Filed(0)
     assert disk.steps[disk.steps.index("open a.lock") :] == [
         "open a.lock", "lock", "open a.jsonl", "write", "flush", "close a.jsonl", "unlock", "close a.lock",
     ]  # fmt: skip
@@ -126,16 +135,16 @@ def test_file_line_when_a_dead_writer_left_a_partial_then_cut_to_the_last_newlin
 ) -> None:
     home = mail_home(comm_home)
     put(comm_home, before)
-    outcome = inbox.file_lines(home, "a", LINE)
+    outcome = inbox.append_lines(home, "a", LINE)
     assert outcome == Filed(len(before) - len(kept))
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == kept + LINE
-    assert inbox.cut_note("a", outcome) == (
+    assert inbox.format_truncation_note("a", outcome) == (
         f"note: cut {len(before) - len(kept)} bytes of an unterminated line a dead writer left in @a's inbox"
     )
 
 
 def test_cut_note_when_nothing_was_cut_then_nothing_is_said() -> None:
-    assert inbox.cut_note("a", Filed(0)) == ""
+    assert inbox.format_truncation_note("a", Filed(0)) == ""
 
 
 @pytest.mark.parametrize(("operation", "said"), [(fcntl.LOCK_EX, "1"), (fcntl.LOCK_SH, "0.05")])
@@ -146,7 +155,7 @@ def test_file_line_when_the_lock_is_held_then_nothing_is_appended(
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", said)
     put(comm_home, WHOLE + b"partial")
     holder = held(comm_home, operation)
-    outcome = inbox.file_lines(home, "a", LINE)
+    outcome = inbox.append_lines(home, "a", LINE)
     os.close(holder)
     assert outcome == NotFiled(f"the inbox lock for @a was held for {said}s — nothing was appended")
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == WHOLE + b"partial"
@@ -155,7 +164,7 @@ def test_file_line_when_the_lock_is_held_then_nothing_is_appended(
 def test_file_line_when_the_lock_fails_then_nothing_is_appended(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "inbox" / "a.lock").mkdir()
-    assert inbox.file_lines(home, "a", LINE) == NotFiled(
+    assert inbox.append_lines(home, "a", LINE) == NotFiled(
         "the inbox lock for @a failed (cannot open its lock file) — nothing was appended"
     )
     assert not (comm_home / "inbox" / "a.jsonl").exists()
@@ -164,13 +173,13 @@ def test_file_line_when_the_lock_fails_then_nothing_is_appended(comm_home: Path)
 def test_file_line_when_the_inbox_cannot_be_opened_then_the_kernels_reason(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "inbox" / "a.jsonl").mkdir()
-    assert inbox.file_lines(home, "a", LINE) == NotFiled("the append failed: Is a directory")
+    assert inbox.append_lines(home, "a", LINE) == NotFiled("the append failed: Is a directory")
 
 
 def test_file_line_when_the_inbox_folder_is_missing_then_it_is_made(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "inbox").rmdir()
-    assert inbox.file_lines(home, "a", LINE) == Filed(0)
+    assert inbox.append_lines(home, "a", LINE) == Filed(0)
     assert stat.S_IMODE((comm_home / "inbox").stat().st_mode) == 0o700
 
 
@@ -213,7 +222,7 @@ def test_file_line_when_the_append_fails_then_cut_back_to_the_length_after_the_f
 ) -> None:
     home = mail_home(comm_home, disk=FaultyDisk(**{step: FULL}))
     put(comm_home, WHOLE + b"partial")
-    outcome = inbox.file_lines(home, "a", LINE)
+    outcome = inbox.append_lines(home, "a", LINE)
     assert outcome == NotFiled("the append failed: No space left on device", 7)
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == WHOLE
 
@@ -229,20 +238,20 @@ def test_file_line_when_the_append_fails_then_the_cut_is_flushed_so_that_no_cras
     disk = FullDisk()
     home = mail_home(comm_home, disk=disk)
     put(comm_home, WHOLE)
-    assert isinstance(inbox.file_lines(home, "a", LINE), NotFiled)
+    assert isinstance(inbox.append_lines(home, "a", LINE), NotFiled)
     assert disk.steps[-6:] == ["write", f"cut to {len(WHOLE)}", "flush", "close a.jsonl", "unlock", "close a.lock"]
 
 
 def test_file_line_when_the_new_inboxs_name_cannot_be_flushed_then_not_filed(comm_home: Path) -> None:
     home = mail_home(comm_home, disk=FaultyDisk(flush_folder=OSError(5, "Input/output error")))
-    assert inbox.file_lines(home, "a", LINE) == NotFiled("the append failed: Input/output error")
+    assert inbox.append_lines(home, "a", LINE) == NotFiled("the append failed: Input/output error")
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == b""
 
 
 def test_file_line_when_it_cannot_be_cut_back_either_then_both_are_said(comm_home: Path) -> None:
     home = mail_home(comm_home, disk=FaultyDisk(flush=FULL, truncate=OSError(5, "Input/output error")))
     put(comm_home, WHOLE)
-    assert inbox.file_lines(home, "a", LINE) == NotFiled(
+    assert inbox.append_lines(home, "a", LINE) == NotFiled(
         "the append failed: No space left on device; and it could not be cut back: Input/output error"
     )
 
@@ -260,9 +269,9 @@ def test_file_line_when_a_signal_interrupts_the_flush_then_cut_back_and_released
     home = mail_home(comm_home, disk=InterruptedDisk())
     put(comm_home, WHOLE)
     with pytest.raises(KeyboardInterrupt):
-        inbox.file_lines(home, "a", LINE)
+        inbox.append_lines(home, "a", LINE)
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == WHOLE
-    assert inbox.file_lines(home, "a", LINE, wait_s=0) == Filed(0)
+    assert inbox.append_lines(home, "a", LINE, wait_s=0) == Filed(0)
 
 
 # -- the batch and its cursor
@@ -270,20 +279,20 @@ def test_file_line_when_a_signal_interrupts_the_flush_then_cut_back_and_released
 
 def test_read_batch_when_there_is_no_inbox_then_missing_and_no_lock_file_is_made(comm_home: Path) -> None:
     home = mail_home(comm_home)
-    assert inbox.read_batch(home, "a") == Batch([], missing=True)
+    assert inbox.read_batch(home, "a") == UnreadBatch([], missing=True)
     assert os.listdir(comm_home / "inbox") == []
 
 
 def test_read_batch_when_lines_are_new_then_they_and_the_cursor_from_their_bytes(comm_home: Path) -> None:
     home = mail_home(comm_home)
-    put(comm_home, WHOLE + LINE + b"garbage\n" + b"torn", cursor.text(1, WHOLE).encode())
+    put(comm_home, WHOLE + LINE + b"garbage\n" + b"torn", cursor.format_cursor(1, WHOLE).encode())
     batch = inbox.read_batch(home, "a")
-    assert batch == Batch([LINE[:-1], b"garbage"], start=1, total=3)
-    assert (comm_home / "read" / "a.cursor").read_bytes() == cursor.text(1, WHOLE).encode()
+    assert batch == UnreadBatch([LINE[:-1], b"garbage"], start=1, total=3)
+    assert (comm_home / "read" / "a.cursor").read_bytes() == cursor.format_cursor(1, WHOLE).encode()
     (comm_home / "inbox" / "a.jsonl").write_bytes(b"")  # the cursor comes from the batch, never from the file again
-    assert inbox.write_cursor(home, "a", batch) == CursorMoved()
+    assert inbox.write_cursor(home, "a", batch) == CursorSaved()
     written = comm_home / "read" / "a.cursor"
-    assert written.read_text() == cursor.text(3, b"garbage")
+    assert written.read_text() == cursor.format_cursor(3, b"garbage")
     assert stat.S_IMODE(written.stat().st_mode) == 0o600
     assert os.listdir(comm_home / "read") == ["a.cursor"]
 
@@ -292,29 +301,29 @@ def test_write_cursor_when_the_batch_is_empty_then_nothing_is_written(comm_home:
     home = mail_home(comm_home)
     put(comm_home, WHOLE, b"2 99-9")
     batch = inbox.read_batch(home, "a")
-    assert batch == Batch(
+    assert batch == UnreadBatch(
         [],
         start=1,
         total=1,
         note="note: the last line read from @a's inbox was cut back; reading from the line before it",
     )
-    assert inbox.write_cursor(home, "a", batch) == CursorMoved()
+    assert inbox.write_cursor(home, "a", batch) == CursorSaved()
     assert (comm_home / "read" / "a.cursor").read_bytes() == b"2 99-9"
 
 
 def test_write_cursor_when_the_folder_is_missing_then_it_is_made(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "read").rmdir()
-    assert inbox.write_cursor(home, "a", Batch([b"x"])) == CursorMoved()
-    assert (comm_home / "read" / "a.cursor").read_text() == cursor.text(1, b"x")
+    assert inbox.write_cursor(home, "a", UnreadBatch([b"x"])) == CursorSaved()
+    assert (comm_home / "read" / "a.cursor").read_text() == cursor.format_cursor(1, b"x")
     assert stat.S_IMODE((comm_home / "read").stat().st_mode) == 0o700
 
 
 def test_write_cursor_when_the_disk_is_full_then_it_stays_and_nothing_is_left(comm_home: Path) -> None:
     home = mail_home(comm_home, disk=FaultyDisk(flush=FULL))
     put(comm_home, WHOLE, b"0")
-    stays = inbox.write_cursor(home, "a", Batch([b"x"]))
-    assert stays == CursorStays(
+    stays = inbox.write_cursor(home, "a", UnreadBatch([b"x"]))
+    assert stays == CursorNotSaved(
         "WARNING: the read cursor for @a could not be written (No space left on device) — "
         "these messages will show again"
     )
@@ -329,8 +338,8 @@ def test_read_batch_when_a_writer_holds_the_lock_then_busy_and_nothing_moves(
     monkeypatch.setenv("SOT_INBOX_READ_WAIT_SECS", "0.05")
     put(comm_home, WHOLE)
     holder = held(comm_home, fcntl.LOCK_EX)
-    assert inbox.read_batch(home, "a") == Busy("the inbox for @a is being written; try again")
-    assert inbox.unread(home, "a", wait_s=0) == Busy("the inbox for @a is being written; try again")
+    assert inbox.read_batch(home, "a") == InboxBusy("the inbox for @a is being written; try again")
+    assert inbox.count_unread(home, "a", wait_s=0) == InboxBusy("the inbox for @a is being written; try again")
     os.close(holder)
     assert not (comm_home / "read" / "a.cursor").exists()
 
@@ -339,7 +348,7 @@ def test_read_batch_when_another_reader_holds_the_lock_then_read(comm_home: Path
     home = mail_home(comm_home)
     put(comm_home, WHOLE)
     holder = held(comm_home, fcntl.LOCK_SH)
-    assert inbox.read_batch(home, "a") == Batch([WHOLE[:-1]], total=1)
+    assert inbox.read_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1)
     os.close(holder)
 
 
@@ -347,8 +356,8 @@ def test_read_batch_when_it_has_read_then_a_writer_passes_at_once(comm_home: Pat
     """RDR-03: poll reads once and releases the lock before it prints."""
     home = mail_home(comm_home)
     put(comm_home, WHOLE)
-    assert isinstance(inbox.read_batch(home, "a"), Batch)
-    assert inbox.file_lines(home, "a", LINE, wait_s=0) == Filed(0)
+    assert isinstance(inbox.read_batch(home, "a"), UnreadBatch)
+    assert inbox.append_lines(home, "a", LINE, wait_s=0) == Filed(0)
 
 
 @pytest.mark.parametrize("record", [None, "none\n", "local somebody-else\nm2\n", "nfs4 server:/export\nm1\n"])
@@ -362,7 +371,7 @@ def test_read_batch_when_no_writer_would_append_here_then_no_lock_is_asked_for(
         path.write_text(record)
     put(comm_home, WHOLE)
     holder = held(comm_home, fcntl.LOCK_EX)
-    assert inbox.read_batch(home, "a") == Batch([WHOLE[:-1]], total=1)
+    assert inbox.read_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1)
     os.close(holder)
 
 
@@ -374,20 +383,20 @@ def test_read_batch_when_the_lock_fails_then_a_warning_and_the_read_runs_without
         "WARNING: the inbox lock for @a failed (cannot open its lock file) — "
         "reading without it; a line may show twice, none is lost"
     )
-    assert inbox.read_batch(home, "a") == Batch([WHOLE[:-1]], total=1, warning=warning)
-    assert inbox.unread(home, "a") == Count(1, 1, TS, warning, 1)
+    assert inbox.read_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1, warning=warning)
+    assert inbox.count_unread(home, "a") == UnreadCount(1, 1, TS, warning, 1)
 
 
 def test_read_batch_when_the_inbox_cannot_be_read_then_failed_and_never_empty(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "inbox" / "a.jsonl").mkdir()
-    assert inbox.read_batch(home, "a") == Failed("Is a directory")
-    assert inbox.unread(home, "a") == Failed("Is a directory")
-    assert isinstance(inbox_pages.peek(home, "a", 5), Failed)
-    assert inbox.count_failed("a", Failed("Is a directory")) == (
+    assert inbox.read_batch(home, "a") == InboxReadFailed("Is a directory")
+    assert inbox.count_unread(home, "a") == InboxReadFailed("Is a directory")
+    assert isinstance(inbox_pages.peek_inbox(home, "a", 5), InboxReadFailed)
+    assert inbox.format_count_error("a", InboxReadFailed("Is a directory")) == (
         "WARNING: the unread count for @a failed (Is a directory) — run comm-poll.sh to read your mail"
     )
-    assert inbox.read_failed("a", Failed("Is a directory")) == (
+    assert inbox.format_read_error("a", InboxReadFailed("Is a directory")) == (
         "FAILED: the inbox for @a could not be read (Is a directory); nothing was shown"
     )
 
@@ -396,7 +405,7 @@ def test_read_batch_when_the_cursor_cannot_be_read_then_everything_shows_again(c
     home = mail_home(comm_home)
     put(comm_home, WHOLE)
     (comm_home / "read" / "a.cursor").mkdir()
-    assert inbox.read_batch(home, "a") == Batch([WHOLE[:-1]], total=1)
+    assert inbox.read_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1)
 
 
 def test_read_batch_when_the_cursor_moves_meanwhile_then_it_is_not_taken_for_a_cut_back(comm_home: Path) -> None:
@@ -409,14 +418,14 @@ def test_read_batch_when_the_cursor_moves_meanwhile_then_it_is_not_taken_for_a_c
             data = super().read_all(descriptor, limit)
             if path.endswith(("a.jsonl", "a.cursor")) and not self.raced:
                 self.raced = True
-                put(comm_home, WHOLE + LINE, cursor.text(2, LINE).encode())
+                put(comm_home, WHOLE + LINE, cursor.format_cursor(2, LINE).encode())
             return data
 
         raced = False
 
     home = mail_home(comm_home, disk=RacedDisk(), procs=NAMELESS)
-    put(comm_home, WHOLE, cursor.text(1, WHOLE).encode())
-    assert inbox.read_batch(home, "a") == Batch([LINE[:-1]], start=1, total=2)
+    put(comm_home, WHOLE, cursor.format_cursor(1, WHOLE).encode())
+    assert inbox.read_batch(home, "a") == UnreadBatch([LINE[:-1]], start=1, total=2)
 
 
 # -- the count
@@ -424,37 +433,44 @@ def test_read_batch_when_the_cursor_moves_meanwhile_then_it_is_not_taken_for_a_c
 
 def test_unread_when_lines_of_every_kind_then_directed_ones_past_the_cursor(comm_home: Path) -> None:
     home = mail_home(comm_home)
-    second = frames.frame("b", "a", "beta", "second", "2026-01-02T09:00:00Z")
-    lines = [WHOLE, second, frames.frame("b", "", "r", "all", TS), frames.frame("a", "a", "r", "own", TS), LINE, b"?\n"]
-    put(comm_home, b"".join(lines) + LINE[:-1], cursor.text(1, WHOLE).encode())
-    assert inbox.unread(home, "a") == Count(2, 6, "2026-01-02T09:00:00Z", newest=5)
-    assert (comm_home / "read" / "a.cursor").read_bytes() == cursor.text(1, WHOLE).encode()
+    second = frames.encode_frame("b", "a", "beta", "second", "2026-01-02T09:00:00Z")
+    lines = [
+        WHOLE,
+        second,
+        frames.encode_frame("b", "", "r", "all", TS),
+        frames.encode_frame("a", "a", "r", "own", TS),
+        LINE,
+        b"?\n",
+    ]
+    put(comm_home, b"".join(lines) + LINE[:-1], cursor.format_cursor(1, WHOLE).encode())
+    assert inbox.count_unread(home, "a") == UnreadCount(2, 6, "2026-01-02T09:00:00Z", newest=5)
+    assert (comm_home / "read" / "a.cursor").read_bytes() == cursor.format_cursor(1, WHOLE).encode()
 
 
 def test_unread_when_there_is_no_inbox_then_none(comm_home: Path) -> None:
-    assert inbox.unread(mail_home(comm_home), "a") == Count(0)
+    assert inbox.count_unread(mail_home(comm_home), "a") == UnreadCount(0)
 
 
 def test_mailbox_stamp_when_inbox_or_cursor_change_then_another_one(comm_home: Path) -> None:
     home = mail_home(comm_home)
-    stamps = [inbox.mailbox_stamp(home, "a")]
+    stamps = [inbox.mailbox_fingerprint(home, "a")]
     for change in (
-        lambda: inbox.file_lines(home, "a", LINE),
-        lambda: inbox.file_lines(home, "a", LINE),
-        lambda: inbox.write_cursor(home, "a", Batch([LINE[:-1]])),
-        lambda: inbox.write_cursor(home, "a", Batch([LINE[:-1]], start=1)),
+        lambda: inbox.append_lines(home, "a", LINE),
+        lambda: inbox.append_lines(home, "a", LINE),
+        lambda: inbox.write_cursor(home, "a", UnreadBatch([LINE[:-1]])),
+        lambda: inbox.write_cursor(home, "a", UnreadBatch([LINE[:-1]], start=1)),
     ):
         change()
-        stamps.append(inbox.mailbox_stamp(home, "a"))
+        stamps.append(inbox.mailbox_fingerprint(home, "a"))
     assert len(set(stamps)) == 5
-    assert inbox.mailbox_stamp(home, "a") == stamps[-1]
+    assert inbox.mailbox_fingerprint(home, "a") == stamps[-1]
 
 
 # -- the peek
 
 
 def numbered(count: int) -> list[bytes]:
-    return [frames.frame("b", "a", "r", f"n{number}", TS) for number in range(1, count + 1)]
+    return [frames.encode_frame("b", "a", "r", f"n{number}", TS) for number in range(1, count + 1)]
 
 
 @pytest.mark.parametrize("newest", [1, 2, 700, 5000, 20_000])
@@ -465,19 +481,19 @@ def test_peek_when_a_big_inbox_then_the_newest_lines_with_their_numbers_and_mark
 ) -> None:
     home = mail_home(comm_home)
     lines = numbered(5000)
-    put(comm_home, b"".join(lines) + torn, cursor.text(shown, lines[shown - 1]).encode() if shown else b"")
-    seen = inbox_pages.peek(home, "a", newest)
-    assert isinstance(seen, inbox_pages.Peek)
+    put(comm_home, b"".join(lines) + torn, cursor.format_cursor(shown, lines[shown - 1]).encode() if shown else b"")
+    seen = inbox_pages.peek_inbox(home, "a", newest)
+    assert isinstance(seen, inbox_pages.InboxPage)
     assert seen.total == 5000
     first = max(1, 5001 - newest)
-    assert seen.lines == [PeekedLine(number, lines[number - 1][:-1], number <= shown) for number in range(first, 5001)]
+    assert seen.lines == [InboxLine(number, lines[number - 1][:-1], number <= shown) for number in range(first, 5001)]
 
 
 def test_peek_when_a_block_ends_at_a_line_then_still_as_many_as_asked(comm_home: Path) -> None:
     home = mail_home(comm_home)
     put(comm_home, (b"x" * 63 + b"\n") * 4096)
-    seen = inbox_pages.peek(home, "a", 1024)  # exactly one block of 64 KiB
-    assert isinstance(seen, inbox_pages.Peek)
+    seen = inbox_pages.peek_inbox(home, "a", 1024)  # exactly one block of 64 KiB
+    assert isinstance(seen, inbox_pages.InboxPage)
     assert (len(seen.lines), seen.lines[0].number, seen.lines[-1].number) == (1024, 3073, 4096)
 
 
@@ -486,8 +502,8 @@ def test_peek_when_other_cursors_then_marked_by_the_one_rule(comm_home: Path, sa
     home = mail_home(comm_home)
     lines = numbered(3)
     put(comm_home, b"".join(lines), said)
-    seen = inbox_pages.peek(home, "a", 10)
-    assert isinstance(seen, inbox_pages.Peek)
+    seen = inbox_pages.peek_inbox(home, "a", 10)
+    assert isinstance(seen, inbox_pages.InboxPage)
     assert [line.read for line in seen.lines] == [True] * read + [False] * (3 - read)
 
 
@@ -496,9 +512,9 @@ def test_peek_when_the_cursor_is_an_old_timestamp_and_the_inbox_big_then_every_l
 ) -> None:
     home = mail_home(comm_home)
     stamps = [f"2026-01-{1 + number // 200:02}T00:00:00Z" for number in range(5000)]
-    put(comm_home, b"".join(frames.frame("b", "a", "r", "x", ts) for ts in stamps), b"2026-01-20T00:00:00Z")
-    seen = inbox_pages.peek(home, "a", 3000)
-    assert isinstance(seen, inbox_pages.Peek)
+    put(comm_home, b"".join(frames.encode_frame("b", "a", "r", "x", ts) for ts in stamps), b"2026-01-20T00:00:00Z")
+    seen = inbox_pages.peek_inbox(home, "a", 3000)
+    assert isinstance(seen, inbox_pages.InboxPage)
     assert [line.number for line in seen.lines if line.read] == list(range(2001, 4001))
 
 
@@ -508,32 +524,32 @@ def test_peek_when_taken_then_it_moves_nothing_and_takes_no_lock(comm_home: Path
     before = {path: path.stat().st_mtime_ns for path in comm_home.rglob("*")}
     holder = held(comm_home, fcntl.LOCK_EX)
     os.unlink(comm_home / "inbox" / "a.lock")
-    assert inbox_pages.peek(home, "a", 5) == inbox_pages.Peek([PeekedLine(1, WHOLE[:-1], read=False)], 1)
+    assert inbox_pages.peek_inbox(home, "a", 5) == inbox_pages.InboxPage([InboxLine(1, WHOLE[:-1], read=False)], 1)
     os.close(holder)
     after: dict[Any, int] = {path: path.stat().st_mtime_ns for path in comm_home.rglob("*")}
     assert {**after, comm_home / "inbox": 0} == {**before, comm_home / "inbox": 0}
 
 
 def test_peek_when_there_is_no_inbox_then_nothing(comm_home: Path) -> None:
-    assert inbox_pages.peek(mail_home(comm_home), "a", 5) == inbox_pages.Peek([], 0)
+    assert inbox_pages.peek_inbox(mail_home(comm_home), "a", 5) == inbox_pages.InboxPage([], 0)
 
 
 def test_file_line_when_read_back_then_the_same_message(comm_home: Path) -> None:
     home = mail_home(comm_home)
     body = "né\n\x1b[31m\x7f\0 🚢"
-    assert inbox.file_lines(home, "a", frames.frame("b", "a", "r", body, TS)) == Filed(0)
+    assert inbox.append_lines(home, "a", frames.encode_frame("b", "a", "r", body, TS)) == Filed(0)
     batch = inbox.read_batch(home, "a")
-    assert isinstance(batch, Batch)
+    assert isinstance(batch, UnreadBatch)
     assert json.loads(batch.lines[0])["msg"] == body
 
 
 def test_read_batch_when_only_the_first_line_of_a_big_inbox_was_shown_then_all_others_come(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(inbox, "_READ_BLOCK", 100)
+    monkeypatch.setattr(inbox, "_READ_BLOCK_BYTES", 100)
     home = mail_home(comm_home)
     lines = numbered(9)
-    put(comm_home, b"".join(lines), cursor.text(1, lines[0]).encode())
+    put(comm_home, b"".join(lines), cursor.format_cursor(1, lines[0]).encode())
     batch = inbox.read_batch(home, "a")
-    assert isinstance(batch, Batch)
+    assert isinstance(batch, UnreadBatch)
     assert (batch.start, batch.lines, batch.note) == (1, [line[:-1] for line in lines[1:]], "")

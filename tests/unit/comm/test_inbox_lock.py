@@ -14,9 +14,17 @@ import pytest
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
-from sot_tui.base.errors import Misuse
+from sot_tui.base.errors import UsageError
 from sot_tui.comm import inbox_lock
-from sot_tui.comm.inbox_lock import Busy, Fault, Grip, Held, release, take, wait_bound
+from sot_tui.comm.inbox_lock import (
+    HeldInboxLock,
+    InboxLockFailed,
+    InboxLockTimeout,
+    LockMode,
+    acquire,
+    release,
+    timeout_from_env,
+)
 from tests.mailbox import mail_home
 
 if TYPE_CHECKING:
@@ -108,14 +116,14 @@ def lock_file(comm_home: Path) -> Path:
 
 
 @pytest.mark.parametrize("manager", [LOCAL, NFS])
-@pytest.mark.parametrize("grip", list(Grip))
+@pytest.mark.parametrize("grip", list(LockMode))
 def test_take_when_free_then_held_until_release_and_no_thread_started(
-    comm_home: Path, lock_file: Path, manager: str, grip: Grip
+    comm_home: Path, lock_file: Path, manager: str, grip: LockMode
 ) -> None:
     home = mail_home(comm_home)
     before = threading.active_count()
-    held = take(home, "a", grip, manager, 2.0)
-    assert isinstance(held, Held)
+    held = acquire(home, "a", grip, manager, 2.0)
+    assert isinstance(held, HeldInboxLock)
     assert threading.active_count() == before
     assert not is_free(lock_file)
     release(home, held)
@@ -125,17 +133,17 @@ def test_take_when_free_then_held_until_release_and_no_thread_started(
         os.fstat(held.descriptor)
 
 
-@pytest.mark.parametrize("grip", list(Grip))
+@pytest.mark.parametrize("grip", list(LockMode))
 @pytest.mark.parametrize("manager", [LOCAL, NFS])
 def test_take_when_any_grip_then_every_descriptor_is_opened_read_write(
-    comm_home: Path, lock_file: Path, manager: str, grip: Grip
+    comm_home: Path, lock_file: Path, manager: str, grip: LockMode
 ) -> None:
     """RDR-02: readers open the lock file for reading and writing, just as writers do."""
     disk = LockDisk()
     home = mail_home(comm_home, disk=disk)
     disk.flags.clear()
     with other_holder(lock_file):
-        assert take(home, "a", grip, manager, 0.02) == Busy(0.02)
+        assert acquire(home, "a", grip, manager, 0.02) == InboxLockTimeout(0.02)
     assert disk.flags
     assert all(flags & os.O_ACCMODE == os.O_RDWR for flags in disk.flags)
 
@@ -146,10 +154,10 @@ def test_take_when_readers_share_then_readers_pass_and_writers_do_not(
 ) -> None:
     home = mail_home(comm_home)
     with other_holder(lock_file, fcntl.LOCK_SH):
-        held = take(home, "a", Grip.READER, manager, 0)
-        assert isinstance(held, Held)
+        held = acquire(home, "a", LockMode.READER, manager, 0)
+        assert isinstance(held, HeldInboxLock)
         release(home, held)
-        assert take(home, "a", Grip.WRITER, manager, 0) == Busy(0)
+        assert acquire(home, "a", LockMode.WRITER, manager, 0) == InboxLockTimeout(0)
 
 
 def test_take_when_nfs4_then_tries_every_15_to_25_ms_until_the_bound(comm_home: Path, lock_file: Path) -> None:
@@ -157,7 +165,7 @@ def test_take_when_nfs4_then_tries_every_15_to_25_ms_until_the_bound(comm_home: 
     clock, disk = JumpingClock(), LockDisk()
     home = mail_home(comm_home, clock=clock, disk=disk)
     with other_holder(lock_file):
-        assert take(home, "a", Grip.WRITER, NFS, 2.0) == Busy(2.0)
+        assert acquire(home, "a", LockMode.WRITER, NFS, 2.0) == InboxLockTimeout(2.0)
     assert all(operation & fcntl.LOCK_NB for operation in disk.operations)
     assert len(disk.operations) == len(clock.slept) + 1
     assert sum(clock.slept) == pytest.approx(2.0)
@@ -173,13 +181,13 @@ def test_take_when_the_holder_lets_go_then_a_blocked_waiter_is_woken(
     home = mail_home(comm_home, disk=disk)
     with other_holder(lock_file) as holder:
         outcome: list[object] = []
-        waiting = threading.Thread(target=lambda: outcome.append(take(home, "a", Grip.WRITER, manager, 30)))
+        waiting = threading.Thread(target=lambda: outcome.append(acquire(home, "a", LockMode.WRITER, manager, 30)))
         waiting.start()
         wait_until(lambda: fcntl.LOCK_EX in disk.operations)  # the blocking call, after the one that does not block
         fcntl.flock(holder, fcntl.LOCK_UN)
         waiting.join(60)
     (held,) = outcome
-    assert isinstance(held, Held)
+    assert isinstance(held, HeldInboxLock)
     assert disk.operations == [fcntl.LOCK_EX | fcntl.LOCK_NB, fcntl.LOCK_EX]
     assert not is_free(lock_file)
     release(home, held)
@@ -190,9 +198,9 @@ def test_take_when_granted_too_late_then_the_lock_is_let_go_at_once(comm_home: P
     """A waiter that gave up is woken by the kernel all the same; it must not sit on the lock."""
     home = mail_home(comm_home)
     with other_holder(lock_file):
-        assert take(home, "a", Grip.WRITER, LOCAL, 0.05) == Busy(0.05)
-        assert inbox_lock._Waiter.left_behind
-    wait_until(lambda: not inbox_lock._Waiter.left_behind)
+        assert acquire(home, "a", LockMode.WRITER, LOCAL, 0.05) == InboxLockTimeout(0.05)
+        assert inbox_lock._LockWaiterThread.abandoned
+    wait_until(lambda: not inbox_lock._LockWaiterThread.abandoned)
     wait_until(lambda: is_free(lock_file))
 
 
@@ -201,18 +209,18 @@ def test_take_when_many_waiters_were_left_behind_then_no_more_threads_are_starte
 ) -> None:
     home = mail_home(comm_home)
     with other_holder(lock_file):
-        for _ in range(inbox_lock._LEFT_BEHIND_LIMIT + 3):
-            assert take(home, "a", Grip.READER, LOCAL, 0.01) == Busy(0.01)
-        assert len(inbox_lock._Waiter.left_behind) == inbox_lock._LEFT_BEHIND_LIMIT
-    wait_until(lambda: not inbox_lock._Waiter.left_behind)
+        for _ in range(inbox_lock._MAX_ABANDONED_THREADS + 3):
+            assert acquire(home, "a", LockMode.READER, LOCAL, 0.01) == InboxLockTimeout(0.01)
+        assert len(inbox_lock._LockWaiterThread.abandoned) == inbox_lock._MAX_ABANDONED_THREADS
+    wait_until(lambda: not inbox_lock._LockWaiterThread.abandoned)
 
 
 def test_take_when_no_wait_is_allowed_then_one_try_and_no_thread(comm_home: Path, lock_file: Path) -> None:
     disk = LockDisk()
     home = mail_home(comm_home, disk=disk)
     with other_holder(lock_file):
-        assert take(home, "a", Grip.READER, LOCAL, 0) == Busy(0)
-        assert not inbox_lock._Waiter.left_behind
+        assert acquire(home, "a", LockMode.READER, LOCAL, 0) == InboxLockTimeout(0)
+        assert not inbox_lock._LockWaiterThread.abandoned
     assert disk.operations == [fcntl.LOCK_SH | fcntl.LOCK_NB]
 
 
@@ -222,7 +230,7 @@ def test_take_when_the_lock_file_cannot_be_opened_then_a_fault_that_says_so(
 ) -> None:
     home = mail_home(comm_home)
     lock_file.mkdir()
-    assert take(home, "a", Grip.READER, manager, 1.0) == Fault("cannot open its lock file")
+    assert acquire(home, "a", LockMode.READER, manager, 1.0) == InboxLockFailed("cannot open its lock file")
 
 
 @pytest.mark.parametrize("manager", [LOCAL, NFS])
@@ -230,7 +238,7 @@ def test_take_when_flock_fails_then_its_code_and_its_own_text(comm_home: Path, m
     """RDR-08: a flock failure is reported with its error code and message."""
     disk = LockDisk(OSError(37, "No locks available"))
     home = mail_home(comm_home, disk=disk)
-    assert take(home, "a", Grip.READER, manager, 1.0) == Fault("flock 37: No locks available")
+    assert acquire(home, "a", LockMode.READER, manager, 1.0) == InboxLockFailed("flock 37: No locks available")
 
 
 def test_take_when_a_signal_interrupts_the_wait_then_nothing_is_held_afterwards(
@@ -242,12 +250,12 @@ def test_take_when_a_signal_interrupts_the_wait_then_nothing_is_held_afterwards(
         raise KeyboardInterrupt
 
     with other_holder(lock_file):
-        waiter = inbox_lock._Waiter(home, "a", Grip.WRITER)
+        waiter = inbox_lock._LockWaiterThread(home, "a", LockMode.WRITER)
         monkeypatch.setattr(waiter._ended, "wait", interrupted)
         with pytest.raises(KeyboardInterrupt):
-            waiter.take_by(home.clock.monotonic() + 30)
-        assert inbox_lock._Waiter.left_behind
-    wait_until(lambda: not inbox_lock._Waiter.left_behind)
+            waiter.acquire_before(home.clock.monotonic() + 30)
+        assert inbox_lock._LockWaiterThread.abandoned
+    wait_until(lambda: not inbox_lock._LockWaiterThread.abandoned)
     wait_until(lambda: is_free(lock_file))
 
 
@@ -255,7 +263,7 @@ def test_take_when_a_signal_comes_with_the_grant_then_the_lock_is_let_go(
     comm_home: Path, lock_file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     home = mail_home(comm_home)
-    waiter = inbox_lock._Waiter(home, "a", Grip.WRITER)
+    waiter = inbox_lock._LockWaiterThread(home, "a", LockMode.WRITER)
     wait = waiter._ended.wait
 
     def interrupted(_timeout: float) -> bool:
@@ -264,7 +272,7 @@ def test_take_when_a_signal_comes_with_the_grant_then_the_lock_is_let_go(
 
     monkeypatch.setattr(waiter._ended, "wait", interrupted)
     with pytest.raises(KeyboardInterrupt):
-        waiter.take_by(home.clock.monotonic() + 30)
+        waiter.acquire_before(home.clock.monotonic() + 30)
     assert is_free(lock_file)
 
 
@@ -279,14 +287,14 @@ def test_take_when_the_blocking_call_fails_then_its_code_and_text_and_no_descrip
 
     home = mail_home(comm_home, disk=BrokenDisk())
     with other_holder(lock_file):
-        assert take(home, "a", Grip.WRITER, LOCAL, 30) == Fault("flock 4: Interrupted system call")
+        assert acquire(home, "a", LockMode.WRITER, LOCAL, 30) == InboxLockFailed("flock 4: Interrupted system call")
     assert not descriptors_on(lock_file)
 
 
 def test_take_when_busy_then_no_descriptor_stays(comm_home: Path, lock_file: Path) -> None:
     home = mail_home(comm_home)
     with other_holder(lock_file):
-        assert take(home, "a", Grip.WRITER, NFS, 0.02) == Busy(0.02)
+        assert acquire(home, "a", LockMode.WRITER, NFS, 0.02) == InboxLockTimeout(0.02)
     assert not descriptors_on(lock_file)
 
 
@@ -296,14 +304,17 @@ def test_take_when_busy_then_no_descriptor_stays(comm_home: Path, lock_file: Pat
 )
 def test_wait_bound_when_a_number_then_that_many_seconds(said: str | None, seconds: float) -> None:
     environ = {} if said is None else {"SOT_INBOX_LOCK_WAIT_SECS": said}
-    assert wait_bound(inbox_lock.WRITE_WAIT, environ) == seconds
+    assert timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, environ) == seconds
 
 
 def test_wait_bound_when_unset_then_the_contracts_default() -> None:
-    assert (wait_bound(inbox_lock.WRITE_WAIT, {}), wait_bound(inbox_lock.READ_WAIT, {})) == (2.0, 3.0)
+    assert (
+        timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, {}),
+        timeout_from_env(inbox_lock.READ_TIMEOUT_VARIABLE, {}),
+    ) == (2.0, 3.0)
 
 
 @pytest.mark.parametrize("said", ["abc", "-1", "1s", " 1", "1e3", "nan", "inf", "9" * 400, ".", "１"])
 def test_wait_bound_when_no_number_of_seconds_then_misuse_that_names_the_variable(said: str) -> None:
-    with pytest.raises(Misuse, match=r"^SOT_INBOX_READ_WAIT_SECS is not a number of seconds from 0 to [0-9]+: "):
-        wait_bound(inbox_lock.READ_WAIT, {"SOT_INBOX_READ_WAIT_SECS": said})
+    with pytest.raises(UsageError, match=r"^SOT_INBOX_READ_WAIT_SECS is not a number of seconds from 0 to [0-9]+: "):
+        timeout_from_env(inbox_lock.READ_TIMEOUT_VARIABLE, {"SOT_INBOX_READ_WAIT_SECS": said})

@@ -15,10 +15,10 @@ import pytest
 
 from sot_tui.base import darwin
 from sot_tui.base.disk import MOUNTINFO, Disk
-from sot_tui.base.process_proof import _start_of
+from sot_tui.base.process_proof import _read_start_time
 from sot_tui.comm import mounts
-from sot_tui.comm.home import Home
-from sot_tui.comm.mounts import home_mount, is_fresh, mount_of, parse_mountinfo, proves_fresh_reads
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.mounts import find_mount, home_has_fresh_reads, home_mount, mount_has_fresh_reads, parse_mountinfo
 
 ROOT = "27 1 254:0 / / rw,relatime - ext4 /dev/vda rw,discard"
 
@@ -30,14 +30,14 @@ def _line(number: int, parent: int, point: str, kind: str = "xfs", options: str 
 
 
 def _id(path: str, *lines: str) -> str | None:
-    mount = mount_of(path, parse_mountinfo("\n".join(lines).encode() + b"\n"))
+    mount = find_mount(path, parse_mountinfo("\n".join(lines).encode() + b"\n"))
     return mount and mount.id
 
 
 def test_parse_when_given_optional_fields_and_escapes_then_reads_what_the_kernel_meant() -> None:
     text = rb"36 35 98:0 /mnt1 /a\040b\011c\012d\134e rw,noatime master:1 shared:2 - nfs4 srv:/ex\040port rw,vers=4.2"
     (mount,) = parse_mountinfo(text + b"\n")
-    assert (mount.id, mount.parent, mount.kind) == ("36", "35", "nfs4")
+    assert (mount.id, mount.parent, mount.fs_type) == ("36", "35", "nfs4")
     assert mount.point == "/a b\tc\nd\\e"
     assert mount.source == "srv:/ex port"
     assert mount.options == {"rw", "noatime", "vers=4.2"}
@@ -89,7 +89,7 @@ def test_fresh_when_a_mount_is_listed_then_only_the_contracts_kinds_count(
 ) -> None:
     """PRF-04, PRF-05: reads are fresh on the known local file systems, and on NFS unless `nocto` is set."""
     (mount,) = parse_mountinfo(_line(30, 27, "/x", kind or "-", options).encode())
-    assert is_fresh(mount) is fresh
+    assert mount_has_fresh_reads(mount) is fresh
 
 
 class Told(Disk):
@@ -109,9 +109,9 @@ def test_home_when_it_lies_behind_a_link_then_the_mount_behind_it_counts(tmp_pat
     real.mkdir()
     (tmp_path / "link").symlink_to(real)
     text = "\n".join([ROOT, _line(40, 27, str(real), "overlay")]).encode()
-    mount = home_mount(Home(str(tmp_path / "link"), Told(text)))
+    mount = home_mount(CommHome(str(tmp_path / "link"), Told(text)))
     assert mount is not None
-    assert mount.kind == "overlay"
+    assert mount.fs_type == "overlay"
 
 
 @pytest.mark.parametrize(
@@ -121,30 +121,30 @@ def test_home_when_it_lies_behind_a_link_then_the_mount_behind_it_counts(tmp_pat
 def test_home_when_its_mount_is_told_or_not_then_proves_only_what_is_known(
     tmp_path: Path, text: bytes | None, *, proves: bool
 ) -> None:
-    assert proves_fresh_reads(Home(str(tmp_path), Told(text))) is proves
+    assert home_has_fresh_reads(CommHome(str(tmp_path), Told(text))) is proves
 
 
 def test_home_when_on_a_real_mount_then_agrees_with_the_device_the_kernel_names(tmp_path: Path) -> None:
     """The mount found here carries the device number of the folder itself (field 3 of mountinfo)."""
     for path in (str(tmp_path), "/dev/shm", "/proc", "/"):
         if os.path.isdir(path):
-            mount = home_mount(Home(path))
+            mount = home_mount(CommHome(path))
             assert mount is not None
             lines = Path(MOUNTINFO).read_text(encoding="utf-8").splitlines()
             (device,) = [line.split()[2] for line in lines if line.split()[0] == mount.id]
             found = os.stat(path).st_dev
-            assert device == f"{os.major(found)}:{os.minor(found)}" or mount.kind == "btrfs"
+            assert device == f"{os.major(found)}:{os.minor(found)}" or mount.fs_type == "btrfs"
 
 
 def test_macos_when_its_structures_are_read_then_the_fields_stand_where_the_headers_say() -> None:
     """No Mac is here: the layouts of sys/mount.h and sys/sysctl.h, written out by hand."""
     statfs = struct.pack("=IiQQQQQ2iIIII16s", 4096, 1, 1, 1, 1, 1, 1, 1, 2, 501, 3, 0x1000 | 0x4000, 0, b"apfs")
-    assert darwin.flags_of_statfs(statfs) & darwin.MNT_LOCAL
+    assert darwin.parse_statfs_flags(statfs) & darwin.MNT_LOCAL
     remote = struct.pack("=IiQQQQQ2iIIII16s", 4096, 1, 1, 1, 1, 1, 1, 1, 2, 501, 3, 0x4000, 0, b"nfs")
-    assert not darwin.flags_of_statfs(remote) & darwin.MNT_LOCAL
-    assert darwin.start_of_kinfo(struct.pack("=qi", 1_780_000_000, 999_999) + bytes(632)) == "1780000000"
-    assert darwin.start_of_kinfo(b"") is None
-    assert darwin.uuid_text(bytes(range(16))) == "00010203-0405-0607-0809-0A0B0C0D0E0F"
+    assert not darwin.parse_statfs_flags(remote) & darwin.MNT_LOCAL
+    assert darwin.parse_kinfo_start_time(struct.pack("=qi", 1_780_000_000, 999_999) + bytes(632)) == "1780000000"
+    assert darwin.parse_kinfo_start_time(b"") is None
+    assert darwin.format_uuid(bytes(range(16))) == "00010203-0405-0607-0809-0A0B0C0D0E0F"
 
 
 class MacLibrary:
@@ -185,18 +185,18 @@ def test_macos_when_a_call_answers_or_refuses_then_it_is_read_or_unread_and_neve
     answers(data=b"B-1\0")
     assert darwin.boot_session() == "B-1"
     answers(data=struct.pack("=qi", 1_780_000_000, 9) + bytes(632))
-    assert darwin.start_of(7) == "1780000000"
+    assert darwin.process_start_time(7) == "1780000000"
     answers()
-    assert darwin.start_of(7) is None
+    assert darwin.process_start_time(7) is None
     answers(-1, errno.ESRCH)
-    assert darwin.start_of(7) is None
+    assert darwin.process_start_time(7) is None
     answers(-1, errno.EPERM, bytes(16))
     with pytest.raises(PermissionError):
         darwin.host_uuid()
     with pytest.raises(PermissionError):
         darwin.boot_session()
     with pytest.raises(PermissionError):
-        darwin.start_of(7)
+        darwin.process_start_time(7)
 
 
 def test_macos_when_there_is_nothing_at_a_path_then_its_mount_cannot_be_asked(tmp_path: Path) -> None:
@@ -213,19 +213,19 @@ def test_macos_when_it_names_no_start_then_a_process_is_gone_only_if_the_kernel_
     ended.wait()
     monkeypatch.setattr(sys, "platform", "darwin")
     monkeypatch.setattr(ctypes, "CDLL", lambda *_name, **_words: MacLibrary())
-    assert _start_of(os.getpid()) == "-"
-    assert _start_of(ended.pid) is None
+    assert _read_start_time(os.getpid()) == "-"
+    assert _read_start_time(ended.pid) is None
 
 
 def test_home_when_many_are_asked_about_then_few_are_kept_in_mind_and_each_answer_is_its_own(tmp_path: Path) -> None:
     disk = Told(f"{ROOT}\n".encode())
-    mounts._known.clear()
+    mounts._mount_cache.clear()
     kept = []
-    for number in range(3 * mounts._KNOWN_LIMIT):
+    for number in range(3 * mounts._MOUNT_CACHE_SIZE):
         folder = tmp_path / str(number)
         folder.mkdir()
-        found = mounts.mount_under(Home(str(folder), disk=disk), str(folder))
+        found = mounts.mount_for_path(CommHome(str(folder), disk=disk), str(folder))
         assert found is not None
-        assert found.kind == "ext4"
-        kept.append(len(mounts._known))
-    assert max(kept) == mounts._KNOWN_LIMIT
+        assert found.fs_type == "ext4"
+        kept.append(len(mounts._mount_cache))
+    assert max(kept) == mounts._MOUNT_CACHE_SIZE

@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
-from sot_tui.base.errors import Misuse
-from sot_tui.base.race_points import listen
+from sot_tui.base.errors import UsageError
+from sot_tui.base.race_points import set_listener
 from sot_tui.comm import registry
-from sot_tui.comm.home import Home, ensure_home
-from sot_tui.comm.registry import NotWritten, Registry, Unread, Written, replace
-from sot_tui.comm.registry_lock import Held, Wait, release, take
+from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.registry import Registry, RegistryReadFailed, RegistryWriteFailed, RegistryWritten, update
+from sot_tui.comm.registry_lock import HeldRegistryLock, RegistryTimeout, acquire, release
 from tests.faults.disks import Counting, Failing, Step
 from tests.golden.tables import rows
 from tests.seams import EPOCH, JumpingClock, Machine
@@ -30,8 +30,8 @@ BOOK = {"protocol_version": 1, "agents": {"a-box": {"host": "box", "last_seen": 
 
 
 @pytest.fixture
-def home(tmp_path: Path) -> Home:
-    made = Home(str(tmp_path / "comm"), Disk(), JumpingClock(), Machine().start())
+def home(tmp_path: Path) -> CommHome:
+    made = CommHome(str(tmp_path / "comm"), Disk(), JumpingClock(), Machine().start())
     ensure_home(made)
     put(made, json.dumps(BOOK).encode())
     return made
@@ -42,12 +42,12 @@ def raw(path: str) -> bytes:
         return file.read()
 
 
-def put(home: Home, data: bytes) -> None:
+def put(home: CommHome, data: bytes) -> None:
     with open(home.registry, "wb") as file:
         file.write(data)
 
 
-def book(home: Home) -> Any:
+def book(home: CommHome) -> Any:
     with open(home.registry, "rb") as file:
         return json.loads(file.read())
 
@@ -83,7 +83,7 @@ STALE = OSError(errno.ESTALE, os.strerror(errno.ESTALE))
 # -- reading ----------------------------------------------------------------------------------------------------------
 
 
-def test_read_when_the_file_is_there_then_it_is_read_once(home: Home) -> None:
+def test_read_when_the_file_is_there_then_it_is_read_once(home: CommHome) -> None:
     disk = Counting()
     found = registry.read(home._replace(disk=disk))
     assert isinstance(found, Registry)
@@ -94,7 +94,7 @@ def test_read_when_the_file_is_there_then_it_is_read_once(home: Home) -> None:
 @pytest.mark.parametrize("failures", [1, 2, 3])
 @pytest.mark.parametrize("answer", [STALE, OSError(errno.EIO, "x"), b""])
 def test_read_when_it_fails_or_is_empty_then_is_tried_three_times_more(
-    home: Home, answer: bytes | OSError, failures: int
+    home: CommHome, answer: bytes | OSError, failures: int
 ) -> None:
     """WRI-13: an error or an empty read gets up to three fresh retries over roughly 200 ms."""
     disk = Flaky(*[answer] * failures)
@@ -109,38 +109,40 @@ def test_read_when_it_fails_or_is_empty_then_is_tried_three_times_more(
     assert clock.slept == [0.1] * (failures - 1)
 
 
-def test_read_when_it_fails_four_times_then_is_unreadable(home: Home) -> None:
+def test_read_when_it_fails_four_times_then_is_unreadable(home: CommHome) -> None:
     disk = Flaky(*[STALE] * 9)
-    assert registry.read(home._replace(disk=disk)) == Unread(missing=False, why="Stale file handle", errno=errno.ESTALE)
+    assert registry.read(home._replace(disk=disk)) == RegistryReadFailed(
+        missing=False, why="Stale file handle", errno=errno.ESTALE
+    )
     assert len(disk.answers) == 5
-    assert registry.read(home._replace(disk=Flaky(*[b""] * 9))) == Unread(missing=False, why="it is empty")
+    assert registry.read(home._replace(disk=Flaky(*[b""] * 9))) == RegistryReadFailed(missing=False, why="it is empty")
 
 
-def test_read_when_bytes_do_not_parse_then_is_never_tried_again(home: Home) -> None:
+def test_read_when_bytes_do_not_parse_then_is_never_tried_again(home: CommHome) -> None:
     """WRI-15: malformed content fails on the first read."""
     put(home, b"not json\n")
     disk = Counting()
     found = registry.read(home._replace(disk=disk))
-    assert found == Unread(missing=False, why="it is not one JSON document with an object .agents")
+    assert found == RegistryReadFailed(missing=False, why="it is not one JSON document with an object .agents")
     assert [step.name for step in disk.steps] == ["open", "read_all", "close"]
 
 
-def test_read_when_there_is_no_file_then_it_is_missing_and_told_at_the_open(home: Home) -> None:
+def test_read_when_there_is_no_file_then_it_is_missing_and_told_at_the_open(home: CommHome) -> None:
     """WRI-14: only `open` decides whether the file exists; `stat` is not consulted."""
     os.unlink(home.registry)
     disk = Counting()
-    assert registry.read(home._replace(disk=disk)) == Unread(missing=True, why="there is no registry.json")
+    assert registry.read(home._replace(disk=disk)) == RegistryReadFailed(missing=True, why="there is no registry.json")
     assert [step.name for step in disk.steps] == ["open"]
-    assert registry.read(Home(home.path + "/none", Disk(), home.clock)).missing  # type: ignore[union-attr]
+    assert registry.read(CommHome(home.path + "/none", Disk(), home.clock)).missing  # type: ignore[union-attr]
 
 
-def test_read_when_it_may_not_be_opened_then_is_unreadable_and_not_missing(home: Home) -> None:
+def test_read_when_it_may_not_be_opened_then_is_unreadable_and_not_missing(home: CommHome) -> None:
     for error in (errno.EACCES, errno.ELOOP, errno.ENOTDIR, errno.ESTALE):
         found = registry.read(home._replace(disk=Failing(1, error, until=99)))
-        assert found == Unread(missing=False, why=os.strerror(error), errno=error)
+        assert found == RegistryReadFailed(missing=False, why=os.strerror(error), errno=error)
 
 
-def test_read_when_a_failed_read_is_followed_by_a_missing_file_then_it_is_missing(home: Home) -> None:
+def test_read_when_a_failed_read_is_followed_by_a_missing_file_then_it_is_missing(home: CommHome) -> None:
     class Gone(Flaky):
         def step(self, step: Step, act: Callable[[], Any]) -> Any:
             if step.name == "revalidate":
@@ -148,32 +150,32 @@ def test_read_when_a_failed_read_is_followed_by_a_missing_file_then_it_is_missin
             return super().step(step, act)
 
     found = registry.read(home._replace(disk=Gone(STALE)))
-    assert found == Unread(missing=True, why="there is no registry.json")
+    assert found == RegistryReadFailed(missing=True, why="there is no registry.json")
 
 
 # -- writing ----------------------------------------------------------------------------------------------------------
 
 
-def test_replace_when_the_change_says_so_then_the_new_whole_stands_there(home: Home) -> None:
-    written = replace(home, set_summary("new"), Wait.RULED)
-    assert isinstance(written, Written)
+def test_replace_when_the_change_says_so_then_the_new_whole_stands_there(home: CommHome) -> None:
+    written = update(home, set_summary("new"), RegistryTimeout.RULED)
+    assert isinstance(written, RegistryWritten)
     assert book(home)["agents"]["a-box"]["summary"] == "new"
     assert dict(written.registry.agents) == book(home)["agents"]
     assert stat.S_IMODE(os.stat(home.registry).st_mode) == 0o600
     assert sorted(os.listdir(home.path)) == ["inbox", "read", "registry.json", "self"]
 
 
-def test_replace_when_there_is_nothing_to_write_then_the_file_stays_the_same_file(home: Home) -> None:
+def test_replace_when_there_is_nothing_to_write_then_the_file_stays_the_same_file(home: CommHome) -> None:
     before = os.stat(home.registry)
-    written = replace(home, lambda _: False, Wait.RULED)
-    assert isinstance(written, Written)
+    written = update(home, lambda _: False, RegistryTimeout.RULED)
+    assert isinstance(written, RegistryWritten)
     assert os.stat(home.registry) == before
     assert ".registry.lock" not in os.listdir(home.path)
 
 
 @pytest.mark.parametrize("data", [b"", b"not json\n", b"[]", b'{"agents":[]}', b'{"agents":{}}\n{"agents":{}}\n', None])
 def test_replace_when_the_registry_is_unreadable_then_nothing_is_written_and_nothing_is_repaired(
-    home: Home, data: bytes | None
+    home: CommHome, data: bytes | None
 ) -> None:
     os.unlink(home.registry)
     if data is not None:
@@ -184,8 +186,8 @@ def test_replace_when_the_registry_is_unreadable_then_nothing_is_written_and_not
         asked.append(found)
         return True
 
-    outcome = replace(home, change, Wait.RULED)
-    assert outcome == NotWritten("FAILED: the registry could not be read or updated, so nothing was written")
+    outcome = update(home, change, RegistryTimeout.RULED)
+    assert outcome == RegistryWriteFailed("FAILED: the registry could not be read or updated, so nothing was written")
     assert not asked
     if data is None:
         assert not os.path.exists(home.registry)  # writers never create it
@@ -194,50 +196,50 @@ def test_replace_when_the_registry_is_unreadable_then_nothing_is_written_and_not
     assert not [name for name in os.listdir(home.path) if name.startswith((".registry", "registry.json."))]
 
 
-def test_replace_when_the_change_raises_then_the_lock_is_released_and_nothing_is_written(home: Home) -> None:
+def test_replace_when_the_change_raises_then_the_lock_is_released_and_nothing_is_written(home: CommHome) -> None:
     def change(found: Registry) -> bool:
         found.agents["a-box"]["summary"] = object()
         return True
 
     with pytest.raises(TypeError):
-        replace(home, change, Wait.RULED)
+        update(home, change, RegistryTimeout.RULED)
     assert book(home) == BOOK
-    assert isinstance(replace(home, set_summary("again"), Wait.HEARTBEAT), Written)
+    assert isinstance(update(home, set_summary("again"), RegistryTimeout.HEARTBEAT), RegistryWritten)
 
 
 def test_replace_when_a_temp_file_was_left_then_it_is_no_hindrance_and_its_mode_and_target_do_not_matter(
-    home: Home, tmp_path: Path
+    home: CommHome, tmp_path: Path
 ) -> None:
     temp = home.registry + ".tmp"
     with open(temp, "w", encoding="ascii") as file:
         file.write("junk" * 1000)
     os.chmod(temp, 0o644)
-    assert isinstance(replace(home, set_summary("one"), Wait.RULED), Written)
+    assert isinstance(update(home, set_summary("one"), RegistryTimeout.RULED), RegistryWritten)
     assert stat.S_IMODE(os.stat(home.registry).st_mode) == 0o600
     (tmp_path / "elsewhere").write_text("precious")
     os.symlink(tmp_path / "elsewhere", temp)
-    assert isinstance(replace(home, set_summary("two"), Wait.RULED), Written)
+    assert isinstance(update(home, set_summary("two"), RegistryTimeout.RULED), RegistryWritten)
     assert (tmp_path / "elsewhere").read_text() == "precious"
     assert not os.path.islink(home.registry)
     assert book(home)["agents"]["a-box"]["summary"] == "two"
 
 
-def test_replace_when_another_writer_was_between_then_its_change_is_kept(home: Home) -> None:
+def test_replace_when_another_writer_was_between_then_its_change_is_kept(home: CommHome) -> None:
     def change(found: Registry) -> bool:
         found.agents["b-box"] = {"host": "other"}
         return True
 
     assert isinstance(registry.read(home), Registry)
-    assert isinstance(replace(home, change, Wait.RULED), Written)
-    assert isinstance(replace(home, set_summary("x"), Wait.RULED), Written)
+    assert isinstance(update(home, change, RegistryTimeout.RULED), RegistryWritten)
+    assert isinstance(update(home, set_summary("x"), RegistryTimeout.RULED), RegistryWritten)
     assert set(book(home)["agents"]) == {"a-box", "b-box"}
 
 
-def test_replace_locked_when_the_caller_holds_the_lock_then_takes_none(home: Home) -> None:
-    held = take(home, Wait.RULED)
-    assert isinstance(held, Held)
+def test_replace_locked_when_the_caller_holds_the_lock_then_takes_none(home: CommHome) -> None:
+    held = acquire(home, RegistryTimeout.RULED)
+    assert isinstance(held, HeldRegistryLock)
     try:
-        assert isinstance(registry.replace_locked(home, held, set_summary("inside")), Written)
+        assert isinstance(registry.update_locked(home, held, set_summary("inside")), RegistryWritten)
         assert os.path.exists(home.lock)
     finally:
         release(home, held)
@@ -245,7 +247,7 @@ def test_replace_locked_when_the_caller_holds_the_lock_then_takes_none(home: Hom
 
 
 def test_replace_when_the_lock_was_removed_by_hand_meanwhile_then_the_old_picture_is_not_put_over_the_new(
-    home: Home,
+    home: CommHome,
 ) -> None:
     """A writer frozen for long, its lock removed by hand and taken by another: the other's write must stand."""
 
@@ -257,19 +259,19 @@ def test_replace_when_the_lock_was_removed_by_hand_meanwhile_then_the_old_pictur
         put(home, json.dumps({"agents": {"theirs": {}}}).encode())
         return True
 
-    outcome = replace(home, frozen, Wait.RULED)
-    assert outcome == NotWritten("FAILED: the registry could not be read or updated, so nothing was written")
+    outcome = update(home, frozen, RegistryTimeout.RULED)
+    assert outcome == RegistryWriteFailed("FAILED: the registry could not be read or updated, so nothing was written")
     assert book(home) == {"agents": {"theirs": {}}}
     assert raw(home.lock) == b"other:m2:b2:1:5:6\n"
     assert not os.path.exists(f"{home.registry}.tmp")
 
 
-def test_replace_when_the_lock_is_held_then_says_so_as_the_contract_words_it(home: Home) -> None:
+def test_replace_when_the_lock_is_held_then_says_so_as_the_contract_words_it(home: CommHome) -> None:
     with open(home.lock, "w", encoding="ascii") as file:
         file.write("otherbox:m2:b2:1:5:6\n")
-    outcome = replace(home, set_summary("x"), Wait.RULED)
-    assert isinstance(outcome, NotWritten)
-    assert outcome.sentence.startswith(f"ERROR: registry lock {home.lock} is held by otherbox pid 5 start 6 (")
+    outcome = update(home, set_summary("x"), RegistryTimeout.RULED)
+    assert isinstance(outcome, RegistryWriteFailed)
+    assert outcome.message.startswith(f"ERROR: registry lock {home.lock} is held by otherbox pid 5 start 6 (")
     assert book(home) == BOOK
 
 
@@ -282,7 +284,7 @@ def _seen(text: str) -> str:
     if not text.startswith("{NOW"):
         return text
     offset = text.removeprefix("{NOW").removesuffix("s}")
-    return stamp(NOW + int(offset))
+    return format_timestamp(NOW + int(offset))
 
 
 @pytest.mark.parametrize("row", rows("live"), ids=lambda row: repr(row["last_seen"]))
@@ -293,7 +295,7 @@ def test_live_when_the_golden_table_says_so_then_it_is(row: dict[str, Any]) -> N
 @pytest.mark.parametrize(("age", "live"), [(599, True), (600, False), (601, False), (0, True), (-1, True)], ids=str)
 def test_live_when_the_stamp_is_at_the_edge_then_under_600_seconds_counts(age: int, *, live: bool) -> None:
     """LIV-01: liveness needs a well-formed `last_seen` from the last ten minutes."""
-    assert registry.is_live({"last_seen": stamp(NOW - age)}, NOW) is live
+    assert registry.is_live({"last_seen": format_timestamp(NOW - age)}, NOW) is live
 
 
 @pytest.mark.parametrize("entry", [None, 5, "x", [], {}, {"last_seen": None}, {"last_seen": 5}, {"last_seen": ["x"]}])
@@ -302,7 +304,7 @@ def test_live_when_there_is_no_stamp_then_it_is_not(entry: object) -> None:
 
 
 def test_live_when_the_variable_sets_another_life_then_it_counts(monkeypatch: pytest.MonkeyPatch) -> None:
-    entry = {"last_seen": stamp(NOW - 100)}
+    entry = {"last_seen": format_timestamp(NOW - 100)}
     monkeypatch.setenv("COMM_LIVE_SECS", "50")
     assert registry.is_live(entry, NOW) is False
     assert registry.is_live(entry, NOW, 600) is True
@@ -310,33 +312,33 @@ def test_live_when_the_variable_sets_another_life_then_it_counts(monkeypatch: py
     assert registry.is_live(entry, NOW) is True
     for wrong in ("ten", "-5", "1e3", "inf", "nan", "5s", "86401", " 5", "٣", "1.", ".5", "0x10"):
         monkeypatch.setenv("COMM_LIVE_SECS", wrong)
-        with pytest.raises(Misuse) as caught:
+        with pytest.raises(UsageError) as caught:
             registry.is_live(entry, NOW)
-        assert caught.value.sentence == f"COMM_LIVE_SECS is not a number of seconds from 0 to 86400: {wrong!r}"
+        assert caught.value.message == f"COMM_LIVE_SECS is not a number of seconds from 0 to 86400: {wrong!r}"
 
 
-def test_touch_when_the_handle_has_an_entry_then_stamps_it_alone(home: Home) -> None:
-    registry.touch(home, "a-box")
-    assert book(home)["agents"]["a-box"] == {"host": "box", "last_seen": stamp(EPOCH)}
+def test_touch_when_the_handle_has_an_entry_then_stamps_it_alone(home: CommHome) -> None:
+    registry.update_last_seen(home, "a-box")
+    assert book(home)["agents"]["a-box"] == {"host": "box", "last_seen": format_timestamp(EPOCH)}
     before = os.stat(home.registry)
-    registry.touch(home, "nobody")
+    registry.update_last_seen(home, "nobody")
     assert os.stat(home.registry) == before
 
 
 @pytest.mark.parametrize("data", [b"", b"junk", None, b'{"agents":{"a-box":7}}'])
-def test_touch_when_the_registry_is_no_good_then_is_silent(home: Home, data: bytes | None) -> None:
+def test_touch_when_the_registry_is_no_good_then_is_silent(home: CommHome, data: bytes | None) -> None:
     os.unlink(home.registry)
     if data is not None:
         put(home, data)
-    registry.touch(home, "a-box")
+    registry.update_last_seen(home, "a-box")
     assert not os.path.exists(home.registry) if data is None else raw(home.registry) == data
 
 
-def test_touch_when_the_lock_is_held_then_gives_up_silently_after_a_second(home: Home) -> None:
+def test_touch_when_the_lock_is_held_then_gives_up_silently_after_a_second(home: CommHome) -> None:
     with open(home.lock, "w", encoding="ascii") as file:
         file.write("otherbox:m2:b2:1:5:6\n")
     began = home.clock.monotonic()
-    registry.touch(home, "a-box")
+    registry.update_last_seen(home, "a-box")
     assert home.clock.monotonic() - began == pytest.approx(1.0)
     assert book(home) == BOOK
 
@@ -347,10 +349,10 @@ def done_book(**entry: object) -> bytes:
     ).encode()
 
 
-def test_clear_done_when_a_person_viewed_it_then_done_goes_and_nothing_else_is_touched(home: Home) -> None:
+def test_clear_done_when_a_person_viewed_it_then_done_goes_and_nothing_else_is_touched(home: CommHome) -> None:
     """WRK-18: viewing removes the `done` fact and turns a `done` state into `idle`; the rest is unchanged."""
     put(home, done_book(summary="s", status_at="x", last_seen="y", odd=[1]))
-    assert isinstance(registry.clear_done(home, "a-box", "BOX"), Written)
+    assert isinstance(registry.clear_done(home, "a-box", "BOX"), RegistryWritten)
     assert book(home)["agents"]["a-box"] == {
         "host": "box",
         "state": "idle",
@@ -361,19 +363,19 @@ def test_clear_done_when_a_person_viewed_it_then_done_goes_and_nothing_else_is_t
         "odd": [1],
     }
     put(home, done_book(state="working"))
-    assert isinstance(registry.clear_done(home, "a-box", "box"), Written)
+    assert isinstance(registry.clear_done(home, "a-box", "box"), RegistryWritten)
     assert book(home)["agents"]["a-box"]["state"] == "working"
 
 
 @pytest.mark.parametrize("entry", [{"host": "other"}, {"host": None}, {"host": 5}, {"host": ""}])
-def test_clear_done_when_it_is_another_hosts_then_takes_no_lock(home: Home, entry: dict[str, object]) -> None:
+def test_clear_done_when_it_is_another_hosts_then_takes_no_lock(home: CommHome, entry: dict[str, object]) -> None:
     put(home, done_book(**entry))
     disk = Counting()
     assert registry.clear_done(home._replace(disk=disk), "a-box", "box") is None
     assert [step for step in disk.steps if step.changes] == []
 
 
-def test_clear_done_when_nothing_is_done_then_takes_no_lock(home: Home) -> None:
+def test_clear_done_when_nothing_is_done_then_takes_no_lock(home: CommHome) -> None:
     for handle in ("a-box", "nobody"):
         disk = Counting()
         assert registry.clear_done(home._replace(disk=disk), handle, "box") is None
@@ -382,7 +384,7 @@ def test_clear_done_when_nothing_is_done_then_takes_no_lock(home: Home) -> None:
     assert registry.clear_done(home, "a-box", "box") is None
 
 
-def test_clear_done_when_another_cleared_it_first_then_writes_nothing(home: Home) -> None:
+def test_clear_done_when_another_cleared_it_first_then_writes_nothing(home: CommHome) -> None:
     put(home, done_book())
 
     class Between(Counting):
@@ -396,23 +398,23 @@ def test_clear_done_when_another_cleared_it_first_then_writes_nothing(home: Home
     assert "rename" not in {step.name for step in disk.steps}
 
 
-def test_clear_done_when_the_lock_is_held_then_says_why_after_a_second(home: Home) -> None:
+def test_clear_done_when_the_lock_is_held_then_says_why_after_a_second(home: CommHome) -> None:
     put(home, done_book())
     with open(home.lock, "w", encoding="ascii") as file:
         file.write("otherbox:m2:b2:1:5:6\n")
     outcome = registry.clear_done(home, "a-box", "box")
-    assert isinstance(outcome, NotWritten)
-    assert outcome.sentence.startswith("ERROR: registry lock ")
+    assert isinstance(outcome, RegistryWriteFailed)
+    assert outcome.message.startswith("ERROR: registry lock ")
 
 
-def test_replace_when_a_test_listens_then_it_comes_through_each_named_point_in_order(home: Home) -> None:
+def test_replace_when_a_test_listens_then_it_comes_through_each_named_point_in_order(home: CommHome) -> None:
     """The races of the stress tests are made at these points: one that is not said is a race that is never run."""
     points: list[str] = []
-    listen(points.append)
+    set_listener(points.append)
     try:
-        assert isinstance(replace(home, set_summary("x"), Wait.RULED), Written)
+        assert isinstance(update(home, set_summary("x"), RegistryTimeout.RULED), RegistryWritten)
     finally:
-        listen(None)
+        set_listener(None)
     assert [point for point in points if point != "lock.recorded"] == [
         "lock.taken",
         "registry.read",
@@ -429,10 +431,10 @@ class Stuck(Disk):
         raise OSError(errno.EIO, "Input/output error", old, None, new)
 
 
-def test_replace_when_it_cannot_be_renamed_into_place_then_no_temp_file_is_left(home: Home) -> None:
+def test_replace_when_it_cannot_be_renamed_into_place_then_no_temp_file_is_left(home: CommHome) -> None:
     before = sorted(os.listdir(home.path))
-    failed = replace(home._replace(disk=Stuck()), set_summary("x"), Wait.RULED)
-    assert failed == NotWritten(
+    failed = update(home._replace(disk=Stuck()), set_summary("x"), RegistryTimeout.RULED)
+    assert failed == RegistryWriteFailed(
         "FAILED: the registry update could not be renamed into place (Input/output error), so nothing was written"
     )
     assert sorted(os.listdir(home.path)) == before
@@ -451,7 +453,7 @@ def test_forget_row_when_a_row_is_gone_then_its_entries_of_this_box_go_and_no_ot
     }
     found = registry.parse(json.dumps({"agents": entries}).encode())
     assert found is not None
-    assert registry.forget_row(found, "ws-1", "named", "box")
+    assert registry.remove_row_entries(found, "ws-1", "named", "box")
     assert list(found.agents) == ["away", "nowhere", "other", "free", "odd"]
-    assert not registry.forget_row(found, "ws-1", "other", "box")
+    assert not registry.remove_row_entries(found, "ws-1", "other", "box")
     assert list(found.agents) == ["away", "nowhere", "other", "free", "odd"]

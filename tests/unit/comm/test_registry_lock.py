@@ -11,14 +11,24 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.base.errors import Misuse
-from sot_tui.base.process_proof import Record
-from sot_tui.base.race_points import listen
+from sot_tui.base.errors import UsageError
+from sot_tui.base.process_proof import ProcessRecord
+from sot_tui.base.race_points import set_listener
 from sot_tui.comm import lock_files, registry_lock
-from sot_tui.comm.home import Home
-from sot_tui.comm.lock_files import LockIs
-from sot_tui.comm.lock_look import look, markers
-from sot_tui.comm.registry_lock import Cleared, Free, Held, NotCleared, NotTaken, Wait, clear, release, take
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.lock_files import LockFileState
+from sot_tui.comm.lock_inspection import inspect_lock, inspect_markers
+from sot_tui.comm.registry_lock import (
+    HeldRegistryLock,
+    LockAlreadyFree,
+    LockNotAcquired,
+    LockNotCleared,
+    RegistryTimeout,
+    StaleLockCleared,
+    acquire,
+    clear_stale_lock,
+    release,
+)
 from tests.faults.disks import Counting, Step
 from tests.seams import STALE_MOUNT, JumpingClock, Machine, MountedDisk, Process
 
@@ -28,34 +38,34 @@ if TYPE_CHECKING:
 
     from sot_tui.base.disk import Disk
 
-ELSEWHERE = Record("otherbox", "m2", "b2", "1", "4242", "77")
+ELSEWHERE = ProcessRecord("otherbox", "m2", "b2", "1", "4242", "77")
 
 
 class World:
-    """One comm home, one clock, one machine; a process of it is a `Home`."""
+    """One comm home, one clock, one machine; a process of it is a `CommHome`."""
 
     def __init__(self, path: Path) -> None:
         self.path, self.clock, self.machine = str(path), JumpingClock(), Machine()
         self.lock = f"{path}/.registry.lock"
 
-    def process(self, disk: Disk | None = None, pid: int | None = None) -> Home:
-        return Home(self.path, disk or MountedDisk(), self.clock, self.machine.start(pid))
+    def process(self, disk: Disk | None = None, pid: int | None = None) -> CommHome:
+        return CommHome(self.path, disk or MountedDisk(), self.clock, self.machine.start(pid))
 
-    def record(self, home: Home) -> Record:
+    def record(self, home: CommHome) -> ProcessRecord:
         assert isinstance(home.procs, Process)
         return home.procs.record()
 
-    def dead(self) -> Record:
+    def dead(self) -> ProcessRecord:
         home = self.process()
         record = self.record(home)
         self.machine.end(home.procs.pid())
         return record
 
-    def hold(self, record: Record | bytes, path: str = "") -> None:
+    def hold(self, record: ProcessRecord | bytes, path: str = "") -> None:
         with open(path or self.lock, "wb") as file:
-            file.write(record.line.encode() if isinstance(record, Record) else record)
+            file.write(record.line.encode() if isinstance(record, ProcessRecord) else record)
 
-    def marker(self, record: Record) -> str:
+    def marker(self, record: ProcessRecord) -> str:
         return f"{self.lock}.reclaim.{record.id}"
 
     def holder(self, path: str = "") -> str:
@@ -68,27 +78,27 @@ class World:
 
 @pytest.fixture
 def world(tmp_path: Path) -> Iterator[World]:
-    registry_lock.reclaimed()
+    registry_lock.pop_reclaimed_holders()
     yield World(tmp_path)
-    registry_lock._new_turn()  # a test that ends inside leaves nobody waiting
+    registry_lock._reset_mutex_after_fork()  # a test that ends inside leaves nobody waiting
 
 
 @pytest.fixture
 def points() -> Iterator[list[str]]:
     found: list[str] = []
-    listen(found.append)
+    set_listener(found.append)
     yield found
-    listen(None)
+    set_listener(None)
 
 
-def taken(outcome: Held | NotTaken) -> Held:
-    assert isinstance(outcome, Held), outcome
+def taken(outcome: HeldRegistryLock | LockNotAcquired) -> HeldRegistryLock:
+    assert isinstance(outcome, HeldRegistryLock), outcome
     return outcome
 
 
-def refused(outcome: Held | NotTaken) -> str:
-    assert isinstance(outcome, NotTaken), outcome
-    return outcome.sentence
+def refused(outcome: HeldRegistryLock | LockNotAcquired) -> str:
+    assert isinstance(outcome, LockNotAcquired), outcome
+    return outcome.message
 
 
 class Acting(MountedDisk):
@@ -151,7 +161,7 @@ class Refusing(MountedDisk):
 
 def test_take_when_free_then_the_lock_names_its_holder_and_no_temp_file_is_left(world: World) -> None:
     home = world.process()
-    held = taken(take(home, Wait.RULED))
+    held = taken(acquire(home, RegistryTimeout.RULED))
     assert world.holder() == "box:m1:b1:4026531836:1001:101\n"
     assert held.record == world.record(home)
     assert world.files() == [".registry.lock"]
@@ -165,7 +175,7 @@ def test_take_when_free_then_the_lock_names_its_holder_and_no_temp_file_is_left(
 def test_take_when_free_then_its_steps_are_few(world: World) -> None:
     disk = Counting()
     home = world.process(disk)
-    release(home, taken(take(home, Wait.RULED)))
+    release(home, taken(acquire(home, RegistryTimeout.RULED)))
     steps = [step.name for step in disk.steps if step.name not in {"mount_table", "real_path", "target_stat"}]
     assert steps == ["open", "write", "close", "link", "stat", "unlink", "stat", "unlink"]
 
@@ -174,7 +184,7 @@ def test_take_when_free_then_its_steps_are_few(world: World) -> None:
 def test_take_when_the_link_is_answered_with_an_error_but_was_made_then_it_is_taken(world: World, error: int) -> None:
     """TAK-03: if `link` reports an error but did create the lock, the caller holds it."""
     home = world.process(Refusing("link", world.lock, error, times=1, done=True))
-    held = taken(take(home, Wait.HEARTBEAT))
+    held = taken(acquire(home, RegistryTimeout.HEARTBEAT))
     assert world.holder() == held.record.line
     assert world.files() == [".registry.lock"]
     assert world.clock.slept == []
@@ -182,7 +192,7 @@ def test_take_when_the_link_is_answered_with_an_error_but_was_made_then_it_is_ta
 
 def test_take_when_the_lock_is_anothers_then_a_failed_link_is_no_take(world: World) -> None:
     world.hold(world.record(world.process()))
-    assert "is held by box pid 1001 start 101" in refused(take(world.process(), Wait.HEARTBEAT))
+    assert "is held by box pid 1001 start 101" in refused(acquire(world.process(), RegistryTimeout.HEARTBEAT))
     assert world.files() == [".registry.lock"]
 
 
@@ -193,55 +203,57 @@ def test_take_when_a_temp_file_has_its_name_then_it_is_neither_used_nor_touched(
     world.hold(b"left\n", left)
     os.link(left, world.lock)
     world.hold(ELSEWHERE)  # the same file under both names
-    assert "is held by otherbox pid 4242" in refused(take(home, Wait.HEARTBEAT))
+    assert "is held by otherbox pid 4242" in refused(acquire(home, RegistryTimeout.HEARTBEAT))
     assert world.holder() == world.holder(left) == ELSEWHERE.line
 
 
 def test_take_when_two_machines_share_a_name_and_a_pid_then_they_are_two_takers(world: World) -> None:
     """Without proof fields two records can be one text; the temp files still are two."""
     disk = MountedDisk(STALE_MOUNT)
-    one = Home(world.path, disk, world.clock, Machine(machine="m1").start(7))
-    two = Home(world.path, disk, world.clock, Machine(machine="m2").start(7))
-    held = taken(take(one, Wait.HEARTBEAT))
-    registry_lock._turn.release()  # the other one is another process
-    assert "No box can prove box pid 7 dead" in refused(take(two, Wait.HEARTBEAT))
-    registry_lock._turn.acquire()
+    one = CommHome(world.path, disk, world.clock, Machine(machine="m1").start(7))
+    two = CommHome(world.path, disk, world.clock, Machine(machine="m2").start(7))
+    held = taken(acquire(one, RegistryTimeout.HEARTBEAT))
+    registry_lock._thread_mutex.release()  # the other one is another process
+    assert "No box can prove box pid 7 dead" in refused(acquire(two, RegistryTimeout.HEARTBEAT))
+    registry_lock._thread_mutex.acquire()
     release(one, held)
 
 
 def test_release_when_the_lock_was_removed_by_hand_and_taken_by_another_then_it_stays(world: World) -> None:
     home = world.process()
-    held = taken(take(home, Wait.RULED))
+    held = taken(acquire(home, RegistryTimeout.RULED))
     os.unlink(world.lock)
     world.hold(ELSEWHERE)
     os.utime(world.lock, (1, 1))  # a moment of its own, as it may have the inode of the other
     release(home, held)
     assert world.holder() == ELSEWHERE.line
-    assert not registry_lock._turn.locked()
+    assert not registry_lock._thread_mutex.locked()
 
 
 def test_release_when_the_lock_is_gone_or_its_status_cannot_be_read_then_the_turn_is_given_back(world: World) -> None:
     home = world.process()
-    held = taken(take(home, Wait.RULED))
+    held = taken(acquire(home, RegistryTimeout.RULED))
     os.unlink(world.lock)
     release(home, held)
-    held = taken(take(home, Wait.RULED))
+    held = taken(acquire(home, RegistryTimeout.RULED))
     release(home._replace(disk=Refusing("stat", world.lock, errno.EIO)), held)
     assert world.files() == []
-    assert not registry_lock._turn.locked()
+    assert not registry_lock._thread_mutex.locked()
 
 
 # -- bounds -----------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("wait", "tries", "bound"), [(Wait.RULED, 200, 10.0), (Wait.TOUCH, 20, 1.0)])
+@pytest.mark.parametrize(
+    ("wait", "tries", "bound"), [(RegistryTimeout.RULED, 200, 10.0), (RegistryTimeout.TOUCH, 20, 1.0)]
+)
 def test_take_when_a_live_process_holds_it_then_is_tried_each_50_ms_until_the_bound(
-    world: World, wait: Wait, tries: int, bound: float
+    world: World, wait: RegistryTimeout, tries: int, bound: float
 ) -> None:
     """BND-01: a waiter retries at 50 ms intervals until its deadline."""
     world.hold(world.record(world.process()))
     disk = Counting()
-    refused(take(world.process(disk), wait))
+    refused(acquire(world.process(disk), wait))
     assert sum(world.clock.slept) == pytest.approx(bound)
     assert all(slept == pytest.approx(0.05) for slept in world.clock.slept)
     links = [step for step in disk.steps if step.name == "link"]
@@ -252,7 +264,7 @@ def test_take_when_a_live_process_holds_it_then_is_tried_each_50_ms_until_the_bo
 def test_take_when_it_is_the_heartbeat_then_one_try_is_made_and_no_sleep(world: World) -> None:
     world.hold(world.record(world.process()))
     disk = Counting()
-    refused(take(world.process(disk), Wait.HEARTBEAT))
+    refused(acquire(world.process(disk), RegistryTimeout.HEARTBEAT))
     assert world.clock.slept == []
     assert len([step for step in disk.steps if step.name == "link"]) == 1
 
@@ -262,12 +274,12 @@ def test_take_when_the_variable_sets_a_bound_then_it_is_the_ruled_ones(
 ) -> None:
     world.hold(world.record(world.process()))
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "0.3")
-    refused(take(world.process(), Wait.RULED))
+    refused(acquire(world.process(), RegistryTimeout.RULED))
     assert sum(world.clock.slept) == pytest.approx(0.3)
-    refused(take(world.process(), Wait.TOUCH))
+    refused(acquire(world.process(), RegistryTimeout.TOUCH))
     assert sum(world.clock.slept) == pytest.approx(1.3)
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "0")
-    refused(take(world.process(), Wait.RULED))
+    refused(acquire(world.process(), RegistryTimeout.RULED))
     assert sum(world.clock.slept) == pytest.approx(1.3)
 
 
@@ -276,11 +288,11 @@ def test_take_when_the_variable_makes_no_sense_then_it_is_a_misuse_and_nothing_i
     world: World, monkeypatch: pytest.MonkeyPatch, wrong: str
 ) -> None:
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", wrong)
-    with pytest.raises(Misuse) as caught:
-        take(world.process(), Wait.RULED)
-    assert caught.value.sentence == f"SOT_LOCK_WAIT_SECS is not a number of seconds from 0 to 86400: {wrong!r}"
+    with pytest.raises(UsageError) as caught:
+        acquire(world.process(), RegistryTimeout.RULED)
+    assert caught.value.message == f"SOT_LOCK_WAIT_SECS is not a number of seconds from 0 to 86400: {wrong!r}"
     assert world.files() == []
-    taken(take(world.process(), Wait.TOUCH))
+    taken(acquire(world.process(), RegistryTimeout.TOUCH))
 
 
 def test_take_when_the_holder_releases_within_the_bound_then_it_is_taken_at_the_next_try(world: World) -> None:
@@ -291,7 +303,7 @@ def test_take_when_the_holder_releases_within_the_bound_then_it_is_taken_at_the_
             os.unlink(world.lock)
 
     world.clock.on_sleep = released
-    taken(take(world.process(), Wait.RULED))
+    taken(acquire(world.process(), RegistryTimeout.RULED))
     assert sum(world.clock.slept) == pytest.approx(3.0)
 
 
@@ -304,7 +316,7 @@ def test_take_when_the_lock_is_freed_at_the_deadline_then_no_try_starts_after_it
             os.unlink(world.lock)
 
     world.clock.on_sleep = released
-    sentence = refused(take(world.process(), Wait.TOUCH))
+    sentence = refused(acquire(world.process(), RegistryTimeout.TOUCH))
     assert sentence.endswith(
         "was held by box pid 1001 start 101 when last read (it is running); it may have been released since. Retry."
     )
@@ -313,7 +325,7 @@ def test_take_when_the_lock_is_freed_at_the_deadline_then_no_try_starts_after_it
 
 @pytest.mark.parametrize("error", [errno.EPERM, errno.EOPNOTSUPP, errno.EACCES, errno.EROFS, errno.EMLINK])
 def test_take_when_links_cannot_be_made_then_says_so_at_once(world: World, error: int) -> None:
-    sentence = refused(take(world.process(Refusing("link", world.lock, error)), Wait.RULED))
+    sentence = refused(acquire(world.process(Refusing("link", world.lock, error)), RegistryTimeout.RULED))
     assert sentence == (
         f"registry lock {world.lock} was not taken: cannot hard-link in {world.path}: "
         f"{errno.errorcode[error]} ({os.strerror(error)})"
@@ -334,7 +346,7 @@ def test_take_when_a_later_link_comes_back_past_the_deadline_then_no_reclaim_sta
             world.hold(dead)
             world.clock.pass_(60)
 
-    sentence = refused(take(world.process(Acting("link", world.lock, slow, times=9)), Wait.RULED))
+    sentence = refused(acquire(world.process(Acting("link", world.lock, slow, times=9)), RegistryTimeout.RULED))
     assert len(links) == 2
     assert world.files() == [".registry.lock"]
     assert sentence.endswith(": it took the lock just then. If it is dead, run any comm command on box.")
@@ -346,20 +358,20 @@ def test_take_when_its_record_cannot_be_written_then_no_temp_file_is_left(world:
             os.write(descriptor, data[:9])
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
-    sentence = refused(take(world.process(Full()), Wait.RULED))
+    sentence = refused(acquire(world.process(Full()), RegistryTimeout.RULED))
     assert f"its record could not be written in {world.path}: ENOSPC (No space left on device)" in sentence
     assert world.files() == []
 
 
 @pytest.mark.parametrize("error", [errno.EIO, errno.ESTALE, errno.ENOENT])
 def test_take_when_a_fault_may_pass_then_is_tried_again(world: World, error: int) -> None:
-    taken(take(world.process(Refusing("link", world.lock, error, times=3)), Wait.RULED))
+    taken(acquire(world.process(Refusing("link", world.lock, error, times=3)), RegistryTimeout.RULED))
     assert sum(world.clock.slept) == pytest.approx(0.15)
 
 
 def test_take_when_the_home_is_missing_then_says_what_could_not_be_written(world: World) -> None:
     home = world.process()._replace(path=f"{world.path}/none")
-    sentence = refused(take(home, Wait.RULED))
+    sentence = refused(acquire(home, RegistryTimeout.RULED))
     assert sentence == (
         f"registry lock {home.lock} was not taken: its record could not be written in {home.path}: "
         "ENOENT (No such file or directory)"
@@ -370,15 +382,15 @@ def test_take_when_the_home_is_missing_then_says_what_could_not_be_written(world
 # -- reclaim ----------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("wait", list(Wait))
+@pytest.mark.parametrize("wait", list(RegistryTimeout))
 def test_take_when_the_holder_is_dead_then_it_is_reclaimed_on_the_first_try_even_past_the_deadline(
-    world: World, wait: Wait
+    world: World, wait: RegistryTimeout
 ) -> None:
     """RCL-01, RCL-09: a dead holder's lock is reclaimed and taken in the first attempt, whatever the deadline."""
     dead = world.dead()
     world.hold(dead)
     home = world.process()
-    held = taken(take(home, wait))
+    held = taken(acquire(home, wait))
     assert world.clock.slept == [1.0]
     assert world.holder() == held.record.line
     assert world.files() == [".registry.lock", os.path.basename(world.marker(dead))]
@@ -386,19 +398,19 @@ def test_take_when_the_holder_is_dead_then_it_is_reclaimed_on_the_first_try_even
     assert stat.S_IMODE(os.stat(world.marker(dead)).st_mode) == 0o600
     release(home, held)
     assert world.files() == [os.path.basename(world.marker(dead))]
-    assert registry_lock.reclaimed(threading.get_ident()) == [dead]
-    assert registry_lock.reclaimed() == []  # it is told once
+    assert registry_lock.pop_reclaimed_holders(threading.get_ident()) == [dead]
+    assert registry_lock.pop_reclaimed_holders() == []  # it is told once
 
 
 def test_reclaimed_when_another_thread_has_cleared_a_lock_then_it_is_that_threads_to_tell(world: World) -> None:
     dead = world.dead()
     world.hold(dead)
     home = world.process()
-    writer = threading.Thread(target=lambda: release(home, taken(take(home, Wait.RULED))))
+    writer = threading.Thread(target=lambda: release(home, taken(acquire(home, RegistryTimeout.RULED))))
     writer.start()
     writer.join()
-    assert registry_lock.reclaimed(threading.get_ident()) == []
-    assert registry_lock.reclaimed() == [dead]
+    assert registry_lock.pop_reclaimed_holders(threading.get_ident()) == []
+    assert registry_lock.pop_reclaimed_holders() == [dead]
 
 
 def test_take_when_it_reclaims_then_its_steps_come_in_the_contracts_order(world: World, points: list[str]) -> None:
@@ -406,7 +418,7 @@ def test_take_when_it_reclaims_then_its_steps_come_in_the_contracts_order(world:
     dead = world.dead()
     world.hold(dead)
     disk = Counting()
-    taken(take(world.process(disk), Wait.RULED))
+    taken(acquire(world.process(disk), RegistryTimeout.RULED))
     names = [
         (step.name, os.path.basename(str(step.args[-1] if step.name == "link" else step.args[0])))
         for step in disk.steps
@@ -442,16 +454,16 @@ def test_take_when_the_pid_was_given_to_another_process_then_the_holder_is_recla
     dead = world.dead()
     world.hold(dead)
     world.machine.start(int(dead.pid))
-    taken(take(world.process(), Wait.HEARTBEAT))
+    taken(acquire(world.process(), RegistryTimeout.HEARTBEAT))
 
 
 def test_take_when_the_machine_was_rebooted_then_the_holder_is_reclaimed(world: World) -> None:
     world.hold(world.record(world.process()))
     world.machine.reboot()
-    taken(take(world.process(), Wait.HEARTBEAT))
+    taken(acquire(world.process(), RegistryTimeout.HEARTBEAT))
 
 
-def unprovable(world: World) -> list[Record]:
+def unprovable(world: World) -> list[ProcessRecord]:
     live = world.record(world.process())
     return [
         live,
@@ -471,9 +483,9 @@ def test_take_when_the_holder_cannot_be_proved_dead_then_it_is_never_forced(worl
     holder = unprovable(world)[kind]
     world.hold(holder)
     world.clock.wall += 1_000_000
-    for wait in Wait:
-        refused(take(world.process(), wait))
-    assert isinstance(clear(world.process()), NotCleared)
+    for wait in RegistryTimeout:
+        refused(acquire(world.process(), wait))
+    assert isinstance(clear_stale_lock(world.process()), LockNotCleared)
     assert world.files() == [".registry.lock"]
     assert world.holder() == holder.line
 
@@ -483,14 +495,14 @@ def test_take_when_the_mount_proves_no_fresh_read_then_nothing_is_reclaimed_and_
 ) -> None:
     """LCK-05, PRF-04: on a mount that may serve stale data, the proof fields are left as `-`."""
     world.hold(world.dead())
-    sentence = refused(take(world.process(MountedDisk(STALE_MOUNT)), Wait.RULED))
+    sentence = refused(acquire(world.process(MountedDisk(STALE_MOUNT)), RegistryTimeout.RULED))
     assert (
         ": this box cannot prove a death in this comm home. If it is dead: run any comm command on box, or, if "
         in sentence
     )
     assert world.files() == [".registry.lock"]
     os.unlink(world.lock)
-    held = taken(take(world.process(MountedDisk(STALE_MOUNT)), Wait.RULED))
+    held = taken(acquire(world.process(MountedDisk(STALE_MOUNT)), RegistryTimeout.RULED))
     assert world.holder() == held.record.line == f"box:-:-:-:{held.record.pid}:-\n"
 
 
@@ -504,7 +516,7 @@ def test_take_when_another_took_the_lock_during_the_settle_then_it_is_not_remove
             world.hold(other)
 
     world.clock.on_sleep = settle
-    sentence = refused(take(world.process(), Wait.HEARTBEAT))
+    sentence = refused(acquire(world.process(), RegistryTimeout.HEARTBEAT))
     assert world.holder() == other.line
     assert f"is held by box pid {other.pid} start {other.start} (" in sentence
     assert sentence.endswith(": it took the lock during the reclaim. If it is dead, run any comm command on box.")
@@ -517,14 +529,14 @@ def test_take_when_the_lock_is_gone_after_the_settle_then_it_is_taken_by_the_nex
 
     world.hold(world.dead())
     world.clock.on_sleep = settle
-    taken(take(world.process(), Wait.RULED))
+    taken(acquire(world.process(), RegistryTimeout.RULED))
     assert world.clock.slept == [1.0, pytest.approx(0.05)]
 
 
 def test_take_when_the_lock_is_gone_after_the_settle_and_the_deadline_over_then_says_so(world: World) -> None:
     world.hold(world.dead())
     world.clock.on_sleep = lambda _: os.unlink(world.lock)
-    sentence = refused(take(world.process(), Wait.HEARTBEAT))
+    sentence = refused(acquire(world.process(), RegistryTimeout.HEARTBEAT))
     assert sentence == f"registry lock {world.lock} was not taken by the deadline: it was released just then. Retry."
 
 
@@ -538,11 +550,11 @@ def test_take_when_another_retakes_first_then_the_retake_fails_and_nobody_is_rem
             done.append(point)
             world.hold(other)
 
-    listen(at)
+    set_listener(at)
     try:
-        sentence = refused(take(world.process(), Wait.HEARTBEAT))
+        sentence = refused(acquire(world.process(), RegistryTimeout.HEARTBEAT))
     finally:
-        listen(None)
+        set_listener(None)
     assert done == ["lock.removed"]
     assert world.holder() == other.line
     assert ": it took the lock during the reclaim. If it is dead," in sentence
@@ -561,7 +573,7 @@ def test_take_when_the_reread_fails_then_the_lock_stays_and_the_next_try_adopts_
 
     world.clock.on_sleep = once
     home = world.process(disk)
-    held = taken(take(home, Wait.RULED))
+    held = taken(acquire(home, RegistryTimeout.RULED))
     assert world.clock.slept == [1.0, pytest.approx(0.05), 1.0]  # a second try, which settles anew
     assert world.holder(world.marker(dead)) == held.record.line
 
@@ -570,14 +582,18 @@ def test_take_when_the_reread_fails_then_the_lock_stays_and_the_next_try_adopts_
 def test_take_when_the_dead_lock_cannot_be_removed_then_it_is_not_taken(world: World, error: int) -> None:
     dead = world.dead()
     world.hold(dead)
-    sentence = refused(take(world.process(Refusing("unlink", world.lock, error)), Wait.HEARTBEAT))
+    sentence = refused(acquire(world.process(Refusing("unlink", world.lock, error)), RegistryTimeout.HEARTBEAT))
     assert world.holder() == dead.line
     assert f": it is dead, but the lock could not be removed ({errno.errorcode[error]} (" in sentence
 
 
 def test_take_when_the_removal_says_gone_though_it_was_made_then_the_lock_is_retaken(world: World) -> None:
     world.hold(world.dead())
-    taken(take(world.process(Refusing("unlink", world.lock, errno.ENOENT, times=1, done=True)), Wait.HEARTBEAT))
+    taken(
+        acquire(
+            world.process(Refusing("unlink", world.lock, errno.ENOENT, times=1, done=True)), RegistryTimeout.HEARTBEAT
+        )
+    )
 
 
 # -- markers ----------------------------------------------------------------------------------------------------------
@@ -589,7 +605,7 @@ def test_walk_when_the_reclaimer_died_too_then_its_marker_is_passed(world: World
     world.hold(chain[0])
     for one, other in itertools.pairwise(chain):
         world.hold(other, world.marker(one))
-    held = taken(take(world.process(), Wait.RULED))
+    held = taken(acquire(world.process(), RegistryTimeout.RULED))
     assert world.clock.slept == [1.0]
     assert world.holder(world.marker(chain[-1])) == held.record.line
     assert len(world.files()) == 6  # every marker is kept
@@ -600,24 +616,24 @@ def test_walk_when_the_deadline_is_over_then_it_goes_no_further_than_its_first_m
     one, two, three = world.dead(), world.dead(), world.dead()
     world.hold(one)
     world.hold(two, world.marker(one))
-    sentence = refused(take(world.process(), Wait.HEARTBEAT))
+    sentence = refused(acquire(world.process(), RegistryTimeout.HEARTBEAT))
     assert ": it is dead, but its reclaim chain was still being walked at the deadline. If it is dead, run" in sentence
     assert not os.path.exists(world.marker(two))
     assert world.clock.slept == []
     # A clock that passes the deadline within the walk is seen at the next marker.
     world.hold(three, world.marker(two))
     slow = Acting("open", world.marker(two), lambda: world.clock.pass_(60))
-    assert "was still being walked at the deadline" in refused(take(world.process(slow), Wait.RULED))
+    assert "was still being walked at the deadline" in refused(acquire(world.process(slow), RegistryTimeout.RULED))
     assert not os.path.exists(world.marker(three))
 
 
-@pytest.mark.parametrize("wait", list(Wait))
-def test_walk_when_the_reclaimer_lives_then_only_it_acts(world: World, wait: Wait) -> None:
+@pytest.mark.parametrize("wait", list(RegistryTimeout))
+def test_walk_when_the_reclaimer_lives_then_only_it_acts(world: World, wait: RegistryTimeout) -> None:
     """RCL-03: a waiter leaves the reclaim to whoever made the marker."""
     dead, live = world.dead(), world.record(world.process())
     world.hold(dead)
     world.hold(live, world.marker(dead))
-    sentence = refused(take(world.process(), wait))
+    sentence = refused(acquire(world.process(), wait))
     assert f"is held by box pid {dead.pid} start {dead.start} (" in sentence
     assert (
         f": it is dead, but its reclaim by box pid {live.pid} did not finish: it is running. "
@@ -632,7 +648,7 @@ def test_walk_when_a_marker_names_a_record_it_has_passed_then_nobody_can_pass_it
     world.hold(one)
     world.hold(two, world.marker(one))
     world.hold(one, world.marker(two))
-    sentence = refused(take(world.process(), Wait.RULED))
+    sentence = refused(acquire(world.process(), RegistryTimeout.RULED))
     assert sentence.endswith(
         f": its reclaim marker {world.marker(two)} names {one.line.strip()}, which its reclaim chain already holds, "
         f"so no reclaim can pass it. If its holder is dead, remove {world.lock} by hand and retry."
@@ -646,7 +662,7 @@ def test_walk_when_a_marker_names_this_process_then_it_is_adopted(world: World) 
     dead = world.dead()
     world.hold(dead)
     world.hold(world.record(home), world.marker(dead))
-    taken(take(home, Wait.HEARTBEAT))
+    taken(acquire(home, RegistryTimeout.HEARTBEAT))
     assert world.clock.slept == [1.0]
     assert os.path.exists(world.marker(dead))  # it is kept: what the walk passed was another's
 
@@ -658,10 +674,10 @@ def test_walk_when_this_process_has_no_machine_id_then_it_adopts_no_marker(world
     dead = world.dead()
     world.hold(dead)
     world.hold(world.record(home), world.marker(dead))
-    assert "did not finish: it is running" in refused(take(home, Wait.HEARTBEAT))
+    assert "did not finish: it is running" in refused(acquire(home, RegistryTimeout.HEARTBEAT))
     os.unlink(world.marker(dead))
     world.hold(world.record(home))
-    assert "it is running" in refused(take(home, Wait.HEARTBEAT))
+    assert "it is running" in refused(acquire(home, RegistryTimeout.HEARTBEAT))
     assert world.files() == [".registry.lock"]
 
 
@@ -682,7 +698,7 @@ def test_walk_when_a_marker_does_not_parse_then_nobody_can_pass_it(
         os.mkdir(world.marker(dead))
     else:
         world.hold(content, world.marker(dead))
-    sentence = refused(take(world.process(), Wait.RULED))
+    sentence = refused(acquire(world.process(), RegistryTimeout.RULED))
     assert (
         f": its reclaim marker {world.marker(dead)} {why}. If its holder is dead, remove {world.lock} by hand"
         in sentence
@@ -694,7 +710,7 @@ def test_walk_when_a_marker_cannot_be_read_then_the_lock_stays(world: World) -> 
     world.hold(dead)
     world.hold(world.dead(), world.marker(dead))
     disk = Refusing("open", world.marker(dead), errno.EACCES)
-    sentence = refused(take(world.process(disk), Wait.HEARTBEAT))
+    sentence = refused(acquire(world.process(disk), RegistryTimeout.HEARTBEAT))
     assert (
         f": it is dead, but its reclaim marker {world.marker(dead)} could not be read (EACCES (Permission" in sentence
     )
@@ -705,7 +721,7 @@ def test_walk_when_the_marker_cannot_be_taken_then_the_lock_stays(world: World) 
     dead = world.dead()
     world.hold(dead)
     disk = Refusing("link", world.marker(dead), errno.ENOSPC)
-    sentence = refused(take(world.process(disk), Wait.HEARTBEAT))
+    sentence = refused(acquire(world.process(disk), RegistryTimeout.HEARTBEAT))
     assert (
         f": it is dead, but its reclaim marker could not be taken (cannot hard-link in {world.path}: ENOSPC" in sentence
     )
@@ -716,7 +732,11 @@ def test_walk_when_the_marker_cannot_be_taken_then_the_lock_stays(world: World) 
 def test_walk_when_the_markers_link_lies_then_the_marker_was_taken(world: World, error: int) -> None:
     dead = world.dead()
     world.hold(dead)
-    taken(take(world.process(Refusing("link", world.marker(dead), error, times=1, done=True)), Wait.HEARTBEAT))
+    taken(
+        acquire(
+            world.process(Refusing("link", world.marker(dead), error, times=1, done=True)), RegistryTimeout.HEARTBEAT
+        )
+    )
 
 
 def test_walk_when_a_marker_is_removed_just_then_then_its_name_is_tried_again(world: World) -> None:
@@ -724,7 +744,7 @@ def test_walk_when_a_marker_is_removed_just_then_then_its_name_is_tried_again(wo
     world.hold(dead)
     world.hold(world.record(world.process()), world.marker(dead))
     disk = Acting("open", world.marker(dead), lambda: os.unlink(world.marker(dead)))
-    taken(take(world.process(disk), Wait.HEARTBEAT))
+    taken(acquire(world.process(disk), RegistryTimeout.HEARTBEAT))
 
 
 def test_walk_when_a_marker_vanishes_again_and_again_then_its_name_is_tried_four_times_and_no_more(
@@ -734,9 +754,9 @@ def test_walk_when_a_marker_vanishes_again_and_again_then_its_name_is_tried_four
     dead = world.dead()
     world.hold(dead)
     disk = Refusing("link", world.marker(dead), errno.EEXIST)
-    sentence = refused(take(world.process(disk), Wait.HEARTBEAT))
+    sentence = refused(acquire(world.process(disk), RegistryTimeout.HEARTBEAT))
     assert "its reclaim marker was removed just then" in sentence
-    assert 99 - disk.times == registry_lock.VANISHED_TRIES + 1
+    assert 99 - disk.times == registry_lock.MAX_MARKER_RETRIES + 1
     assert world.holder() == dead.line
 
 
@@ -751,7 +771,7 @@ def test_take_when_a_thread_left_the_lock_then_it_is_reclaimed_through_a_marker_
     home = world.process(disk)
     me = world.record(home)
     world.hold(me)
-    held = taken(take(home, Wait.HEARTBEAT))
+    held = taken(acquire(home, RegistryTimeout.HEARTBEAT))
     assert world.clock.slept == [1.0]
     assert world.files() == [".registry.lock"]
     changes = [
@@ -773,10 +793,10 @@ def test_take_when_a_thread_left_the_lock_then_it_is_reclaimed_through_a_marker_
 def test_take_when_a_release_failed_then_the_next_take_of_this_process_clears_it(world: World) -> None:
     disk = Refusing("unlink", world.lock, errno.EIO, times=1)
     home = world.process(disk)
-    release(home, taken(take(home, Wait.RULED)))
+    release(home, taken(acquire(home, RegistryTimeout.RULED)))
     assert world.files() == [".registry.lock"]
-    assert "it is running" in refused(take(world.process(), Wait.HEARTBEAT))
-    release(home, taken(take(home, Wait.HEARTBEAT)))
+    assert "it is running" in refused(acquire(world.process(), RegistryTimeout.HEARTBEAT))
+    release(home, taken(acquire(home, RegistryTimeout.HEARTBEAT)))
     assert world.files() == []
 
 
@@ -784,7 +804,7 @@ def test_take_when_the_left_lock_is_gone_after_the_settle_then_the_marker_goes_t
     home = world.process()
     world.hold(world.record(home))
     world.clock.on_sleep = lambda _: os.unlink(world.lock)
-    refused(take(home, Wait.HEARTBEAT))
+    refused(acquire(home, RegistryTimeout.HEARTBEAT))
     assert world.files() == []
 
 
@@ -794,12 +814,12 @@ def test_take_when_the_left_locks_reread_fails_then_the_marker_stays_until_it_is
     me = world.record(home)
     world.hold(me)
     world.clock.on_sleep = lambda _: setattr(disk, "times", 1)
-    sentence = refused(take(home, Wait.HEARTBEAT))
+    sentence = refused(acquire(home, RegistryTimeout.HEARTBEAT))
     assert world.files() == [".registry.lock", os.path.basename(world.marker(me))]
     assert "its record could not be read (EIO" in sentence or "is held by" in sentence
     world.clock.on_sleep = None
     disk.times = 0
-    release(home, taken(take(home, Wait.HEARTBEAT)))
+    release(home, taken(acquire(home, RegistryTimeout.HEARTBEAT)))
     assert world.files() == []
 
 
@@ -809,7 +829,7 @@ def test_take_when_the_walk_from_a_left_lock_passed_another_then_no_marker_is_re
     me, dead = world.record(home), world.dead()
     world.hold(me)
     world.hold(dead, world.marker(me))
-    taken(take(home, Wait.RULED))
+    taken(acquire(home, RegistryTimeout.RULED))
     assert os.path.exists(world.marker(me))
     assert os.path.exists(world.marker(dead))
 
@@ -818,7 +838,7 @@ def test_take_when_the_own_marker_cannot_be_removed_then_the_lock_is_taken_all_t
     home = world.process()
     me = world.record(home)
     world.hold(me)
-    taken(take(home._replace(disk=Refusing("unlink", world.marker(me), errno.EIO)), Wait.HEARTBEAT))
+    taken(acquire(home._replace(disk=Refusing("unlink", world.marker(me), errno.EIO)), RegistryTimeout.HEARTBEAT))
     assert os.path.exists(world.marker(me))
 
 
@@ -828,11 +848,11 @@ def test_take_when_the_own_marker_cannot_be_removed_then_the_lock_is_taken_all_t
 def test_turn_when_another_thread_is_inside_then_the_wait_for_it_is_bounded(world: World) -> None:
     """FLD-09: a thread that times out behind another reports that the lock `was not tried`."""
     home = world.process()
-    held = taken(take(home, Wait.RULED))
+    held = taken(acquire(home, RegistryTimeout.RULED))
     disk = Counting()
-    for wait, bound in ((Wait.HEARTBEAT, 0.0), (Wait.TOUCH, 1.0), (Wait.RULED, 10.0)):
+    for wait, bound in ((RegistryTimeout.HEARTBEAT, 0.0), (RegistryTimeout.TOUCH, 1.0), (RegistryTimeout.RULED, 10.0)):
         began = world.clock.mono
-        assert refused(take(home._replace(disk=disk), wait)) == (
+        assert refused(acquire(home._replace(disk=disk), wait)) == (
             f"registry lock {world.lock} was not tried: another thread of this daemon held its turn past the bound"
         )
         assert world.clock.mono - began == pytest.approx(bound)
@@ -843,7 +863,7 @@ def test_turn_when_another_thread_is_inside_then_the_wait_for_it_is_bounded(worl
 def test_turn_when_it_comes_late_then_it_counts_inside_the_same_deadline(world: World) -> None:
     """BND-07: time spent queueing behind other threads comes out of the lock's timeout."""
     home = world.process()
-    held = taken(take(home, Wait.RULED))
+    held = taken(acquire(home, RegistryTimeout.RULED))
     other = world.record(world.process())
 
     def leaves(_: float) -> None:
@@ -853,25 +873,25 @@ def test_turn_when_it_comes_late_then_it_counts_inside_the_same_deadline(world: 
 
     world.clock.on_sleep = leaves
     began = world.clock.mono
-    assert f"is held by box pid {other.pid}" in refused(take(home, Wait.RULED))
+    assert f"is held by box pid {other.pid}" in refused(acquire(home, RegistryTimeout.RULED))
     assert world.clock.mono - began == pytest.approx(10.0)
 
 
 def test_turn_when_it_comes_past_the_bound_then_a_try_is_still_made(world: World) -> None:
     """BND-06: a thread whose turn has come makes one attempt, reclaim included, however late it is."""
     home = world.process()
-    held = taken(take(home, Wait.RULED))
+    held = taken(acquire(home, RegistryTimeout.RULED))
     world.clock.on_sleep = lambda _: release(home, held) if world.files() else None
-    taken(take(home, Wait.TOUCH))
+    taken(acquire(home, RegistryTimeout.TOUCH))
 
 
 def test_turn_when_many_threads_write_then_they_go_in_one_by_one(tmp_path: Path) -> None:
-    home = Home(str(tmp_path), MountedDisk())
+    home = CommHome(str(tmp_path), MountedDisk())
     inside, most = [0], [0]
 
     def work() -> None:
         for _ in range(5):
-            held = taken(take(home, Wait.RULED))
+            held = taken(acquire(home, RegistryTimeout.RULED))
             inside[0] += 1
             most[0] = max(most[0], inside[0])
             inside[0] -= 1
@@ -889,10 +909,10 @@ def test_turn_when_many_threads_write_then_they_go_in_one_by_one(tmp_path: Path)
 @pytest.mark.filterwarnings("ignore:This process:DeprecationWarning")
 def test_turn_when_forked_inside_then_the_child_has_its_own(world: World) -> None:
     home = world.process()
-    held = taken(take(home, Wait.RULED))
+    held = taken(acquire(home, RegistryTimeout.RULED))
     child = os.fork()
     if child == 0:
-        os._exit(7 if registry_lock._turn.acquire(blocking=False) else 8)
+        os._exit(7 if registry_lock._thread_mutex.acquire(blocking=False) else 8)
     assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 7
     release(home, held)
 
@@ -912,26 +932,26 @@ class Mounted(MountedDisk):
 
 def test_self_when_locks_are_taken_then_the_mount_is_looked_at_once_a_second(world: World) -> None:
     """A mount that has changed must be seen soon; a look for each take would cost more than the take."""
-    lock_files._selves.clear()  # or others' homes may push this one's out
+    lock_files._identity_cache.clear()  # or others' homes may push this one's out
     disk = Mounted()
     home, other = world.process(disk), world.process(disk)
     for passed, looks in ((0.0, 2), (0.5, 2), (0.499, 2), (0.001, 4), (0.9, 4)):
         world.clock.pass_(passed)
         for one in (home, other):
-            release(one, taken(take(one, Wait.RULED)))
+            release(one, taken(acquire(one, RegistryTimeout.RULED)))
         assert disk.looks == looks
 
 
 def test_self_when_one_process_works_on_many_homes_then_few_are_kept_in_mind(tmp_path: Path) -> None:
-    lock_files._selves.clear()
+    lock_files._identity_cache.clear()
     kept = []
-    for number in range(3 * lock_files.FRESH_HOMES):
+    for number in range(3 * lock_files.IDENTITY_CACHE_SIZE):
         folder = tmp_path / str(number)
         folder.mkdir()
         home = World(folder).process()
-        release(home, taken(take(home, Wait.RULED)))
-        kept.append(len(lock_files._selves))
-    assert max(kept) == lock_files.FRESH_HOMES
+        release(home, taken(acquire(home, RegistryTimeout.RULED)))
+        kept.append(len(lock_files._identity_cache))
+    assert max(kept) == lock_files.IDENTITY_CACHE_SIZE
 
 
 # -- what lies at the lock's path -------------------------------------------------------------------------------------
@@ -939,19 +959,23 @@ def test_self_when_one_process_works_on_many_homes_then_few_are_kept_in_mind(tmp
 
 def test_lock_when_it_is_a_pipe_or_a_link_then_nobody_hangs_and_nothing_is_followed(world: World) -> None:
     os.mkfifo(world.lock)
-    assert "its record names no holder (it is no regular file)" in refused(take(world.process(), Wait.HEARTBEAT))
+    assert "its record names no holder (it is no regular file)" in refused(
+        acquire(world.process(), RegistryTimeout.HEARTBEAT)
+    )
     os.unlink(world.lock)
     dead = world.dead()
     world.hold(dead, f"{world.path}/elsewhere")
     os.symlink(f"{world.path}/elsewhere", world.lock)
-    assert "its record names no holder (it is no regular file)" in refused(take(world.process(), Wait.HEARTBEAT))
-    assert look(world.process()).state is LockIs.UNPARSABLE
+    assert "its record names no holder (it is no regular file)" in refused(
+        acquire(world.process(), RegistryTimeout.HEARTBEAT)
+    )
+    assert inspect_lock(world.process()).state is LockFileState.UNPARSABLE
     assert world.files() == [".registry.lock", "elsewhere"]
 
 
 def test_lock_when_its_record_is_long_or_strange_then_the_sentence_stays_one_plain_line(world: World) -> None:
     world.hold(b"\x1b[31m" + b"x" * 9000 + b"\nmore\n")
-    sentence = refused(take(world.process(), Wait.HEARTBEAT))
+    sentence = refused(acquire(world.process(), RegistryTimeout.HEARTBEAT))
     assert len(sentence) < 700
     assert sentence.isprintable()
 
@@ -959,7 +983,7 @@ def test_lock_when_its_record_is_long_or_strange_then_the_sentence_stays_one_pla
 def test_lock_when_a_field_would_lead_out_of_the_home_then_no_marker_is_made_of_it(world: World) -> None:
     world.hold(b"../../../tmp/x:m1:b1:4026531836:99999:1\n")
     assert "its record names no holder (../../../tmp/x:m1:b1:4026531836:99999:1)" in refused(
-        take(world.process(), Wait.HEARTBEAT)
+        acquire(world.process(), RegistryTimeout.HEARTBEAT)
     )
 
 
@@ -967,19 +991,21 @@ def test_lock_when_a_field_would_lead_out_of_the_home_then_no_marker_is_made_of_
 
 
 def test_clear_when_free_then_says_so(world: World) -> None:
-    assert clear(world.process()) == Free(f"registry lock {world.lock} is free")
+    assert clear_stale_lock(world.process()) == LockAlreadyFree(f"registry lock {world.lock} is free")
     home = world.process()._replace(path=f"{world.path}/none")
-    assert clear(home) == Free(f"registry lock {home.lock} is free")
+    assert clear_stale_lock(home) == LockAlreadyFree(f"registry lock {home.lock} is free")
     assert not os.path.exists(home.path)
 
 
 def test_clear_when_the_holder_is_dead_then_clears_it_and_does_not_take_it(world: World) -> None:
     dead = world.dead()
     world.hold(dead)
-    assert clear(world.process()) == Cleared(f"cleared registry lock {world.lock}, held by box pid {dead.pid}")
+    assert clear_stale_lock(world.process()) == StaleLockCleared(
+        f"cleared registry lock {world.lock}, held by box pid {dead.pid}"
+    )
     assert world.clock.slept == [1.0]
     assert world.files() == [os.path.basename(world.marker(dead))]
-    assert not registry_lock._turn.locked()
+    assert not registry_lock._thread_mutex.locked()
 
 
 def test_clear_when_the_chain_is_long_then_no_deadline_ends_it(world: World) -> None:
@@ -988,13 +1014,13 @@ def test_clear_when_the_chain_is_long_then_no_deadline_ends_it(world: World) -> 
     for one, other in itertools.pairwise(chain):
         world.hold(other, world.marker(one))
     slow = Acting("open", world.marker(chain[1]), lambda: world.clock.pass_(600))
-    assert isinstance(clear(world.process(slow)), Cleared)
+    assert isinstance(clear_stale_lock(world.process(slow)), StaleLockCleared)
 
 
 def test_clear_when_a_thread_of_this_process_left_it_then_clears_it(world: World) -> None:
     home = world.process()
     world.hold(world.record(home))
-    assert isinstance(clear(home), Cleared)
+    assert isinstance(clear_stale_lock(home), StaleLockCleared)
     assert world.files() == []
 
 
@@ -1009,7 +1035,7 @@ def test_clear_when_another_is_reclaiming_then_it_is_given_time_and_told_of(worl
 
     world.clock.on_sleep = finishes
     sentence = f"registry lock {world.lock} was cleared by another writer"
-    assert clear(world.process()) == Cleared(sentence, by_another=True)
+    assert clear_stale_lock(world.process()) == StaleLockCleared(sentence, by_another=True)
     assert sum(world.clock.slept) == pytest.approx(0.7)
 
 
@@ -1023,7 +1049,7 @@ def test_clear_when_another_reclaimed_and_took_it_then_says_who_has_it_now(world
             world.hold(other)
 
     world.clock.on_sleep = retakes
-    assert clear(world.process()) == Cleared(
+    assert clear_stale_lock(world.process()) == StaleLockCleared(
         f"registry lock {world.lock} was cleared by another writer; box pid {other.pid} holds it now", by_another=True
     )
     assert world.holder() == other.line
@@ -1033,8 +1059,8 @@ def test_clear_when_the_reclaimer_does_not_finish_then_refuses_after_two_seconds
     dead, other = world.dead(), world.record(world.process())
     world.hold(dead)
     world.hold(other, world.marker(dead))
-    outcome = clear(world.process())
-    assert isinstance(outcome, NotCleared)
+    outcome = clear_stale_lock(world.process())
+    assert isinstance(outcome, LockNotCleared)
     assert sum(world.clock.slept) == pytest.approx(2.0)
     assert world.holder() == dead.line
 
@@ -1044,7 +1070,7 @@ def test_clear_when_the_reclaimer_dies_meanwhile_then_its_marker_is_passed(world
     world.hold(dead)
     world.hold(world.record(other), world.marker(dead))
     world.clock.on_sleep = lambda _: world.machine.end(other.procs.pid())
-    assert isinstance(clear(world.process()), Cleared)
+    assert isinstance(clear_stale_lock(world.process()), StaleLockCleared)
 
 
 def test_clear_when_the_holder_itself_releases_then_it_is_free(world: World) -> None:
@@ -1057,16 +1083,16 @@ def test_clear_when_the_holder_itself_releases_then_it_is_free(world: World) -> 
         if len(opens) == 2:
             os.unlink(world.lock)
 
-    assert clear(world.process(Acting("open", world.lock, gone, times=2))) == Free(
+    assert clear_stale_lock(world.process(Acting("open", world.lock, gone, times=2))) == LockAlreadyFree(
         f"registry lock {world.lock} is free"
     )
 
 
 def test_clear_when_another_thread_is_inside_then_waits_and_then_says_so(world: World) -> None:
     home = world.process()
-    held = taken(take(home, Wait.RULED))
-    outcome = clear(home)
-    assert outcome == NotCleared(
+    held = taken(acquire(home, RegistryTimeout.RULED))
+    outcome = clear_stale_lock(home)
+    assert outcome == LockNotCleared(
         f"NOT cleared: registry lock {world.lock} was not tried: another thread of this daemon held its turn "
         "past the bound"
     )
@@ -1078,20 +1104,20 @@ def test_clear_when_another_thread_is_inside_then_waits_and_then_says_so(world: 
 
 def test_look_when_anything_lies_there_then_nothing_is_written_or_taken(world: World) -> None:
     home = world.process(disk := Counting())
-    looks = [look(home)]
+    looks = [inspect_lock(home)]
     for content in (world.dead(), ELSEWHERE, world.record(home), b"what is this\n"):
         world.hold(content)
-        looks.append(look(home))
+        looks.append(inspect_lock(home))
     os.unlink(world.lock)
     os.mkdir(world.lock)
-    looks.append(look(home))
+    looks.append(inspect_lock(home))
     assert [one.state for one in looks] == [
-        LockIs.FREE,
-        LockIs.HELD,
-        LockIs.HELD,
-        LockIs.HELD,
-        LockIs.UNPARSABLE,
-        LockIs.OLDER_VERSION,
+        LockFileState.FREE,
+        LockFileState.HELD,
+        LockFileState.HELD,
+        LockFileState.HELD,
+        LockFileState.UNPARSABLE,
+        LockFileState.OLDER_VERSION,
     ]
     assert [one.provable for one in looks] == [False, True, False, True, False, False]
     assert [step for step in disk.steps if step.changes] == []
@@ -1102,44 +1128,44 @@ def test_look_when_the_holder_is_dead_then_gives_record_age_and_proof_in_words(w
     dead = world.dead()
     world.hold(dead)
     os.utime(world.lock, (world.clock.wall - 12.5, world.clock.wall - 12.5))
-    found = look(world.process())
+    found = inspect_lock(world.process())
     assert found.record == dead
     assert found.age_s == pytest.approx(12.5)
     assert found.verdict == f"dead: same boot, pid {dead.pid} is gone"
     assert found.provable
-    assert found.sentence.startswith(
+    assert found.message.startswith(
         f"registry lock {world.lock} is held by box pid {dead.pid} start {dead.start} (13s old)"
     )
-    assert found.sentence.endswith(found.recovery)
+    assert found.message.endswith(found.recovery)
 
 
 def test_look_when_the_holder_cannot_be_proved_then_gives_the_failed_lines_own_recovery(world: World) -> None:
     world.hold(ELSEWHERE)
     home = world.process()
-    found = look(home)
+    found = inspect_lock(home)
     assert found.verdict == "cannot be proved from here: another machine"
     assert not found.provable
-    assert refused(take(home, Wait.HEARTBEAT)).endswith(found.recovery)
+    assert refused(acquire(home, RegistryTimeout.HEARTBEAT)).endswith(found.recovery)
 
 
 def test_look_when_this_process_is_inside_then_its_own_lock_is_not_called_left(world: World) -> None:
     home = world.process()
-    held = taken(take(home, Wait.RULED))
-    found = look(home)
+    held = taken(acquire(home, RegistryTimeout.RULED))
+    found = inspect_lock(home)
     assert found.verdict == f"alive: pid {held.record.pid} runs on this machine"
     assert not found.provable
     release(home, held)
     world.hold(held.record)
-    assert look(home).verdict == "left by a thread of this process"
-    assert look(home).provable
+    assert inspect_lock(home).verdict == "left by a thread of this process"
+    assert inspect_lock(home).provable
 
 
 def test_look_when_the_clock_stepped_back_then_the_age_is_not_negative(world: World) -> None:
     world.hold(ELSEWHERE)
     os.utime(world.lock, (world.clock.wall + 500, world.clock.wall + 500))
-    found = look(world.process())
+    found = inspect_lock(world.process())
     assert found.age_s == 0.0
-    assert "(0s old)" in found.sentence
+    assert "(0s old)" in found.message
 
 
 # -- a look at the markers ---------------------------------------------------------------------------------------------
@@ -1153,7 +1179,7 @@ def test_markers_when_looked_at_then_the_locks_own_chain_is_told_and_the_others_
     world.hold(world.record(live), world.marker(one))
     world.hold(one, world.marker(world.dead()))
     before = world.files()
-    seen = markers(world.process(), holder)
+    seen = inspect_markers(world.process(), holder)
     assert [(marker.path, marker.of, marker.by) for marker in seen.chain] == [
         (world.marker(holder), holder, one),
         (world.marker(one), one, world.record(live)),
@@ -1170,40 +1196,40 @@ def test_markers_when_one_names_a_record_before_it_then_the_chain_ends(world: Wo
     one, two = world.dead(), world.dead()
     world.hold(two, world.marker(one))
     world.hold(one, world.marker(two))
-    assert [marker.by for marker in markers(world.process(), one).chain] == [two, one]
+    assert [marker.by for marker in inspect_markers(world.process(), one).chain] == [two, one]
 
 
 @pytest.mark.parametrize(
     ("data", "state", "verdict"),
     [
         pytest.param(
-            b"who\n", LockIs.UNPARSABLE, "cannot be proved anywhere: the marker names nobody, so no reclaim can ",
+            b"who\n", LockFileState.UNPARSABLE, "cannot be proved anywhere: the marker names nobody, so no reclaim can ",
             id="unparsable",
         ),
         pytest.param(
             None,
-            LockIs.UNPARSABLE,
+            LockFileState.UNPARSABLE,
             "cannot be proved anywhere: the marker names nobody, so no reclaim can ",
             id="a-link",
         ),
     ],
 )  # fmt: skip
 def test_marker_when_it_names_nobody_then_ends_the_chain_and_says_so(
-    world: World, data: bytes | None, state: LockIs, verdict: str
+    world: World, data: bytes | None, state: LockFileState, verdict: str
 ) -> None:
     holder = world.dead()
     if data is None:
         os.symlink("nowhere", world.marker(holder))
     else:
         world.hold(data, world.marker(holder))
-    (marker,) = markers(world.process(), holder).chain
+    (marker,) = inspect_markers(world.process(), holder).chain
     assert (marker.state, marker.by) == (state, None)
     assert marker.verdict.startswith(verdict)
 
 
 def test_markers_when_the_lock_is_free_then_only_their_number_is_told(world: World) -> None:
     world.hold(ELSEWHERE, world.marker(world.dead()))
-    assert markers(world.process(), None) == ((), 1)
+    assert inspect_markers(world.process(), None) == ((), 1)
 
 
 def test_markers_when_the_folder_cannot_be_listed_then_their_number_is_not_known(world: World) -> None:
@@ -1211,4 +1237,4 @@ def test_markers_when_the_folder_cannot_be_listed_then_their_number_is_not_known
         def listdir(self, path: str) -> list[str]:
             raise PermissionError(errno.EACCES, path)
 
-    assert markers(world.process(Unlisted()), None).others is None
+    assert inspect_markers(world.process(Unlisted()), None).others is None

@@ -6,8 +6,8 @@ import json
 
 import pytest
 
-from sot_tui.comm import registry_text
-from sot_tui.comm.registry_text import Agents, Registry, data_of, parse
+from sot_tui.comm import registry_json
+from sot_tui.comm.registry_json import Registry, RegistryEntries, parse, serialize
 
 PLAIN = b'{"protocol_version":1,"agents":{"a-box":{"host":"box","last_seen":"x"},"b-box":{"host":"box"}}}\n'
 
@@ -95,7 +95,7 @@ def test_parse_when_it_is_one_document_then_says_what_any_reader_says(data: byte
     }
     again = read(data)  # from what was kept of the first look
     assert dict(again.agents) == expected["agents"]
-    assert value(data_of(read(data))) == expected
+    assert value(serialize(read(data))) == expected
 
 
 def test_write_when_one_entry_changes_then_all_else_stays_letter_for_letter() -> None:
@@ -103,7 +103,7 @@ def test_write_when_one_entry_changes_then_all_else_stays_letter_for_letter() ->
     data = f'{{"zz": {{"kept":  1}}, "agents": {{"other": {foreign},"me":{{"a":1}},"odd": [1, 2 ]}}, "version": 1}}'
     registry = read(data.encode())
     registry.agents["me"]["a"] = 2
-    written = data_of(registry).decode()
+    written = serialize(registry).decode()
     assert f'"other": {foreign},' in written
     assert '"odd": [1, 2 ]' in written
     order = [written.index(f'"{key}"') for key in ("zz", "other", "me", "odd", "version")]
@@ -116,21 +116,21 @@ def test_write_when_an_entry_with_odd_numbers_changes_then_they_stay_as_they_wer
     odd = b'"big": 1e1000, "long": 0.1234567890123456789012345, "int": 12345678901234567890123'
     registry = read(b'{"agents": {"me": {' + odd + b', "a": 1}}}')
     registry.agents["me"]["a"] = 2
-    assert b'"me": {' + odd + b', "a": 2}' in data_of(registry)
+    assert b'"me": {' + odd + b', "a": 2}' in serialize(registry)
 
 
 def test_write_when_an_integer_is_longer_than_python_reads_then_it_is_kept() -> None:
     digits = "9" * 5000
     registry = read(f'{{"agents": {{"me": {{"n": {digits}, "l": [{digits}], "a": 1}}}}}}'.encode())
     registry.agents["me"]["a"] = 2
-    assert f'"n": {digits}, "l": [{digits}], "a": 2'.encode() in data_of(registry)
+    assert f'"n": {digits}, "l": [{digits}], "a": 2'.encode() in serialize(registry)
 
 
 def test_write_when_text_holds_half_a_surrogate_pair_then_it_is_escaped_and_comes_back() -> None:
     registry = read(b'{"agents": {"me": {"s": "x\\ud800y"}}}')
     registry.agents["me"]["t"] = "\udcff é"  # as argv holds bytes that are no UTF-8
     registry.document["top\udc80"] = "\ud83d"
-    written = data_of(registry)
+    written = serialize(registry)
     assert '"s": "x\\ud800y", "t": "\\udcff é"'.encode() in written
     again = read(written)
     assert again.entry("me") == {"s": "x\ud800y", "t": "\udcff é"}
@@ -141,7 +141,7 @@ def test_write_when_done_then_one_entry_stands_on_each_line() -> None:
     registry = read(PLAIN)
     registry.agents["c-box"] = {"expertise": ["x", "y"], "done": True, "none": None, "f": 1.5, "q": 'a"b\\\n'}
     del registry.agents["b-box"]
-    assert data_of(registry).decode() == (
+    assert serialize(registry).decode() == (
         "{\n"
         '  "protocol_version": 1,\n'
         '  "agents": {\n'
@@ -150,12 +150,12 @@ def test_write_when_done_then_one_entry_stands_on_each_line() -> None:
         "  }\n"
         "}\n"
     )
-    assert data_of(read(b'{"agents":{}}')) == b'{\n  "agents": {}\n}\n'
+    assert serialize(read(b'{"agents":{}}')) == b'{\n  "agents": {}\n}\n'
 
 
 def test_write_when_agents_were_replaced_by_a_plain_mapping_then_it_is_written() -> None:
     registry = Registry({"protocol_version": 1, "agents": {"a": {"x": 1}}})
-    assert value(data_of(registry)) == {"protocol_version": 1, "agents": {"a": {"x": 1}}}
+    assert value(serialize(registry)) == {"protocol_version": 1, "agents": {"a": {"x": 1}}}
 
 
 @pytest.mark.parametrize(
@@ -172,7 +172,7 @@ def test_write_when_agents_were_replaced_by_a_plain_mapping_then_it_is_written()
 )
 def test_write_when_the_document_is_no_registry_then_raises_before_anything_is_written(document: object) -> None:
     with pytest.raises((TypeError, ValueError)):
-        data_of(Registry(document))  # type: ignore[arg-type]
+        serialize(Registry(document))  # type: ignore[arg-type]
 
 
 def test_agents_when_changed_in_every_way_then_behave_like_a_dict() -> None:
@@ -197,7 +197,7 @@ def test_agents_when_changed_in_every_way_then_behave_like_a_dict() -> None:
     assert dict(agents) == plain
     assert list(agents) == list(plain)
     assert repr(agents) == f"Agents({plain!r})"
-    assert value(data_of(Registry({"agents": agents}))) == {"agents": plain}
+    assert value(serialize(Registry({"agents": agents}))) == {"agents": plain}
 
 
 def test_registry_when_it_holds_what_is_no_entry_then_says_none() -> None:
@@ -240,7 +240,7 @@ def test_parse_when_two_readers_hold_one_registry_then_neither_sees_the_others_c
 def test_parse_when_it_was_seen_before_in_part_then_reads_what_stands_there_now(now: bytes) -> None:
     read(b'{"agents": {"a": 1, "b": 2, "c": 3}}')
     assert dict(read(now).agents) == json.loads(now)["agents"]
-    assert value(data_of(read(now))) == json.loads(now)
+    assert value(serialize(read(now))) == json.loads(now)
 
 
 def test_parse_when_a_key_stands_twice_and_the_last_one_was_seen_before_then_the_last_one_counts() -> None:
@@ -268,22 +268,22 @@ def test_parse_when_it_was_seen_before_in_part_then_still_refuses_what_is_broken
 def test_parse_when_only_one_entry_is_new_then_parses_that_one_alone(monkeypatch: pytest.MonkeyPatch) -> None:
     """What a replace costs follows from what changed, not from how many agents there are."""
     agents = {f"p{number}-box": {"host": "box", "n": number} for number in range(100)}
-    first = data_of(Registry({"agents": agents}))
+    first = serialize(Registry({"agents": agents}))
     parsed = []
-    decoder = registry_text._DECODER
+    decoder = registry_json._DECODER
 
     class Watched:
         def raw_decode(self, text: str, at: int) -> object:
             parsed.append(text[at : at + 20])
             return decoder.raw_decode(text, at)
 
-    monkeypatch.setattr(registry_text, "_DECODER", Watched())
+    monkeypatch.setattr(registry_json, "_DECODER", Watched())
     assert len(read(first.replace(b'"n": 7}', b'"n": 7000}')).agents) == 100
     assert len(parsed) == 1
 
 
 def test_agents_when_made_of_nothing_then_are_empty() -> None:
-    assert dict(Agents()) == {}
+    assert dict(RegistryEntries()) == {}
 
 
 @pytest.mark.parametrize("depth", [125, 126, 900, 5000, 100_000])
@@ -298,7 +298,7 @@ def test_parse_when_nested_past_what_the_daemon_reads_then_is_none_and_what_was_
     assert (book is not None) is (depth <= (126 if where == "top" else 125))
     if book is not None:
         assert book.agents["a"] is not None
-        assert value in data_of(book).decode()
+        assert value in serialize(book).decode()
 
 
 def test_parse_when_an_integer_is_as_long_as_python_reads_then_it_is_one_and_counts_exactly() -> None:

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from sot_tui.agents.doors import diffs, file_edits, hook_forms, request_form
-from sot_tui.agents.doors.claude_choices import Dialog
+from sot_tui.agents.doors.claude_choices import DialogContext
 from sot_tui.base.disk import Disk
 
 RULE = {"type": "addRules", "behavior": "allow", "destination": "localSettings", "rules": [{"toolName": "Bash"}]}
@@ -21,46 +21,56 @@ def event(tool, *suggestions, **tool_input):
 
 
 def decision(form, digit):
-    return form.after([digit - 1], "").data["hookSpecificOutput"]["decision"]
+    return form.submit([digit - 1], "").data["hookSpecificOutput"]["decision"]
 
 
 @pytest.mark.parametrize(
     ("asked", "dialog", "effects"),
     [
-        (event("Bash"), Dialog(), "allow deny"),
-        (event("Bash", EDITS), Dialog(), "allow deny"),
-        (event("Bash", RULE, FOLDER, EDITS), Dialog(), "allow lasting deny"),
-        (event("Bash", RULE), Dialog(rules_are_managed=True), "allow deny"),
-        (event("Bash", RULE) | {"permission_mode": "auto"}, Dialog(), "allow deny"),
-        (event("NewTool", RULE), Dialog(), "allow deny"),
-        (event("Edit", EDITS, FOLDER, file_path="/else/a"), Dialog(), "allow mode deny"),
-        (event("ExitPlanMode", plan="# Go"), Dialog(), "mode mode deny"),
-        (event("ExitPlanMode"), Dialog(), "mode deny"),
-        (event("Bash", RULE), Dialog(("Yes", "No")), "allow deny"),
-        (event("Bash"), Dialog(("Yes", AUTO, "No")), "allow mode deny"),
-        (event("Bash", RULE), Dialog(("Yes", "Yes, and do something new", "No")), ""),
-        (event("Skill", RULE), Dialog(("Yes", "Yes, and don't ask again a", "Yes, and don't ask again b", "No")), ""),
-        (event("ExitPlanMode", plan="x"), Dialog(("Yes, clear context and auto-accept edits", "Tell Claude what")), ""),
+        (event("Bash"), DialogContext(), "allow deny"),
+        (event("Bash", EDITS), DialogContext(), "allow deny"),
+        (event("Bash", RULE, FOLDER, EDITS), DialogContext(), "allow lasting deny"),
+        (event("Bash", RULE), DialogContext(rules_are_managed=True), "allow deny"),
+        (event("Bash", RULE) | {"permission_mode": "auto"}, DialogContext(), "allow deny"),
+        (event("NewTool", RULE), DialogContext(), "allow deny"),
+        (event("Edit", EDITS, FOLDER, file_path="/else/a"), DialogContext(), "allow mode deny"),
+        (event("ExitPlanMode", plan="# Go"), DialogContext(), "mode mode deny"),
+        (event("ExitPlanMode"), DialogContext(), "mode deny"),
+        (event("Bash", RULE), DialogContext(("Yes", "No")), "allow deny"),
+        (event("Bash"), DialogContext(("Yes", AUTO, "No")), "allow mode deny"),
+        (event("Bash", RULE), DialogContext(("Yes", "Yes, and do something new", "No")), ""),
+        (
+            event("Skill", RULE),
+            DialogContext(("Yes", "Yes, and don't ask again a", "Yes, and don't ask again b", "No")),
+            "",
+        ),
+        (
+            event("ExitPlanMode", plan="x"),
+            DialogContext(("Yes, clear context and auto-accept edits", "Tell Claude what")),
+            "",
+        ),
     ],
 )
 def test_answers_follow_the_dialog_and_zero_always_refuses(asked, dialog, effects):
-    form = hook_forms.form_of("claude", asked, dialog)
+    form = hook_forms.build_hook_form("claude", asked, dialog)
     assert (" ".join(form.effects), len(form.options), bool(form.words)) == (effects, len(form.effects), bool(effects))
-    assert not hook_forms.allows(form.refusal)
+    assert not hook_forms.reply_allows_tool(form.refusal)
 
 
 def test_lasting_answer_applies_what_the_dialog_would():
-    command = hook_forms.form_of("claude", event("Bash", FOLDER, EDITS))
+    command = hook_forms.build_hook_form("claude", event("Bash", FOLDER, EDITS))
     assert decision(command, 2)["updatedPermissions"] == [FOLDER]
     for path, rule in (("/shop/.claude/a", "/.claude/**"), ("/home/.claude/a", "~/.claude/**")):
-        form = hook_forms.form_of("claude", event("Write", EDITS, file_path=path), Dialog((), "/home/.claude"))
+        form = hook_forms.build_hook_form(
+            "claude", event("Write", EDITS, file_path=path), DialogContext((), "/home/.claude")
+        )
         assert decision(form, 2)["updatedPermissions"][0]["rules"] == [{"toolName": "Edit", "ruleContent": rule}]
 
 
 def preview(path, tool, **tool_input):
     key = "notebook_path" if tool == "NotebookEdit" else "file_path"
-    file = file_edits.read(Disk(), str(path), "/")
-    return hook_forms.form_of("claude", event(tool, **{key: str(path)}, **tool_input), file=file)
+    file = file_edits.read_snapshot(Disk(), str(path), "/")
+    return hook_forms.build_hook_form("claude", event(tool, **{key: str(path)}, **tool_input), file=file)
 
 
 def change(old, new, **more):
@@ -98,7 +108,7 @@ def test_edit_is_a_diff_against_the_current_file(tmp_path, text, tool, tool_inpu
         (os.mkfifo, "not a regular file"),
         (os.mkdir, "not a regular file"),
         (lambda path: path.write_bytes(b"\x89PNG\0"), "binary"),
-        (lambda path: path.write_bytes(b"a" * (file_edits.MOST_BYTES + 1)), "larger than"),
+        (lambda path: path.write_bytes(b"a" * (file_edits.MAX_BYTES + 1)), "larger than"),
         (lambda path: path.symlink_to(path), "could not be read"),
     ],
 )
@@ -115,13 +125,15 @@ def test_diff_is_one_that_git_applies(tmp_path, changed, end):
     old = "".join(f"line {number}\n" for number in range(6000))
     new = "\n".join("other\nlines" if number in changed else f"line {number}" for number in range(6000)) + end
     (tmp_path / "file").write_text(old)
-    patch = "\n".join(diffs.unified("a/file", old, "b/file", new)) + "\n"
+    patch = "\n".join(diffs.unified_diff("a/file", old, "b/file", new)) + "\n"
     subprocess.run(["git", "apply", "--unidiff-zero"], cwd=tmp_path, input=patch, text=True, check=True)
     assert (tmp_path / "file").read_text() == new
 
 
 def test_request_that_is_too_long_keeps_its_start_and_loses_its_answers():
-    form = hook_forms.form_of("claude", event("Bash", command="make " * request_form.MOST_CHARS)).without_answers()
-    assert (form.is_whole, form.has_answers, form.action) == (True, False, "")
+    form = hook_forms.build_hook_form(
+        "claude", event("Bash", command="make " * request_form.MAX_CHARS)
+    ).without_answers()
+    assert (form.fits_limits, form.has_answers, form.action) == (True, False, "")
     assert "too long" in form.lines[0]
     assert form.lines[2].startswith("command: make")

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from sot_tui.agents.sessions.codex_plans import last_plan
+from sot_tui.agents.sessions.codex_plans import parse_last_plan
 
 START, END = {"type": "task_started"}, {"type": "task_complete"}
 PLAN = {"type": "item_completed", "item": {"type": "Plan", "text": "# Plan"}}
@@ -17,4 +17,4 @@ QUOTE = {"type": "item_completed", "item": {"type": "UserMessage", "text": "<pro
 )
 def test_only_the_last_turns_own_plan_counts(events, plan):
     log = "\n".join(json.dumps({"type": "event_msg", "payload": event}) for event in events)
-    assert last_plan(log.encode()) == (plan,)
+    assert parse_last_plan(log.encode()) == (plan,)

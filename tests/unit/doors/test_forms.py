@@ -16,7 +16,7 @@ QUESTIONS = [
 
 
 def offered(asked):
-    return {label: asked.after([number], "").data for number, label in enumerate(asked.options)}
+    return {label: asked.submit([number], "").data for number, label in enumerate(asked.options)}
 
 
 def printed(**decision):
@@ -25,7 +25,7 @@ def printed(**decision):
 
 @pytest.mark.parametrize(("agent", "shape"), [("claude", printed), ("codex", printed), ("copilot", dict)])
 def test_permission_when_a_hook_asks_then_it_is_whole_and_each_answer_is_in_its_agents_form(agent, shape):
-    asked = hook_forms.form_of(agent, BASH)
+    asked = hook_forms.build_hook_form(agent, BASH)
     stop = {STOP: shape(**DENY, interrupt=True)} if agent == "copilot" else {}
     assert asked.lines == ("Allow Bash?", "command:", "  | ls", "  | reason: none", "description: tidy", "new: [1]")
     no = shape(**DENY, interrupt=True) if agent == "claude" else shape(**DENY)
@@ -43,31 +43,38 @@ def test_permission_when_a_hook_asks_then_it_is_whole_and_each_answer_is_in_its_
     ],
 )
 def test_proposal_when_offered_then_it_is_named_in_full_and_sent_back_as_it_came(change, named):
-    asked = hook_forms.form_of("claude", {**BASH, "permission_suggestions": [change]})
+    asked = hook_forms.build_hook_form("claude", {**BASH, "permission_suggestions": [change]})
     assert named in asked.options[1]
-    assert asked.after([1], "").data == printed(behavior="allow", updatedPermissions=[change])
+    assert asked.submit([1], "").data == printed(behavior="allow", updatedPermissions=[change])
 
 
 def test_questions_when_there_are_two_then_the_agent_hears_both_answers_at_once():
     given = {"questions": QUESTIONS}
-    by_hook = hook_forms.form_of("claude", {"tool_name": "AskUserQuestion", "tool_input": given})
+    by_hook = hook_forms.build_hook_form("claude", {"tool_name": "AskUserQuestion", "tool_input": given})
     assert (by_hook.title, by_hook.several) == ("Which? (1 of 2)", True)
-    assert [one.after([0, 1], "").after([], "so").data for one in (by_hook, server_forms.form_of(QUESTION, given))] == [
+    assert [
+        one.submit([0, 1], "").submit([], "so").data
+        for one in (by_hook, server_forms.build_server_form(QUESTION, given))
+    ] == [
         printed(behavior="allow", updatedInput={**given, "answers": {"Which?": "x, y", "Why?": "so"}}),
         {"answers": {"a": {"answers": ["x", "y"]}, "b": {"answers": ["so"]}}},
     ]
 
 
 @pytest.mark.parametrize(
-    ("door", "kind", "fields"),
+    ("build", "kind", "fields"),
     [
-        (hook_forms, "claude", {"tool_name": "Bash", "tool_input": "ls"}),
-        (hook_forms, "claude", {"tool_name": "AskUserQuestion", "tool_input": {"questions": 7}}),
-        (hook_forms, "claude", {"tool_name": "Bash", "tool_input": {"command": "x" * request_form.MOST_CHARS}}),
-        (server_forms, QUESTION, {"questions": [{"options": [{"label": "x"}] * 9}]}),
-        (server_forms, "item/new", {"questions": QUESTIONS}),
+        (hook_forms.build_hook_form, "claude", {"tool_name": "Bash", "tool_input": "ls"}),
+        (hook_forms.build_hook_form, "claude", {"tool_name": "AskUserQuestion", "tool_input": {"questions": 7}}),
+        (
+            hook_forms.build_hook_form,
+            "claude",
+            {"tool_name": "Bash", "tool_input": {"command": "x" * request_form.MAX_CHARS}},
+        ),
+        (server_forms.build_server_form, QUESTION, {"questions": [{"options": [{"label": "x"}] * 9}]}),
+        (server_forms.build_server_form, "item/new", {"questions": QUESTIONS}),
     ],
 )
-def test_request_when_unknown_secret_or_too_long_then_it_is_left_to_its_terminal(door, kind, fields):
-    asked = door.form_of(kind, fields)
-    assert asked is None or not asked.is_whole
+def test_request_when_unknown_secret_or_too_long_then_it_is_left_to_its_terminal(build, kind, fields):
+    asked = build(kind, fields)
+    assert asked is None or not asked.fits_limits

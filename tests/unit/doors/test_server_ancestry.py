@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.session.ancestry import Process, Walk, judge
+from sot_tui.session.ancestry import AncestorChain, AncestorProcess, analyze_ancestry
 
 OWN, SHARED = "codex app-server --listen unix:///a", "codex app-server --listen unix:// --managed-daemon"
 
@@ -27,5 +27,5 @@ OWN, SHARED = "codex app-server --listen unix:///a", "codex app-server --listen 
     ],
 )
 def test_walk_when_a_server_stands_in_it_then_only_its_own_terminal_is_the_same_agent(above, agents):
-    walk = Walk(tuple(Process(tuple(line.split())) for line in above), complete=True)
-    assert len(judge(walk, "").agents) == agents
+    walk = AncestorChain(tuple(AncestorProcess(tuple(line.split())) for line in above), complete=True)
+    assert len(analyze_ancestry(walk, "").agents) == agents

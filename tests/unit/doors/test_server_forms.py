@@ -2,8 +2,8 @@
 
 import pytest
 
-from sot_tui.agents.doors.request_form import Reply
-from sot_tui.agents.doors.server_forms import COMMAND, EDIT, QUESTION, RIGHTS, TOOL, form_of
+from sot_tui.agents.doors.request_form import FormReply
+from sot_tui.agents.doors.server_forms import COMMAND, EDIT, QUESTION, RIGHTS, TOOL, build_server_form
 
 NO_FIELDS = {"message": "Go?", "mode": "form", "requestedSchema": {"properties": {}}}
 ADD = {"path": "/p/new", "kind": {"type": "add"}, "diff": "one\n--- two\n"}
@@ -14,7 +14,7 @@ def rule(*words):
 
 
 def results(form):
-    return [form.after([number], "").data for number in range(len(form.options))]
+    return [form.submit([number], "").data for number in range(len(form.options))]
 
 
 @pytest.mark.parametrize(
@@ -28,10 +28,12 @@ def results(form):
     ],
 )
 def test_command_has_the_digits_of_its_dialog(available, decisions, effects):
-    form = form_of(COMMAND, {"command": "make", "availableDecisions": available})
+    form = build_server_form(COMMAND, {"command": "make", "availableDecisions": available})
     assert results(form) == [{"decision": decision} for decision in decisions]
     assert form.effects == tuple(effects.split())
-    assert (form.refusal, form.after([], "later")) == tuple(Reply({"decision": "decline"}, it) for it in ("", "later"))
+    assert (form.refusal, form.submit([], "later")) == tuple(
+        FormReply({"decision": "decline"}, it) for it in ("", "later")
+    )
 
 
 @pytest.mark.parametrize(
@@ -45,7 +47,7 @@ def test_command_has_the_digits_of_its_dialog(available, decisions, effects):
     ],
 )
 def test_command_escalates_only_if_it_asks_for_more_than_itself(more, action, escalates):
-    form = form_of(COMMAND, {"command": "/bin/bash -lc 'make test'", "cwd": "/p", **more})
+    form = build_server_form(COMMAND, {"command": "/bin/bash -lc 'make test'", "cwd": "/p", **more})
     assert (form.action, form.command, form.folder) == (action, action and "make test", "/p")
     assert form.escalates == escalates
 
@@ -58,7 +60,7 @@ def test_edit_is_a_unified_diff_of_every_file():
         {"path": "/p/x\n+y", "kind": {"type": "delete"}, "diff": "gone\n"},
         {**move, "diff": "@@ -1 +1 @@\n-b\n+B\n\n\nMoved to: /p/b"},
     ]
-    form = form_of(EDIT, {"reason": None, "grantRoot": None}, changes, "/p")
+    form = build_server_form(EDIT, {"reason": None, "grantRoot": None}, changes, "/p")
     assert form.lines[form.body_start :] == (
         *("--- /dev/null", "+++ /p/new", "@@ -0,0 +1,2 @@", "+one", "+--- two"),
         *("--- /p/old", "+++ /p/old", "@@ -1 +1 @@", "-before", "+after"),
@@ -69,11 +71,11 @@ def test_edit_is_a_unified_diff_of_every_file():
     assert (form.body_format, form.action, form.folder, form.escalates) == ("diff", "edit", "/p", False)
     assert form.paths == ("/p/new", "/p/old", "/p/x\n+y", "/p/a", "/p/b")
     assert [result["decision"] for result in results(form)] == ["accept", "acceptForSession", "cancel", "decline"]
-    assert form_of(EDIT, {"grantRoot": "/"}, [ADD]).escalates
+    assert build_server_form(EDIT, {"grantRoot": "/"}, [ADD]).escalates
 
 
 def test_rights_have_the_digits_of_their_dialog():
-    form, turn = form_of(RIGHTS, {"permissions": {"net": 1}}), {"permissions": {"net": 1}, "scope": "turn"}
+    form, turn = build_server_form(RIGHTS, {"permissions": {"net": 1}}), {"permissions": {"net": 1}, "scope": "turn"}
     assert results(form) == [turn, turn | {"strictAutoReview": True}, turn | {"scope": "session"}, {"permissions": {}}]
     assert (form.escalates, form.effects) == (True, ("lasting", "lasting", "lasting", "deny"))
 
@@ -88,12 +90,12 @@ def test_rights_have_the_digits_of_their_dialog():
     ],
 )
 def test_mcp_approval_has_the_digits_of_its_dialog(meta, answers):
-    form = form_of(TOOL, {**NO_FIELDS, "_meta": meta})
+    form = build_server_form(TOOL, {**NO_FIELDS, "_meta": meta})
     assert [result.get("_meta", {}).get("persist", result["action"]) for result in results(form)] == answers.split()
 
 
 def test_question_offers_none_of_the_above_as_its_dialog_does():
-    form = form_of(QUESTION, {"questions": [{"id": "a", "isOther": True, "options": [{"label": "x"}]}]})
+    form = build_server_form(QUESTION, {"questions": [{"id": "a", "isOther": True, "options": [{"label": "x"}]}]})
     assert [result["answers"]["a"]["answers"] for result in results(form)] == [["x"], ["None of the above"]]
 
 
@@ -109,6 +111,6 @@ def test_question_offers_none_of_the_above_as_its_dialog_does():
     ],
 )
 def test_request_that_cannot_be_represented_is_shown_without_answers(method, params, shown):
-    form = form_of(method, params)
+    form = build_server_form(method, params)
     assert (form.options, form.words) == ((), "")
     assert shown in "\n".join(form.lines)

@@ -2,42 +2,42 @@
 
 import pytest
 
-from sot_tui.agents.report import Report
-from sot_tui.agents.sessions.session import BY_BELL, BY_QUEUE, BY_SERVER, INTERRUPTED, Session
+from sot_tui.agents.report import StatusReport
+from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
 from sot_tui.base.disk import Disk
-from sot_tui.comm.home import home_here
-from sot_tui.comm.inbox import Count
+from sot_tui.comm.home import current_home
+from sot_tui.comm.inbox import UnreadCount
 from sot_tui.fleet import explanation, notice_policy
 from sot_tui.session import announced_mail
 from tests.screens.fleets import NOW, with_rows
 
-BATCH = Count(2, 5, newest=5)
+BATCH = UnreadCount(2, 5, newest=5)
 
 
 @pytest.mark.parametrize(
     ("agent", "report", "in_turn", "rests"),
     [
-        ("claude", Report("idle"), False, True),
-        ("claude", Report("idle"), True, False),  # after an Esc
-        ("claude", Report("working"), False, True),  # only a sub-agent works
-        ("claude", Report("blocked"), False, False),
-        ("codex", Report("idle"), False, True),
-        ("codex", Report("error"), False, True),
-        ("codex", Report("working"), False, False),
-        ("codex", Report("idle", kind=INTERRUPTED), False, False),
-        ("copilot", Report(), False, False),
+        ("claude", StatusReport("idle"), False, True),
+        ("claude", StatusReport("idle"), True, False),  # after an Esc
+        ("claude", StatusReport("working"), False, True),  # only a sub-agent works
+        ("claude", StatusReport("blocked"), False, False),
+        ("codex", StatusReport("idle"), False, True),
+        ("codex", StatusReport("error"), False, True),
+        ("codex", StatusReport("working"), False, False),
+        ("codex", StatusReport("idle", kind=INTERRUPTED), False, False),
+        ("copilot", StatusReport(), False, False),
     ],
 )
 def test_session_when_its_main_turn_ended_by_itself_then_it_is_at_rest(agent, report, in_turn, rests):
-    assert notice_policy.is_at_rest(Session(agent, "s", report=report), in_turn=in_turn) is rests
+    assert notice_policy.can_start_turn(Session(agent, "s", report=report), in_turn=in_turn) is rests
 
 
 @pytest.mark.parametrize(
     ("handle", "agent", "door", "way"),
     [
         ("MyRepo-box", "claude", "", "a typed line"),
-        ("MyRepo-box", "claude", BY_BELL, "a typed line; a hook when its prompt has not been free for a minute"),
-        ("Docs-box", "claude", BY_BELL, "a hook"),
+        ("MyRepo-box", "claude", BY_SIGNAL_FILE, "a typed line; a hook when its prompt has not been free for a minute"),
+        ("Docs-box", "claude", BY_SIGNAL_FILE, "a hook"),
         ("Docs-box", "codex", BY_SERVER, "its server"),
         ("Docs-box", "codex", BY_QUEUE, "codex queue"),
         ("Docs-box", "gemini", "", "its hooks"),
@@ -49,32 +49,32 @@ def test_way_when_a_row_is_typed_into_then_that_comes_first_and_else_its_door(ha
     fleet = with_rows(
         sessions={f"row:{one.workspace_id}" if one.workspace_id else handle: Session(agent, "s", door=door)}
     )
-    assert dict(explanation.explain(fleet, one, NOW)).get("told by", "").partition(",")[0] == way
-    assert (handle in notice_policy.reachable(fleet)) is bool(door)
+    assert dict(explanation.explain_agent(fleet, one, NOW)).get("told by", "").partition(",")[0] == way
+    assert (handle in notice_policy.notifiable_sessions(fleet)) is bool(door)
 
 
 @pytest.mark.parametrize(
     ("count", "news"),
-    [(BATCH, False), (Count(0, 6), False), (Count(2, 6, newest=5), False), (Count(3, 6, newest=6), True),
-     (Count(1, 1, newest=1), True)],
+    [(BATCH, False), (UnreadCount(0, 6), False), (UnreadCount(2, 6, newest=5), False), (UnreadCount(3, 6, newest=6), True),
+     (UnreadCount(1, 1, newest=1), True)],
     ids=["the same", "read", "a line for another", "one more", "cut back"],
 )  # fmt: skip
 def test_claim_when_a_batch_was_told_then_only_newer_mail_is_news(count, news):
-    home = home_here()
-    assert announced_mail.claim(home, "s", BATCH)
-    assert announced_mail.claim(home, "s", count) is news
-    announced_mail.take_back(home, "s")
-    assert announced_mail.claim(home, "s", BATCH)
+    home = current_home()
+    assert announced_mail.claim_notice(home, "s", BATCH)
+    assert announced_mail.claim_notice(home, "s", count) is news
+    announced_mail.release_notice(home, "s")
+    assert announced_mail.claim_notice(home, "s", BATCH)
 
 
 @pytest.mark.parametrize("step", [1, 2, 3, 4])
 def test_claim_when_a_rival_comes_between_any_two_steps_then_one_of_them_tells(step):
-    home, steps, claims = home_here(), [], []
+    home, steps, claims = current_home(), [], []
 
     def rival():
         steps.append(None)
         if len(steps) == step:
-            claims.append(announced_mail.claim(home, "s", BATCH))
+            claims.append(announced_mail.claim_notice(home, "s", BATCH))
 
     class Raced(Disk):
         def open(self, *words, **more):
@@ -85,5 +85,5 @@ def test_claim_when_a_rival_comes_between_any_two_steps_then_one_of_them_tells(s
             rival()
             return super().lock(*words)
 
-    claims.append(announced_mail.claim(home._replace(disk=Raced()), "s", BATCH))
+    claims.append(announced_mail.claim_notice(home._replace(disk=Raced()), "s", BATCH))
     assert sorted(claims) == [False, True]

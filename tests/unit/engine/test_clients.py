@@ -9,43 +9,43 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
-from sot_tui.comm.home import Home
-from sot_tui.engine import commands, next_fleet, socket_client
+from sot_tui.comm.home import CommHome
+from sot_tui.engine import commands, fleet_events, socket_client
 from sot_tui.engine.client import (
-    Broadcast,
-    ClearDone,
-    DropDraft,
-    KeepDraft,
-    KeptDraft,
-    LayOut,
-    Leave,
-    Listed,
+    AdvanceCursor,
+    CollectEditorFile,
+    CommandChannel,
+    CommandOrigin,
+    CommandOutcome,
+    CreateEditorFile,
+    DeleteDraft,
+    EventTopic,
+    InspectAllLocks,
+    InspectRegistryLock,
     ListFolders,
     LoadDrafts,
-    LookAtLock,
-    LookAtLocks,
-    NotLive,
-    OpenMail,
-    Origin,
-    Outcome,
+    LockRecoveryStatus,
+    MarkTurnSeen,
     ReadEvents,
-    ReadLetter,
-    Recover,
-    Recovery,
+    ReadInbox,
+    ReadMessage,
+    RecoverLock,
+    RemoveStaleHandle,
     ResumeRow,
-    Search,
-    Send,
-    SetAside,
+    SavedDraft,
+    SaveDraft,
+    SearchMail,
+    SendBroadcast,
+    SendMessage,
     SetAway,
-    TakeUp,
-    Via,
-    What,
+    SnoozeNeed,
+    TerminalUnavailable,
 )
-from sot_tui.engine.executors import Pool
+from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.values import LockPhase, Reading, Stance
+from sot_tui.fleet.values import EngineRole, LockPhase, RegistryReadStatus
 from tests.caller import burst
 from tests.screens.real import DEADLINE_SECS, entry, hold_lock, kill, put
 
@@ -53,7 +53,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
     from pathlib import Path
 
-    from sot_tui.engine.client import Client
+    from sot_tui.engine.client import EngineClient
 
 DONE: dict[str, object] = {"state": "done", "done": True, "summary": "built"}
 STALE: dict[str, object] = {"state": "idle", "last_seen": "2001-01-01T00:00:00Z"}
@@ -75,32 +75,32 @@ async def until(fact: Callable[[], object], what: str, secs: float = DEADLINE_SE
 class At(NamedTuple):
     """An engine, and a client of it."""
 
-    home: Home
+    home: CommHome
     engine: Engine
-    client: Client
+    client: EngineClient
 
 
-async def served(home: Home, engine: Engine, pool: Pool) -> socket_client.SocketClient:
+async def served(home: CommHome, engine: Engine, pool: GrowingThreadPool) -> socket_client.EngineSocketClient:
     async with asyncio.timeout(DEADLINE_SECS):
         await engine.serving.wait()
     assert engine.server is not None
-    found = await socket_client.connect(home, environ(), engine.server.site.path, pool.run)
-    assert isinstance(found, socket_client.SocketClient), found
+    found = await socket_client.connect(home, environ(), engine.server.config.path, pool.run)
+    assert isinstance(found, socket_client.EngineSocketClient), found
     return found
 
 
-def engine_at(home: Home, *, window: bool = True) -> Engine:
+def engine_at(home: CommHome, *, window: bool = True) -> Engine:
     # The test itself may run below an agent; who is a person is tested by processes of their own.
-    return Engine(home, environ(), window=window, tick_s=0.1, no_person=lambda _home, _pid: "")
+    return Engine(home, environ(), window=window, tick_s=0.1, why_not_user=lambda _home, _pid: "")
 
 
 @pytest.fixture
-def pool() -> Pool:
-    return Pool("test", 4)
+def pool() -> GrowingThreadPool:
+    return GrowingThreadPool("test", 4)
 
 
 @asynccontextmanager
-async def client_of(kind: str, home: Home, pool: Pool) -> AsyncIterator[At]:
+async def client_of(kind: str, home: CommHome, pool: GrowingThreadPool) -> AsyncIterator[At]:
     async with engine_at(home) as engine:
         client = engine if kind == "local" else await served(home, engine, pool)
         await until(lambda: client.fleet.operator in client.fleet.agents, "the join")
@@ -108,7 +108,7 @@ async def client_of(kind: str, home: Home, pool: Pool) -> AsyncIterator[At]:
         try:
             yield At(home, engine, client)
         finally:
-            if isinstance(client, socket_client.SocketClient):
+            if isinstance(client, socket_client.EngineSocketClient):
                 await client.close()
                 pool.close()
 
@@ -119,17 +119,21 @@ def kind(request: pytest.FixtureRequest) -> str:
 
 
 async def test_fleet_when_it_changes_then_it_is_told_and_the_engine_s_very_own(
-    comm_home: Path, kind: str, pool: Pool
+    comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
     home = put(comm_home, anna={"state": "working", "summary": ODD})
     async with client_of(kind, home, pool) as at:
         told: list[int] = []
         unheard = at.client.listen(lambda: told.append(at.client.fleet.revision))
-        assert at.client.fleet.registry.reading is Reading.PRESENT
+        assert at.client.fleet.registry.reading is RegistryReadStatus.PRESENT
         put(comm_home, bob=DONE, anna=None)
         await until(lambda: "bob" in at.client.fleet.agents, "the newcomer")
         await until(
-            lambda: next_fleet._visible(at.client.fleet) == next_fleet._visible(at.engine.fleet), "the very same"
+            lambda: (
+                fleet_events._strip_volatile_fields(at.client.fleet)
+                == fleet_events._strip_volatile_fields(at.engine.fleet)
+            ),
+            "the very same",
         )
         assert list(at.client.fleet.agents) == list(at.engine.fleet.agents)
         assert "anna" not in at.client.fleet.agents
@@ -142,87 +146,93 @@ async def test_fleet_when_it_changes_then_it_is_told_and_the_engine_s_very_own(
 
 
 async def test_commands_when_they_are_done_then_have_the_outcomes_of_their_own_types(
-    comm_home: Path, kind: str, pool: Pool
+    comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
     home = put(comm_home, anna=DONE, gone=STALE)
     async with client_of(kind, home, pool) as at:
-        do = at.client.do
-        assert await do(Send("anna", ODD)) == Outcome(good=True, sentence="filed -> @anna")
-        assert not (await do(Send("nobody", "x"))).good
-        broadcast = await do(Broadcast("to all"))
+        do = at.client.run_command
+        assert await do(SendMessage("anna", ODD)) == CommandOutcome(good=True, sentence="filed -> @anna")
+        assert not (await do(SendMessage("nobody", "x"))).good
+        broadcast = await do(SendBroadcast("to all"))
         assert (broadcast.good, broadcast.sentence) == (False, "Broadcast to 1 of 2 agent(s).")
         assert broadcast.left == ("gone",)
-        assert await do(ClearDone("anna")) == Outcome(good=True, sentence="marked @anna as seen")
+        assert await do(MarkTurnSeen("anna")) == CommandOutcome(good=True, sentence="marked @anna as seen")
         assert "done" not in entry(home, "anna")
-        assert (await do(Leave("gone"))).good
-        assert (await do(LookAtLock())).phase is LockPhase.FREE
-        locks = await do(LookAtLocks())
+        assert (await do(RemoveStaleHandle("gone"))).good
+        assert (await do(InspectRegistryLock())).phase is LockPhase.FREE
+        locks = await do(InspectAllLocks())
         assert (locks.registry.phase, locks.markers.chain) == (LockPhase.FREE, ())
-        assert (await do(Recover("nothing"))).what is Recovery.ANOTHER
-        assert not (await do(SetAside("anna"))).good
+        assert (await do(RecoverLock("nothing"))).what is LockRecoveryStatus.ANOTHER
+        assert not (await do(SnoozeNeed("anna"))).good
         assert not (await do(ResumeRow("none"))).good
         assert (await do(ListFolders(f"{comm_home}/in"))).names == (f"{comm_home}/inbox",)
         events = await do(ReadEvents())
-        assert {What.ENGINE, What.OPERATOR, What.MAIL, What.DONE} <= {line.what for line in events.lines}
-        page = await do(OpenMail("anna"))
+        assert {EventTopic.ENGINE, EventTopic.OPERATOR, EventTopic.MAIL, EventTopic.DONE} <= {
+            line.what for line in events.lines
+        }
+        page = await do(ReadInbox("anna"))
         assert [letter.text for letter in page.letters] == [ODD, "to all"]
-        assert (await do(ReadLetter(page.letters[0]))).text == ODD
-        found = await do(Search(("zwölf",)))
+        assert (await do(ReadMessage(page.letters[0]))).text == ODD
+        found = await do(SearchMail(("zwölf",)))
         assert [letter.text for letter in found.letters] == [ODD]
-        assert isinstance(await at.engine.viewer("ws-none-1"), NotLive)
+        assert isinstance(await at.engine.open_viewer("ws-none-1"), TerminalUnavailable)
 
 
 async def test_mail_of_the_person_when_it_is_polled_and_listed_then_the_cursor_moves(
-    comm_home: Path, kind: str, pool: Pool
+    comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
     home = put(comm_home)
     async with client_of(kind, home, pool) as at:
-        line = frames.frame("anna", "operator-box", "r", "hello", stamp(home.clock.now()))
-        assert isinstance(inbox.file_lines(home, "operator-box", line), inbox.Filed)
-        await until(lambda: at.client.fleet.mail_of("operator-box").unread == 1, "the count")
-        polled = await at.client.do(OpenMail("operator-box", poll=True))
+        line = frames.encode_frame("anna", "operator-box", "r", "hello", format_timestamp(home.clock.now()))
+        assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.Filed)
+        await until(lambda: at.client.fleet.get_mail("operator-box").unread == 1, "the count")
+        polled = await at.client.run_command(ReadInbox("operator-box", poll=True))
         assert [letter.text for letter in polled.letters] == ["hello"]
-        assert (await at.client.do(Listed(polled.batch))).good
+        assert (await at.client.run_command(AdvanceCursor(polled.batch))).good
         assert (comm_home / "read" / "operator-box.cursor").exists()
-        await until(lambda: at.client.fleet.mail_of("operator-box").unread == 0, "it is read")
+        await until(lambda: at.client.fleet.get_mail("operator-box").unread == 0, "it is read")
 
 
-async def test_page_when_it_is_larger_than_a_frame_then_comes_whole(comm_home: Path, kind: str, pool: Pool) -> None:
+async def test_page_when_it_is_larger_than_a_frame_then_comes_whole(
+    comm_home: Path, kind: str, pool: GrowingThreadPool
+) -> None:
     home = put(comm_home, anna=DONE)
     text = 'ä"\\' * 1300
-    line = frames.frame("bob", "anna", "r", text, stamp(home.clock.now()))
+    line = frames.encode_frame("bob", "anna", "r", text, format_timestamp(home.clock.now()))
     (comm_home / "inbox" / "anna.jsonl").write_bytes(line * 450)
     async with client_of(kind, home, pool) as at:
-        page = await at.client.do(OpenMail("anna"))
+        page = await at.client.run_command(ReadInbox("anna"))
         assert [letter.text for letter in page.letters] == [text] * 450
 
 
-async def test_drafts_and_sheets_when_they_are_kept_then_come_back(comm_home: Path, kind: str, pool: Pool) -> None:
+async def test_drafts_and_sheets_when_they_are_kept_then_come_back(
+    comm_home: Path, kind: str, pool: GrowingThreadPool
+) -> None:
     home = put(comm_home)
     async with client_of(kind, home, pool) as at:
-        draft = KeptDraft("to:anna", "anna", "two\nlines", left=("a", "b"), to_all=True)
-        assert (await at.client.do(KeepDraft(draft))).good
-        (kept,) = (await at.client.do(LoadDrafts())).drafts
+        draft = SavedDraft("to:anna", "anna", "two\nlines", left=("a", "b"), to_all=True)
+        assert (await at.client.run_command(SaveDraft(draft))).good
+        (kept,) = (await at.client.run_command(LoadDrafts())).drafts
         assert (kept.text, kept.left, kept.to_all) == (draft.text, draft.left, True)
-        assert (await at.client.do(DropDraft("to:anna"))).good
-        sheet = await at.client.do(LayOut("text"))
+        assert (await at.client.run_command(DeleteDraft("to:anna"))).good
+        sheet = await at.client.run_command(CreateEditorFile("text"))
         assert not sheet.fault
-        assert (await at.client.do(TakeUp(sheet))).text == "text"
+        assert (await at.client.run_command(CollectEditorFile(sheet))).text == "text"
 
 
-async def test_lock_when_its_holder_dies_then_is_recovered(comm_home: Path, kind: str, pool: Pool) -> None:
+async def test_lock_when_its_holder_dies_then_is_recovered(comm_home: Path, kind: str, pool: GrowingThreadPool) -> None:
     home = put(comm_home)
     async with client_of(kind, home, pool) as at:
         holder = hold_lock(home)
         kill(holder)
-        seen = await at.client.do(LookAtLock())
-        done = await at.client.do(Recover(seen.record))
-        assert done.what in {Recovery.CLEARED, Recovery.REFUSED}
+        seen = await at.client.run_command(InspectRegistryLock())
+        done = await at.client.run_command(RecoverLock(seen.record))
+        assert done.what in {LockRecoveryStatus.CLEARED, LockRecoveryStatus.REFUSED}
         assert done.sentence
 
 
 async def test_fleet_when_nothing_changes_then_when_it_was_last_looked_at_is_known_all_the_same(
-    comm_home: Path, kind: str, pool: Pool
+    comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
     home = put(comm_home, anna=DONE)
     async with client_of(kind, home, pool) as at:
@@ -234,45 +244,49 @@ async def test_fleet_when_nothing_changes_then_when_it_was_last_looked_at_is_kno
 # -- what only a client in another process meets -----------------------------------------------------------------------
 
 
-async def test_socket_when_commands_are_asked_at_once_then_each_has_its_own_answer(comm_home: Path, pool: Pool) -> None:
+async def test_socket_when_commands_are_asked_at_once_then_each_has_its_own_answer(
+    comm_home: Path, pool: GrowingThreadPool
+) -> None:
     home = put(comm_home, anna=DONE)
     async with client_of("socket", home, pool) as at:
         handles = [f"nobody-{number}" for number in range(100)]
-        done = await asyncio.gather(*(at.client.do(Send(handle, "x")) for handle in handles))
+        done = await asyncio.gather(*(at.client.run_command(SendMessage(handle, "x")) for handle in handles))
         for handle, outcome in zip(handles, done, strict=True):
             assert outcome.sentence.startswith(f"FAILED -> @{handle}: ")
 
 
-async def test_socket_when_a_command_is_longer_than_a_frame_then_it_never_leaves(comm_home: Path, pool: Pool) -> None:
+async def test_socket_when_a_command_is_longer_than_a_frame_then_it_never_leaves(
+    comm_home: Path, pool: GrowingThreadPool
+) -> None:
     home = put(comm_home, anna=DONE)
     async with client_of("socket", home, pool) as at:
-        said = await at.client.do(Send("anna", "x" * (1 << 20)))
+        said = await at.client.run_command(SendMessage("anna", "x" * (1 << 20)))
         assert not said.good
         assert said.sentence.startswith("FAILED -> @anna: frame envelope is ")
         assert said.sentence.endswith("; cap is 1048576; nothing was sent")
-        assert (await at.client.do(Send("anna", "y"))).good
+        assert (await at.client.run_command(SendMessage("anna", "y"))).good
 
 
 async def test_socket_when_the_engine_ends_then_its_fleet_says_so_and_nothing_is_asked_twice(
-    comm_home: Path, pool: Pool
+    comm_home: Path, pool: GrowingThreadPool
 ) -> None:
     home = put(comm_home, anna=DONE)
     engine = engine_at(home)
     async with engine:
         client = await served(home, engine, pool)
-        assert client.fleet.stance is Stance.HOST
+        assert client.fleet.stance is EngineRole.HOST
     await until(client.lost.is_set, "it is told")
-    assert (client.fleet.stance, "anna" in client.fleet.agents) == (Stance.VIEWER, True)
+    assert (client.fleet.stance, "anna" in client.fleet.agents) == (EngineRole.VIEWER, True)
     assert client.fleet.stance_why == "the engine is gone; this dashboard takes over, or joins the one that does"
-    refused = await client.do(Send("anna", "x"))
-    assert refused == Outcome(good=False, sentence="FAILED -> @anna: the engine is gone; nothing was sent")
-    assert (await client.do(OpenMail("anna"))).fault == "the engine is gone"
+    refused = await client.run_command(SendMessage("anna", "x"))
+    assert refused == CommandOutcome(good=False, sentence="FAILED -> @anna: the engine is gone; nothing was sent")
+    assert (await client.run_command(ReadInbox("anna"))).fault == "the engine is gone"
     await client.close()
     pool.close()
 
 
 async def test_operator_when_the_engine_has_no_window_of_its_own_then_is_there_while_another_process_s_is(
-    comm_home: Path, pool: Pool
+    comm_home: Path, pool: GrowingThreadPool
 ) -> None:
     """The person is live while a dashboard is open, wherever the engine runs."""
     home = put(comm_home)
@@ -294,28 +308,38 @@ async def test_window_when_the_engine_is_silent_then_warns_until_it_answers(comm
         at.client._writer.transport.pause_reading()
         await until(lambda: "what is shown may be old" in at.client.fleet.stance_why, "the warning")
         at.client._writer.transport.resume_reading()
-        await until(lambda: at.client.fleet.stance is Stance.HOST, "its end")
+        await until(lambda: at.client.fleet.stance is EngineRole.HOST, "its end")
 
 
-async def test_window_when_its_process_is_no_person_s_then_is_not_let_in(comm_home: Path, pool: Pool) -> None:
+async def test_window_when_its_process_is_no_person_s_then_is_not_let_in(
+    comm_home: Path, pool: GrowingThreadPool
+) -> None:
     home = put(comm_home)
-    async with Engine(home, environ(), no_person=lambda _home, _pid: "it runs below claude, an agent") as engine:
+    async with Engine(home, environ(), why_not_user=lambda _home, _pid: "it runs below claude, an agent") as engine:
         async with asyncio.timeout(DEADLINE_SECS):
             await engine.serving.wait()
         assert engine.server is not None
-        said = await socket_client.connect(home, environ(), engine.server.site.path, pool.run)
-        assert isinstance(said, socket_client.Unserved)
-        assert "it runs below claude, an agent; only a person's own process may ask for it" in said.why
+        said = await socket_client.connect(home, environ(), engine.server.config.path, pool.run)
+        assert isinstance(said, socket_client.EngineConnectFailure)
+        assert "it runs below claude, an agent; only a person's own process may ask for it" in said.reason
         assert engine.windows == 0
-        other = await socket_client.connect(Home(f"{comm_home}-other"), environ(), engine.server.site.path, pool.run)
-        assert isinstance(other, socket_client.Unserved)
-        assert other.why.startswith(f"this daemon serves the comm home {comm_home}, and you are on {comm_home}-other")
+        other = await socket_client.connect(
+            CommHome(f"{comm_home}-other"), environ(), engine.server.config.path, pool.run
+        )
+        assert isinstance(other, socket_client.EngineConnectFailure)
+        assert other.reason.startswith(
+            f"this daemon serves the comm home {comm_home}, and you are on {comm_home}-other"
+        )
     nobody = await socket_client.connect(home, environ(), engine._hosting.path, pool.run)
-    assert nobody == socket_client.Unserved(f"nobody answers at {engine._hosting.path}", yet=True)
+    assert nobody == socket_client.EngineConnectFailure(
+        f"nobody answers at {engine._hosting.path}", may_start_soon=True
+    )
     pool.close()
 
 
-async def test_window_when_the_engine_is_of_another_make_then_is_not_let_in(comm_home: Path, pool: Pool) -> None:
+async def test_window_when_the_engine_is_of_another_make_then_is_not_let_in(
+    comm_home: Path, pool: GrowingThreadPool
+) -> None:
     home = put(comm_home)
     path = f"{os.environ['XDG_RUNTIME_DIR']}/foreign.sock"
     says: list[bytes] = []
@@ -334,9 +358,9 @@ async def test_window_when_the_engine_is_of_another_make_then_is_not_let_in(comm
         ):
             says[:] = [line]
             said = await socket_client.connect(home, environ(), path, pool.run)
-            assert isinstance(said, socket_client.Unserved)
-            assert said.why.startswith(why), said
-            assert not said.yet
+            assert isinstance(said, socket_client.EngineConnectFailure)
+            assert said.reason.startswith(why), said
+            assert not said.may_start_soon
     pool.close()
 
 
@@ -347,21 +371,30 @@ async def test_origin_when_a_command_arrives_then_its_handler_knows_the_way_and_
 
     async def record(context, _command):
         origins.append(context.origin)
-        return Outcome(good=True)
+        return CommandOutcome(good=True)
 
-    monkeypatch.setitem(commands.HANDLERS, DropDraft, commands.Handler(record, None, rescan=False))
+    monkeypatch.setitem(commands.HANDLERS, DeleteDraft, commands.CommandHandler(record, None, rescan=False))
     async with client_of(kind, put(comm_home), pool) as at:
-        await at.client.do(DropDraft("slot"))
-        await burst(at.engine.server.site.path, "tui.do", {"command": "drop_draft", "fields": {"slot": "slot"}})
-    window = Origin(Via.HOST) if kind == "local" else Origin(Via.WINDOW, os.getpid())
-    assert [origin._replace(terminal="") for origin in origins] == [window, Origin(Via.SOCKET, os.getpid())]
+        await at.client.run_command(DeleteDraft("slot"))
+        await burst(at.engine.server.config.path, "tui.do", {"command": "drop_draft", "fields": {"slot": "slot"}})
+    window = (
+        CommandOrigin(CommandChannel.HOST) if kind == "local" else CommandOrigin(CommandChannel.WINDOW, os.getpid())
+    )
+    assert [origin._replace(terminal="") for origin in origins] == [
+        window,
+        CommandOrigin(CommandChannel.SOCKET, os.getpid()),
+    ]
 
 
 async def test_caller_when_it_is_turned_away_then_the_log_names_it_and_nothing_is_done(comm_home):
-    async with Engine(put(comm_home), environ(), tick_s=0.1, no_person=lambda *_: "it runs below claude") as engine:
+    async with Engine(put(comm_home), environ(), tick_s=0.1, why_not_user=lambda *_: "it runs below claude") as engine:
         await until(engine.serving.is_set, "the socket")
         request = {"command": SetAway.spec.name, "fields": {"away": True}}
-        assert (await burst(engine.server.site.path, "tui.do", request))["code"] == "not_a_person"
-        (line,) = (line for line in (await engine.do(ReadEvents())).lines if line.what is What.WIRE and not line.good)
+        assert (await burst(engine.server.config.path, "tui.do", request))["code"] == "not_a_person"
+        (line,) = (
+            line
+            for line in (await engine.run_command(ReadEvents())).lines
+            if line.what is EventTopic.WIRE and not line.good
+        )
         assert str(os.getpid()) in line.text
         assert not engine.fleet.away

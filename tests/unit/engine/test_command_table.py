@@ -8,10 +8,10 @@ from typing import get_origin
 
 import pytest
 
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.engine import service
-from sot_tui.engine.asks import command as table
-from sot_tui.engine.client import COMMANDS, Command, CreateRow, Outcome, Send, SetAway
+from sot_tui.engine.client import COMMANDS, Command, CommandOutcome, CreateRow, SendMessage, SetAway
+from sot_tui.engine.command_types import command as table
 from sot_tui.engine.commands import HANDLERS, handles
 from sot_tui.engine.ops import json_values
 
@@ -28,7 +28,9 @@ WRITES = (
 def example(kind):
     """Build a value of a type, with only its required fields."""
     if is_dataclass(kind):
-        return kind(**{f.name: example(json_values.hints(kind)[f.name]) for f in fields(kind) if f.default is MISSING})
+        return kind(
+            **{f.name: example(json_values.get_field_types(kind)[f.name]) for f in fields(kind) if f.default is MISSING}
+        )
     if get_origin(kind) is tuple:
         return ()
     return next(iter(kind)) if issubclass(kind, Enum) else kind()
@@ -45,9 +47,11 @@ def test_command_when_refused_then_its_own_result_type_or_an_error_gives_the_rea
     for report in (command.refused, command.failed):
         try:
             result = report("THE REASON")
-        except Refused as error:
+        except RefusedError as error:
             result = error
-        assert isinstance(result, command.spec.result) or (isinstance(result, Refused) and not command.writes())
+        assert isinstance(result, command.spec.result) or (
+            isinstance(result, RefusedError) and not command.needs_write_access()
+        )
         assert "THE REASON" in repr(result) or name in {"listed", "mark_opened", "rest_writes"}
     assert "nothing was" not in repr(result), "a command that was not answered may have run"
 
@@ -55,12 +59,12 @@ def test_command_when_refused_then_its_own_result_type_or_an_error_gives_the_rea
 @pytest.mark.parametrize("name", f"{USER_ONLY} {WRITES}".split())
 def test_access_when_a_command_was_restricted_then_it_stays_so(name):
     command = example(COMMANDS[name])
-    assert command.writes()
+    assert command.needs_write_access()
     assert command.is_user_only() == (name in USER_ONLY.split())
 
 
 def test_access_when_a_command_carries_an_answer_or_a_prompt_then_it_is_user_only():
-    assert Send("anna", "[answer 0123abcd] yes").is_user_only()
+    assert SendMessage("anna", "[answer 0123abcd] yes").is_user_only()
     assert CreateRow("", "/", task="fix it").is_user_only()
 
 
@@ -68,10 +72,10 @@ def test_access_when_a_command_carries_an_answer_or_a_prompt_then_it_is_user_onl
 def test_access_when_missing_or_unknown_then_it_is_the_strictest(monkeypatch, access):
     monkeypatch.setattr(table, "COMMANDS", {})
 
-    class Careless(Command[Outcome], name="careless", **access):
+    class Careless(Command[CommandOutcome], name="careless", **access):
         pass
 
-    assert Careless().writes()
+    assert Careless().needs_write_access()
     assert Careless().is_user_only()
 
 
@@ -79,7 +83,7 @@ def test_access_when_missing_or_unknown_then_it_is_the_strictest(monkeypatch, ac
 def test_command_when_it_has_no_name_of_its_own_then_it_cannot_be_defined(name):
     with pytest.raises(TypeError, match="name"):
 
-        class Nameless(Command[Outcome], **name):
+        class Nameless(Command[CommandOutcome], **name):
             pass
 
 

@@ -12,8 +12,8 @@ from sot_tui.base import paths
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm import registry
 from sot_tui.engine import liveness
-from sot_tui.engine.client import ClearDone, Recover
-from sot_tui.engine.executors import Pool
+from sot_tui.engine.client import MarkTurnSeen, RecoverLock
+from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
 from tests.e2e import forks
 from tests.screens.real import hold_lock, kill, put
@@ -37,15 +37,15 @@ async def watching(comm_home, *, remote=False):
     kill(hold_lock(home))
     dead = Path(home.lock).rename(comm_home.parent / "dead")
     async with AsyncExitStack() as stack:
-        window = engine = Engine(home, environ(), window=not remote, tick_s=0.1, no_person=lambda *_: "")
+        window = engine = Engine(home, environ(), window=not remote, tick_s=0.1, why_not_user=lambda *_: "")
         await stack.enter_async_context(engine)
         if remote:
-            pool = Pool("test", 2)
+            pool = GrowingThreadPool("test", 2)
             stack.callback(pool.close)
             window = await served(home, engine, pool)
             stack.push_async_callback(window.close)
         await until(lambda: window.fleet.operator in window.fleet.agents and engine.rows, "the join")
-        await engine.core.run("registry", lambda: dead.rename(home.lock))
+        await engine.core.run_in_thread("registry", lambda: dead.rename(home.lock))
         await until(lambda: window.fleet.lock.dead, "the dead lock")
         passes = []
 
@@ -81,9 +81,9 @@ async def test_dead_lock_when_a_window_is_open_then_it_stays_until(comm_home, th
         assert os.path.exists(home.lock)
         match then:
             case "recover":
-                await window.do(Recover(record))
+                await window.run_command(RecoverLock(record))
             case "command":
-                await window.do(ClearDone("anna"))
+                await window.run_command(MarkTurnSeen("anna"))
             case "session":
                 await asyncio.to_thread(forks.run, ["sot-tui", "join"], None, comm_home.parent, environ())
             case "removed":
@@ -111,7 +111,7 @@ async def test_dead_lock_when_the_persons_stamp_is_due_then_it_is_skipped(comm_h
     kill(hold_lock(home))
     dead = Path(home.lock).rename(comm_home.parent / "dead")
     async with Engine(home, environ(), stamp_s=0.05) as engine:
-        leaves, asked = engine._stamps._leaves_lock, []
+        leaves, asked = engine._stamps._should_skip_for_dead_lock, []
 
         async def crash_first(*args):
             if not asked:
@@ -119,7 +119,7 @@ async def test_dead_lock_when_the_persons_stamp_is_due_then_it_is_skipped(comm_h
             asked.append(args)
             return await leaves(*args)
 
-        engine._stamps._leaves_lock = crash_first
+        engine._stamps._should_skip_for_dead_lock = crash_first
         await until(lambda: len(asked) > 2, "two stamps were due")
         assert not list(comm_home.glob(".registry.lock.reclaim.*"))
 
@@ -129,13 +129,13 @@ async def test_write_when_the_engine_looks_while_it_runs_then_its_clearing_is_st
         looked = threading.Event()
 
         def write():
-            registry.touch(engine.core.home, "anna")
+            registry.update_last_seen(engine.core.home, "anna")
             looked.wait(60)
 
-        writing = asyncio.create_task(engine.core.written("the slow write", write))
+        writing = asyncio.create_task(engine.core.write_registry("the slow write", write))
         await until(lambda: not engine.fleet.lock.dead, "a look")
         await asyncio.sleep(0.3)  # three more of them
         looked.set()
         await writing
-        told = [line.text for line in engine.core.journal.after(0) if "was cleared by" in line.text]
+        told = [line.text for line in engine.core.event_buffer.after(0) if "was cleared by" in line.text]
         assert [text.partition(" was cleared by ")[2] for text in told] == ["the slow write"]

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.home import Home
-from sot_tui.engine import desk_store
-from sot_tui.engine.client import Body, Drafts, KeptDraft, Kind, Letter, Sheet
-from sot_tui.engine.desk_store import DeskStore
+from sot_tui.comm.home import CommHome
+from sot_tui.engine import window_state_store
+from sot_tui.engine.client import EditorFile, InboxMessage, MessageBody, MessageKind, SavedDraft, SavedDraftList
+from sot_tui.engine.window_state_store import WindowStateStore
 from tests.faults.disks import Crash, Dying, Failing, steps_of
 from tests.seams import EPOCH, JumpingClock
 
@@ -22,12 +22,12 @@ if TYPE_CHECKING:
 
     from sot_tui.base.disk import Disk
 
-LETTER = Letter(3, Kind.DIRECTED, "anna", "me", "r", "hello", "", read=True, inbox="me", mark="7-5")
-DRAFT = KeptDraft("to:anna", "anna", "half a\nmessage \u2028\x1b", "hello", "FAILED -> @anna: no", left=("a", "b"))
+LETTER = InboxMessage(3, MessageKind.DIRECTED, "anna", "me", "r", "hello", "", read=True, inbox="me", mark="7-5")
+DRAFT = SavedDraft("to:anna", "anna", "half a\nmessage \u2028\x1b", "hello", "FAILED -> @anna: no", left=("a", "b"))
 
 
-def store(folder: Path, home: Home | None = None) -> DeskStore:
-    return DeskStore(home or Home(str(folder / "comm")), str(folder / "state" / "sot" / "tui"))
+def store(folder: Path, home: CommHome | None = None) -> WindowStateStore:
+    return WindowStateStore(home or CommHome(str(folder / "comm")), str(folder / "state" / "sot" / "tui"))
 
 
 def entries(folder: Path) -> list[Path]:
@@ -58,15 +58,15 @@ def test_mark_when_another_line_stands_in_its_place_then_it_does_not_hold(
 
 def test_mark_when_it_is_of_another_comm_home_then_it_does_not_hold(tmp_path: Path) -> None:
     store(tmp_path).mark_opened(LETTER)
-    assert not store(tmp_path, Home(str(tmp_path / "other"))).is_opened("me", 3, "7-5")
+    assert not store(tmp_path, CommHome(str(tmp_path / "other"))).is_opened("me", 3, "7-5")
     os.symlink(tmp_path / "comm", tmp_path / "link")
-    assert store(tmp_path, Home(str(tmp_path / "link"))).is_opened("me", 3, "7-5")
+    assert store(tmp_path, CommHome(str(tmp_path / "link"))).is_opened("me", 3, "7-5")
 
 
 def test_marks_when_there_are_too_many_then_the_newest_are_kept(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(desk_store, "MARKS_LIMIT", 10)
+    monkeypatch.setattr(window_state_store, "MARKS_LIMIT", 10)
     here = store(tmp_path)
     for line in range(1, 30):
         assert here.mark_opened(replace(LETTER, line=line)) == ""
@@ -104,13 +104,13 @@ def test_mark_when_it_cannot_be_kept_then_says_so_and_holds_for_now(tmp_path: Pa
 
 def test_draft_when_kept_then_comes_back_whole_and_private(tmp_path: Path) -> None:
     os.umask(0o022)
-    home = Home(str(tmp_path / "comm"), clock=JumpingClock())
+    home = CommHome(str(tmp_path / "comm"), clock=JumpingClock())
     here = store(tmp_path, home)
-    assert here.drafts() == Drafts()
-    assert here.keep(DRAFT) == ""
-    assert here.keep(replace(DRAFT, slot="", text="second", to_all=True)) == ""
-    assert here.keep(replace(DRAFT, text="changed")) == ""
-    kept = store(tmp_path, home).drafts()
+    assert here.load_drafts() == SavedDraftList()
+    assert here.save_draft(DRAFT) == ""
+    assert here.save_draft(replace(DRAFT, slot="", text="second", to_all=True)) == ""
+    assert here.save_draft(replace(DRAFT, text="changed")) == ""
+    kept = store(tmp_path, home).load_drafts()
     assert kept.faults == ()
     assert [(draft.slot, draft.text, draft.to_all) for draft in kept.drafts] == [
         ("", "second", True),
@@ -126,17 +126,17 @@ def test_draft_when_kept_then_comes_back_whole_and_private(tmp_path: Path) -> No
 
 def test_draft_when_it_is_dropped_then_is_gone(tmp_path: Path) -> None:
     here = store(tmp_path)
-    assert here.drop("to:anna") == ""
-    here.keep(DRAFT)
-    assert here.drop("to:anna") == ""
-    assert here.drafts() == Drafts()
+    assert here.delete_draft("to:anna") == ""
+    here.save_draft(DRAFT)
+    assert here.delete_draft("to:anna") == ""
+    assert here.load_drafts() == SavedDraftList()
 
 
 def test_draft_when_its_every_field_is_odd_then_the_same_comes_back(tmp_path: Path) -> None:
-    odd = KeptDraft("../x\0/", "", "\ud800 \x00 漢\n" * 9, "\x1b[2J", "[/]", to_all=True, left=("", "b"), at="")
-    here = store(tmp_path, Home(str(tmp_path / "comm"), clock=JumpingClock()))
-    here.keep(replace(odd, text=odd.text.replace("\ud800", "?")))
-    (back,) = here.drafts().drafts
+    odd = SavedDraft("../x\0/", "", "\ud800 \x00 漢\n" * 9, "\x1b[2J", "[/]", to_all=True, left=("", "b"), at="")
+    here = store(tmp_path, CommHome(str(tmp_path / "comm"), clock=JumpingClock()))
+    here.save_draft(replace(odd, text=odd.text.replace("\ud800", "?")))
+    (back,) = here.load_drafts().drafts
     assert replace(back, at="") == replace(odd, text=odd.text.replace("\ud800", "?"))
     assert {path.parent.name for path in (tmp_path / "state").rglob("*.json")} == {"drafts"}
 
@@ -144,10 +144,10 @@ def test_draft_when_its_every_field_is_odd_then_the_same_comes_back(tmp_path: Pa
 @pytest.mark.parametrize("garbage", [b"", b"{", b"[]", b'{"slot":"x"}', b'{"slot":1}', b"\xff"])
 def test_draft_when_its_file_is_garbage_then_it_is_named_and_left_alone(tmp_path: Path, garbage: bytes) -> None:
     here = store(tmp_path)
-    here.keep(DRAFT)
+    here.save_draft(DRAFT)
     path = next((tmp_path / "state").rglob("*.json")).with_name("bad.json")
     path.write_bytes(garbage)
-    kept = here.drafts()
+    kept = here.load_drafts()
     assert [draft.slot for draft in kept.drafts] == ["to:anna"]
     assert kept.faults == (f"{path} holds no draft that could be read; it is left alone",)
     assert path.read_bytes() == garbage
@@ -156,14 +156,14 @@ def test_draft_when_its_file_is_garbage_then_it_is_named_and_left_alone(tmp_path
 def test_draft_when_it_is_too_long_or_there_are_too_many_then_says_so(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(desk_store, "DRAFTS_LIMIT", 2)
+    monkeypatch.setattr(window_state_store, "DRAFTS_LIMIT", 2)
     here = store(tmp_path)
-    assert here.keep(replace(DRAFT, text="x" * 1_000_001)) == (
+    assert here.save_draft(replace(DRAFT, text="x" * 1_000_001)) == (
         "this draft is not kept: it is longer than 1000000 characters"
     )
     for slot in "abc":
-        here.keep(replace(DRAFT, slot=slot))
-    kept = here.drafts()
+        here.save_draft(replace(DRAFT, slot=slot))
+    kept = here.load_drafts()
     assert len(kept.drafts) == 2
     assert "3 drafts; 2 of them are shown" in kept.faults[0]
 
@@ -177,21 +177,21 @@ def test_draft_when_any_step_of_the_disk_fails_or_the_process_dies_then_the_old_
     def change(folder: Path, disk: Disk) -> str:
         here = store(folder)
         here._disk = disk
-        return here.keep(new)
+        return here.save_draft(new)
 
     def kept_after(disk: Disk, name: str) -> tuple[str, str]:
         folder = tmp_path / name
         folder.mkdir()
-        store(folder).keep(DRAFT)
+        store(folder).save_draft(DRAFT)
         try:
             said = change(folder, disk)
         except Crash:
             said = "died"
-        (back,) = store(folder).drafts().drafts
+        (back,) = store(folder).load_drafts().drafts
         return said, back.text
 
     (tmp_path / "count").mkdir()
-    store(tmp_path / "count").keep(DRAFT)
+    store(tmp_path / "count").save_draft(DRAFT)
     steps = steps_of(lambda disk: change(tmp_path / "count", disk))
     assert any(step.name == "rename" for step in steps)
     texts = set()
@@ -209,26 +209,26 @@ def test_draft_when_any_step_of_the_disk_fails_or_the_process_dies_then_the_old_
 
 def test_sheet_when_laid_out_then_is_private_and_comes_back_as_the_editor_left_it(tmp_path: Path) -> None:
     here = store(tmp_path)
-    sheet = here.lay_out(b"as it was\n")
+    sheet = here.create_editor_file(b"as it was\n")
     path = tmp_path / "state" / os.path.relpath(sheet.path, tmp_path / "state")
     assert stat.S_IMODE(path.stat().st_mode) == 0o600
     assert stat.S_IMODE(path.parent.stat().st_mode) == 0o700
     path.with_name("message.txt~").write_text("what an editor leaves beside it")
     path.write_bytes("né\r\nw\n\n".encode())
-    assert here.take_up(sheet).text == "né\nw\n"
+    assert here.collect_editor_file(sheet).text == "né\nw\n"
     assert not path.parent.exists()
 
 
 def test_sheet_when_the_editor_removed_it_or_made_it_huge_then_says_so_and_nothing_is_lost(tmp_path: Path) -> None:
     here = store(tmp_path)
-    sheet = here.lay_out(b"x")
+    sheet = here.create_editor_file(b"x")
     with open(sheet.path, "wb") as file:
-        file.truncate(desk_store.SHEET_BYTES + 1)
-    assert here.take_up(sheet).fault.endswith(f"longer than 4194304 bytes; it stays in {sheet.path}")
+        file.truncate(window_state_store.EDITOR_FILE_BYTES + 1)
+    assert here.collect_editor_file(sheet).fault.endswith(f"longer than 4194304 bytes; it stays in {sheet.path}")
     assert os.path.exists(sheet.path)
     os.unlink(sheet.path)
     assert (
-        here.take_up(sheet).fault
+        here.collect_editor_file(sheet).fault
         == f"what the editor wrote could not be read (No such file or directory): {sheet.path}"
     )
 
@@ -238,27 +238,29 @@ def test_sheet_when_the_editor_removed_it_or_made_it_huge_then_says_so_and_nothi
 )
 def test_sheet_when_it_is_none_of_this_store_then_nothing_is_read_or_removed(tmp_path: Path, place: str) -> None:
     here = store(tmp_path)
-    here.lay_out(b"x")
+    here.create_editor_file(b"x")
     path = f"{here.folder}/{place}"
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with open(path, "w") as file:
         file.write("mine")
-    assert here.take_up(Sheet(path)) == Body(fault=f"this is no sheet of this engine: {path}")
+    assert here.collect_editor_file(EditorFile(path)) == MessageBody(fault=f"this is no sheet of this engine: {path}")
     assert os.path.exists(path)
 
 
 def test_sheet_when_its_dashboard_is_gone_then_is_swept_and_a_living_ones_is_not(tmp_path: Path) -> None:
     here = store(tmp_path)
-    living = here.lay_out(b"mine")
+    living = here.create_editor_file(b"mine")
     sheets = os.path.dirname(os.path.dirname(living.path))
     os.mkdir(f"{sheets}/999999999-1")
     with open(f"{sheets}/999999999-1/message.txt", "w") as file:
         file.write("a dead one's")
-    store(tmp_path).lay_out(b"another")
+    store(tmp_path).create_editor_file(b"another")
     assert not os.path.exists(f"{sheets}/999999999-1")
     assert os.path.exists(living.path)
 
 
 def test_sheet_when_there_is_no_room_then_says_so(tmp_path: Path) -> None:
     (tmp_path / "state").write_text("no folder")
-    assert store(tmp_path).lay_out(b"x") == Sheet(fault="there is no file to open an editor with: Not a directory")
+    assert store(tmp_path).create_editor_file(b"x") == EditorFile(
+        fault="there is no file to open an editor with: Not a directory"
+    )

@@ -10,15 +10,15 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.clock import SystemClock
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.comm import registry_lock
-from sot_tui.comm.home import Home, ensure_home
+from sot_tui.comm.home import CommHome, ensure_home
 from sot_tui.engine import home_watch, operator
-from sot_tui.engine.client import ANOTHER_WRITER, Recovery
-from sot_tui.engine.duties import FIRST_PAUSE, Duties
-from sot_tui.engine.executors import Executor, Pool
-from sot_tui.engine.next_fleet import Event, Faulted, Mended
-from sot_tui.engine.registry_observer import Observer
+from sot_tui.engine.client import ANOTHER_WRITER, LockRecoveryStatus
+from sot_tui.engine.executors import GrowingThreadPool, SingleThreadExecutor
+from sot_tui.engine.fleet_events import FleetEvent, ServiceFailed, ServiceRecovered
+from sot_tui.engine.registry_observer import RegistryObserver
+from sot_tui.engine.service_supervisor import FIRST_BACKOFF_SECS, ServiceSupervisor
 from sot_tui.session import identity
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 def test_operator_when_asked_then_has_a_handle_and_a_self_file_that_names_no_row(
     wanted: str, host: str, handle: str, file: str, comm_home: Path
 ) -> None:
-    found = operator.operator_of(Home(str(comm_home)), {"SOT_SELF_HOST": host}, wanted)
+    found = operator.get_operator(CommHome(str(comm_home)), {"SOT_SELF_HOST": host}, wanted)
     if host == "box":
         assert (found.handle, found.pin.self_file) == (handle, f"{comm_home}/self/{file}")
     assert "__" not in os.path.basename(found.pin.self_file)
@@ -47,15 +47,15 @@ def test_operator_when_asked_then_has_a_handle_and_a_self_file_that_names_no_row
 
 
 def test_operator_when_the_settings_name_no_handle_then_is_refused(comm_home: Path) -> None:
-    with pytest.raises(Refused, match="no handle"):
-        operator.operator_of(Home(str(comm_home)), {"SOT_SELF_HOST": "box"}, "no handle")
+    with pytest.raises(RefusedError, match="no handle"):
+        operator.get_operator(CommHome(str(comm_home)), {"SOT_SELF_HOST": "box"}, "no handle")
 
 
 # -- executors and duties -------------------------------------------------------------------------------------------
 
 
 async def test_work_when_handed_over_then_runs_in_the_named_thread_and_its_fault_comes_back() -> None:
-    executor = Executor("test")
+    executor = SingleThreadExecutor("test")
     assert await executor.run(lambda: threading.current_thread().name) == "sot-test"
     with pytest.raises(ZeroDivisionError):
         await executor.run(lambda: 1 // 0)
@@ -65,7 +65,7 @@ async def test_work_when_handed_over_then_runs_in_the_named_thread_and_its_fault
 @pytest.mark.parametrize("busy", [0, 1, 3])
 async def test_pool_when_it_is_used_after_its_close_then_the_work_is_done_and_nobody_waits_for_ever(busy: int) -> None:
     """An engine whose socket's duty ended while it stopped listening waited for its pool, and never ended."""
-    pool, free = Pool("test", 3), threading.Event()
+    pool, free = GrowingThreadPool("test", 3), threading.Event()
     at_work = [asyncio.ensure_future(pool.run(free.wait)) for _ in range(busy)]
     if not busy:
         assert await pool.run(lambda: 1) == 1
@@ -81,7 +81,7 @@ async def test_pool_when_it_is_used_after_its_close_then_the_work_is_done_and_no
 
 async def test_pool_when_the_system_has_no_thread_left_then_nothing_waits_for_one_that_was_never_made() -> None:
     """A box full of processes: what could not be begun says so, and everything goes on as soon as there is room."""
-    pool = Pool("test", 2)
+    pool = GrowingThreadPool("test", 2)
     was = threading.stack_size(1 << 46)  # more than any address space holds, so no thread can be made
     try:
         for _ in range(3):
@@ -96,7 +96,7 @@ async def test_pool_when_the_system_has_no_thread_left_then_nothing_waits_for_on
 
 
 async def test_work_when_nobody_waits_for_it_any_more_then_is_done_all_the_same() -> None:
-    executor = Executor("test")
+    executor = SingleThreadExecutor("test")
     may_go, done = threading.Event(), threading.Event()
 
     def work() -> None:
@@ -112,7 +112,7 @@ async def test_work_when_nobody_waits_for_it_any_more_then_is_done_all_the_same(
 
 
 async def test_duty_when_it_raises_or_ends_then_is_told_and_started_again() -> None:
-    told: list[Event] = []
+    told: list[FleetEvent] = []
     rounds = asyncio.Event()
     tries = 0
 
@@ -120,7 +120,7 @@ async def test_duty_when_it_raises_or_ends_then_is_told_and_started_again() -> N
         nonlocal tries
         tries += 1
         if tries == 1:
-            raise Refused("no way")
+            raise RefusedError("no way")
         if tries == 2:
             well()
             raise OSError("disk gone")
@@ -130,18 +130,18 @@ async def test_duty_when_it_raises_or_ends_then_is_told_and_started_again() -> N
         await asyncio.Event().wait()
 
     async with asyncio.TaskGroup() as group:
-        duties = Duties(group, SystemClock(), told.append)
+        duties = ServiceSupervisor(group, SystemClock(), told.append)
         duties.start("watch", duty)
         async with asyncio.timeout(60):
             await rounds.wait()
-        duties.stop()
-    sentences = [event.sentence for event in told if isinstance(event, Faulted)]
+        duties.stop_all()
+    sentences = [event.message for event in told if isinstance(event, ServiceFailed)]
     assert sentences == [
-        f"no way; next try in {FIRST_PAUSE:g} s",
-        f"OSError: disk gone; next try in {FIRST_PAUSE:g} s",
-        f"it ended; next try in {FIRST_PAUSE * 2:g} s",
+        f"no way; next try in {FIRST_BACKOFF_SECS:g} s",
+        f"OSError: disk gone; next try in {FIRST_BACKOFF_SECS:g} s",
+        f"it ended; next try in {FIRST_BACKOFF_SECS * 2:g} s",
     ]
-    assert Mended("watch") in told
+    assert ServiceRecovered("watch") in told
 
 
 # -- the watch ------------------------------------------------------------------------------------------------------
@@ -164,7 +164,7 @@ async def test_duty_when_it_raises_or_ends_then_is_told_and_started_again() -> N
     ],
 )
 def test_change_when_it_can_change_the_fleet_then_is_a_hint(path: str, says: bool, comm_home: Path) -> None:
-    assert home_watch.says_something(Home(str(comm_home)), f"{comm_home}/{path}") is says
+    assert home_watch.affects_fleet(CommHome(str(comm_home)), f"{comm_home}/{path}") is says
 
 
 @pytest.mark.parametrize(("first", "waits"), [(".registry.lock", False), ("inbox/a.jsonl", True)])
@@ -173,10 +173,10 @@ async def test_watch_when_a_hint_was_given_then_rests_but_not_after_a_lock_that_
 ) -> None:
     """What the holder of a lock writes comes at once, however long its disk took to flush it."""
     monkeypatch.setattr(home_watch, "PAUSE_SECS", 3600.0)
-    home, hints, disk = Home(str(comm_home)), asyncio.Queue[str](), Executor("disk")
+    home, hints, disk = CommHome(str(comm_home)), asyncio.Queue[str](), SingleThreadExecutor("disk")
     ensure_home(home)
     begun = asyncio.Event()
-    watching = asyncio.create_task(home_watch.watch(home, disk, lambda: hints.put_nowait("hint"), begun.set))
+    watching = asyncio.create_task(home_watch.watch_comm_home(home, disk, lambda: hints.put_nowait("hint"), begun.set))
     await asyncio.wait_for(begun.wait(), 60)
     (comm_home / first).write_text("")
     await asyncio.wait_for(hints.get(), 60)
@@ -194,15 +194,15 @@ async def test_watch_when_a_hint_was_given_then_rests_but_not_after_a_lock_that_
 
 
 def test_recover_when_the_lock_is_free_or_anothers_then_leaves_it_alone(comm_home: Path) -> None:
-    home = Home(str(comm_home))
+    home = CommHome(str(comm_home))
     ensure_home(home)
-    observer = Observer(home)
-    assert observer.recover("box:m:b:n:1:2").what is Recovery.ANOTHER
+    observer = RegistryObserver(home)
+    assert observer.recover_lock("box:m:b:n:1:2").what is LockRecoveryStatus.ANOTHER
     lock = comm_home / ".registry.lock"
     lock.write_text("far:m:b:1:1:2\n")
-    found = observer.recover("box:m:b:n:1:2")
+    found = observer.recover_lock("box:m:b:n:1:2")
     assert (found.what, found.sentence) == (
-        Recovery.ANOTHER,
+        LockRecoveryStatus.ANOTHER,
         f"{ANOTHER_WRITER}: it is held by far pid 1 start 2 now",
     )
     assert lock.exists()
@@ -210,13 +210,13 @@ def test_recover_when_the_lock_is_free_or_anothers_then_leaves_it_alone(comm_hom
 
 def test_recover_when_the_proof_does_not_hold_then_gives_the_failed_line(comm_home: Path) -> None:
     """The proof is run again at the key press: what the dialog once showed proves nothing."""
-    home = Home(str(comm_home))
+    home = CommHome(str(comm_home))
     ensure_home(home)
-    held = registry_lock.take(home, registry_lock.Wait.RULED)
-    assert isinstance(held, registry_lock.Held)
+    held = registry_lock.acquire(home, registry_lock.RegistryTimeout.RULED)
+    assert isinstance(held, registry_lock.HeldRegistryLock)
     try:
-        found = Observer(home).recover(held.record.line.rstrip("\n"))
-        assert found.what is Recovery.REFUSED
+        found = RegistryObserver(home).recover_lock(held.record.line.rstrip("\n"))
+        assert found.what is LockRecoveryStatus.REFUSED
         assert found.sentence.startswith(f"registry lock {home.lock} is held by ")
         assert (comm_home / ".registry.lock").exists()
     finally:
@@ -224,10 +224,10 @@ def test_recover_when_the_proof_does_not_hold_then_gives_the_failed_line(comm_ho
 
 
 def test_registry_when_its_bytes_are_the_same_then_is_not_taken_apart_again(comm_home: Path) -> None:
-    home = Home(str(comm_home))
+    home = CommHome(str(comm_home))
     ensure_home(home)
-    observer = Observer(home)
-    first, second = observer.registry(), observer.registry()
+    observer = RegistryObserver(home)
+    first, second = observer.read_registry(), observer.read_registry()
     assert first.agents is second.agents  # type: ignore[union-attr]  # both were read well
 
 
@@ -239,10 +239,10 @@ def test_operator_when_the_home_is_reached_otherwise_or_was_moved_then_is_the_sa
     linked, moved = comm_home.parent / "linked", comm_home.parent / "moved"
 
     def sender(path: Path) -> str | None:
-        home = Home(str(path))
-        person = operator.operator_of(home, environ, "")
-        assert operator.join(home, environ, person) == "operator-box"
-        return identity.sender_fault(operator.verified(home, environ, person))
+        home = CommHome(str(path))
+        person = operator.get_operator(home, environ, "")
+        assert operator.join_as_operator(home, environ, person) == "operator-box"
+        return identity.send_refusal_reason(operator.verify_operator(home, environ, person))
 
     comm_home.parent.mkdir(exist_ok=True)
     assert sender(comm_home) is None

@@ -12,18 +12,18 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.base.clock import SystemClock, stamp
+from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.comm import inbox_lock
-from sot_tui.comm.inbox_lock import Grip, Held
-from sot_tui.engine.executors import Pool
-from sot_tui.engine.mail.filer import Filed, Filer, NotFiled, Request
+from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.mail.filer import FilingFailure, FilingRequest, FilingSuccess, MessageFiler
 from tests.faults.disks import Counting, Step
 from tests.mailbox import mail_home
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 
 class Flushes(Counting):
@@ -45,14 +45,16 @@ class Flushes(Counting):
 class Site:
     """A filer of one box, and the inbox it files into."""
 
-    def __init__(self, home: Home, disk: Flushes, pool: Pool) -> None:
+    def __init__(self, home: CommHome, disk: Flushes, pool: GrowingThreadPool) -> None:
         self.home, self.disk = home, disk
         self.log: list[tuple[str, bool]] = []
-        self.filer = Filer(home, os.environ, "atlas", pool.run, lambda words, good: self.log.append((words, good)))
+        self.filer = MessageFiler(
+            home, os.environ, "atlas", pool.run, lambda words, good: self.log.append((words, good))
+        )
 
-    def send(self, *texts: str) -> list[asyncio.Task[Filed | NotFiled]]:
+    def send(self, *texts: str) -> list[asyncio.Task[FilingSuccess | FilingFailure]]:
         """Hand messages over, each by a sender of its own."""
-        return [asyncio.create_task(self.filer.file(Request("a", "h", text))) for text in texts]
+        return [asyncio.create_task(self.filer.file(FilingRequest("a", "h", text))) for text in texts]
 
     def there(self) -> list[str]:
         """Return the texts in the inbox."""
@@ -63,19 +65,19 @@ class Site:
 def site(comm_home: Path) -> Iterator[Site]:
     disk = Flushes()
     home = mail_home(comm_home, disk=disk)
-    agents = {"h": {"host": "atlas", "last_seen": stamp(SystemClock().now())}}
+    agents = {"h": {"host": "atlas", "last_seen": format_timestamp(SystemClock().now())}}
     Path(home.registry).write_text(json.dumps({"protocol_version": 1, "agents": agents}))
-    pool = Pool("test", 8)
+    pool = GrowingThreadPool("test", 8)
     yield Site(home, disk, pool)
     pool.close()
 
 
-async def held_up(site: Site, first: str, *texts: str) -> list[asyncio.Task[Filed | NotFiled]]:
+async def held_up(site: Site, first: str, *texts: str) -> list[asyncio.Task[FilingSuccess | FilingFailure]]:
     """Hand messages over while another process writes: the first waits for its lock, the others for the first."""
-    held = inbox_lock.take(site.home, "h", Grip.WRITER, "none@m1", 0)
-    assert isinstance(held, Held)
+    held = inbox_lock.acquire(site.home, "h", LockMode.WRITER, "none@m1", 0)
+    assert isinstance(held, HeldInboxLock)
     sent = site.send(first)
-    while not any(step.name == "lock" and step.args[1] == Grip.WRITER.value for step in site.disk.steps):  # noqa: ASYNC110
+    while not any(step.name == "lock" and step.args[1] == LockMode.WRITER.value for step in site.disk.steps):  # noqa: ASYNC110
         await asyncio.sleep(0.005)  # until a thread of the filer blocks for the lock
     sent += site.send(*texts)
     await asyncio.sleep(0)
@@ -85,7 +87,7 @@ async def held_up(site: Site, first: str, *texts: str) -> list[asyncio.Task[File
 
 async def test_messages_when_they_wait_for_one_inbox_then_one_flush_keeps_them_all(site: Site) -> None:
     sent = await held_up(site, "first", "b", "c", "d")
-    assert await asyncio.gather(*sent) == [Filed()] * 4
+    assert await asyncio.gather(*sent) == [FilingSuccess()] * 4
     assert site.there() == ["first", "b", "c", "d"]
     assert site.disk.flushed == 2
 
@@ -93,18 +95,18 @@ async def test_messages_when_they_wait_for_one_inbox_then_one_flush_keeps_them_a
 async def test_messages_when_their_flush_fails_then_all_of_them_are_refused_and_none_is_there(site: Site) -> None:
     site.disk.failing = {2}
     sent = await held_up(site, "first", "b", "c")
-    failed = NotFiled("file_failed", "the append failed: Input/output error")
-    assert await asyncio.gather(*sent) == [Filed(), failed, failed]
+    failed = FilingFailure("file_failed", "the append failed: Input/output error")
+    assert await asyncio.gather(*sent) == [FilingSuccess(), failed, failed]
     assert site.there() == ["first"]
     assert Counter(site.log) == {(f"mail to @h was not filed: {failed.sentence}", False): 2}
-    assert await asyncio.gather(*site.send("later")) == [Filed()]
+    assert await asyncio.gather(*site.send("later")) == [FilingSuccess()]
 
 
 async def test_messages_when_the_sender_of_one_is_gone_then_the_others_are_answered(site: Site) -> None:
     first, gone, other = await held_up(site, "first", "gone", "other")
     first.cancel()
     gone.cancel()
-    assert await other == Filed()
+    assert await other == FilingSuccess()
     assert site.there() == ["first", "gone", "other"]
 
 
@@ -112,7 +114,7 @@ async def test_messages_when_the_thread_breaks_then_each_sender_hears_of_it_and_
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as broken:
-        broken.setattr("sot_tui.comm.frames.frame", lambda *_: 1 / 0)
+        broken.setattr("sot_tui.comm.frames.encode_frame", lambda *_: 1 / 0)
         faults = await asyncio.gather(*site.send("a", "b"), return_exceptions=True)
     assert [type(fault) for fault in faults] == [ZeroDivisionError] * 2
-    assert await asyncio.gather(*site.send("later")) == [Filed()]
+    assert await asyncio.gather(*site.send("later")) == [FilingSuccess()]

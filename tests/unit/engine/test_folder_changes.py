@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.engine import folder_changes
-from sot_tui.engine.core import Core
-from sot_tui.engine.doors.requests import Requests
-from sot_tui.engine.duties import give_up
-from sot_tui.engine.rows.dialogs import Dialogs
-from sot_tui.engine.session_watch import SessionWatch
-from sot_tui.fleet.values import Fleet, Stance
+from sot_tui.engine.answers.requests import PendingRequests
+from sot_tui.engine.core import EngineCore
+from sot_tui.engine.rows.dialogs import TerminalDialogs
+from sot_tui.engine.service_supervisor import cancel_and_wait
+from sot_tui.engine.session_watch import SessionWatcher
+from sot_tui.fleet.values import EngineRole, Fleet
 from tests.unit.engine.test_engine_home import until
 
 linux = pytest.mark.skipif(sys.platform != "linux", reason="inotify")
@@ -25,7 +25,7 @@ def following(folder):
     told = set()
 
     async def follow():
-        async for paths in folder_changes.batches([str(folder)], None, secs=900, step_ms=10, most_ms=50):
+        async for paths in folder_changes.watch_folders([str(folder)], None, secs=900, step_ms=10, debounce_ms=50):
             told.update(map(os.path.basename, paths))
 
     return asyncio.create_task(follow()), told
@@ -34,8 +34,8 @@ def following(folder):
 @pytest.fixture
 def steps(monkeypatch):
     """Return a list that grows with each step of the watcher."""
-    steps, is_set = [], folder_changes._Stop.is_set
-    monkeypatch.setattr(folder_changes._Stop, "is_set", lambda stop: steps.append(stop) or is_set(stop))
+    steps, is_set = [], folder_changes._BlockingStopEvent.is_set
+    monkeypatch.setattr(folder_changes._BlockingStopEvent, "is_set", lambda stop: steps.append(stop) or is_set(stop))
     return steps
 
 
@@ -56,7 +56,7 @@ async def test_watcher_when_nothing_happens_then_it_takes_no_step_and_each_kind_
         write(tmp_path / name)
         await until(lambda name=name: name in told, name)
         await until(lambda: steps[0]._awake <= 0, "it rests again")
-    await give_up(task)
+    await cancel_and_wait(task)
     with pytest.raises(OSError, match="Bad file descriptor"):
         os.fstat(steps[0].events)
 
@@ -64,7 +64,7 @@ async def test_watcher_when_nothing_happens_then_it_takes_no_step_and_each_kind_
 @linux
 async def test_watcher_when_watchfiles_hears_of_a_change_late_then_it_has_not_gone_to_rest_for_good(tmp_path):
     """On a busy machine its other thread can stand still for longer than the steps that follow an event at once."""
-    stop = folder_changes._Stop([str(tmp_path)], 900)
+    stop = folder_changes._BlockingStopEvent([str(tmp_path)], 900)
     (tmp_path / "made").touch()
     try:
         await asyncio.wait_for(asyncio.to_thread(lambda: [stop.is_set() for _ in range(8)]), 60)
@@ -78,16 +78,18 @@ async def test_watcher_when_watchfiles_polls_then_it_never_rests(tmp_path, steps
     await until(lambda: len(steps) > 2, "it goes on")
     (tmp_path / "made").touch()
     await until(lambda: "made" in told, "the change")
-    await give_up(task)
+    await cancel_and_wait(task)
 
 
 @linux
 async def test_sessions_when_their_folder_is_made_anew_then_it_is_watched_anew(comm_home, steps):
     folder = Path.home() / ".claude/sessions"
     folder.mkdir(parents=True)
-    core = Core(Home(str(comm_home)), os.environ, Fleet(stance=Stance.VIEWER))
+    core = EngineCore(CommHome(str(comm_home)), os.environ, Fleet(stance=EngineRole.VIEWER))
     task = asyncio.create_task(
-        SessionWatch(core, Requests(core), "", 900, Dialogs(core.home.clock), lambda: None).run(lambda: None)
+        SessionWatcher(core, PendingRequests(core), "", 900, TerminalDialogs(core.home.clock), lambda: None).run(
+            lambda: None
+        )
     )
     try:
         await until(lambda: steps, "it watches")
@@ -95,5 +97,5 @@ async def test_sessions_when_their_folder_is_made_anew_then_it_is_watched_anew(c
         folder.mkdir()
         await until(lambda: len(set(steps)) > 1, "another watch")
     finally:
-        await give_up(task)
+        await cancel_and_wait(task)
         await core.close()

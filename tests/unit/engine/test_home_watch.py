@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 
 from sot_tui.comm import frames, inbox, mounts
-from sot_tui.comm.home import Home, ensure_home
+from sot_tui.comm.home import CommHome, ensure_home
 from sot_tui.engine import home_watch
-from sot_tui.engine.asks.frozen_dataclass import frozen
-from sot_tui.engine.desk_store import DeskStore
-from sot_tui.engine.duties import give_up
-from sot_tui.engine.executors import Executor
-from sot_tui.engine.mail.mailroom import Mailroom
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.engine.executors import SingleThreadExecutor
+from sot_tui.engine.mail.mail_service import MailService
+from sot_tui.engine.service_supervisor import cancel_and_wait
+from sot_tui.engine.window_state_store import WindowStateStore
 from tests.unit.engine.test_engine_home import until
 
 NAMES = [f"a.{number}" for number in range(200)]
@@ -24,36 +24,41 @@ NAMES = [f"a.{number}" for number in range(200)]
 
 @pytest.fixture
 def home(comm_home, monkeypatch):
-    home = Home(str(comm_home))
+    home = CommHome(str(comm_home))
     ensure_home(home)
     mounts.record_lock_manager(home, named_hub=True)
-    monkeypatch.setattr(home_watch, "IN_TURN", 0)
+    monkeypatch.setattr(home_watch, "MAILBOXES_PER_SCAN", 0)
     monkeypatch.setattr(home_watch, "CHECK_SECS", 0.05)
     if mount := mounts.home_mount(home):
-        monkeypatch.setattr(home_watch, "_LOCAL_KINDS", {mount.kind})
+        monkeypatch.setattr(home_watch, "_LOCAL_KINDS", {mount.fs_type})
     return home
 
 
 @asynccontextmanager
 async def watching(home):
-    boxes, disk, begun, hint = home_watch.Mailboxes(), Executor("disk"), asyncio.Event(), asyncio.Event()
-    task = asyncio.create_task(home_watch.watch(home, disk, hint.set, begun.set, boxes))
+    boxes, disk, begun, hint = (
+        home_watch.MailboxChangeTracker(),
+        SingleThreadExecutor("disk"),
+        asyncio.Event(),
+        asyncio.Event(),
+    )
+    task = asyncio.create_task(home_watch.watch_comm_home(home, disk, hint.set, begun.set, boxes))
     try:
         await until(begun.is_set, "it watches")
-        assert boxes.due(NAMES) == set(NAMES)
+        assert boxes.take_handles_to_check(NAMES) == set(NAMES)
         yield boxes, hint, task
     finally:
-        await give_up(task)
+        await cancel_and_wait(task)
         assert await disk.close(60)
 
 
 async def test_mailboxes_when_writes_are_reported_then_only_those_are_due_and_all_once_the_watch_ends(home):
     async with watching(home) as (boxes, _, _):
-        assert not boxes.due(NAMES)
+        assert not boxes.take_handles_to_check(NAMES)
         for name, path in (("a.7", home.inbox("a.7")), ("a.9", home.cursor("a.9"))):
             Path(path).touch()
-            await until(lambda name=name: boxes.due(NAMES) == {name}, "it alone is due")
-    assert boxes.due(NAMES) == boxes.due(NAMES) == set(NAMES)
+            await until(lambda name=name: boxes.take_handles_to_check(NAMES) == {name}, "it alone is due")
+    assert boxes.take_handles_to_check(NAMES) == boxes.take_handles_to_check(NAMES) == set(NAMES)
 
 
 async def test_mailboxes_when_writes_may_go_unreported_then_all_are_due_at_every_look(home, monkeypatch):
@@ -61,11 +66,11 @@ async def test_mailboxes_when_writes_may_go_unreported_then_all_are_due_at_every
     async with watching(home) as (boxes, hint, _):
         Path(home.inbox("a.7")).touch()
         await until(hint.is_set, "a hint")
-        assert boxes.due(NAMES) == set(NAMES)
+        assert boxes.take_handles_to_check(NAMES) == set(NAMES)
 
 
 async def test_watch_when_a_new_folder_has_the_old_ones_number_then_it_ends_all_the_same(home, monkeypatch):
-    monkeypatch.setattr(home_watch, "_which", lambda _: [])
+    monkeypatch.setattr(home_watch, "_get_folder_ids", lambda _: [])
     async with watching(home) as (_, _, task):
         shutil.rmtree(home.inboxes)
         os.mkdir(home.inboxes)
@@ -74,18 +79,18 @@ async def test_watch_when_a_new_folder_has_the_old_ones_number_then_it_ends_all_
 
 
 def test_mailboxes_when_no_event_names_them_then_each_has_its_turn():
-    boxes = home_watch.Mailboxes()
-    boxes.start_over(reported=True)
-    boxes.due(NAMES)
-    assert sorted(name for _ in range(4) for name in boxes.due(NAMES)) == sorted(NAMES)
+    boxes = home_watch.MailboxChangeTracker()
+    boxes.reset(reliable=True)
+    boxes.take_handles_to_check(NAMES)
+    assert sorted(name for _ in range(4) for name in boxes.take_handles_to_check(NAMES)) == sorted(NAMES)
 
 
 def test_count_when_a_mailbox_is_not_due_then_it_is_made_only_if_there_is_none_yet(home, tmp_path):
-    room = Mailroom(home, os.environ, DeskStore(home, str(tmp_path)))
-    assert room.counted(["a", "../b"], ()).keys() == {"a"}
-    inbox.file_lines(home, "a", frames.frame("b", "a", "b", "hello", "2026-05-29T18:04:00Z"))
-    assert not room.counted(["a"], ())
-    assert room.counted(["a"], {"a"})["a"].unread == 1
+    room = MailService(home, os.environ, WindowStateStore(home, str(tmp_path)))
+    assert room.count_changed_inboxes(["a", "../b"], ()).keys() == {"a"}
+    inbox.append_lines(home, "a", frames.encode_frame("b", "a", "b", "hello", "2026-05-29T18:04:00Z"))
+    assert not room.count_changed_inboxes(["a"], ())
+    assert room.count_changed_inboxes(["a"], {"a"})["a"].unread == 1
 
 
 def test_frozen_when_used_then_behaves_as_a_frozen_dataclass():

@@ -14,17 +14,17 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.errors import Refused
-from sot_tui.comm.home import Home
-from sot_tui.engine import next_fleet
-from sot_tui.engine.client import ClearDone, Outcome, ReadEvents, SetAside, What
-from sot_tui.engine.daemon import until_needless
-from sot_tui.engine.executors import Pool
-from sot_tui.engine.hand_over import Leaving
+from sot_tui.base.errors import RefusedError
+from sot_tui.comm.home import CommHome
+from sot_tui.engine import fleet_events
+from sot_tui.engine.client import CommandOutcome, EventTopic, MarkTurnSeen, ReadEvents, SnoozeNeed
+from sot_tui.engine.daemon import stop_when_idle
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.hand_over import DaemonHandover
 from sot_tui.engine.hosting import HOST_TRY_SECS, READ_ONLY
-from sot_tui.engine.window.connection import Connection
-from sot_tui.engine.window.host_or_client import AGAIN_SECS, RACE_SECS
-from sot_tui.fleet.values import Fleet, RowSeen, Stance
+from sot_tui.engine.window.connection import EngineConnection
+from sot_tui.engine.window.host_or_client import RACE_SECS, RECONNECT_SECS
+from sot_tui.fleet.values import EngineRole, Fleet, RowSnapshot
 from sot_tui.session import ancestry
 from sot_tui.wire import daemon_lock
 from tests.screens.real import DEADLINE_SECS, entry, put
@@ -37,28 +37,31 @@ TAKEN_OVER_SECS = 3.0
 """Another dashboard takes over the duties within three seconds."""
 
 
-def connect(home: Home) -> Connection:
+def connect(home: CommHome) -> EngineConnection:
     # The test itself may run below an agent; who is a person is tested by processes of their own.
-    return Connection(home, environ(), no_person=lambda _home, _pid: "")
+    return EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")
 
 
 async def test_connection_when_it_is_the_first_then_hosts_and_the_second_is_its_client_in_full(comm_home: Path) -> None:
     home = put(comm_home, anna=DONE)
     async with connect(home) as first, connect(home) as second:
-        assert (first.fleet.stance, second.fleet.stance) == (Stance.HOST, Stance.HOST)
+        assert (first.fleet.stance, second.fleet.stance) == (EngineRole.HOST, EngineRole.HOST)
         await until(lambda: second.fleet.operator in second.fleet.agents, "the join")
-        assert (await second.do(ClearDone("anna"))).good
+        assert (await second.run_command(MarkTurnSeen("anna"))).good
         assert "done" not in entry(home, "anna")
         await until(
-            lambda: next_fleet._visible(first.fleet) == next_fleet._visible(second.fleet), "the very same fleet"
+            lambda: (
+                fleet_events._strip_volatile_fields(first.fleet) == fleet_events._strip_volatile_fields(second.fleet)
+            ),
+            "the very same fleet",
         )
-        lines = (await second.do(ReadEvents())).lines
-        assert sum(line.what is What.OPERATOR for line in lines) == 1
+        lines = (await second.run_command(ReadEvents())).lines
+        assert sum(line.what is EventTopic.OPERATOR for line in lines) == 1
         told: list[None] = []
         second.listen(lambda: told.append(None))()
         put(comm_home, bob=DONE)
         await until(lambda: "bob" in second.fleet.agents, "it is live")
-        assert (await second.do(SetAside("bob"))).good
+        assert (await second.run_command(SnoozeNeed("bob"))).good
         await until(lambda: "bob" in first.fleet.aside, "one engine")
         assert not told
 
@@ -71,24 +74,26 @@ class Broken(Disk):
 
 
 async def test_connection_when_the_engine_cannot_start_then_commands_fail_and_close_raises_why(comm_home: Path) -> None:
-    connection = connect(Home(str(comm_home), disk=Broken()))
+    connection = connect(CommHome(str(comm_home), disk=Broken()))
     with pytest.raises(LookupError, match="nobody expects this of "):
         async with connection:
-            assert await connection.do(ClearDone("anna")) == ClearDone("anna").refused("there is no engine")
+            assert await connection.run_command(MarkTurnSeen("anna")) == MarkTurnSeen("anna").refused(
+                "there is no engine"
+            )
     assert not connection._thread.is_alive()
 
 
 async def test_command_when_sent_before_the_start_then_waits_for_the_engine(comm_home: Path) -> None:
     home = put(comm_home, anna=DONE)
     connection = connect(home)
-    sent = asyncio.create_task(connection.do(ClearDone("anna")))
+    sent = asyncio.create_task(connection.run_command(MarkTurnSeen("anna")))
     await asyncio.sleep(0)
     assert not sent.done()
     async with connection:
         assert (await sent).good
     assert "done" not in entry(home, "anna")
-    with pytest.raises(Refused, match="closing"):
-        await connection.do(ClearDone("anna"))
+    with pytest.raises(RefusedError, match="closing"):
+        await connection.run_command(MarkTurnSeen("anna"))
 
 
 async def test_engine_when_the_ui_loop_is_blocked_then_it_works_on_and_notifies_once(comm_home: Path) -> None:
@@ -119,11 +124,11 @@ async def test_connection_when_its_host_leaves_then_takes_over_and_what_was_aske
         async with connect(home) as second, connect(home) as third:
             await until(lambda: third.fleet.operator in third.fleet.agents, "the join")
             leaving = asyncio.create_task(stack.aclose())
-            await until(lambda: Stance.VIEWER in {second.fleet.stance, third.fleet.stance}, "they notice")
-            assert (await second.do(ClearDone("anna"))).good
+            await until(lambda: EngineRole.VIEWER in {second.fleet.stance, third.fleet.stance}, "they notice")
+            assert (await second.run_command(MarkTurnSeen("anna"))).good
             await leaving
             for one in (second, third):
-                await until(lambda one=one: one.fleet.stance is Stance.HOST, "it goes on")  # type: ignore[misc]
+                await until(lambda one=one: one.fleet.stance is EngineRole.HOST, "it goes on")  # type: ignore[misc]
             await until(lambda: not third.fleet.agents["anna"].done, "one engine for both")
             assert not first.parting_message
 
@@ -135,56 +140,56 @@ async def test_connection_when_the_other_engine_is_not_for_it_then_looks_and_say
         await stack.enter_async_context(connect(home))
         async with connect(other) as second:
             await until(lambda: second.fleet.stance_why, "its reason")
-            assert second.fleet.stance is Stance.VIEWER
+            assert second.fleet.stance is EngineRole.VIEWER
             why = second.fleet.stance_why
             assert why.startswith(f"the dashboard of pid {os.getpid()} hosts {home.path} and serves no window here: ")
             assert "XDG_STATE_HOME" in why
             await until(lambda: "bob" in second.fleet.agents, "it looks at its own")
-            refused = await second.do(ClearDone("bob"))
-            assert refused == Outcome(good=False, sentence=f"{why}; nothing was written")
+            refused = await second.run_command(MarkTurnSeen("bob"))
+            assert refused == CommandOutcome(good=False, sentence=f"{why}; nothing was written")
             await stack.aclose()
-            await until(lambda: second.fleet.stance is Stance.HOST, "it takes over")
-            assert (await second.do(ClearDone("bob"))).good
+            await until(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
+            assert (await second.run_command(MarkTurnSeen("bob"))).good
 
 
 async def test_connection_when_the_lock_is_held_and_nobody_serves_then_looks_and_is_served_once_somebody_does(
     comm_home: Path,
 ) -> None:
     home = put(comm_home, anna=DONE)
-    held = daemon_lock.take(home, environ(), "daemon")
-    assert isinstance(held, daemon_lock.Held)
+    held = daemon_lock.try_acquire(home, environ(), "daemon")
+    assert isinstance(held, daemon_lock.HeldDaemonLock)
     async with connect(home) as one:
         await until(lambda: one.fleet.stance_why, "its reason")
         assert f"the daemon of pid {os.getpid()} hosts and serves no window here: nobody answers at " in (
             one.fleet.stance_why
         )
         daemon_lock.release(home, held)
-        await until(lambda: one.fleet.stance is Stance.HOST, "it takes over")
+        await until(lambda: one.fleet.stance is EngineRole.HOST, "it takes over")
 
 
 async def test_connection_when_it_may_only_look_then_asks_for_no_lock_and_no_engine(comm_home: Path) -> None:
     home = put(comm_home, anna=DONE)
-    async with Connection(home, environ(), readonly=True) as one:
-        assert (one.fleet.stance, one.fleet.stance_why) == (Stance.READ_ONLY, READ_ONLY)
+    async with EngineConnection(home, environ(), readonly=True) as one:
+        assert (one.fleet.stance, one.fleet.stance_why) == (EngineRole.READ_ONLY, READ_ONLY)
         assert not os.path.exists(paths.daemon_lock(environ()))
 
 
 # -- leaving ----------------------------------------------------------------------------------------------------------
 
-ROW = RowSeen("ws-a-1", "a", "a", "/a", "claude", "ready")
+ROW = RowSnapshot("ws-a-1", "a", "a", "/a", "claude", "ready")
 
 
 @pytest.fixture(autouse=True)
 def _patient_hand_over(monkeypatch):
-    monkeypatch.setattr("sot_tui.engine.hand_over.COME_SECS", DEADLINE_SECS)
+    monkeypatch.setattr("sot_tui.engine.hand_over.DAEMON_START_SECS", DEADLINE_SECS)
 
 
 @pytest.fixture
 def _daemons_end() -> Iterator[None]:
     """End the daemon that a hand-over has started, and see it gone."""
     yield
-    said = daemon_lock.last_holder(Home("/"), os.environ)
-    assert said.what == "daemon"
+    said = daemon_lock.read_last_holder(CommHome("/"), os.environ)
+    assert said.process_kind == "daemon"
     os.kill(int(said.pid), signal.SIGTERM)
     deadline = time.monotonic() + DEADLINE_SECS
     while os.waitpid(int(said.pid), os.WNOHANG) == (0, 0):
@@ -192,28 +197,28 @@ def _daemons_end() -> Iterator[None]:
         time.sleep(0.02)
 
 
-async def left(home: Home, on_leave: str, rows: int) -> tuple[str, str]:
+async def left(home: CommHome, on_leave: str, rows: int) -> tuple[str, str]:
     """Begin and settle a hand-over with so many rows; return the sentence, and who has the lock."""
-    pool = Pool("test", 2)
-    leaving = Leaving(home, environ(), pool.run)
+    pool = GrowingThreadPool("test", 2)
+    leaving = DaemonHandover(home, environ(), pool.run)
     async with connect(home) as one:
         fleet = one.fleet._replace(rows={str(number): ROW for number in range(rows)})
-        await leaving.begin(fleet, on_leave)
-    await leaving.settle()
+        await leaving.start_daemon_if_needed(fleet, on_leave)
+    await leaving.wait_for_daemon()
     pool.close()
-    return leaving.sentence, daemon_lock.last_holder(home, environ()).what
+    return leaving.exit_message, daemon_lock.read_last_holder(home, environ()).process_kind
 
 
 @pytest.mark.usefixtures("_daemons_end")
 async def test_leaving_when_rows_run_then_a_daemon_has_the_duties_before_it_is_said(comm_home: Path) -> None:
     home = put(comm_home)
     sentence, what = await left(home, "rows", 2)
-    pid = daemon_lock.last_holder(home, environ()).pid
+    pid = daemon_lock.read_last_holder(home, environ()).pid
     assert (sentence, what) == ("Your 2 agents keep running. Run sot-tui to come back", "daemon")
     assert os.getsid(int(pid)) == int(pid)
-    if not ancestry.not_a_person(home, os.getpid()):  # the daemon asks who this test is
+    if not ancestry.non_user_reason(home, os.getpid()):  # the daemon asks who this test is
         async with connect(home) as again:
-            await until(lambda: again.fleet.stance is Stance.HOST, "a window of the daemon's")
+            await until(lambda: again.fleet.stance is EngineRole.HOST, "a window of the daemon's")
             await until(lambda: again.fleet.operator in again.fleet.agents, "the person is back")
 
 
@@ -231,9 +236,9 @@ async def test_leaving_when_another_window_is_open_then_that_one_takes_over_and_
             await until(lambda: second.fleet.operator in second.fleet.agents, "the join")
             await stack.aclose()
             assert not first.parting_message
-            await until(lambda: second.fleet.stance is Stance.HOST, "it takes over")
-            assert daemon_lock.last_holder(home, environ()).what == "dashboard"
-            monkeypatch.setattr(Leaving, "begin", _nothing)  # its own end is another test's
+            await until(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
+            assert daemon_lock.read_last_holder(home, environ()).process_kind == "dashboard"
+            monkeypatch.setattr(DaemonHandover, "start_daemon_if_needed", _nothing)  # its own end is another test's
 
 
 async def _nothing(*_: object) -> None:
@@ -254,14 +259,16 @@ async def test_leaving_when_no_daemon_is_wanted_then_none_is_started(
 
 async def test_leaving_when_the_daemon_cannot_run_then_says_where_it_says_why(comm_home: Path) -> None:
     home = put(comm_home)
-    pool = Pool("test", 2)
+    pool = GrowingThreadPool("test", 2)
     os.makedirs(paths.daemon_lock(environ()))
-    leaving = Leaving(home, environ(), pool.run)
-    await leaving.begin(Fleet(rows={"a": ROW}), "always")
-    await leaving.settle()
+    leaving = DaemonHandover(home, environ(), pool.run)
+    await leaving.start_daemon_if_needed(Fleet(rows={"a": ROW}), "always")
+    await leaving.wait_for_daemon()
     pool.close()
     log = Path(paths.daemon_log(environ()))
-    assert leaving.sentence.startswith("Your agent keeps running, but without the daemon: sotd run ended with 1; why: ")
+    assert leaving.exit_message.startswith(
+        "Your agent keeps running, but without the daemon: sotd run ended with 1; why: "
+    )
     assert "daemon.lock could not be opened: Is a directory" in log.read_text()
 
 
@@ -270,7 +277,7 @@ async def test_daemon_when_it_was_started_for_the_rows_then_ends_a_while_after_t
         await until(lambda: engine.rows is not None, "its own rows: none")
         engine.core.fleet = engine.fleet._replace(rows={"a": ROW})
         told = asyncio.Event()
-        waiting = asyncio.create_task(until_needless(engine, told, 0.3))
+        waiting = asyncio.create_task(stop_when_idle(engine, told, 0.3))
         await asyncio.sleep(0.6)
         assert not told.is_set()
         engine.core.fleet = engine.fleet._replace(rows={"a": ROW._replace(phase="ended_no_respawn")}, away=True)
@@ -282,4 +289,4 @@ async def test_daemon_when_it_was_started_for_the_rows_then_ends_a_while_after_t
 
 
 def test_takeover_when_each_pause_is_waited_out_then_it_is_within_three_seconds() -> None:
-    assert RACE_SECS + AGAIN_SECS + HOST_TRY_SECS < TAKEN_OVER_SECS
+    assert RACE_SECS + RECONNECT_SECS + HOST_TRY_SECS < TAKEN_OVER_SECS

@@ -14,35 +14,35 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base import about, paths
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.comm import frames, inbox, registry
-from sot_tui.comm.home import Home, ensure_home
+from sot_tui.comm.home import CommHome, ensure_home
 from sot_tui.engine import client, hosting
 from sot_tui.engine.client import (
-    Broadcast,
-    BroadcastDone,
-    ClearDone,
-    DropDraft,
-    KeepDraft,
-    KeptDraft,
-    LayOut,
-    Leave,
-    Listed,
-    OpenMail,
-    Outcome,
+    AdvanceCursor,
+    BroadcastResult,
+    CommandOutcome,
+    CreateEditorFile,
+    DeleteDraft,
+    EditorFile,
+    EventTopic,
+    LockRecoveryResult,
+    LockRecoveryStatus,
+    MarkTurnSeen,
     ReadEvents,
-    Recover,
-    Recovered,
-    Recovery,
-    Send,
-    SetAside,
-    Sheet,
-    What,
+    ReadInbox,
+    RecoverLock,
+    RemoveStaleHandle,
+    SavedDraft,
+    SaveDraft,
+    SendBroadcast,
+    SendMessage,
+    SnoozeNeed,
 )
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.values import Aside, MailCount, Reading, Stance
-from tests.peer import Peer
+from sot_tui.fleet.values import EngineRole, MailCountStatus, RegistryReadStatus, Snooze
+from tests.peer import ScriptedDaemon
 from tests.screens.real import DEADLINE_SECS, hold_lock, kill, put
 from tests.seams import MountedDisk
 
@@ -58,8 +58,8 @@ def environ() -> dict[str, str]:
     return {**os.environ, "SOT_SELF_HOST": "box"}
 
 
-def engine(home: Home, only_look: str = "") -> Engine:
-    return Engine(home, environ(), only_look=only_look, tick_s=0.1)
+def engine(home: CommHome, only_look: str = "") -> Engine:
+    return Engine(home, environ(), read_only_reason=only_look, tick_s=0.1)
 
 
 async def until(fact: Callable[[], object], what: str, secs: float = DEADLINE_SECS) -> None:
@@ -85,14 +85,14 @@ def everything(*folders: Path) -> dict[str, tuple[int, int, bytes]]:
 
 
 async def looked(one: Engine) -> None:
-    await until(lambda: one.fleet.registry.reading is not Reading.NOT_YET, "a look")
+    await until(lambda: one.fleet.registry.reading is not RegistryReadStatus.NOT_YET, "a look")
     await until(lambda: set(one.fleet.mail) == set(one.fleet.agents), "the counts")
 
 
 async def test_engine_when_it_is_the_first_then_hosts_and_its_lock_lies_under_the_state_root(comm_home: Path) -> None:
-    home = Home(str(comm_home))
+    home = CommHome(str(comm_home))
     async with engine(home) as first:
-        assert (first.fleet.stance, first.fleet.stance_why) == (Stance.HOST, "")
+        assert (first.fleet.stance, first.fleet.stance_why) == (EngineRole.HOST, "")
         await until(joined(first), "the join")
         assert os.path.exists(paths.daemon_lock(environ()))
         assert not (comm_home / "daemon.lock").exists()
@@ -106,25 +106,27 @@ async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when
         first = await stack.enter_async_context(engine(home))
         await until(joined(first), "the join")
         async with engine(home) as second:
-            assert (second.fleet.stance, second.fleet.stance_why) == (Stance.VIEWER, why)
+            assert (second.fleet.stance, second.fleet.stance_why) == (EngineRole.VIEWER, why)
             assert second.fleet.operator == "operator-box"
             put(comm_home, bob={"state": "working"})
             await until(lambda: "bob" in second.fleet.agents, "it is live")
-            refused = await second.do(ClearDone("anna"))
-            assert refused == Outcome(good=False, sentence=f"{why}; nothing was written")
+            refused = await second.run_command(MarkTurnSeen("anna"))
+            assert refused == CommandOutcome(good=False, sentence=f"{why}; nothing was written")
             await stack.aclose()
-            await until(lambda: second.fleet.stance is Stance.HOST, "it takes over")
-            assert (await second.do(ClearDone("anna"))).good
+            await until(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
+            assert (await second.run_command(MarkTurnSeen("anna"))).good
             await until(lambda: not second.fleet.agents["anna"].done, "it writes")
-            lines = [line.text for line in (await second.do(ReadEvents())).lines if line.what is What.ENGINE]
+            lines = [
+                line.text for line in (await second.run_command(ReadEvents())).lines if line.what is EventTopic.ENGINE
+            ]
             assert lines == [why, f"started, watching {comm_home}"]
 
 
 async def test_engine_when_its_host_was_killed_then_takes_over(comm_home: Path) -> None:
     home = put(comm_home, anna=DONE)
     words = (
-        "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import home_here; "
-        "print(type(daemon_lock.take(home_here(), os.environ)).__name__, flush=True); sys.stdin.read()"
+        "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import current_home; "
+        "print(type(daemon_lock.try_acquire(current_home(), os.environ)).__name__, flush=True); sys.stdin.read()"
     )
     holder = await asyncio.create_subprocess_exec(
         sys.executable, "-c", words, stdin=subprocess.PIPE, stdout=subprocess.PIPE
@@ -135,7 +137,7 @@ async def test_engine_when_its_host_was_killed_then_takes_over(comm_home: Path) 
         assert f"pid {holder.pid} hosts" in second.fleet.stance_why
         holder.kill()
         await holder.communicate()
-        await until(lambda: second.fleet.stance is Stance.HOST, "it takes over")
+        await until(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
         await until(joined(second), "the join")
 
 
@@ -145,46 +147,46 @@ async def test_mail_of_the_operator_when_two_dashboards_are_open_then_one_alone_
     async with engine(home) as first, engine(home) as second:
         await until(joined(first), "the join")
         await until(joined(second), "the second sees it")
-        line = frames.frame("anna", "operator-box", "r", "hello", stamp(home.clock.now()))
-        assert isinstance(inbox.file_lines(home, "operator-box", line), inbox.Filed)
-        seen = await second.do(OpenMail("operator-box", poll=True))
+        line = frames.encode_frame("anna", "operator-box", "r", "hello", format_timestamp(home.clock.now()))
+        assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.Filed)
+        seen = await second.run_command(ReadInbox("operator-box", poll=True))
         assert ([letter.text for letter in seen.letters], seen.batch, seen.fault) == (["hello"], 0, "")
         assert not cursor.exists()
-        polled = await first.do(OpenMail("operator-box", poll=True))
+        polled = await first.run_command(ReadInbox("operator-box", poll=True))
         assert polled.batch
-        await first.do(Listed(polled.batch))
+        await first.run_command(AdvanceCursor(polled.batch))
         assert cursor.exists()
 
 
 async def test_engine_when_read_only_then_changes_no_byte_anywhere(comm_home: Path) -> None:
     """`sot-tui --readonly` hosts nothing, joins nobody, writes nothing."""
     home = put(comm_home, anna=DONE, gone=STALE)
-    line = frames.frame("anna", "gone", "r", "hello", stamp(home.clock.now()))
+    line = frames.encode_frame("anna", "gone", "r", "hello", format_timestamp(home.clock.now()))
     (comm_home / "inbox" / "gone.jsonl").write_bytes(line)
     root = comm_home.parent
     before = everything(root)
     async with engine(home, WHY) as one:
         await looked(one)
-        assert (one.fleet.stance, one.fleet.stance_why) == (Stance.READ_ONLY, WHY)
-        assert one.fleet.mail_of("gone").unread == 1
-        for command in (ClearDone("anna"), Leave("gone"), SetAside("anna"), Send("anna", "x")):
-            assert not (await one.do(command)).good
-        await one.do(OpenMail("gone"))
-        await one.do(OpenMail("operator-box", poll=True))
+        assert (one.fleet.stance, one.fleet.stance_why) == (EngineRole.READ_ONLY, WHY)
+        assert one.fleet.get_mail("gone").unread == 1
+        for command in (MarkTurnSeen("anna"), RemoveStaleHandle("gone"), SnoozeNeed("anna"), SendMessage("anna", "x")):
+            assert not (await one.run_command(command)).good
+        await one.run_command(ReadInbox("gone"))
+        await one.run_command(ReadInbox("operator-box", poll=True))
         still_open = everything(root)
     assert still_open == before
     assert everything(root) == before
 
 
 async def test_engine_when_read_only_and_there_is_no_comm_home_then_says_so_and_makes_none(comm_home: Path) -> None:
-    async with engine(Home(str(comm_home)), WHY) as one:
-        await until(lambda: one.fleet.registry.reading is Reading.UNREADABLE, "a look")
+    async with engine(CommHome(str(comm_home)), WHY) as one:
+        await until(lambda: one.fleet.registry.reading is RegistryReadStatus.UNREADABLE, "a look")
         assert one.fleet.registry.missing
         assert one.fleet.registry.why == f"there is no message folder at {comm_home}"
         assert one.fleet.faults == ()
         assert not comm_home.exists()
-        ensure_home(Home(str(comm_home)))
-        await until(lambda: one.fleet.registry.reading is Reading.PRESENT, "somebody made one")
+        ensure_home(CommHome(str(comm_home)))
+        await until(lambda: one.fleet.registry.reading is RegistryReadStatus.PRESENT, "somebody made one")
     assert os.listdir(comm_home.parent / "state") == []
 
 
@@ -194,7 +196,7 @@ async def test_engine_when_the_state_root_cannot_be_used_then_only_looks_and_say
     home = put(comm_home, anna=DONE)
     (comm_home.parent / "state" / "sot").write_text("in the way")
     async with engine(home) as one:
-        assert one.fleet.stance is Stance.READ_ONLY
+        assert one.fleet.stance is EngineRole.READ_ONLY
         path = paths.daemon_lock(environ())
         assert one.fleet.stance_why == f"this dashboard is read-only: {path} could not be opened: Not a directory"
         await looked(one)
@@ -204,19 +206,22 @@ async def test_engine_when_the_state_root_cannot_be_used_then_only_looks_and_say
 @pytest.mark.parametrize(
     ("command", "answer"),
     [
-        (Send("anna", "x"), Outcome(good=False, sentence="FAILED -> @anna: why; nothing was sent")),
-        (Broadcast("x", ("a",)), BroadcastDone(False, "FAILED -> --broadcast: why; nothing was sent", left=("a",))),
-        (ClearDone("anna"), Outcome(good=False, sentence="why; nothing was written")),
-        (Leave("anna"), Outcome(good=False, sentence="why; nothing was written")),
-        (SetAside("anna"), Outcome(good=False, sentence="why; nothing was written")),
-        (KeepDraft(KeptDraft("s", "anna", "x")), Outcome(good=False, sentence="why; nothing was written")),
-        (DropDraft("s"), Outcome(good=False, sentence="why; nothing was written")),
-        (Recover("r"), Recovered(Recovery.REFUSED, "why; the lock was left as it is")),
-        (LayOut("x"), Sheet(fault="why; no file was made")),
+        (SendMessage("anna", "x"), CommandOutcome(good=False, sentence="FAILED -> @anna: why; nothing was sent")),
+        (
+            SendBroadcast("x", ("a",)),
+            BroadcastResult(False, "FAILED -> --broadcast: why; nothing was sent", left=("a",)),
+        ),
+        (MarkTurnSeen("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
+        (RemoveStaleHandle("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
+        (SnoozeNeed("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
+        (SaveDraft(SavedDraft("s", "anna", "x")), CommandOutcome(good=False, sentence="why; nothing was written")),
+        (DeleteDraft("s"), CommandOutcome(good=False, sentence="why; nothing was written")),
+        (RecoverLock("r"), LockRecoveryResult(LockRecoveryStatus.REFUSED, "why; the lock was left as it is")),
+        (CreateEditorFile("x"), EditorFile(fault="why; no file was made")),
         (client.SendPrompt("anna", "x"), client.PromptOutcome(good=False, sentence="Not sent: why")),
-        (client.RemovePrompt("p"), Outcome(good=False, sentence="why; nothing was written")),
-        (Listed(1), Outcome(good=True)),
-        (OpenMail("anna"), None),
+        (client.RemovePrompt("p"), CommandOutcome(good=False, sentence="why; nothing was written")),
+        (AdvanceCursor(1), CommandOutcome(good=True)),
+        (ReadInbox("anna"), None),
         (ReadEvents(), None),
     ],
 )
@@ -227,8 +232,8 @@ def test_command_when_nothing_may_be_written_then_is_refused_with_the_reason(com
 # -- below an agent ---------------------------------------------------------------------------------------------------
 
 _BELOW = (
-    "import sys; from sot_tui.comm.home import home_here; from sot_tui.engine import hosting; "
-    "print(hosting.why_only_look(home_here(), asked=False))"
+    "import sys; from sot_tui.comm.home import current_home; from sot_tui.engine import hosting; "
+    "print(hosting.get_read_only_reason(current_home(), asked=False))"
 )
 
 
@@ -242,7 +247,7 @@ def test_dashboard_when_started_below_an_agent_then_only_looks_and_says_so(tmp_p
 
 
 def test_dashboard_when_read_only_is_asked_for_then_says_that() -> None:
-    assert hosting.why_only_look(Home("/nowhere"), asked=True) == WHY
+    assert hosting.get_read_only_reason(CommHome("/nowhere"), requested=True) == WHY
 
 
 def test_dashboard_when_its_ancestors_cannot_be_read_then_only_looks() -> None:
@@ -250,7 +255,7 @@ def test_dashboard_when_its_ancestors_cannot_be_read_then_only_looks() -> None:
         def read(self, path: str) -> bytes:
             raise PermissionError(13, path)
 
-    words = hosting.why_only_look(Home("/nowhere", disk=Hidden()), asked=False)
+    words = hosting.get_read_only_reason(CommHome("/nowhere", disk=Hidden()), requested=False)
     assert words == "it is not clear who started this dashboard, so it is read-only"
 
 
@@ -262,25 +267,29 @@ async def test_events_when_things_happen_then_each_stands_in_memory_and_in_the_f
     path = comm_home.parent / "state" / "sot" / "tui" / "events.log"
     async with engine(home) as one:
         await until(joined(one), "the join")
-        await one.do(ClearDone("anna"))
-        await one.do(Send("anna", "hello"))
-        await one.do(Send("nobody", "hello"))
-        await until(lambda: one.fleet.mail_of("anna").unread == 1, "the count")
-        await one.do(Leave("gone"))
-        lines = (await one.do(ReadEvents())).lines
+        await one.run_command(MarkTurnSeen("anna"))
+        await one.run_command(SendMessage("anna", "hello"))
+        await one.run_command(SendMessage("nobody", "hello"))
+        await until(lambda: one.fleet.get_mail("anna").unread == 1, "the count")
+        await one.run_command(RemoveStaleHandle("gone"))
+        lines = (await one.run_command(ReadEvents())).lines
         told = [(line.what, line.text.split(":")[0], line.good) for line in lines]
         assert told[:2] == [
-            (What.ENGINE, f"started, watching {comm_home}", True),
-            (What.OPERATOR, "joined as @operator-box", True),
+            (EventTopic.ENGINE, f"started, watching {comm_home}", True),
+            (EventTopic.OPERATOR, "joined as @operator-box", True),
         ]
         assert told[2:] == [
-            (What.DONE, "marked @anna as seen", True),
-            (What.MAIL, "filed -> @anna", True),
-            (What.MAIL, "FAILED -> @nobody", False),
-            (What.REGISTRY, "Removed @gone from the registry (row only; comm-despawn.sh does full teardown).", True),
+            (EventTopic.DONE, "marked @anna as seen", True),
+            (EventTopic.MAIL, "filed -> @anna", True),
+            (EventTopic.MAIL, "FAILED -> @nobody", False),
+            (
+                EventTopic.REGISTRY,
+                "Removed @gone from the registry (row only; comm-despawn.sh does full teardown).",
+                True,
+            ),
         ]
         assert one.fleet.events == lines[-1].number == len(lines)
-        assert (await one.do(ReadEvents(lines[-2].number))).lines == lines[-1:]
+        assert (await one.run_command(ReadEvents(lines[-2].number))).lines == lines[-1:]
         await until(lambda: path.exists() and "Removed @gone" in path.read_text(encoding="utf-8"), "the file")
     written = path.read_text(encoding="utf-8").splitlines()
     assert [text.split(" ", 2)[2] for text in written] == [*(line.text for line in lines), "stopped"]
@@ -295,7 +304,7 @@ async def test_stamp_when_the_lock_is_held_then_that_it_was_missed_is_told(comm_
             found: list[str] = []
 
             async def missed() -> bool:
-                found[:] = [line.text for line in (await one.do(ReadEvents())).lines if not line.good]
+                found[:] = [line.text for line in (await one.run_command(ReadEvents())).lines if not line.good]
                 return any(text.startswith("your stamp was missed: ERROR: registry lock ") for text in found)
 
             loop = asyncio.get_running_loop()
@@ -316,7 +325,7 @@ async def test_watch_when_a_folder_is_another_one_then_that_it_began_anew_is_tol
         wanted = "watch: a watched folder is another one than it was; it is watched anew"
         loop = asyncio.get_running_loop()
         deadline = loop.time() + DEADLINE_SECS
-        while wanted not in [line.text for line in (await one.do(ReadEvents())).lines]:
+        while wanted not in [line.text for line in (await one.run_command(ReadEvents())).lines]:
             assert loop.time() < deadline
             await asyncio.sleep(0.05)
 
@@ -328,7 +337,7 @@ async def test_log_when_its_file_cannot_be_written_then_the_lines_wait_and_are_w
     own.write_text("in the way")
     async with engine(home) as one:
         await until(lambda: [fault for fault in one.fleet.faults if fault.duty == "log"], "the fault is shown")
-        await one.do(ClearDone("anna"))
+        await one.run_command(MarkTurnSeen("anna"))
         own.unlink()
         await until(lambda: not [fault for fault in one.fleet.faults if fault.duty == "log"], "it works again")
         text = (own / "events.log").read_text(encoding="utf-8")
@@ -343,20 +352,24 @@ async def test_need_when_set_aside_then_stays_so_over_a_restart_until_something_
     home = put(comm_home, anna=DONE, bob=DONE)
     async with engine(home) as one:
         await looked(one)
-        outcome = await one.do(SetAside("anna"))
-        assert outcome == Outcome(good=True, sentence="set @anna aside until something changes")
-        assert dict(one.fleet.aside) == {"anna": Aside("done", one.fleet.agents["anna"].status_at, 0, "")}
-        assert await one.do(SetAside("nobody")) == Outcome(good=False, sentence="@nobody does not need you")
-        assert await one.do(SetAside("anna")) == Outcome(good=False, sentence="@anna does not need you")
+        outcome = await one.run_command(SnoozeNeed("anna"))
+        assert outcome == CommandOutcome(good=True, sentence="set @anna aside until something changes")
+        assert dict(one.fleet.aside) == {"anna": Snooze("done", one.fleet.agents["anna"].status_at, 0, "")}
+        assert await one.run_command(SnoozeNeed("nobody")) == CommandOutcome(
+            good=False, sentence="@nobody does not need you"
+        )
+        assert await one.run_command(SnoozeNeed("anna")) == CommandOutcome(
+            good=False, sentence="@anna does not need you"
+        )
     async with engine(home) as one:
         assert list(one.fleet.aside) == ["anna"]
         await looked(one)
         put(comm_home, anna={"state": "blocked", "dialog": "Bash?"})
         await until(lambda: one.fleet.agents["anna"].fact == "dialog", "the change")
         # A mark of what is no longer so goes with the next one that is set.
-        await one.do(SetAside("bob"))
+        await one.run_command(SnoozeNeed("bob"))
         assert list(one.fleet.aside) == ["bob"]
-        assert (await one.do(SetAside("bob", aside=False))).sentence == "@bob needs you again"
+        assert (await one.run_command(SnoozeNeed("bob", aside=False))).sentence == "@bob needs you again"
         assert dict(one.fleet.aside) == {}
     async with engine(home) as one:
         assert dict(one.fleet.aside) == {}
@@ -370,7 +383,7 @@ async def test_need_when_its_file_cannot_be_written_then_is_not_set_aside_and_sa
     async with engine(home) as one:
         await looked(one)
         assert [fault.duty for fault in one.fleet.faults] == ["aside"]
-        outcome = await one.do(SetAside("anna"))
+        outcome = await one.run_command(SnoozeNeed("anna"))
         assert not outcome.good
         assert outcome.sentence.startswith(f"@anna was not snoozed: {path} could not be read: ")
         assert dict(one.fleet.aside) == {}
@@ -389,7 +402,7 @@ async def test_send_when_the_list_shows_the_join_before_it_is_over_then_it_waits
     async with engine(put(comm_home, anna=DONE)._replace(disk=SlowSelfFile())) as one:
         await until(lambda: "operator-box" in one.fleet.agents, "the entry")
         asyncio.get_running_loop().call_later(0.2, sent.set)
-        assert (await one.do(Send("anna", "hello"))).sentence == "filed -> @anna"
+        assert (await one.run_command(SendMessage("anna", "hello"))).sentence == "filed -> @anna"
 
 
 async def test_leave_when_the_handle_is_stale_then_its_entry_goes_and_its_mail_stays(comm_home: Path) -> None:
@@ -398,24 +411,28 @@ async def test_leave_when_the_handle_is_stale_then_its_entry_goes_and_its_mail_s
     (comm_home / "read" / "gone.cursor").write_text("0")
     async with engine(home) as one:
         await until(joined(one), "the join")
-        outcome = await one.do(Leave("gone"))
+        outcome = await one.run_command(RemoveStaleHandle("gone"))
         words = "Removed @gone from the registry (row only; comm-despawn.sh does full teardown)."
-        assert outcome == Outcome(good=True, sentence=words)
+        assert outcome == CommandOutcome(good=True, sentence=words)
         book = registry.read(home)
-        assert not isinstance(book, registry.Unread)
+        assert not isinstance(book, registry.RegistryReadFailed)
         assert set(book.agents) == {"anna", "row", "operator-box"}
         assert (comm_home / "inbox" / "gone.jsonl").read_text() == "x\n"
         assert (comm_home / "read" / "gone.cursor").exists()
-        assert await one.do(Leave("anna")) == Outcome(False, "@anna is live again; nothing was removed")
-        assert await one.do(Leave("operator-box")) == Outcome(False, "this is you; nothing was removed")
-        assert (await one.do(Leave("row"))).sentence == (
+        assert await one.run_command(RemoveStaleHandle("anna")) == CommandOutcome(
+            False, "@anna is live again; nothing was removed"
+        )
+        assert await one.run_command(RemoveStaleHandle("operator-box")) == CommandOutcome(
+            False, "this is you; nothing was removed"
+        )
+        assert (await one.run_command(RemoveStaleHandle("row"))).sentence == (
             "comm-leave.sh: REFUSING to remove @row: it is held by a row (row ws-1)"
         )
 
 
 async def test_count_when_the_engine_only_looks_then_makes_no_lock_file(comm_home: Path) -> None:
     home = put(comm_home, anna=DONE)
-    line = frames.frame("bob", "anna", "r", "hello", stamp(home.clock.now()))
+    line = frames.encode_frame("bob", "anna", "r", "hello", format_timestamp(home.clock.now()))
     (comm_home / "inbox" / "anna.jsonl").write_bytes(line)
     async with engine(home):  # the hub's record, without which nobody locks an inbox here
         await until((comm_home / "inbox-lock-manager").exists, "the record")
@@ -423,7 +440,9 @@ async def test_count_when_the_engine_only_looks_then_makes_no_lock_file(comm_hom
         lock.unlink()
     async with engine(home, WHY) as one:
         await looked(one)
-        assert one.fleet.mail_of("anna") == one.fleet.mail_of("anna")._replace(trust=MailCount.COUNTED, unread=1)
+        assert one.fleet.get_mail("anna") == one.fleet.get_mail("anna")._replace(
+            trust=MailCountStatus.COUNTED, unread=1
+        )
         assert list((comm_home / "inbox").glob("*.lock")) == []
 
 
@@ -439,16 +458,18 @@ async def test_engine_when_another_daemon_serves_the_socket_then_nothing_is_host
     path.parent.parent.chmod(0o700)
     said = {"daemon": {"app_version": "0.6.6", "protocol": 3, "host": "box"}}
     async with AsyncExitStack() as stack:
-        peer = stack.enter_context(Peer(path, {"version.query": said}))
+        peer = stack.enter_context(ScriptedDaemon(path, {"version.query": said}))
         async with engine(home) as one:
-            assert one.fleet.stance is Stance.VIEWER
+            assert one.fleet.stance is EngineRole.VIEWER
             words = f"another daemon (sotd 0.6.6) serves {path}; this one is read-only until it ends"
             assert one.fleet.stance_why == words
-            assert (await one.do(Send("anna", "x"))).sentence == f"FAILED -> @anna: {words}; nothing was sent"
+            assert (
+                await one.run_command(SendMessage("anna", "x"))
+            ).sentence == f"FAILED -> @anna: {words}; nothing was sent"
             assert peer.ops() == ["version.query"]
             await stack.aclose()
             path.unlink()
-            await until(lambda: one.fleet.stance is Stance.HOST, "the duties are taken over")
+            await until(lambda: one.fleet.stance is EngineRole.HOST, "the duties are taken over")
             await until(one.serving.is_set, "it is asked at the socket")
 
 
@@ -461,9 +482,9 @@ async def test_engine_when_one_of_another_state_root_serves_the_socket_then_told
         await until(first.serving.is_set, "it is asked at the socket")
         apart = {**environ(), "XDG_STATE_HOME": str(tmp_path)}
         async with Engine(home, apart, tick_s=0.1) as second:
-            assert second.fleet.stance is Stance.VIEWER
+            assert second.fleet.stance is EngineRole.VIEWER
             assert second.fleet.stance_why == (
-                f"another daemon (sot-tui {about.version()}) serves {first.server.site.path if first.server else ''} "
+                f"another daemon (sot-tui {about.version()}) serves {first.server.config.path if first.server else ''} "
                 f"for the message folder {other.path} (give this one an XDG_STATE_HOME and an XDG_RUNTIME_DIR "
                 "of its own); this one is read-only until it ends"
             )
@@ -475,10 +496,10 @@ def test_hosting_when_the_state_root_is_shared_by_machines_then_nobody_hosts_and
 ) -> None:
     """`daemon.lock` belongs in the state root and must not be on a network mount."""
     nfs = MountedDisk(b"27 1 0:40 / / rw,relatime - nfs4 server:/export rw\n")
-    found = hosting.Hosting(Home(str(comm_home), nfs), environ(), "", what=what).settle()
-    assert found.stance is Stance.READ_ONLY
+    found = hosting.HostLock(CommHome(str(comm_home), nfs), environ(), "", what=what).try_to_host()
+    assert found.role is EngineRole.READ_ONLY
     only = "" if what == "daemon" else "this dashboard is read-only: "
-    assert found.why == (
+    assert found.reason == (
         f"{only}{paths.state_root(environ())} is on nfs4, where no lock shows whether another dashboard runs; set "
         "XDG_STATE_HOME to a folder on this machine's own disk"
     )

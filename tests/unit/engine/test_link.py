@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Any, Self
 import pytest
 
 from sot_tui.comm import inbox_lock
-from sot_tui.comm.inbox_lock import Grip, Held
+from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
 from sot_tui.engine.mail import links
-from sot_tui.engine.mail.links import Link
-from sot_tui.wire.links import LinkStanding
+from sot_tui.engine.mail.links import HubLink
+from sot_tui.wire.links import LinkStatus
 from tests.caller import burst
 from tests.contract.test_daemon_sentences import boxes, home_at, live
 from tests.daemons import daemon
@@ -30,7 +30,7 @@ from tests.seams import STALE_MOUNT, MountedDisk
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
 
 DEADLINE_S = 60.0
 HUB = """\
@@ -123,11 +123,11 @@ class Hub:
 class Kept:
     """A link that is kept, and what it has told."""
 
-    def __init__(self, home: Home, host: str = "atlas") -> None:
+    def __init__(self, home: CommHome, host: str = "atlas") -> None:
         self.log: list[tuple[str, bool]] = []
         self.faults: list[str] = []
         self.well = 0
-        self.link = Link(
+        self.link = HubLink(
             home, dict(os.environ), host, lambda words, good: self.log.append((words, good)), self.faults.append
         )
 
@@ -141,9 +141,9 @@ class Kept:
 
 
 @asynccontextmanager
-async def kept(home: Home, host: str = "atlas") -> AsyncIterator[Kept]:
+async def kept(home: CommHome, host: str = "atlas") -> AsyncIterator[Kept]:
     found = Kept(home, host)
-    task = asyncio.create_task(found.link.keep(found.count))
+    task = asyncio.create_task(found.link.maintain_link(found.count))
     try:
         yield found
     finally:
@@ -197,13 +197,13 @@ async def test_link_when_this_box_is_a_frontend_then_it_says_who_it_is_over_one_
         assert said["client_id"] == f"sotd-hub-link-{os.getpid()}"
         assert (said["name"], said["role"], said["host"], said["protocol"]) == ("sotd-atlas", "link", "atlas", 3)
         assert said["os_user"] == f"uid:{os.geteuid()}"
-        await one.until(lambda: one.link.standing().up)
+        await one.until(lambda: one.link.status().up)
         words = Path(os.environ["SAID"]).read_text().splitlines()
         assert len(words) == 1
         assert "-o BatchMode=yes" in words[0]
         assert "-o ControlMaster=no -o ControlPath=none -- hub sh -c " in words[0]
         assert words[0].endswith(" sh sotd stdio-bridge")
-        assert one.link.standing() == LinkStanding("hub", up=True)
+        assert one.link.status() == LinkStatus("hub", up=True)
         assert one.log == [("the link to hub stands", True)]
         assert (one.well, one.faults) == (1, [])
 
@@ -225,7 +225,7 @@ async def test_link_when_this_box_is_none_that_holds_one_then_no_ssh_is_started(
         await one.until(lambda: one.link._decided)
         boxes(HUB)
         await asyncio.sleep(0.1)
-        assert one.link.standing() == LinkStanding()
+        assert one.link.status() == LinkStatus()
     assert hub.connections.empty()
     assert not Path(os.environ["SAID"]).exists()
 
@@ -236,7 +236,7 @@ async def test_link_when_its_duty_is_started_again_then_what_was_decided_at_the_
     async with kept(home_at(comm_home)) as one:
         await hub.meet()
         boxes("hub =")
-        again = asyncio.create_task(one.link.keep(one.count))
+        again = asyncio.create_task(one.link.maintain_link(one.count))
         try:
             await hub.meet()
         finally:
@@ -252,7 +252,7 @@ async def test_link_when_a_login_greets_before_the_hub_then_its_words_are_passed
         await hub.meet()
         hub.say("evt", "workspace.changed", {}, 0)
         assert await hub.offer() == {"ok": True}
-        assert one.link.standing().up
+        assert one.link.status().up
 
 
 async def test_link_when_the_hub_refuses_the_hello_then_its_words_are_why(comm_home: Path, hub: Hub) -> None:
@@ -263,12 +263,12 @@ async def test_link_when_the_hub_refuses_the_hello_then_its_words_are_why(comm_h
         words = "hello refused: this host has said hello as two OS accounts"
         await one.until(lambda: one.faults)
         assert one.faults[0] == f"the link to hub failed: {words}"
-        assert one.link.standing()._replace(since_s=0, next_try_s=0) == LinkStanding("hub", why=words)
+        assert one.link.status()._replace(since_s=0, next_try_s=0) == LinkStatus("hub", why=words)
         assert not one.well
         hub.welcome = WELCOME
         await hub.meet()
-        await one.until(lambda: one.link.standing().up)
-        assert one.link.standing().why == ""
+        await one.until(lambda: one.link.status().up)
+        assert one.link.status().why == ""
 
 
 async def test_link_when_ssh_fails_then_its_last_words_are_why_and_none_of_them_acts_on_a_terminal(
@@ -280,7 +280,7 @@ async def test_link_when_ssh_fails_then_its_last_words_are_why_and_none_of_them_
         assert set(one.faults) == {"the link to hub failed: me@hub: Permission ␛[31mdenied (publickey)."}
         ssh_is(hub, "printf '%0300000d' 0 >&2; exit 255")
         await one.until(lambda: one.faults[-1].endswith("0…"))
-        assert len(one.link.standing().why) == 300
+        assert len(one.link.status().why) == 300
         ssh_is(hub, "exit 0")
         await one.until(lambda: one.faults[-1].endswith(": it ended without a word"))
 
@@ -320,12 +320,12 @@ async def test_link_when_a_line_of_the_hub_is_no_frame_then_it_ends_and_is_tried
 ) -> None:
     async with kept(home_at(comm_home)) as one:
         await hub.meet()
-        await one.until(lambda: one.link.standing().up)
+        await one.until(lambda: one.link.status().up)
         hub.writer.write(b"what?\n")
         await one.until(lambda: one.faults)
         assert one.faults == ["the link to hub failed: a line is no envelope"]
         await hub.meet()
-        await one.until(lambda: one.link.standing().up)
+        await one.until(lambda: one.link.status().up)
 
 
 @pytest.mark.parametrize(
@@ -347,7 +347,7 @@ async def test_link_when_the_hub_sends_what_is_no_frame_and_ends_then_it_is_trie
     home = home_at(comm_home, h=live())
     async with kept(home) as one:
         await hub.meet()
-        await one.until(lambda: one.link.standing().up)
+        await one.until(lambda: one.link.status().up)
         hub.writer.write(garbage)
         hub.writer.write_eof()
         await one.until(lambda: one.faults)
@@ -410,7 +410,7 @@ async def test_link_when_the_hub_answers_no_ping_then_it_is_tried_again(
 async def test_link_when_the_duty_ends_then_nothing_that_ssh_started_is_left(comm_home: Path, hub: Hub) -> None:
     async with kept(home_at(comm_home)) as one:
         await hub.meet()
-        await one.until(lambda: one.link.standing().up)
+        await one.until(lambda: one.link.status().up)
         pids = [int(word) for word in Path(f"{os.environ['SAID']}.pids").read_text().split()]
         assert len(pids) == 2
         assert not any(is_gone(pid) for pid in pids)
@@ -443,7 +443,7 @@ async def test_link_when_the_duty_ends_while_a_lost_ssh_is_given_its_time_then_n
     comm_home: Path, hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whoever ends the duty cancels that patience, too: the ssh went on without anybody who knew of it."""
-    monkeypatch.setattr(links, "END_SECS", 20.0)
+    monkeypatch.setattr(links, "EXIT_WAIT_SECS", 20.0)
     ssh_is(
         hub,
         'trap \'\' TERM; echo $$ >"$SAID"; exec 3<&0; (cat <&3 >/dev/null; echo eof >>"$SAID") & '
@@ -542,8 +542,8 @@ async def test_offer_when_an_inbox_is_held_then_no_other_answer_waits(
     """RT2-07: a locked inbox does not hold up offers for other inboxes."""
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "2")
     home = home_at(comm_home, h=live(), other=live())
-    held = inbox_lock.take(home, "h", Grip.WRITER, "none@m1", 0)
-    assert isinstance(held, Held)
+    held = inbox_lock.acquire(home, "h", LockMode.WRITER, "none@m1", 0)
+    assert isinstance(held, HeldInboxLock)
     async with kept(home):
         await hub.meet()
         for number in range(20):
@@ -575,13 +575,13 @@ async def test_request_when_it_is_none_that_a_link_serves_then_refused_and_the_l
             hub.say("req", op, payload, 5)
             found = await hub.answer()
             assert (found["id"], found["op"], found["payload"]) == (5, op, said)
-        assert one.link.standing().up
+        assert one.link.status().up
 
 
 async def test_duty_when_it_ends_with_an_offer_under_way_then_it_is_answered_first(comm_home: Path, hub: Hub) -> None:
     home = home_at(comm_home, h=live())
-    held = inbox_lock.take(home, "h", Grip.WRITER, "none@m1", 0)
-    assert isinstance(held, Held)
+    held = inbox_lock.acquire(home, "h", LockMode.WRITER, "none@m1", 0)
+    assert isinstance(held, HeldInboxLock)
     async with kept(home) as one:
         await hub.meet()
         hub.say("req", "comm.file", MAIL, 9)

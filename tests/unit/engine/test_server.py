@@ -15,10 +15,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base.errors import Refused
-from sot_tui.comm.home import Home
+from sot_tui.base.errors import RefusedError
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.control import connection, listener, server
-from sot_tui.engine.rows.row import Phase
+from sot_tui.engine.rows.row import RowPhase
 from tests.caller import DEADLINE_S, Caller, burst, hello, request
 from tests.daemons import Daemon, daemon
 from tests.mailbox import mail_home
@@ -31,14 +31,14 @@ MIB = 1 << 20
 
 
 @pytest.fixture
-def home(comm_home: Path) -> Home:
+def home(comm_home: Path) -> CommHome:
     found = mail_home(comm_home)
     (comm_home / "registry.json").write_text('{"protocol_version":1,"agents":{}}')
     return found
 
 
 @pytest.fixture
-async def one(home: Home) -> AsyncIterator[Daemon]:
+async def one(home: CommHome) -> AsyncIterator[Daemon]:
     async with daemon(home) as found:
         yield found
 
@@ -211,7 +211,7 @@ async def test_requests_when_too_many_are_under_way_then_the_next_one_waits_for_
 
 
 async def test_requests_when_one_process_spreads_them_over_connections_then_it_gets_only_its_share(one, monkeypatch):
-    monkeypatch.setattr(server, "OF_A_PROCESS", 1)
+    monkeypatch.setattr(server, "REQUESTS_PER_PROCESS", 1)
     one.rows.hold = asyncio.Event()
     async with Caller(one.path) as first, Caller(one.path) as second:
         for name, caller in (("a", first), ("b", second)):
@@ -238,7 +238,7 @@ async def test_client_when_it_has_said_all_it_has_to_say_then_its_answer_still_c
 async def test_clients_when_two_hundred_ask_at_once_then_each_has_its_answer(one: Daemon) -> None:
     answers = await asyncio.gather(*(burst(one.path, "ping", {}) for _ in range(200)))
     assert answers == [{"ok": True}] * 200
-    await until(lambda: not one.server.peers())
+    await until(lambda: not one.server.list_clients())
 
 
 async def test_clients_when_there_are_too_many_then_one_more_is_closed_at_once(
@@ -272,7 +272,7 @@ async def test_clients_when_too_many_come_in_one_burst_then_no_more_are_let_in(
         assert shut() == 4
         async with Caller(one.path) as late:
             assert await late.ends() == b""
-    await until(lambda: not one.server._kept_by)
+    await until(lambda: not one.server._connection_tasks)
     async with Caller(one.path) as late:
         await late.greet()
 
@@ -292,7 +292,7 @@ async def test_reader_when_it_takes_no_event_then_it_is_dropped_and_nobody_else_
         await other.greet()
         for _ in range(2 * connection.EVENTS_BYTES // len(text)):
             assert (await other.ask("agent.send", {"from": "a", "to": "", "text": text}))["ok"] is True
-        await until(lambda: len(one.server.peers()) == 1)
+        await until(lambda: len(one.server.list_clients()) == 1)
         assert ("the connection of fe@desk was dropped: it does not take its events", False) in one.log
         assert await other.ask("ping", {}) == {"ok": True}
 
@@ -307,7 +307,7 @@ async def test_reader_when_it_takes_no_answer_in_its_time_then_it_is_dropped(
         slow.reader._transport.pause_reading()  # type: ignore[attr-defined]  # as above
         for number in range(4):
             slow.say(request("workspace.list", {}, number))
-        await until(lambda: not one.server.peers())
+        await until(lambda: not one.server.list_clients())
     assert one.log == [("the connection of fe@desk was dropped: it did not take a frame within 0.1 s", False)]
 
 
@@ -408,7 +408,7 @@ async def test_resume_when_it_cannot_be_told_again_then_a_snapshot_is_due(
 ) -> None:
     async with Caller(one.path) as first:
         known = (await first.greet())["payload"]["session_id"]
-    for _ in range(server.RING + 1):
+    for _ in range(server.REPLAY_EVENTS + 1):
         one.rows.say("created", one.rows.add("a"))
     async with Caller(one.path) as again:
         session = known if session is None else session
@@ -482,7 +482,7 @@ async def test_registry_when_nobody_is_connected_then_is_not_looked_at_and_who_c
             await caller.greet()
             seen = disk.looks
             await until(lambda: disk.looks >= seen + 2)
-        await until(lambda: not one.server.peers())
+        await until(lambda: not one.server.list_clients())
         for _ in range(30):  # what was under way ends; one long sleep could pass while this process stands still
             await asyncio.sleep(0.01)
         seen = disk.looks
@@ -522,25 +522,25 @@ def test_socket_when_the_umask_hides_nothing_then_closed_from_its_first_moment(t
     folder.mkdir(mode=0o700)
     was = os.umask(0)
     try:
-        made = listener.listen(Home(str(tmp_path), Late()), str(folder / "s"))
+        made = listener.listen(CommHome(str(tmp_path), Late()), str(folder / "s"))
     finally:
         os.umask(was)
     assert stat.S_IMODE(os.stat(made.path).st_mode) == 0o600
-    listener.close(Home(str(tmp_path)), made)
+    listener.close(CommHome(str(tmp_path)), made)
 
 
-async def test_socket_when_a_daemon_lives_on_it_then_never_taken(one: Daemon, home: Home) -> None:
-    with pytest.raises(Refused) as refused:
+async def test_socket_when_a_daemon_lives_on_it_then_never_taken(one: Daemon, home: CommHome) -> None:
+    with pytest.raises(RefusedError) as refused:
         async with daemon(home):
             raise AssertionError
-    assert refused.value.sentence == (
+    assert refused.value.message == (
         f"another daemon is already listening on {one.path}; refusing to start on its socket (stop that daemon first, "
         "or pass a different --socket)"
     )
     assert await burst(one.path, "ping", {}) == {"ok": True}
 
 
-async def test_socket_when_its_daemon_s_queue_is_full_then_it_counts_as_live(home: Home, tmp_path: Path) -> None:
+async def test_socket_when_its_daemon_s_queue_is_full_then_it_counts_as_live(home: CommHome, tmp_path: Path) -> None:
     folder = tmp_path / "d"
     folder.mkdir(mode=0o700)
     path = str(folder / "s")
@@ -548,11 +548,11 @@ async def test_socket_when_its_daemon_s_queue_is_full_then_it_counts_as_live(hom
         busy.bind(path)
         busy.listen(0)
         waiting.connect(path)
-        assert listener.look(home, path) is listener.Found.LIVE
-    assert listener.look(home, path) is listener.Found.STALE
+        assert listener.probe_socket(home, path) is listener.ControlSocketState.LIVE
+    assert listener.probe_socket(home, path) is listener.ControlSocketState.STALE
 
 
-async def test_socket_when_its_daemon_is_dead_then_it_is_made_anew(home: Home, comm_home: Path) -> None:
+async def test_socket_when_its_daemon_is_dead_then_it_is_made_anew(home: CommHome, comm_home: Path) -> None:
     folder = comm_home.parent / "run" / "sot" / "sessions"
     folder.mkdir(mode=0o700, parents=True)
     folder.parent.chmod(0o700)
@@ -565,7 +565,7 @@ async def test_socket_when_its_daemon_is_dead_then_it_is_made_anew(home: Home, c
 
 @pytest.mark.parametrize("what", ["open folder", "link", "file at the socket's place"])
 async def test_socket_when_its_place_is_not_this_account_s_alone_then_nothing_starts(
-    home: Home, comm_home: Path, what: str
+    home: CommHome, comm_home: Path, what: str
 ) -> None:
     sot = comm_home.parent / "run" / "sot"
     (comm_home.parent / "elsewhere").mkdir(mode=0o700)
@@ -576,7 +576,7 @@ async def test_socket_when_its_place_is_not_this_account_s_alone_then_nothing_st
     if what.startswith("file"):
         (sot / "sessions").mkdir(mode=0o700)
         (sot / "sessions" / "sot.sock").write_text("mine")
-    with pytest.raises(Refused):
+    with pytest.raises(RefusedError):
         async with daemon(home):
             raise AssertionError
     if what.startswith("file"):
@@ -584,9 +584,9 @@ async def test_socket_when_its_place_is_not_this_account_s_alone_then_nothing_st
 
 
 async def test_socket_when_its_file_is_removed_then_the_daemon_says_so_and_takes_no_other_one_s(
-    home: Home, monkeypatch: pytest.MonkeyPatch
+    home: CommHome, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(server, "PATH_SECS", 0.01)
+    monkeypatch.setattr(server, "SOCKET_CHECK_SECS", 0.01)
     async with daemon(home) as one:
         os.unlink(one.path)
         with socket.socket(socket.AF_UNIX) as other:
@@ -608,7 +608,7 @@ async def test_daemon_when_it_ends_just_as_somebody_connects_then_no_connection_
 
 
 async def test_drain_when_a_request_is_under_way_then_it_is_answered_and_no_other_one_begins(one: Daemon) -> None:
-    row = one.rows.add("web", phase=Phase.READY)
+    row = one.rows.add("web", phase=RowPhase.READY)
     one.rows.hold = asyncio.Event()
     async with Caller(one.path) as caller:
         await caller.greet()
@@ -625,7 +625,7 @@ async def test_drain_when_a_request_is_under_way_then_it_is_answered_and_no_othe
 
 
 async def test_drain_when_a_request_never_ends_then_it_is_not_waited_for(one: Daemon) -> None:
-    row = one.rows.add("web", phase=Phase.READY)
+    row = one.rows.add("web", phase=RowPhase.READY)
     one.rows.hold = asyncio.Event()
     async with Caller(one.path) as caller:
         await caller.greet()

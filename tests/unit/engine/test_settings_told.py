@@ -6,10 +6,10 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
-from sot_tui.comm.home import Home
-from sot_tui.engine.client import ReadEvents, What
+from sot_tui.comm.home import CommHome
+from sot_tui.engine.client import EventTopic, ReadEvents
 from sot_tui.engine.service import Engine
-from sot_tui.screens.desk import Desk
+from sot_tui.screens.window_state import WindowState
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -26,21 +26,21 @@ def settings(text: str) -> None:
 
 async def test_settings_when_several_keys_are_wrong_then_each_is_told_once(comm_home: Path) -> None:
     settings('colour = 1\nsound = true\nmouse = "maybe"\n')
-    async with Engine(Home(str(comm_home)), os.environ) as engine:
-        told = [line.text for line in (await engine.do(ReadEvents(0))).lines if line.what is What.DUTY]
+    async with Engine(CommHome(str(comm_home)), os.environ) as engine:
+        told = [line.text for line in (await engine.run_command(ReadEvents(0))).lines if line.what is EventTopic.DUTY]
         stand = [fault.sentence for fault in engine.fleet.faults]
         for words in WRONG.values():
             assert len([line for line in told if words in line]) == 1, told
             assert len([fault for fault in stand if words in fault]) == 1, stand
-        said = Desk(engine, "vi").standing(in_list=True)
+        said = WindowState(engine, "vi").current_status(in_list=True)
         assert said is not None
         assert said.sentence.endswith("2 more: e lists them")
 
 
 async def test_settings_when_one_key_is_wrong_then_it_alone_is_said(comm_home: Path) -> None:
     settings("colour = 1\n")
-    async with Engine(Home(str(comm_home)), os.environ) as engine:
-        said = Desk(engine, "vi").standing(in_list=True)
+    async with Engine(CommHome(str(comm_home)), os.environ) as engine:
+        said = WindowState(engine, "vi").current_status(in_list=True)
         assert said is not None
         assert said.sentence.startswith("settings: ")
         assert said.sentence.endswith("the key 'colour' is not known (line 1)")

@@ -14,34 +14,34 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import (
     COMMANDS,
-    Broadcast,
-    BroadcastDone,
-    ClearDone,
-    Drafts,
-    KeepDraft,
-    KeptDraft,
-    Kind,
-    LayOut,
-    Letter,
-    OpenMail,
-    Outcome,
-    Page,
-    ReadLetter,
-    Recover,
-    Recovered,
-    Recovery,
-    RestWrites,
-    Search,
-    Send,
-    Spot,
+    BroadcastResult,
+    CommandOutcome,
+    CreateEditorFile,
+    InboxMessage,
+    LockRecoveryResult,
+    LockRecoveryStatus,
+    MailSearchPosition,
+    MarkTurnSeen,
+    MessageKind,
+    MessagePage,
+    PauseRegistryWrites,
+    ReadInbox,
+    ReadMessage,
+    RecoverLock,
+    SavedDraft,
+    SavedDraftList,
+    SaveDraft,
+    SearchMail,
+    SendBroadcast,
+    SendMessage,
 )
 from sot_tui.engine.ops import json_values
 from sot_tui.engine.service import Engine
 from sot_tui.fleet import as_json
-from sot_tui.fleet.values import Agent, Stance
+from sot_tui.fleet.values import Agent, EngineRole
 from sot_tui.session import ancestry
 from tests.caller import DEADLINE_S, Caller, burst, hello, request
 from tests.daemons import Daemon, daemon
@@ -51,18 +51,20 @@ from tests.screens.real import hold_lock, kill
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
-LETTER = Letter(3, Kind.DIRECTED, "a", "h", "r", "hi", "2026-01-01T00:00:00Z", read=False, inbox="h", mark="1-2")
+LETTER = InboxMessage(
+    3, MessageKind.DIRECTED, "a", "h", "r", "hi", "2026-01-01T00:00:00Z", read=False, inbox="h", mark="1-2"
+)
 
 
 @pytest.fixture
-def home(comm_home: Path) -> Home:
+def home(comm_home: Path) -> CommHome:
     found = mail_home(comm_home)
     (comm_home / "registry.json").write_text('{"protocol_version":1,"agents":{}}')
     return found
 
 
 @pytest.fixture
-async def one(home: Home) -> AsyncIterator[Daemon]:
+async def one(home: CommHome) -> AsyncIterator[Daemon]:
     # The test itself may run below an agent; who is a person is tested by processes of its own.
     async with daemon(home, no_person=lambda _home, _pid: "") as found:
         yield found
@@ -80,7 +82,7 @@ async def test_fleet_when_asked_then_as_list_json_has_it_with_its_revision(one: 
     one.desk.fleet = one.desk.fleet._replace(agents=agents, revision=41)
     said = await burst(one.path, "tui.fleet", {})
     assert said["revision"] == 41
-    expected = as_json.fleet_object(one.desk.fleet, one.desk.now())
+    expected = as_json.serialize_fleet(one.desk.fleet, one.desk.now())
     assert {**said, "at": ""} == {"revision": 41, **expected, "at": ""}
     assert said["agents"][0]["handle"] == "web"
 
@@ -115,18 +117,18 @@ async def test_changed_when_the_fleet_changes_while_it_is_answered_then_told_beh
 
 
 async def test_do_when_a_person_asks_then_done_and_its_outcome_is_the_answer(one: Daemon) -> None:
-    one.desk.outcome = Outcome(good=True, sentence="filed -> @h")
+    one.desk.outcome = CommandOutcome(good=True, sentence="filed -> @h")
     assert await do(one, "send", to="h", text="hi") == {
         "ok": True,
         "outcome": {"good": True, "sentence": "filed -> @h"},
     }
-    one.desk.outcome = Recovered(Recovery.ANOTHER, "it is free")
+    one.desk.outcome = LockRecoveryResult(LockRecoveryStatus.ANOTHER, "it is free")
     said = await do(one, "recover", record="a:b:c:d:1:2")
     assert said["outcome"] == {"what": "another", "sentence": "it is free"}
-    one.desk.outcome = Page("h", (LETTER,), total=3)
+    one.desk.outcome = MessagePage("h", (LETTER,), total=3)
     said = await do(one, "open_mail", handle="h", newest=10)
     assert said["outcome"]["letters"][0]["kind"] == "directed"
-    assert one.desk.done == [Send("h", "hi"), Recover("a:b:c:d:1:2"), OpenMail("h", 10)]
+    assert one.desk.done == [SendMessage("h", "hi"), RecoverLock("a:b:c:d:1:2"), ReadInbox("h", 10)]
 
 
 @pytest.mark.parametrize(
@@ -166,35 +168,35 @@ async def test_do_when_there_is_no_such_command_then_refused(one: Daemon) -> Non
 def test_commands_when_listed_then_each_can_be_named_and_read_back() -> None:
     assert {"send", "clear_done", "open_mail", "recover", "keep_draft", "read_events"} <= COMMANDS.keys()
     for command in (
-        Send("h", "hi"),
-        ClearDone("h"),
-        OpenMail("h", poll=True),
-        ReadLetter(LETTER),
-        Search(("a",), spot=Spot(("h", "i"), None, 1, 2)),
-        Broadcast("x", ("a", "b")),
-        KeepDraft(KeptDraft("s", "h", "text", left=("a",))),
-        LayOut("x", LETTER),
-        LayOut("x"),
+        SendMessage("h", "hi"),
+        MarkTurnSeen("h"),
+        ReadInbox("h", poll=True),
+        ReadMessage(LETTER),
+        SearchMail(("a",), spot=MailSearchPosition(("h", "i"), None, 1, 2)),
+        SendBroadcast("x", ("a", "b")),
+        SaveDraft(SavedDraft("s", "h", "text", left=("a",))),
+        CreateEditorFile("x", LETTER),
+        CreateEditorFile("x"),
     ):
         kind = COMMANDS[command.spec.name]
-        said = json.loads(json.dumps(json_values.encoded(command)))
-        assert json_values.decoded(kind, said) == command
+        said = json.loads(json.dumps(json_values.encode_value(command)))
+        assert json_values.decode_value(kind, said) == command
 
 
 async def test_rest_when_its_window_is_gone_then_the_engine_s_own_writes_go_on(one: Daemon) -> None:
     """A recover dialog lets them rest; a window that dies with one open must not stop them for good."""
-    one.desk.outcome = Outcome(good=True)
+    one.desk.outcome = CommandOutcome(good=True)
     async with Caller(one.path) as window:
         await window.greet(role="fe")
         for rest in (True, True, False):
             await window.ask("tui.do", {"command": "rest_writes", "fields": {"rest": rest}})
-        rests = [RestWrites(rest=True), RestWrites(rest=True), RestWrites(rest=False)]
+        rests = [PauseRegistryWrites(rest=True), PauseRegistryWrites(rest=True), PauseRegistryWrites(rest=False)]
         assert one.desk.done == rests
         window.writer.transport.abort()
         async with asyncio.timeout(DEADLINE_S):
             while len(one.desk.done) == len(rests):  # noqa: ASYNC110  (nobody tells)
                 await asyncio.sleep(0.005)
-        assert one.desk.done == [*rests, RestWrites(rest=False)]
+        assert one.desk.done == [*rests, PauseRegistryWrites(rest=False)]
 
 
 @dataclass(frozen=True)
@@ -203,13 +205,13 @@ class _Odd:
 
 
 def test_value_when_its_type_is_not_certain_then_refused() -> None:
-    with pytest.raises(json_values.BadValue):
-        json_values.decoded(_Odd, {"either": 1})
-    with pytest.raises(json_values.BadValue):
-        json_values.decoded(dict, {})
-    assert json_values.decoded(float, 1) == 1.0
-    assert json_values.encoded(Drafts((KeptDraft("s", "h", "x"),), ("f",)))["faults"] == ["f"]
-    assert json_values.encoded({"a": {1}, "b": BroadcastDone(good=True, sentence="")})["b"]["left"] == []
+    with pytest.raises(json_values.JsonDecodingError):
+        json_values.decode_value(_Odd, {"either": 1})
+    with pytest.raises(json_values.JsonDecodingError):
+        json_values.decode_value(dict, {})
+    assert json_values.decode_value(float, 1) == 1.0
+    assert json_values.encode_value(SavedDraftList((SavedDraft("s", "h", "x"),), ("f",)))["faults"] == ["f"]
+    assert json_values.encode_value({"a": {1}, "b": BroadcastResult(good=True, sentence="")})["b"]["left"] == []
 
 
 # -- who is a person --------------------------------------------------------------------------------------------------
@@ -239,15 +241,15 @@ def asking(path: str, above: str) -> dict[str, Any]:
     return found
 
 
-def above_us(home: Home) -> str:
+def above_us(home: CommHome) -> str:
     """Return what keeps this very test from passing for a person, if anything does."""
-    return ancestry.not_a_person(home, os.getpid())
+    return ancestry.non_user_reason(home, os.getpid())
 
 
-async def test_do_when_an_agent_or_a_capsule_is_above_then_refused_and_a_person_is_served(home: Home) -> None:
+async def test_do_when_an_agent_or_a_capsule_is_above_then_refused_and_a_person_is_served(home: CommHome) -> None:
     """SUB-06, SUB-07: launchers do not count as agents, and a caller with unreadable ancestors is refused."""
     async with daemon(home) as one:
-        one.desk.outcome = Outcome(good=True)
+        one.desk.outcome = CommandOutcome(good=True)
         folder = os.path.dirname(sys.executable)
         for above, why in (
             ("claude", "it runs below claude, an agent"),
@@ -264,19 +266,19 @@ async def test_do_when_an_agent_or_a_capsule_is_above_then_refused_and_a_person_
                 "ok": True,
                 "outcome": {"good": True, "sentence": ""},
             }
-            assert one.desk.done == [Send("h", "x")]
+            assert one.desk.done == [SendMessage("h", "x")]
 
 
-def test_person_when_a_process_is_itself_an_agent_or_cannot_be_read_then_it_is_none(home: Home) -> None:
+def test_person_when_a_process_is_itself_an_agent_or_cannot_be_read_then_it_is_none(home: CommHome) -> None:
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     words = ["codex", "-c", "print('up', flush=True); input()"]
     with subprocess.Popen(words, executable=sys.executable, **pipes) as agent:  # type: ignore[call-overload]  # two pipes
         try:
             assert agent.stdout.readline() == b"up\n"
-            assert ancestry.not_a_person(home, agent.pid) == "it runs below codex, an agent"
+            assert ancestry.non_user_reason(home, agent.pid) == "it runs below codex, an agent"
         finally:
             agent.kill()
-    assert ancestry.not_a_person(home, agent.pid) == "its ancestors cannot be read in full"
+    assert ancestry.non_user_reason(home, agent.pid) == "its ancestors cannot be read in full"
 
 
 class Blank(Disk):
@@ -288,22 +290,24 @@ class Blank(Disk):
 
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere a process is listed by ps")
 def test_person_when_a_process_has_no_command_line_then_it_is_none(comm_home: Path) -> None:
-    blank = Home(str(comm_home), Blank())
-    why = ancestry.not_a_person(blank, os.getpid())
-    assert why == ancestry.not_a_person(Home(str(comm_home)), os.getpid()) or why.startswith("its ancestors cannot")
+    blank = CommHome(str(comm_home), Blank())
+    why = ancestry.non_user_reason(blank, os.getpid())
+    assert why == ancestry.non_user_reason(CommHome(str(comm_home)), os.getpid()) or why.startswith(
+        "its ancestors cannot"
+    )
     assert why
 
 
 # -- the engine behind it ---------------------------------------------------------------------------------------------
 
 
-async def test_engine_when_it_hosts_then_it_is_asked_for_its_fleet_and_tells_of_its_changes(home: Home) -> None:
+async def test_engine_when_it_hosts_then_it_is_asked_for_its_fleet_and_tells_of_its_changes(home: CommHome) -> None:
     environ = {**os.environ, "SOT_SELF_HOST": "box"}
     async with Engine(home, environ, tick_s=0.1) as engine:
         async with asyncio.timeout(DEADLINE_S):
             await engine.serving.wait()
         assert engine.server is not None
-        async with Caller(engine.server.site.path) as caller:
+        async with Caller(engine.server.config.path) as caller:
             await caller.greet(host="box")
             said: Any = {}
             async with asyncio.timeout(DEADLINE_S):
@@ -313,25 +317,25 @@ async def test_engine_when_it_hosts_then_it_is_asked_for_its_fleet_and_tells_of_
                         await caller.event("tui.changed")
             assert said["revision"] <= engine.fleet.revision
             assert (said["home"], said["host"], said["operator"]) == (home.path, "box", "operator-box")
-            assert engine.fleet.stance is Stance.HOST
-        path = engine.server.site.path
+            assert engine.fleet.stance is EngineRole.HOST
+        path = engine.server.config.path
     assert not os.path.exists(path)
 
 
-async def test_engine_when_it_has_no_window_then_it_serves_and_nobody_is_the_operator(home: Home) -> None:
+async def test_engine_when_it_has_no_window_then_it_serves_and_nobody_is_the_operator(home: CommHome) -> None:
     environ = {**os.environ, "SOT_SELF_HOST": "box"}
     async with Engine(home, environ, window=False, tick_s=0.05) as engine:
         async with asyncio.timeout(DEADLINE_S):
             await engine.serving.wait()
         assert engine.server is not None
-        said = await burst(engine.server.site.path, "version.query", {}, host="box")
+        said = await burst(engine.server.config.path, "version.query", {}, host="box")
         assert said["daemon"]["program"] == "sot-tui"
         assert engine.fleet.operator == "operator-box"
     assert json.loads(Path(home.registry).read_text())["agents"] == {}
 
 
 async def test_rows_when_one_waits_for_the_registry_lock_then_no_other_request_does(
-    home: Home, comm_home: Path
+    home: CommHome, comm_home: Path
 ) -> None:
     """Lock order: the row's lock, then the registry's; what waits there delays nothing else."""
     done = {"host": "box", "done": True, "state": "done", "last_seen": "2026-01-01T00:00:00Z"}
@@ -341,7 +345,7 @@ async def test_rows_when_one_waits_for_the_registry_lock_then_no_other_request_d
         async with asyncio.timeout(DEADLINE_S):
             await engine.serving.wait()
         assert engine.server is not None
-        path = engine.server.site.path
+        path = engine.server.config.path
         rows = []
         for name in ("docs", "web"):
             (comm_home.parent / name).mkdir()

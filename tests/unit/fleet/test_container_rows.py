@@ -3,19 +3,19 @@
 import pytest
 
 from sot_tui.agents import conversations
-from sot_tui.agents.report import BLOCKED, IDLE, Report
+from sot_tui.agents.report import BLOCKED, IDLE, StatusReport
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base import paths
-from sot_tui.comm.home import home_here
-from sot_tui.fleet import session_lines, state as rules
-from sot_tui.fleet.values import Agent, Fleet, RowSeen
+from sot_tui.comm.home import current_home
+from sot_tui.fleet import session_matching, state as rules
+from sot_tui.fleet.values import Agent, Fleet, RowSnapshot
 
 NOW = 1000.0
-ROW = RowSeen("ws-1", "shop", "shop", "/src/shop", "claude", "ready", "shop-box", is_agent=True)
-REPORTING = ROW._replace(report=Report(IDLE, since=900.0))
+ROW = RowSnapshot("ws-1", "shop", "shop", "/src/shop", "claude", "ready", "shop-box", is_agent=True)
+REPORTING = ROW._replace(report=StatusReport(IDLE, since=900.0))
 ENDED = ROW._replace(phase="ended_no_respawn", since=950.0)
-OWN = Session("claude", "started", "/workspace", report=Report(IDLE, since=900.0), elsewhere=True)
+OWN = Session("claude", "started", "/workspace", report=StatusReport(IDLE, since=900.0), elsewhere=True)
 CLEARED = OWN._replace(id="cleared", folder="/src/shop")
 
 
@@ -26,16 +26,16 @@ CLEARED = OWN._replace(id="cleared", folder="/src/shop")
         pytest.param(REPORTING, CLEARED, "row", id="by-folder-and-time"),
         pytest.param(ROW, CLEARED, "own", id="the-rows-agent-has-not-started"),
         pytest.param(REPORTING, CLEARED._replace(folder="/src/blog"), "own", id="another-folder"),
-        pytest.param(REPORTING, CLEARED._replace(report=Report(IDLE, since=5.0)), "own", id="an-old-file"),
-        pytest.param(REPORTING, CLEARED._replace(report=Report(BLOCKED, since=950.0)), "own", id="only-it-asks"),
+        pytest.param(REPORTING, CLEARED._replace(report=StatusReport(IDLE, since=5.0)), "own", id="an-old-file"),
+        pytest.param(REPORTING, CLEARED._replace(report=StatusReport(BLOCKED, since=950.0)), "own", id="only-it-asks"),
         pytest.param(ENDED, OWN, "nowhere", id="left-behind"),
-        pytest.param(ENDED, OWN._replace(report=Report(BLOCKED, since=990.0)), "own", id="resumed-elsewhere"),
+        pytest.param(ENDED, OWN._replace(report=StatusReport(BLOCKED, since=990.0)), "own", id="resumed-elsewhere"),
     ],
 )
 def test_session_when_it_is_in_a_container_then_it_is_on_one_line(comm_home, row, session, where):
-    home, environ = home_here(), {"HOME": str(comm_home.parent)}
-    conversations.keep(home, paths.row_folder(environ, row.id), "claude", "started")
+    home, environ = current_home(), {"HOME": str(comm_home.parent)}
+    conversations.store_conversation_id(home, paths.row_folder(environ, row.id), "claude", "started")
     agents = {"shop-box": Agent("shop-box", host="box", workspace_id=row.id)}
     fleet = Fleet(host="box", agents=agents, rows={row.id: row})
-    lines = session_lines.by_line(fleet, [session], handle_links.read(home, environ, agents), NOW)
+    lines = session_matching.match_sessions(fleet, [session], handle_links.read_links(home, environ, agents), NOW)
     assert list(lines) == {"row": [rules.row_key(row.id)], "own": [rules.session_key(session)], "nowhere": []}[where]

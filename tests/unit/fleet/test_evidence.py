@@ -9,71 +9,83 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui import cli
-from sot_tui.agents import catalog, custom_agents, report, terminal_signs
-from sot_tui.agents.report import Part, Report
-from sot_tui.agents.sessions.handle_links import Link
+from sot_tui.agents import catalog, custom_agents, report, terminal_status
+from sot_tui.agents.report import BackgroundTask, StatusReport
+from sot_tui.agents.sessions.handle_links import HandleLink
 from sot_tui.agents.sessions.session import Session
-from sot_tui.base.clock import stamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.fleet import registry_entry
-from sot_tui.fleet.evidence import Evidence, main_turn, weigh
-from sot_tui.fleet.values import Fleet, RowSeen, State
+from sot_tui.fleet.evidence import StateEvidence, derive_verdict, main_turn_state
+from sot_tui.fleet.values import Fleet, RowSnapshot, State
 from sot_tui.notify import unhooked_needs
 
 SESSIONS = Path(__file__).parents[2] / "data" / "sessions"
 REPORTS = json.loads((SESSIONS / "reports.json").read_text())
 NOW = 10_000.0
-DIALOG = Report("blocked", "Bash command", "screen", 1)
-HELPER = Part("a", "working", "Read on", 1)
-BUILD, SERVER = Part("b", "working", "make", NOW - 599, True), Part("b", "working", "serve", NOW - 600, True)
-UNSURE = Report("working", "ls", "session file", unsure=True)
+DIALOG = StatusReport("blocked", "Bash command", "screen", 1)
+HELPER = BackgroundTask("a", "working", "Read on", 1)
+BUILD, SERVER = (
+    BackgroundTask("b", "working", "make", NOW - 599, True),
+    BackgroundTask("b", "working", "serve", NOW - 600, True),
+)
+UNSURE = StatusReport("working", "ls", "session file", unsure=True)
 
 
 def said(state, words="", *parts):
-    return Report(state, words, "report", NOW - 9, parts=parts)
+    return StatusReport(state, words, "report", NOW - 9, parts=parts)
 
 
 def facts(**fields):
-    return registry_entry.agent("h", fields)
+    return registry_entry.parse_agent("h", fields)
 
 
 CASES = [
-    (Evidence(facts(floor="user"), report=said("blocked"), ended="exit 3"), "ended: exit 3 (process)"),
-    (Evidence(report=said("blocked", "approve Bash: ls"), screen=DIALOG), "blocked: approve Bash: ls (report)"),
-    (Evidence(report=said("blocked"), screen=DIALOG), "blocked: Bash command (report)"),
-    (Evidence(report=said("done"), screen=DIALOG), "blocked: Bash command (screen)"),
-    (Evidence(report=said("error", "", Part("a", "blocked", "may I?", 1))), "blocked: may I? (report)"),
-    (Evidence(report=said("blocked", "which?", HELPER)), "blocked: which? (report)"),
-    (Evidence(facts(done=True), report=said("error", "400", HELPER)), "error: 400 (report)"),
-    (Evidence(facts(dialog="old"), report=said("working", "Testing")), "working: Testing (report)"),
-    (Evidence(facts(floor="user", note="index"), report=said("working")), "working: index (report)"),
-    (Evidence(facts(done=True), report=said("done", "", HELPER)), "working: Read on (report)"),
-    (Evidence(facts(done=True), report=said("done", "", BUILD)), "working: make (report)"),
+    (StateEvidence(facts(floor="user"), report=said("blocked"), ended="exit 3"), "ended: exit 3 (process)"),
+    (StateEvidence(report=said("blocked", "approve Bash: ls"), screen=DIALOG), "blocked: approve Bash: ls (report)"),
+    (StateEvidence(report=said("blocked"), screen=DIALOG), "blocked: Bash command (report)"),
+    (StateEvidence(report=said("done"), screen=DIALOG), "blocked: Bash command (screen)"),
+    (StateEvidence(report=said("error", "", BackgroundTask("a", "blocked", "may I?", 1))), "blocked: may I? (report)"),
+    (StateEvidence(report=said("blocked", "which?", HELPER)), "blocked: which? (report)"),
+    (StateEvidence(facts(done=True), report=said("error", "400", HELPER)), "error: 400 (report)"),
+    (StateEvidence(facts(dialog="old"), report=said("working", "Testing")), "working: Testing (report)"),
+    (StateEvidence(facts(floor="user", note="index"), report=said("working")), "working: index (report)"),
+    (StateEvidence(facts(done=True), report=said("done", "", HELPER)), "working: Read on (report)"),
+    (StateEvidence(facts(done=True), report=said("done", "", BUILD)), "working: make (report)"),
     (
-        Evidence(facts(done=True, note="up"), report=said("done", "", SERVER)),
+        StateEvidence(facts(done=True, note="up"), report=said("done", "", SERVER)),
         "done: up · still running: serve (report)",
     ),
-    (Evidence(facts(floor="user", dialog="old"), report=said("idle")), "idle:  (report)"),
-    (Evidence(facts(state="idle"), report=said("done")), "idle:  (report)"),
-    (Evidence(facts(done=True), report=said("idle")), "done:  (report)"),
-    (Evidence(report=said("done")), "done:  (report)"),
-    (Evidence(facts(question="q?", waiting="CI"), report=said("done")), "blocked: q? (report)"),
-    (Evidence(facts(question="q?", waiting="CI"), Link(asked="q?"), report=said("idle")), "waiting: CI (report)"),
-    (Evidence(written=UNSURE, report=said("idle")), "idle:  (report)"),
-    (Evidence(facts(floor="user"), written=UNSURE), "working: running, or asking to run: ls (session file)"),
-    (Evidence(facts(dialog="Allow?"), written=UNSURE), "blocked: Allow? (registry)"),
-    (Evidence(facts(floor="user"), Link(gone=True)), "ended: its session has ended (process)"),
-    (Evidence(facts(question="q?"), Link(gone=True)), "blocked: q? (registry)"),
-    (Evidence(facts(floor="user"), Link(gone=True), running="", in_row=True), "shell: at its prompt (process)"),
-    (Evidence(facts(waiting="CI"), running=""), "waiting: CI (registry)"),
-    (Evidence(running="vim"), "shell: running vim (process)"),
-    (Evidence(), "no signal: no status reported yet (none)"),
+    (StateEvidence(facts(floor="user", dialog="old"), report=said("idle")), "idle:  (report)"),
+    (StateEvidence(facts(state="idle"), report=said("done")), "idle:  (report)"),
+    (StateEvidence(facts(done=True), report=said("idle")), "done:  (report)"),
+    (StateEvidence(report=said("done")), "done:  (report)"),
+    (StateEvidence(facts(question="q?", waiting="CI"), report=said("done")), "blocked: q? (report)"),
+    (
+        StateEvidence(facts(question="q?", waiting="CI"), HandleLink(asked="q?"), report=said("idle")),
+        "waiting: CI (report)",
+    ),
+    (StateEvidence(session_report=UNSURE, report=said("idle")), "idle:  (report)"),
+    (
+        StateEvidence(facts(floor="user"), session_report=UNSURE),
+        "working: running, or asking to run: ls (session file)",
+    ),
+    (StateEvidence(facts(dialog="Allow?"), session_report=UNSURE), "blocked: Allow? (registry)"),
+    (StateEvidence(facts(floor="user"), HandleLink(gone=True)), "ended: its session has ended (process)"),
+    (StateEvidence(facts(question="q?"), HandleLink(gone=True)), "blocked: q? (registry)"),
+    (
+        StateEvidence(facts(floor="user"), HandleLink(gone=True), running="", in_row=True),
+        "shell: at its prompt (process)",
+    ),
+    (StateEvidence(facts(waiting="CI"), running=""), "waiting: CI (registry)"),
+    (StateEvidence(running="vim"), "shell: running vim (process)"),
+    (StateEvidence(), "no signal: no status reported yet (none)"),
 ]
 
 
 @pytest.mark.parametrize(("known", "line"), CASES, ids=[line for _, line in CASES])
 def test_evidence_when_weighed_then_the_first_that_fits_decides(known, line):
-    found = weigh(known, NOW)
+    found = derive_verdict(known, NOW)
     assert f"{found.state.value}: {found.summary} ({found.source})" == line
 
 
@@ -97,18 +109,23 @@ def test_session_when_replayed_then_each_moment_has_the_reported_state_and_words
 
 
 def told(*texts):
-    found = terminal_signs.NO_SIGNS
+    found = terminal_status.NO_TERMINAL_STATUS
     for text in texts:
-        found = terminal_signs.after(found, *(text if isinstance(text, tuple) else ("report", text)), NOW)
+        found = terminal_status.update_terminal_status(
+            found, *(text if isinstance(text, tuple) else ("report", text)), NOW
+        )
     return found
 
 
 def test_command_when_it_alone_still_runs_then_it_is_work_for_ten_minutes_and_holds_no_wake_back():
-    found = terminal_signs.meaning(
+    found = terminal_status.interpret_terminal_status(
         told("state=working:id=by15vslu7", "state=working:app=claude-code:msg=MSBzaGVsbCBzdGlsbCBydW5uaW5n")
     )
-    assert [weigh(Evidence(report=found), NOW + age).state for age in (599, 600)] == [State.WORKING, State.DONE]
-    assert main_turn(found) is State.DONE
+    assert [derive_verdict(StateEvidence(report=found), NOW + age).state for age in (599, 600)] == [
+        State.WORKING,
+        State.DONE,
+    ]
+    assert main_turn_state(found) is State.DONE
 
 
 @pytest.mark.parametrize(
@@ -125,16 +142,16 @@ def test_command_when_it_alone_still_runs_then_it_is_work_for_ten_minutes_and_ho
     ],
 )
 def test_signs_when_read_by_an_agents_table_then_they_mean_this(texts, agent, state):
-    found = terminal_signs.meaning(told(*texts), catalog.SHIPPED[agent])
+    found = terminal_status.interpret_terminal_status(told(*texts), catalog.BUILT_IN[agent])
     assert (found.state, found.parts) == (state, ())
 
 
 @given(st.lists(st.tuples(st.sampled_from([*report.STATES, "clear"]), st.text(), st.text()), max_size=60))
 def test_reports_when_of_any_text_then_they_stay_within_bounds_and_cross_whole(fields):
     found = told(*(f"state={state}:id={name}:msg={words * 500}" for state, name, words in fields))
-    assert len(found.report.says) <= report.WORDS_LIMIT
+    assert len(found.report.says) <= report.TEXT_LIMIT
     assert len(found.report.parts) <= report.PARTS_LIMIT
-    assert terminal_signs.from_json(json.loads(json.dumps(found))) == found
+    assert terminal_status.terminal_status_from_json(json.loads(json.dumps(found))) == found
 
 
 HERE = Session("claude", "s", pid=7)
@@ -155,17 +172,17 @@ HERE = Session("claude", "s", pid=7)
     ],
 )
 def test_need_when_no_hook_has_pushed_it_then_the_engine_does(agent, session, reported, ended_ago, pushed):
-    entry = facts(host="box", workspace_id="r", done=True, status_at=stamp(NOW - ended_ago))
-    row = RowSeen("r", "r", "r", "/", agent, "ready", report=reported)
+    entry = facts(host="box", workspace_id="r", done=True, status_at=format_timestamp(NOW - ended_ago))
+    row = RowSnapshot("r", "r", "r", "/", agent, "ready", report=reported)
     fleet = Fleet(host="box", agents={"h": entry}, rows={"r": row}, sessions={"row:r": session} if session else {})
-    assert len(list(unhooked_needs.pushes(fleet, "box", NOW, lambda _: True))) == pushed
+    assert len(list(unhooked_needs.build_need_pushes(fleet, "box", NOW, lambda _: True))) == pushed
 
 
 @pytest.mark.parametrize(("session", "pushed"), [(HERE, 0), (None, 1), (HERE._replace(elsewhere=True), 1)])
 def test_dialog_when_its_row_runs_a_container_then_the_engine_pushes_it_despite_the_hooks(session, pushed):
-    row = RowSeen("r", "r", "r", "/", "claude", "ready", report=said("blocked"))
+    row = RowSnapshot("r", "r", "r", "/", "claude", "ready", report=said("blocked"))
     fleet = Fleet(host="box", rows={"r": row}, sessions={"row:r": session} if session else {})
-    assert len(list(unhooked_needs.pushes(fleet, "box", NOW, lambda _: True))) == pushed
+    assert len(list(unhooked_needs.build_need_pushes(fleet, "box", NOW, lambda _: True))) == pushed
 
 
 @pytest.mark.parametrize(
@@ -184,6 +201,6 @@ def test_dialog_when_its_row_runs_a_container_then_the_engine_pushes_it_despite_
 def test_own_file_when_it_has_a_fault_then_one_sentence_names_it_and_nothing_of_it_is_used(tmp_path, text, words):
     (tmp_path / "sot/agents").mkdir(parents=True)
     (tmp_path / "sot/agents/codex.toml").write_text(text)
-    known = custom_agents.read(Disk(), {"XDG_CONFIG_HOME": str(tmp_path)})
-    assert words in known.faults["codex"]
-    assert known.tables == catalog.SHIPPED
+    known = custom_agents.load_agents(Disk(), {"XDG_CONFIG_HOME": str(tmp_path)})
+    assert words in known.errors["codex"]
+    assert known.tables == catalog.BUILT_IN

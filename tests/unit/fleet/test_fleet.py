@@ -6,54 +6,58 @@ from types import MappingProxyType
 
 import pytest
 
-from sot_tui.base.clock import stamp
-from sot_tui.fleet import glance
-from sot_tui.fleet.explanation import explain
-from sot_tui.fleet.filters import filtered, no_fields
-from sot_tui.fleet.own_marks import Marks
-from sot_tui.fleet.registry_entry import agent
+from sot_tui.base.clock import format_timestamp
+from sot_tui.fleet import overview
+from sot_tui.fleet.explanation import explain_agent
+from sot_tui.fleet.filters import filter_entries, unknown_field_warning
+from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.state import (
-    Counts,
+    FleetCounts,
     Need,
-    Why,
-    aside_of,
-    counts,
-    derive,
+    NeedReason,
+    collect_needs,
+    count_fleet,
+    display_status,
+    get_need,
     is_live,
-    is_set_aside,
-    kind_of,
-    need,
-    needs_you,
-    order,
+    is_snoozed,
+    make_snooze,
+    program_kind,
+    sorted_agent_keys,
 )
+from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import (
     Agent,
     Fleet,
     LockPhase,
     LockState,
     Mail,
-    MailCount,
-    Reading,
+    MailCountStatus,
+    RegistryReadStatus,
     RegistryState,
-    RowSeen,
+    RowSnapshot,
     State,
-    Unwoken,
+    WakeFailure,
 )
 
 NOW = 1_780_000_000.0
 
 
 def entry(seen: float = 8, at: float | None = 8, host: str = "box", **said: object) -> dict[str, object]:
-    told: dict[str, object] = {"host": host, "last_seen": stamp(NOW - seen), "joined": stamp(NOW - 9000)}
+    told: dict[str, object] = {
+        "host": host,
+        "last_seen": format_timestamp(NOW - seen),
+        "joined": format_timestamp(NOW - 9000),
+    }
     if at is not None:
-        told["status_at"] = stamp(NOW - at)
+        told["status_at"] = format_timestamp(NOW - at)
     return told | said
 
 
 def fleet_of(entries: dict[str, object], mail: dict[str, int] | None = None, **changes: object) -> Fleet:
-    agents = {handle: agent(handle, said) for handle, said in entries.items()}
+    agents = {handle: parse_agent(handle, said) for handle, said in entries.items()}
     counted = {
-        handle: Mail(MailCount.COUNTED, number, stamp(NOW - 60) if number else "")
+        handle: Mail(MailCountStatus.COUNTED, number, format_timestamp(NOW - 60) if number else "")
         for handle, number in (mail or {}).items()
     }
     plain = Fleet(host="box", operator="me", agents=MappingProxyType(agents), mail=MappingProxyType(counted))
@@ -75,8 +79,8 @@ IDLE = entry(state="idle", summary="")
         pytest.param(WORKING, State.WORKING, "working", "n", False, id="working"),
         pytest.param(WAITING, State.WAITING, "waiting", "for CI", False, id="waiting"),
         pytest.param(IDLE, State.IDLE, "idle", "", False, id="idle"),
-        pytest.param(WORKING | {"status_at": stamp(NOW - 300)}, State.WORKING, "working?", "n", True, id="old-working"),
-        pytest.param(WORKING | {"status_at": stamp(NOW - 299)}, State.WORKING, "working", "n", False, id="almost-old"),
+        pytest.param(WORKING | {"status_at": format_timestamp(NOW - 300)}, State.WORKING, "working?", "n", True, id="old-working"),
+        pytest.param(WORKING | {"status_at": format_timestamp(NOW - 299)}, State.WORKING, "working", "n", False, id="almost-old"),
         pytest.param(WORKING | {"status_at": "x"}, State.WORKING, "working?", "n", True, id="working-without-a-stamp"),
         pytest.param(
             DONE | {"host": "far"}, State.DONE, "done", "done, its machine clears it · built", True, id="done-elsewhere"
@@ -93,10 +97,10 @@ IDLE = entry(state="idle", summary="")
         pytest.param(entry(state=7, floor=[]), State.WORKING, "working", "", False, id="facts-alone-still-tell"),
         pytest.param([1], State.SILENT, "no signal", "its registry entry is not a JSON object", True, id="no-object"),
         pytest.param(
-            WORKING | {"last_seen": stamp(NOW - 600)}, State.STALE, "stale", "last seen 10m ago · was working: n", True,
+            WORKING | {"last_seen": format_timestamp(NOW - 600)}, State.STALE, "stale", "last seen 10m ago · was working: n", True,
             id="stale-at-the-edge",
         ),
-        pytest.param(WORKING | {"last_seen": stamp(NOW - 599)}, State.WORKING, "working", "n", False, id="live-edge"),
+        pytest.param(WORKING | {"last_seen": format_timestamp(NOW - 599)}, State.WORKING, "working", "n", False, id="live-edge"),
         pytest.param(IDLE | {"last_seen": 5}, State.STALE, "stale", "never seen", True, id="no-stamp"),
         pytest.param(IDLE | {"last_seen": "now"}, State.STALE, "stale", "never seen", True, id="stamp-of-no-shape"),
     ],
@@ -105,59 +109,64 @@ def test_line_when_derived_then_says_what_the_entry_says(
     said: object, state: State, word: str, summary: str, doubtful: bool
 ) -> None:
     fleet = fleet_of({"a": said})
-    shown = derive(fleet, fleet.agents["a"], NOW)
+    shown = display_status(fleet, fleet.agents["a"], NOW)
     assert (shown.state, shown.word, shown.summary, shown.doubtful) == (state, word, summary, doubtful)
 
 
 def test_line_of_the_operator_when_derived_then_says_you_and_the_mail() -> None:
     fleet = fleet_of({"me": entry(at=None)}, {"me": 2})
-    shown = derive(fleet, fleet.agents["me"], NOW)
+    shown = display_status(fleet, fleet.agents["me"], NOW)
     assert (shown.state, shown.summary, shown.since) == (State.YOU, "2 messages for you", NOW - 60)
-    assert derive(fleet_of({"me": entry()}), fleet.agents["me"], NOW).summary == "no new mail"
-    assert derive(fleet_of({"me": entry()}, {"me": 1}), fleet.agents["me"], NOW).summary == "1 message for you"
+    assert display_status(fleet_of({"me": entry()}), fleet.agents["me"], NOW).summary == "no new mail"
+    assert display_status(fleet_of({"me": entry()}, {"me": 1}), fleet.agents["me"], NOW).summary == "1 message for you"
 
 
 @pytest.mark.parametrize(
     ("said", "unread", "why"),
     [
-        pytest.param(BLOCKED, 0, Why.BLOCKED, id="blocked"),
-        pytest.param(BLOCKED | {"last_seen": stamp(NOW - 9999)}, 0, Why.BLOCKED, id="blocked-and-stale-still-waits"),
-        pytest.param(DONE, 0, Why.DONE, id="done-not-viewed"),
+        pytest.param(BLOCKED, 0, NeedReason.BLOCKED, id="blocked"),
+        pytest.param(
+            BLOCKED | {"last_seen": format_timestamp(NOW - 9999)},
+            0,
+            NeedReason.BLOCKED,
+            id="blocked-and-stale-still-waits",
+        ),
+        pytest.param(DONE, 0, NeedReason.DONE, id="done-not-viewed"),
         pytest.param(DONE | {"host": "far"}, 0, None, id="done-of-another-box"),
         pytest.param(entry(state="done", summary=""), 0, None, id="done-already-cleared-of-its-fact"),
         pytest.param(WORKING | {"done": True}, 0, None, id="works-again"),
         pytest.param(WORKING, 5, None, id="live-with-mail"),
-        pytest.param(IDLE | {"last_seen": stamp(NOW - 601)}, 1, Why.DEAF, id="stale-with-mail"),
-        pytest.param(IDLE | {"last_seen": stamp(NOW - 601)}, 0, None, id="stale-without-mail"),
+        pytest.param(IDLE | {"last_seen": format_timestamp(NOW - 601)}, 1, NeedReason.DEAF, id="stale-with-mail"),
+        pytest.param(IDLE | {"last_seen": format_timestamp(NOW - 601)}, 0, None, id="stale-without-mail"),
         pytest.param(WAITING, 0, None, id="waiting"),
         pytest.param([], 0, None, id="no-object-and-no-mail"),
     ],
 )
-def test_need_when_asked_then_is_the_one_predicate(said: object, unread: int, why: Why | None) -> None:
+def test_need_when_asked_then_is_the_one_predicate(said: object, unread: int, why: NeedReason | None) -> None:
     fleet = fleet_of({"a": said}, {"a": unread})
-    found = need(fleet, fleet.agents["a"], NOW)
+    found = get_need(fleet, fleet.agents["a"], NOW)
     assert (found.why if found else None) is why
 
 
 def test_need_of_the_operator_when_mail_is_there_then_is_mail() -> None:
     fleet = fleet_of({"me": entry(at=None)}, {"me": 1})
-    assert need(fleet, fleet.agents["me"], NOW) == Need("me", Why.MAIL, NOW - 60)
+    assert get_need(fleet, fleet.agents["me"], NOW) == Need("me", NeedReason.MAIL, NOW - 60)
 
 
 def test_needs_when_listed_then_the_lock_comes_first_and_then_the_oldest() -> None:
     lock = LockState(LockPhase.HELD, age_s=4, looks=2, looked_at=NOW)
     entries: dict[str, object] = {
-        "new": BLOCKED | {"status_at": stamp(NOW - 5)},
-        "old": DONE | {"status_at": stamp(NOW - 500)},
+        "new": BLOCKED | {"status_at": format_timestamp(NOW - 5)},
+        "old": DONE | {"status_at": format_timestamp(NOW - 500)},
         "ageless": BLOCKED | {"status_at": None},
         "fine": WORKING,
     }
     fleet = fleet_of(entries, lock=lock)
-    assert [(wanted.handle, wanted.why) for wanted in needs_you(fleet, NOW)] == [
-        ("", Why.WEDGED),
-        ("ageless", Why.BLOCKED),
-        ("old", Why.DONE),
-        ("new", Why.BLOCKED),
+    assert [(wanted.handle, wanted.why) for wanted in collect_needs(fleet, NOW)] == [
+        ("", NeedReason.WEDGED),
+        ("ageless", NeedReason.BLOCKED),
+        ("old", NeedReason.DONE),
+        ("new", NeedReason.BLOCKED),
     ]
 
 
@@ -167,15 +176,15 @@ def test_order_when_nothing_is_needed_then_goes_by_state_and_name() -> None:
         "waits": WAITING, "silent": entry(at=None), "blocked": BLOCKED, "far": DONE | {"host": "far"},
     }  # fmt: skip
     fleet = fleet_of(entries)
-    assert order(fleet, NOW) == (
+    assert sorted_agent_keys(fleet, NOW) == (
         "blocked", "A-works", "b-works", "waits", "far", "z-idle", "silent", "me", "stale",
     )  # fmt: skip
 
 
 def test_counts_when_taken_then_name_every_state_and_the_operators_mail() -> None:
     fleet = fleet_of({"a": BLOCKED, "b": WORKING, "c": WORKING, "me": entry()}, {"me": 3})
-    found = counts(fleet, NOW)
-    assert isinstance(found, Counts)
+    found = count_fleet(fleet, NOW)
+    assert isinstance(found, FleetCounts)
     assert (found.needs, found.mail, found.by_state[State.WORKING], found.by_state[State.IDLE]) == (2, 3, 2, 0)
     assert set(found.by_state) == set(State)
 
@@ -194,7 +203,7 @@ def test_counts_when_taken_then_name_every_state_and_the_operators_mail() -> Non
     ],
 )
 def test_lock_when_held_past_two_seconds_then_is_wedged(lock: LockState, wedged: bool) -> None:
-    assert lock.wedged is wedged
+    assert lock.is_stuck is wedged
 
 
 @pytest.mark.parametrize(
@@ -206,26 +215,26 @@ def test_lock_when_held_past_two_seconds_then_is_wedged(lock: LockState, wedged:
     ],
 )
 def test_explanation_when_another_boxs_clock_is_ahead_then_says_so(ahead: int, told: str) -> None:
-    fleet = fleet_of({"far": DONE | {"host": "far", "last_seen": stamp(NOW + ahead)}})
-    assert dict(explain(fleet, fleet.agents["far"], NOW))["live"] == told
+    fleet = fleet_of({"far": DONE | {"host": "far", "last_seen": format_timestamp(NOW + ahead)}})
+    assert dict(explain_agent(fleet, fleet.agents["far"], NOW))["live"] == told
 
 
 def test_explanation_when_asked_then_says_which_fact_and_since_when() -> None:
     fleet = fleet_of({"a": BLOCKED, "far": DONE | {"host": "far"}}, {"a": 2})
-    told = dict(explain(fleet, fleet.agents["a"], NOW))
+    told = dict(explain_agent(fleet, fleet.agents["a"], NOW))
     assert told["why"].startswith("its agent shows a dialog, 8s ago (registry, ")
     assert told["needs you"] == "it waits on a person"
     assert told["live"] == "yes, seen 8s ago"
     assert told["mail"] == "2 unread"
-    assert dict(explain(fleet, fleet.agents["far"], NOW))["why"].endswith("; done, its machine clears it")
-    assert "needs you" not in dict(explain(fleet, fleet.agents["far"], NOW))
+    assert dict(explain_agent(fleet, fleet.agents["far"], NOW))["why"].endswith("; done, its machine clears it")
+    assert "needs you" not in dict(explain_agent(fleet, fleet.agents["far"], NOW))
 
 
 @pytest.mark.parametrize(
     ("said", "words"),
     [
         (WORKING | {"floor": "machine"}, "a program started this turn, 8s ago"),
-        (WORKING | {"status_at": stamp(NOW - 840)}, "no heartbeat since, so it may have stopped"),
+        (WORKING | {"status_at": format_timestamp(NOW - 840)}, "no heartbeat since, so it may have stopped"),
         (entry(at=None), "no status has come"),
         (IDLE, "it reported the status idle, 8s ago"),
         (IDLE | {"status_at": 3}, "it reported the status idle, at an unknown time"),
@@ -238,7 +247,7 @@ def test_explanation_when_asked_then_says_which_fact_and_since_when() -> None:
 )
 def test_why_when_told_then_names_the_evidence(said: object, words: str) -> None:
     fleet = fleet_of({"a": said})
-    assert words in dict(explain(fleet, fleet.agents["a"], NOW))["why"]
+    assert words in dict(explain_agent(fleet, fleet.agents["a"], NOW))["why"]
 
 
 def test_entry_when_its_fields_have_wrong_types_then_they_count_as_not_said() -> None:
@@ -252,43 +261,43 @@ def test_entry_when_its_fields_have_wrong_types_then_they_count_as_not_said() ->
         "last_seen": {},
         "note": 3,
     }
-    assert agent("a", odd) == Agent("a")
+    assert parse_agent("a", odd) == Agent("a")
 
 
 def test_liveness_when_the_bound_is_another_then_follows_it() -> None:
-    fleet = fleet_of({"a": IDLE | {"last_seen": stamp(NOW - 60)}}, live_secs=30)
+    fleet = fleet_of({"a": IDLE | {"last_seen": format_timestamp(NOW - 60)}}, live_secs=30)
     assert not is_live(fleet, fleet.agents["a"], NOW)
     assert is_live(fleet._replace(live_secs=61), fleet.agents["a"], NOW)
 
 
 def test_mail_that_could_not_be_counted_when_explained_then_is_not_zero() -> None:
     fleet = fleet_of({"a": IDLE})._replace(
-        mail=MappingProxyType({"a": Mail(MailCount.FAULT, words="Permission denied")})
+        mail=MappingProxyType({"a": Mail(MailCountStatus.FAULT, words="Permission denied")})
     )
-    assert dict(explain(fleet, fleet.agents["a"], NOW))["mail"] == "could not be counted: Permission denied"
+    assert dict(explain_agent(fleet, fleet.agents["a"], NOW))["mail"] == "could not be counted: Permission denied"
 
 
 def aside(fleet: Fleet, *handles: str) -> Fleet:
-    return fleet._replace(aside=MappingProxyType({name: aside_of(fleet, fleet.agents[name]) for name in handles}))
+    return fleet._replace(aside=MappingProxyType({name: make_snooze(fleet, fleet.agents[name]) for name in handles}))
 
 
 def test_need_when_set_aside_then_is_none_anywhere_and_the_detail_says_so() -> None:
     fleet = aside(fleet_of({"a": BLOCKED, "b": WORKING, "z": DONE}, {"me": 0}), "a")
-    assert [wanted.handle for wanted in needs_you(fleet, NOW)] == ["z"]
-    assert counts(fleet, NOW).needs == 1
-    assert order(fleet, NOW) == ("z", "a", "b")
-    told = dict(explain(fleet, fleet.agents["a"], NOW))
+    assert [wanted.handle for wanted in collect_needs(fleet, NOW)] == ["z"]
+    assert count_fleet(fleet, NOW).needs == 1
+    assert sorted_agent_keys(fleet, NOW) == ("z", "a", "b")
+    told = dict(explain_agent(fleet, fleet.agents["a"], NOW))
     assert told["set aside"] == "by you, until something changes: it waits on a person"
     assert "needs you" not in told
-    assert is_set_aside(fleet, fleet.agents["a"])
+    assert is_snoozed(fleet, fleet.agents["a"])
 
 
 @pytest.mark.parametrize(
     ("said", "unread", "again"),
     [
         pytest.param(BLOCKED, 1, False, id="unchanged"),
-        pytest.param(BLOCKED | {"last_seen": stamp(NOW)}, 1, False, id="a-heartbeat-is-no-change"),
-        pytest.param(BLOCKED | {"status_at": stamp(NOW)}, 1, True, id="another-dialog"),
+        pytest.param(BLOCKED | {"last_seen": format_timestamp(NOW)}, 1, False, id="a-heartbeat-is-no-change"),
+        pytest.param(BLOCKED | {"status_at": format_timestamp(NOW)}, 1, True, id="another-dialog"),
         pytest.param(DONE, 1, True, id="another-state"),
         pytest.param(BLOCKED, 2, True, id="more-mail"),
         pytest.param(BLOCKED, 0, True, id="its-mail-was-read"),
@@ -299,20 +308,20 @@ def test_need_that_was_set_aside_when_something_changes_then_needs_the_person_ag
 ) -> None:
     before = aside(fleet_of({"a": BLOCKED}, {"a": 1}), "a")
     after = fleet_of({"a": said}, {"a": unread})._replace(aside=before.aside)
-    assert (need(after, after.agents["a"], NOW) is not None) is again
+    assert (get_need(after, after.agents["a"], NOW) is not None) is again
 
 
 def test_mail_that_was_set_aside_when_as_much_new_mail_came_then_needs_the_person_again() -> None:
     before = aside(fleet_of({"me": entry(at=None)}, {"me": 2}), "me")
-    assert needs_you(before, NOW) == ()
-    newer = MappingProxyType({"me": Mail(MailCount.COUNTED, 2, stamp(NOW - 1))})
-    assert len(needs_you(before._replace(mail=newer), NOW)) == 1
+    assert collect_needs(before, NOW) == ()
+    newer = MappingProxyType({"me": Mail(MailCountStatus.COUNTED, 2, format_timestamp(NOW - 1))})
+    assert len(collect_needs(before._replace(mail=newer), NOW)) == 1
 
 
 ALL: dict[str, object] = {
     "MyRepo-box": BLOCKED | {"repo": "MyRepo"},
     "Docs-box": DONE,
-    "Work-box": WORKING | {"status_at": stamp(NOW - 900)},
+    "Work-box": WORKING | {"status_at": format_timestamp(NOW - 900)},
     "Far-laptop": IDLE | {"host": "laptop"},
     "Mute-box": entry(at=None, host="boxer"),
     "me": entry(at=None),
@@ -348,8 +357,8 @@ ALL: dict[str, object] = {
 )  # fmt: skip
 def test_filter_when_given_then_every_word_must_fit(text: str, names: list[str]) -> None:
     fleet = fleet_of(ALL)
-    lines = glance.at(fleet, Marks(), NOW).lines
-    assert [line.one.handle for line in filtered(fleet, map(lines.get, ALL), text, NOW)] == names
+    lines = overview.build_overview(fleet, UserMarks(), NOW).entries
+    assert [line.agent.handle for line in filter_entries(fleet, map(lines.get, ALL), text, NOW)] == names
 
 
 @pytest.mark.parametrize(
@@ -362,20 +371,22 @@ def test_filter_when_given_then_every_word_must_fit(text: str, names: list[str])
     ],
 )
 def test_title_when_made_then_holds_the_headers_counts(fleet: Fleet, words: str) -> None:
-    read = fleet._replace(registry=RegistryState(Reading.PRESENT, NOW))
-    seen = glance.at(read, Marks(), NOW)
-    assert glance.title(read, seen) == words
-    assert glance.title(read._replace(registry=RegistryState(Reading.UNREADABLE)), seen).endswith("cannot be read")
-    assert glance.title(read._replace(registry=RegistryState()), seen) in {"sot box", "sot"}
+    read = fleet._replace(registry=RegistryState(RegistryReadStatus.PRESENT, NOW))
+    seen = overview.build_overview(read, UserMarks(), NOW)
+    assert overview.format_window_title(read, seen) == words
+    assert overview.format_window_title(
+        read._replace(registry=RegistryState(RegistryReadStatus.UNREADABLE)), seen
+    ).endswith("cannot be read")
+    assert overview.format_window_title(read._replace(registry=RegistryState()), seen) in {"sot box", "sot"}
 
 
 def test_explain_when_the_row_is_of_this_box_then_says_where_its_run_stands() -> None:
-    row = RowSeen("ws-a-1", "a", "a", "/a", "none", "ended_no_respawn", "a", ended="exit 3")
+    row = RowSnapshot("ws-a-1", "a", "a", "/a", "none", "ended_no_respawn", "a", ended="exit 3")
     fleet = fleet_of({"a": entry(workspace_id="ws-a-1")}, rows=MappingProxyType({row.id: row}))
-    said = dict(explain(fleet, fleet.agents["a"], NOW))
+    said = dict(explain_agent(fleet, fleet.agents["a"], NOW))
     assert said["row"] == "ws-a-1 · 'a' · shell"
     elsewhere = fleet_of({"a": entry(workspace_id="ws-a-1", host="mac")}, rows=MappingProxyType({row.id: row}))
-    assert dict(explain(elsewhere, elsewhere.agents["a"], NOW))["row"] == "ws-a-1"
+    assert dict(explain_agent(elsewhere, elsewhere.agents["a"], NOW))["row"] == "ws-a-1"
 
 
 @pytest.mark.parametrize(
@@ -383,26 +394,26 @@ def test_explain_when_the_row_is_of_this_box_then_says_where_its_run_stands() ->
     [("claude", "agent"), ("codex", "agent"), ("", "agent"), ("none", "shell"), ("shell", "shell"), ("vim", "command")],
 )
 def test_kind_when_something_runs_in_a_row_then_is_an_agent_a_shell_or_a_command(agent: str, kind: str) -> None:
-    assert kind_of(RowSeen("ws-a-1", "a", "a", "/a", agent, "ready", "a")) == kind
+    assert program_kind(RowSnapshot("ws-a-1", "a", "a", "/a", agent, "ready", "a")) == kind
 
 
 def test_explain_when_nobody_woke_it_then_says_why_and_since_when_and_always_its_root() -> None:
     fleet = fleet_of({"a": IDLE | {"root": "/src/a"}, "b": IDLE})
-    fleet = fleet._replace(unwoken=MappingProxyType({"a": Unwoken("it types", NOW - 120)}))
-    told = {reason.label: reason.text for reason in explain(fleet, fleet.agents["a"], NOW)}
+    fleet = fleet._replace(unwoken=MappingProxyType({"a": WakeFailure("it types", NOW - 120)}))
+    told = {reason.label: reason.text for reason in explain_agent(fleet, fleet.agents["a"], NOW)}
     assert (told["wake"], told["root"]) == ("not woken: it types, for 2m", "/src/a")
-    told = {reason.label: reason.text for reason in explain(fleet, fleet.agents["b"], NOW)}
+    told = {reason.label: reason.text for reason in explain_agent(fleet, fleet.agents["b"], NOW)}
     assert ("wake" in told, told["root"]) == (False, "unknown")
 
 
 def test_line_when_a_stale_one_has_mail_then_says_how_much_first() -> None:
-    fleet = fleet_of({"a": IDLE | {"last_seen": stamp(NOW - 600)}}, {"a": 2})
-    assert derive(fleet, fleet.agents["a"], NOW).summary.startswith("2 unread · last seen 10m ago")
+    fleet = fleet_of({"a": IDLE | {"last_seen": format_timestamp(NOW - 600)}}, {"a": 2})
+    assert display_status(fleet, fleet.agents["a"], NOW).summary.startswith("2 unread · last seen 10m ago")
 
 
 def test_expertise_when_it_holds_other_things_than_texts_then_they_are_left_out() -> None:
-    assert agent("a", entry(expertise=["x", 7, None, ["y"], "z"])).expertise == ("x", "z")
-    assert agent("a", entry(expertise="x")).expertise == ()
+    assert parse_agent("a", entry(expertise=["x", 7, None, ["y"], "z"])).expertise == ("x", "z")
+    assert parse_agent("a", entry(expertise="x")).expertise == ()
 
 
 @pytest.mark.parametrize(
@@ -416,4 +427,4 @@ def test_expertise_when_it_holds_other_things_than_texts_then_they_are_left_out(
     ],
 )
 def test_filter_when_a_word_names_no_field_then_the_first_is_told(text: str, wrong: str) -> None:
-    assert no_fields(text) == (f"Unknown filter {wrong}; try state:, is:, host:" if wrong else "")
+    assert unknown_field_warning(text) == (f"Unknown filter {wrong}; try state:, is:, host:" if wrong else "")

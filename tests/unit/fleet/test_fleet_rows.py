@@ -7,39 +7,39 @@ from types import MappingProxyType
 
 import pytest
 
-from sot_tui.base.clock import stamp
-from sot_tui.fleet import as_json, glance
-from sot_tui.fleet.explanation import explain
-from sot_tui.fleet.filters import filtered
-from sot_tui.fleet.own_marks import Marks
-from sot_tui.fleet.registry_entry import agent
+from sot_tui.base.clock import format_timestamp
+from sot_tui.fleet import as_json, overview
+from sot_tui.fleet.explanation import explain_agent
+from sot_tui.fleet.filters import filter_entries
+from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.state import (
-    called,
-    counts,
-    derive,
-    end_of,
-    joined_as,
-    line_of,
-    lines,
-    needs_you,
-    order,
-    program_of,
+    collect_needs,
+    count_fleet,
+    describe_row_end,
+    display_status,
+    find_agent,
+    find_row,
+    label_or_handle,
+    list_agents,
+    live_handle_in_row,
+    program_name,
     row_key,
-    row_of,
+    sorted_agent_keys,
 )
-from sot_tui.fleet.values import Fleet, LockPhase, LockState, Mail, MailCount, RowSeen, State
+from sot_tui.fleet.user_marks import UserMarks
+from sot_tui.fleet.values import Fleet, LockPhase, LockState, Mail, MailCountStatus, RowSnapshot, State
 
 NOW = 1_780_000_000.0
-API = RowSeen("ws-api-1", "api", "Api", "/src/api", "none", "ready")
-OVER = RowSeen("ws-web-2", "web", "Web", "/src/web", "claude", "ended_no_respawn", "web-box", ended="exit 3")
+API = RowSnapshot("ws-api-1", "api", "Api", "/src/api", "none", "ready")
+OVER = RowSnapshot("ws-web-2", "web", "Web", "/src/web", "claude", "ended_no_respawn", "web-box", ended="exit 3")
 
 
 def entry(seen: float = 8, host: str = "box", **said: object) -> dict[str, object]:
-    return {"host": host, "last_seen": stamp(NOW - seen), "status_at": stamp(NOW - 8), **said}
+    return {"host": host, "last_seen": format_timestamp(NOW - seen), "status_at": format_timestamp(NOW - 8), **said}
 
 
-def fleet_of(*rows: RowSeen, **entries: dict[str, object]) -> Fleet:
-    agents = {handle.replace("_", "-"): agent(handle.replace("_", "-"), said) for handle, said in entries.items()}
+def fleet_of(*rows: RowSnapshot, **entries: dict[str, object]) -> Fleet:
+    agents = {handle.replace("_", "-"): parse_agent(handle.replace("_", "-"), said) for handle, said in entries.items()}
     seen = MappingProxyType({row.id: row for row in rows})
     return Fleet(host="box", operator="me", agents=MappingProxyType(agents), rows=seen)
 
@@ -59,16 +59,16 @@ def fleet_of(*rows: RowSeen, **entries: dict[str, object]) -> Fleet:
     ],
 )
 def test_row_when_an_entry_stands_for_it_then_has_no_line_of_its_own(
-    row: RowSeen, said: dict[str, dict[str, object]], alone: bool
+    row: RowSnapshot, said: dict[str, dict[str, object]], alone: bool
 ) -> None:
     fleet = fleet_of(row, **said)
-    keys = [one.handle for one in lines(fleet)]
+    keys = [one.handle for one in list_agents(fleet)]
     assert (row_key(row.id) in keys) is alone
-    one = line_of(fleet, row_key(row.id))
+    one = find_agent(fleet, row_key(row.id))
     assert one is not None
-    assert (one.handle == row_key(row.id), row_of(fleet, one)) == (alone, row)
-    assert sorted(order(fleet, NOW)) == sorted(keys)
-    assert sum(counts(fleet, NOW).by_state.values()) == len(keys)
+    assert (one.handle == row_key(row.id), find_row(fleet, one)) == (alone, row)
+    assert sorted(sorted_agent_keys(fleet, NOW)) == sorted(keys)
+    assert sum(count_fleet(fleet, NOW).by_state.values()) == len(keys)
 
 
 @pytest.mark.parametrize(
@@ -81,17 +81,17 @@ def test_row_when_an_entry_stands_for_it_then_has_no_line_of_its_own(
         (API._replace(phase="ended_no_respawn", ended="exit 3"), State.ENDED, "its run has ended: exit 3"),
         (API._replace(phase="terminal", error="crashed"), State.ENDED, "it was given up: crashed"),
     ],
-    ids=lambda one: one.phase if isinstance(one, RowSeen) else "",
+    ids=lambda one: one.phase if isinstance(one, RowSnapshot) else "",
 )
-def test_line_when_no_session_has_joined_then_is_never_idle(row: RowSeen, state: State, summary: str) -> None:
+def test_line_when_no_session_has_joined_then_is_never_idle(row: RowSnapshot, state: State, summary: str) -> None:
     """Without evidence of a state, the nav says what is missing and never shows idle."""
     fleet = fleet_of(row)
-    one = line_of(fleet, row_key(row.id))
+    one = find_agent(fleet, row_key(row.id))
     assert one is not None
-    shown = derive(fleet, one, NOW)
-    assert (called(one), shown.state, shown.summary, shown.doubtful) == ("Api", state, summary, True)
-    assert needs_you(fleet, NOW) == ()
-    said = dict(explain(fleet, one, NOW))
+    shown = display_status(fleet, one, NOW)
+    assert (label_or_handle(one), shown.state, shown.summary, shown.doubtful) == ("Api", state, summary, True)
+    assert collect_needs(fleet, NOW) == ()
+    said = dict(explain_agent(fleet, one, NOW))
     assert said["why"].startswith("its process is gone" if state is State.ENDED else "no status has come")
     assert said["row"].startswith("ws-api-1 · 'Api' · shell")
     assert "live" not in said
@@ -99,24 +99,24 @@ def test_line_when_no_session_has_joined_then_is_never_idle(row: RowSeen, state:
 
 def test_line_when_its_rows_run_is_over_then_it_has_ended_whatever_it_said() -> None:
     fleet = fleet_of(OVER, web_box=entry(workspace_id=OVER.id, state="working", summary="at it", floor="user"))
-    shown = derive(fleet, fleet.agents["web-box"], NOW)
+    shown = display_status(fleet, fleet.agents["web-box"], NOW)
     assert (shown.state, shown.summary, shown.doubtful) == (State.ENDED, "its run has ended: exit 3", True)
     old = fleet_of(OVER, web_box=entry(7200, workspace_id=OVER.id, state="idle", summary=""))
-    assert derive(old, old.agents["web-box"], NOW).summary == "its run has ended: exit 3"
-    assert [need.handle for need in needs_you(old, NOW)] == []
+    assert display_status(old, old.agents["web-box"], NOW).summary == "its run has ended: exit 3"
+    assert [need.handle for need in collect_needs(old, NOW)] == []
 
 
 def test_need_when_a_blocked_ones_run_is_over_then_nobody_is_asked_any_more() -> None:
     blocked = entry(workspace_id=OVER.id, state="blocked", summary="which?", question="which?")
-    assert needs_you(fleet_of(OVER, web_box=blocked), NOW) == ()
+    assert collect_needs(fleet_of(OVER, web_box=blocked), NOW) == ()
     going = OVER._replace(phase="ready", ended="")
-    assert [need.handle for need in needs_you(fleet_of(going, web_box=blocked), NOW)] == ["web-box"]
+    assert [need.handle for need in collect_needs(fleet_of(going, web_box=blocked), NOW)] == ["web-box"]
 
 
 def test_order_when_rows_have_no_entry_then_they_stand_among_the_others_by_state_and_name() -> None:
     silent, ended = API, OVER._replace(handle="")
     fleet = fleet_of(silent, ended, zeta=entry(), anna=entry(state="idle"), gone=entry(7200))
-    assert order(fleet, NOW) == ("anna", row_key(silent.id), "zeta", row_key(ended.id), "gone")
+    assert sorted_agent_keys(fleet, NOW) == ("anna", row_key(silent.id), "zeta", row_key(ended.id), "gone")
 
 
 @pytest.mark.parametrize(
@@ -131,8 +131,8 @@ def test_order_when_rows_have_no_entry_then_they_stand_among_the_others_by_state
 )
 def test_filter_when_rows_have_no_entry_then_finds_them_by_the_same_words(text: str, found: list[str]) -> None:
     fleet = fleet_of(API, OVER._replace(handle=""), anna=entry(state="idle"))
-    every = glance.at(fleet, Marks(), NOW).lines.values()
-    assert [line.one.handle for line in filtered(fleet, every, text, NOW)] == found
+    every = overview.build_overview(fleet, UserMarks(), NOW).entries.values()
+    assert [line.agent.handle for line in filter_entries(fleet, every, text, NOW)] == found
 
 
 @pytest.mark.parametrize(
@@ -150,20 +150,20 @@ def test_filter_when_rows_have_no_entry_then_finds_them_by_the_same_words(text: 
 def test_joined_when_a_live_session_of_the_row_has_said_so_then_is_its_handle(
     said: dict[str, dict[str, object]], handle: str
 ) -> None:
-    assert joined_as(fleet_of(API, **said), API.id, NOW) == handle
+    assert live_handle_in_row(fleet_of(API, **said), API.id, NOW) == handle
 
 
 def test_row_of_when_asked_of_an_entry_then_is_the_row_of_this_box_alone() -> None:
     bound = entry(workspace_id="ws-api-1")
     fleet = fleet_of(API, OVER, a=bound, b=entry(host="mac", workspace_id="ws-api-1"), c=entry(), web_box=entry())
-    assert [row_of(fleet, fleet.agents[handle]) for handle in ("a", "b", "c", "web-box")] == [API, None, None, OVER]
-    assert [program_of(row) for row in (API, OVER, None)] == ["shell", "claude", ""]
-    assert [end_of(row) for row in (API, None)] == ["", ""]
+    assert [find_row(fleet, fleet.agents[handle]) for handle in ("a", "b", "c", "web-box")] == [API, None, None, OVER]
+    assert [program_name(row) for row in (API, OVER, None)] == ["shell", "claude", ""]
+    assert [describe_row_end(row) for row in (API, None)] == ["", ""]
 
 
 def test_json_when_a_row_has_no_entry_then_is_a_line_without_a_handle() -> None:
     fleet = fleet_of(API, anna=entry(state="idle"))
-    said = json.loads(json.dumps(as_json.fleet_object(fleet, NOW)))
+    said = json.loads(json.dumps(as_json.serialize_fleet(fleet, NOW)))
     anna, row = said["agents"]
     assert (anna["handle"], anna["run"]) == ("anna", None)
     assert (row["handle"], row["row"], row["state"], row["needs_you"]) == (None, "ws-api-1", "no signal", None)
@@ -173,8 +173,8 @@ def test_json_when_a_row_has_no_entry_then_is_a_line_without_a_handle() -> None:
 
 def test_line_when_its_key_is_no_row_then_is_nothing() -> None:
     fleet = fleet_of(API)
-    assert line_of(fleet, "row:ws-none-1") is None
-    assert line_of(fleet, "ws-api-1") is None
+    assert find_agent(fleet, "row:ws-none-1") is None
+    assert find_agent(fleet, "ws-api-1") is None
 
 
 @pytest.mark.parametrize(
@@ -193,23 +193,23 @@ def test_line_when_its_key_is_no_row_then_is_nothing() -> None:
 def test_json_when_a_version_is_no_number_that_every_reader_holds_then_is_null(version: object, told: object) -> None:
     fleet = fleet_of()
     fleet = fleet._replace(registry=fleet.registry._replace(version=version))
-    assert as_json.fleet_object(fleet, NOW)["protocol_version"] == told
+    assert as_json.serialize_fleet(fleet, NOW)["protocol_version"] == told
 
 
 def test_json_when_mail_was_not_counted_then_is_null_and_says_why_and_never_0() -> None:
-    mail = {"me": Mail(MailCount.FAULT, words="no such disk"), "anna": Mail(MailCount.COUNTED, 3)}
+    mail = {"me": Mail(MailCountStatus.FAULT, words="no such disk"), "anna": Mail(MailCountStatus.COUNTED, 3)}
     fleet = fleet_of(anna=entry(state="idle"), me=entry())
-    told = as_json.fleet_object(fleet._replace(mail=MappingProxyType(mail)), NOW)
+    told = as_json.serialize_fleet(fleet._replace(mail=MappingProxyType(mail)), NOW)
     by_handle = {one["handle"]: one["mail"] for one in told["agents"]}
     assert told["counts"]["mail"] is None
     shown = {name: (one["counted"], one["unread"], one["words"]) for name, one in by_handle.items()}
     assert shown == {"me": (False, None, "no such disk"), "anna": (True, 3, None)}
-    mail["me"] = Mail(MailCount.COUNTED, 2)
-    assert as_json.fleet_object(fleet._replace(mail=MappingProxyType(mail)), NOW)["counts"]["mail"] == 2
+    mail["me"] = Mail(MailCountStatus.COUNTED, 2)
+    assert as_json.serialize_fleet(fleet._replace(mail=MappingProxyType(mail)), NOW)["counts"]["mail"] == 2
 
 
 def test_json_when_the_registry_lock_is_free_then_it_has_no_age() -> None:
     fleet = fleet_of()
     for phase, age in ((LockPhase.FREE, None), (LockPhase.HELD, 42)):
         lock = LockState(phase, age_s=30.0, looked_at=NOW - 12)
-        assert as_json.fleet_object(fleet._replace(lock=lock), NOW)["registry_lock"]["age_s"] == age
+        assert as_json.serialize_fleet(fleet._replace(lock=lock), NOW)["registry_lock"]["age_s"] == age

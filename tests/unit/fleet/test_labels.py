@@ -3,22 +3,22 @@
 import pytest
 
 from sot_tui.agents.sessions.session import BY_SERVER, Session
-from sot_tui.base.errors import Refused
+from sot_tui.base.errors import RefusedError
 from sot_tui.comm import names
-from sot_tui.comm.home import Home
-from sot_tui.fleet import as_json, filters, glance, labels, state as rules
-from sot_tui.fleet.own_marks import Marks
-from sot_tui.fleet.values import Agent, Fleet, RowSeen
-from sot_tui.verbs.shared import agent_folder
+from sot_tui.comm.home import CommHome
+from sot_tui.fleet import as_json, filters, labels, overview, state as rules
+from sot_tui.fleet.user_marks import UserMarks
+from sot_tui.fleet.values import Agent, Fleet, RowSnapshot
+from sot_tui.verbs.shared import agent_lookup
 
 SHOP = Session("claude", "aaaa-1111", "/src/shop", "shop-83", pid=4101)
 CODEX = Session("codex", "bbbb-2222", "/src/shop", pid=4102, title="Rate limiter", place="tmux 2:api")
-ROW = RowSeen("ws-shop-9f31", "shop", "shop", "/src/shop", "claude", "ready", is_agent=True)
+ROW = RowSnapshot("ws-shop-9f31", "shop", "shop", "/src/shop", "claude", "ready", is_agent=True)
 
 
 @pytest.fixture
 def home(comm_home):
-    return Home(str(comm_home))
+    return CommHome(str(comm_home))
 
 
 def fleet_of(*parts, host="box", joined=None):
@@ -27,20 +27,20 @@ def fleet_of(*parts, host="box", joined=None):
     return Fleet(
         host=host,
         agents={part.handle: part for part in parts if isinstance(part, Agent)},
-        rows={part.id: part for part in parts if isinstance(part, RowSeen)},
+        rows={part.id: part for part in parts if isinstance(part, RowSnapshot)},
         sessions=sessions | (joined or {}),
     )
 
 
 def listed(*parts, **more):
-    return list(labels.all_names(fleet_of(*parts, **more)).values())
+    return list(labels.display_names(fleet_of(*parts, **more)).values())
 
 
 @pytest.mark.parametrize("host", ["box", "Anns-MacBook-Pro", "build.example.org", "Büro PC", "a-b-c-d-e-f-g-h"])
 @pytest.mark.parametrize("tier", names.TIERS)
 @pytest.mark.parametrize("folder", ["shop", "a project with a rather long name"])
 def test_name_when_the_address_is_derived_then_it_is_the_folder(host, tier, folder):
-    entry = Agent(names.derived(f"/src/{folder}", host, tier), host.lower(), root=f"/src/{folder}")
+    entry = Agent(names.derive_handle(f"/src/{folder}", host, tier), host.lower(), root=f"/src/{folder}")
     assert listed(entry, host=host.lower()) == [folder]
     assert listed(entry, host="another") == [folder]
 
@@ -85,8 +85,8 @@ def test_name_when_a_row_joins_then_it_stays(handle, name):
 )
 def test_names_when_they_would_clash_then_each_gets_its_own_and_commands_find_it(parts, expected, home):
     fleet = fleet_of(*parts)
-    assert [labels.name_of(fleet, agent) for agent in rules.lines(fleet)] == expected
-    assert tuple(agent_folder.named(home, fleet, f"@{name}") for name in expected) == rules.lines(fleet)
+    assert [labels.display_name(fleet, agent) for agent in rules.list_agents(fleet)] == expected
+    assert tuple(agent_lookup.resolve_agent(home, fleet, f"@{name}") for name in expected) == rules.list_agents(fleet)
 
 
 def test_suffix_when_a_session_is_cleared_then_it_stays():
@@ -95,21 +95,23 @@ def test_suffix_when_a_session_is_cleared_then_it_stays():
 
 
 def test_command_when_a_project_has_two_agents_then_it_refuses_and_names_both(home):
-    with pytest.raises(Refused, match="shop~claude, shop~codex"):
-        agent_folder.named(home, fleet_of(SHOP, CODEX), "@shop")
+    with pytest.raises(RefusedError, match="shop~claude, shop~codex"):
+        agent_lookup.resolve_agent(home, fleet_of(SHOP, CODEX), "@shop")
 
 
 def test_title_when_the_user_has_named_the_line_then_that_wins_and_the_name_stays():
     fleet = fleet_of(CODEX)
-    (agent,) = rules.lines(fleet)
-    assert labels.label_of(fleet, agent).heading == "shop · Rate limiter"
-    assert labels.label_of(fleet, agent, Marks({agent.handle: {"name": "urgent"}})).heading == "shop · urgent"
+    (agent,) = rules.list_agents(fleet)
+    assert labels.build_label(fleet, agent).heading == "shop · Rate limiter"
+    assert labels.build_label(fleet, agent, UserMarks({agent.handle: {"name": "urgent"}})).heading == "shop · urgent"
 
 
 def test_json_and_filter_when_a_line_has_a_title_then_they_have_it_too():
     fleet = fleet_of(CODEX, SHOP._replace(folder="/src/docs"))
-    described = next(line for line in as_json.fleet_object(fleet, 0)["sessions"] if line["agent"] == "codex")
+    described = next(line for line in as_json.serialize_fleet(fleet, 0)["sessions"] if line["agent"] == "codex")
     assert [described[key] for key in ("listed_as", "title", "place")] == ["shop", "Rate limiter", "tmux 2:api"]
-    lines = glance.at(fleet, Marks(), 0).lines.values()
+    lines = overview.build_overview(fleet, UserMarks(), 0).entries.values()
     for text in ("limiter", "codex", "tmux"):
-        assert [line.label.runs for line in filters.filtered(fleet, lines, text, 0)] == ["Codex in tmux 2:api"]
+        assert [line.label.kind_and_location for line in filters.filter_entries(fleet, lines, text, 0)] == [
+            "Codex in tmux 2:api"
+        ]

@@ -12,14 +12,14 @@ from hypothesis import given, strategies as st
 
 from sot_tui.base import config
 from sot_tui.comm import frames, registry
-from sot_tui.fleet import from_registry, look, set_aside
-from sot_tui.fleet.values import WEDGED_SECS, Aside, Fleet, LockPhase
+from sot_tui.fleet import from_registry, scan, snoozes
+from sot_tui.fleet.values import STUCK_LOCK_SECS, Fleet, LockPhase, Snooze
 from sot_tui.wire import endpoints
 from tests.mailbox import TS, mail_home
 from tests.seams import JumpingClock
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import Home
+    from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry import Registry
 
 ENTRIES: st.SearchStrategy[dict[str, object]] = st.dictionaries(
@@ -49,59 +49,61 @@ def read(entries: dict[str, object], indent: int | None = None) -> Registry:
 def test_agents_when_looked_at_again_and_again_then_are_those_of_a_first_look(
     looks: list[tuple[dict[str, object], int | None]],
 ) -> None:
-    named = from_registry.Named()
+    named = from_registry.ParsedAgents()
     for entries, indent in looks:
-        named = from_registry.agents_in(read(entries, indent), named)
-        assert list(named.agents.items()) == list(from_registry.agents_in(read(entries)).agents.items())
+        named = from_registry.parse_agents(read(entries, indent), named)
+        assert list(named.agents.items()) == list(from_registry.parse_agents(read(entries)).agents.items())
 
 
 def test_agents_when_one_entry_changes_then_the_others_are_the_very_same() -> None:
-    first = from_registry.agents_in(read({"a": {"summary": "x"}, "b": {"summary": "x"}}))
-    after = from_registry.agents_in(read({"a": {"summary": "x"}, "b": {"summary": "y"}}), first)
+    first = from_registry.parse_agents(read({"a": {"summary": "x"}, "b": {"summary": "x"}}))
+    after = from_registry.parse_agents(read({"a": {"summary": "x"}, "b": {"summary": "y"}}), first)
     assert after.agents["a"] is first.agents["a"]
     assert after.agents["b"].summary == "y"
 
 
 def test_agents_when_an_entry_was_changed_in_hand_then_its_old_text_says_nothing() -> None:
     book = read({"a": {"summary": "x"}})
-    first = from_registry.agents_in(read({"a": {"summary": "x"}}))
+    first = from_registry.parse_agents(read({"a": {"summary": "x"}}))
     book.agents["a"]["summary"] = "y"
-    assert from_registry.agents_in(book, first).agents["a"].summary == "y"
+    assert from_registry.parse_agents(book, first).agents["a"].summary == "y"
 
 
 # -- one look at the whole --------------------------------------------------------------------------------------------
 
 
-def seen(home: Home) -> Fleet:
-    found = look.fleet(home, os.environ, config.read(os.environ))
+def seen(home: CommHome) -> Fleet:
+    found = scan.read_fleet(home, os.environ, config.load_config(os.environ))
     assert isinstance(found, Fleet)
     return found
 
 
 @pytest.fixture
-def home(comm_home: Path) -> Home:
+def home(comm_home: Path) -> CommHome:
     return mail_home(comm_home, clock=JumpingClock())
 
 
-def test_fleet_when_there_is_no_registry_then_it_is_no_fleet(home: Home) -> None:
-    found = look.fleet(home, os.environ, config.read(os.environ))
-    assert isinstance(found, registry.Unread)
+def test_fleet_when_there_is_no_registry_then_it_is_no_fleet(home: CommHome) -> None:
+    found = scan.read_fleet(home, os.environ, config.load_config(os.environ))
+    assert isinstance(found, registry.RegistryReadFailed)
     assert found.missing
 
 
-def test_fleet_when_read_then_each_agent_is_named_and_mail_counted_of_those_that_can_have_an_inbox(home: Home) -> None:
+def test_fleet_when_read_then_each_agent_is_named_and_mail_counted_of_those_that_can_have_an_inbox(
+    home: CommHome,
+) -> None:
     Path(home.registry).write_text(json.dumps({"protocol_version": 1, "agents": {"a": {}, "b": {}, "../x": {}}}))
-    Path(home.inbox("a")).write_bytes(frames.frame("b", "a", "beta", "hello", TS) * 2)
+    Path(home.inbox("a")).write_bytes(frames.encode_frame("b", "a", "beta", "hello", TS) * 2)
     found = seen(home)
     assert list(found.agents) == ["../x", "a", "b"]
     assert {handle: mail.unread for handle, mail in found.mail.items()} == {"a": 2, "b": 0}
 
 
 @pytest.mark.parametrize(
-    ("age_s", "looks"), [(None, 1), (0.0, 1), (WEDGED_SECS - 0.5, 1), (WEDGED_SECS, 2), (600.0, 2)]
+    ("age_s", "looks"), [(None, 1), (0.0, 1), (STUCK_LOCK_SECS - 0.5, 1), (STUCK_LOCK_SECS, 2), (600.0, 2)]
 )
 def test_fleet_when_the_lock_has_been_held_for_long_then_it_is_looked_at_twice_and_else_once(
-    home: Home, age_s: float | None, looks: int
+    home: CommHome, age_s: float | None, looks: int
 ) -> None:
     """One look alone may meet a write of a moment on a file server whose clock is another."""
     clock = home.clock
@@ -111,21 +113,21 @@ def test_fleet_when_the_lock_has_been_held_for_long_then_it_is_looked_at_twice_a
         Path(home.lock).write_text("box:m9:b9:1:4242:77\n")
         os.utime(home.lock, (clock.now() - age_s, clock.now() - age_s))
     found = seen(home)
-    assert clock.slept == [look.SECOND_LOOK_SECS] * (looks - 1)
+    assert clock.slept == [scan.LOCK_RECHECK_SECS] * (looks - 1)
     assert (found.lock.phase is LockPhase.FREE) is (age_s is None)
 
 
 def test_list_before_the_engine_when_none_runs_then_it_has_the_sessions_and_what_is_snoozed(home, monkeypatch):
     monkeypatch.setenv("SOT_SELF_HOST", "box")
-    settings = config.read(os.environ)
-    assert from_registry.before_engine(home, os.environ, settings) is None
-    entries = {"a": {"state": "blocked"}, from_registry.operator("box", settings): {}}
+    settings = config.load_config(os.environ)
+    assert from_registry.build_startup_fleet(home, os.environ, settings) is None
+    entries = {"a": {"state": "blocked"}, from_registry.operator_handle("box", settings): {}}
     Path(home.registry).write_text(json.dumps({"protocol_version": 1, "agents": entries}))
-    assert not set_aside.write(home, os.environ, {"a": Aside("blocked", "", 0, "")})
-    found = from_registry.before_engine(home, os.environ, settings)
+    assert not snoozes.write(home, os.environ, {"a": Snooze("blocked", "", 0, "")})
+    found = from_registry.build_startup_fleet(home, os.environ, settings)
     assert (list(found.agents), list(found.aside), found.host, found.operator) == (["a"], ["a"], "box", "")
 
-    socket = Path(endpoints.own_socket(home, os.environ))
+    socket = Path(endpoints.local_socket_path(home, os.environ))
     socket.parent.mkdir(parents=True)
     socket.touch()
-    assert from_registry.before_engine(home, os.environ, settings) is None
+    assert from_registry.build_startup_fleet(home, os.environ, settings) is None

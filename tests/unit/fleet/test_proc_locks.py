@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base import lock_table
-from sot_tui.base.lock_table import Listed
-from sot_tui.comm.home import Home, ensure_home
+from sot_tui.base.lock_table import KernelLockEntry
+from sot_tui.comm.home import CommHome, ensure_home
 from sot_tui.fleet import proc_locks
-from sot_tui.fleet.proc_locks import Hold, InboxLocks, Process
+from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLocks, LockProcess
 from tests.seams import FRESH_MOUNT, JumpingClock, Machine, MountedDisk
 
 if TYPE_CHECKING:
@@ -55,16 +55,16 @@ DEADLINE_SECS = 60.0
 
 
 def test_list_when_parsed_then_holders_waiters_and_kinds_are_told_apart() -> None:
-    assert lock_table.parse(LISTING) == (
-        Listed("FLOCK", True, 4121, (0xFE, 0), 131339, False),
-        Listed("FLOCK", True, 4200, (0xFE, 0), 131339, True),
-        Listed("FLOCK", False, 4201, (0xFE, 0), 131339, True),
-        Listed("POSIX", False, 77, (8, 0x11), 9, False),
-        Listed("OFDLCK", True, -1, (0, 0x2A), 9, False),
-        Listed("LEASE", False, 80, (8, 0x11), 12, False),
+    assert lock_table.parse_proc_locks(LISTING) == (
+        KernelLockEntry("FLOCK", True, 4121, (0xFE, 0), 131339, False),
+        KernelLockEntry("FLOCK", True, 4200, (0xFE, 0), 131339, True),
+        KernelLockEntry("FLOCK", False, 4201, (0xFE, 0), 131339, True),
+        KernelLockEntry("POSIX", False, 77, (8, 0x11), 9, False),
+        KernelLockEntry("OFDLCK", True, -1, (0, 0x2A), 9, False),
+        KernelLockEntry("LEASE", False, 80, (8, 0x11), 12, False),
     )
-    assert lock_table.parse(b"") == ()
-    assert lock_table.parse(b"\xff\x00:\n") == ()
+    assert lock_table.parse_proc_locks(b"") == ()
+    assert lock_table.parse_proc_locks(b"\xff\x00:\n") == ()
 
 
 class Locker:
@@ -97,27 +97,27 @@ def lockers() -> Iterator[list[Locker]]:
 
 
 @pytest.fixture
-def home(comm_home: Path) -> Home:
-    home = Home(str(comm_home))
+def home(comm_home: Path) -> CommHome:
+    home = CommHome(str(comm_home))
     ensure_home(home)
     return home
 
 
-def inbox_file(home: Home, name: str) -> Path:
+def inbox_file(home: CommHome, name: str) -> Path:
     return Path(home.inboxes) / name
 
 
-def until_waits(home: Home, pid: int) -> InboxLocks:
+def until_waits(home: CommHome, pid: int) -> InboxLocks:
     """Look until the kernel lists a waiter; it blocks a moment after it said that it would."""
     deadline = time.monotonic() + DEADLINE_SECS
     while time.monotonic() < deadline:
-        seen = proc_locks.look(home)
+        seen = proc_locks.scan_inbox_locks(home)
         if any(waiter.pid == pid for hold in seen.held for waiter in hold.waiters):
             return seen
-    raise AssertionError(f"{pid} never waited: {proc_locks.look(home)}")
+    raise AssertionError(f"{pid} never waited: {proc_locks.scan_inbox_locks(home)}")
 
 
-def test_look_when_a_writer_holds_and_another_waits_then_both_are_named(home: Home, lockers: list[Locker]) -> None:
+def test_look_when_a_writer_holds_and_another_waits_then_both_are_named(home: CommHome, lockers: list[Locker]) -> None:
     path = inbox_file(home, "Docs-box.lock")
     lockers.append(holder := Locker(path, _WRITER))
     assert holder.says() == "held"
@@ -126,49 +126,52 @@ def test_look_when_a_writer_holds_and_another_waits_then_both_are_named(home: Ho
     assert seen.unknown == ""
     (hold,) = seen.held
     assert hold.handle == "Docs-box"
-    start = home.procs.start_of(holder.pid)
+    start = home.procs.start_time(holder.pid)
     assert [(one.pid, one.writes, one.start, one.gone) for one in hold.holders] == [(holder.pid, True, start, False)]
     assert [(one.pid, one.writes) for one in hold.waiters] == [(waiter.pid, False)]
     assert hold.holders[0].name.startswith("python")
-    assert proc_locks.verdict(hold).startswith("alive: ")
-    assert f"kill {holder.pid}" in proc_locks.next_step(hold)
+    assert proc_locks.describe_holders(hold).startswith("alive: ")
+    assert f"kill {holder.pid}" in proc_locks.suggest_next_step(hold)
 
 
-def test_look_when_readers_share_a_lock_then_each_is_named(home: Home, lockers: list[Locker]) -> None:
+def test_look_when_readers_share_a_lock_then_each_is_named(home: CommHome, lockers: list[Locker]) -> None:
     path = inbox_file(home, "Docs-box.lock")
     for _ in range(2):
         lockers.append(Locker(path, _READER))
         assert lockers[-1].says() == "held"
-    (hold,) = proc_locks.look(home).held
+    (hold,) = proc_locks.scan_inbox_locks(home).held
     assert {one.pid for one in hold.holders} == {one.pid for one in lockers}
     assert not any(one.writes for one in hold.holders)
 
 
-def test_look_when_the_taker_has_ended_then_its_child_is_said_to_hold_on(home: Home, lockers: list[Locker]) -> None:
+def test_look_when_the_taker_has_ended_then_its_child_is_said_to_hold_on(home: CommHome, lockers: list[Locker]) -> None:
     """A flock goes with its open file, which a fork shares; the kernel still names the one that took it."""
     lockers.append(taker := Locker(inbox_file(home, "Docs-box.lock"), _WRITER, "fork"))
     assert taker.says() == "held"
     child = int(taker.says())
     try:
         taker.process.wait()
-        (hold,) = proc_locks.look(home).held
+        (hold,) = proc_locks.scan_inbox_locks(home).held
         assert [(one.pid, one.gone) for one in hold.holders] == [(taker.pid, True)]
-        assert proc_locks.verdict(hold) == f"pid {taker.pid} has ended; a process that it started holds the lock on"
-        assert "kill" not in proc_locks.next_step(hold)
+        assert (
+            proc_locks.describe_holders(hold)
+            == f"pid {taker.pid} has ended; a process that it started holds the lock on"
+        )
+        assert "kill" not in proc_locks.suggest_next_step(hold)
     finally:
         os.kill(child, 9)
 
 
 def test_look_when_another_file_is_locked_or_none_is_then_nothing_is_told(
-    home: Home, lockers: list[Locker], tmp_path: Path
+    home: CommHome, lockers: list[Locker], tmp_path: Path
 ) -> None:
     inbox_file(home, "Docs-box.lock").touch()
     lockers.extend(Locker(path, _WRITER) for path in (tmp_path / "other.lock", inbox_file(home, "Docs-box.jsonl")))
     assert [locker.says() for locker in lockers] == ["held", "held"]
-    assert proc_locks.look(home).held == ()
+    assert proc_locks.scan_inbox_locks(home).held == ()
 
 
-def test_look_when_made_then_no_lock_is_taken_and_no_file_is_opened(home: Home, lockers: list[Locker]) -> None:
+def test_look_when_made_then_no_lock_is_taken_and_no_file_is_opened(home: CommHome, lockers: list[Locker]) -> None:
     """Holders are looked up in /proc/locks; no lock is taken to find out."""
 
     class Watching(MountedDisk):
@@ -184,7 +187,7 @@ def test_look_when_made_then_no_lock_is_taken_and_no_file_is_opened(home: Home, 
     lockers.append(holder := Locker(inbox_file(home, "a.lock"), _WRITER))
     assert holder.says() == "held"
     disk = Watching()
-    assert len(proc_locks.look(home._replace(disk=disk)).held) == 1
+    assert len(proc_locks.scan_inbox_locks(home._replace(disk=disk)).held) == 1
     assert [path for path in disk.opened if not path.startswith("/proc/")] == []
 
 
@@ -223,25 +226,25 @@ UNSEEN = [
 
 @pytest.mark.parametrize(("mountinfo", "namespace", "words"), UNSEEN)
 def test_look_when_some_holders_cannot_be_seen_then_says_whose(
-    home: Home, mountinfo: bytes, namespace: str, words: str
+    home: CommHome, mountinfo: bytes, namespace: str, words: str
 ) -> None:
     """Unknown is said: an empty list is no proof that nobody holds a lock."""
     procs = Machine(namespace=namespace).start()
-    seen = proc_locks.look(home._replace(disk=Told(b"", mountinfo), procs=procs))
+    seen = proc_locks.scan_inbox_locks(home._replace(disk=Told(b"", mountinfo), procs=procs))
     assert (seen.held, seen.unknown, seen.unseen) == ((), "", words)
 
 
-def test_look_when_the_list_cannot_be_read_then_nothing_is_known(home: Home) -> None:
-    seen = proc_locks.look(home._replace(disk=Told(None)))
+def test_look_when_the_list_cannot_be_read_then_nothing_is_known(home: CommHome) -> None:
+    seen = proc_locks.scan_inbox_locks(home._replace(disk=Told(None)))
     assert (seen.held, seen.unknown) == ((), "the kernel's list could not be read: Permission denied")
 
 
-def test_look_when_the_system_is_another_then_nothing_is_known(home: Home, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_look_when_the_system_is_another_then_nothing_is_known(home: CommHome, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "platform", "darwin")
-    assert proc_locks.look(home).unknown == "this system does not tell who holds a file lock"
+    assert proc_locks.scan_inbox_locks(home).unknown == "this system does not tell who holds a file lock"
 
 
-def test_look_when_the_mount_names_another_device_than_stat_then_both_are_looked_for(home: Home) -> None:
+def test_look_when_the_mount_names_another_device_than_stat_then_both_are_looked_for(home: CommHome) -> None:
     """On btrfs and on overlays stat tells another device than the kernel's own list does."""
     path = f"{home.inboxes}/Docs-box.lock"
     os.close(os.open(path, os.O_CREAT | os.O_WRONLY))
@@ -252,32 +255,37 @@ def test_look_when_the_mount_names_another_device_than_stat_then_both_are_looked
     mountinfo = b"27 1 0:99 / / rw,relatime - btrfs /dev/vda rw\n"
     machine = Machine()
     machine.start(4121)
-    (hold,) = proc_locks.look(home._replace(disk=Told(listing, mountinfo), procs=machine.start())).held
+    (hold,) = proc_locks.scan_inbox_locks(home._replace(disk=Told(listing, mountinfo), procs=machine.start())).held
     assert [one.pid for one in hold.holders] == [4121]
-    assert proc_locks.look(home._replace(disk=Told(listing), procs=machine.start())).held == ()
+    assert proc_locks.scan_inbox_locks(home._replace(disk=Told(listing), procs=machine.start())).held == ()
 
 
 def test_hold_when_the_same_is_seen_again_then_its_age_grows_and_a_new_holder_starts_anew() -> None:
     clock = JumpingClock()
-    one, other = Process(5, writes=True), Process(6, writes=True)
-    first = InboxLocks((Hold("a", (one,), (), 1000.0), Hold("b", (one,), (), 1000.0)), mono=1000.0)
+    one, other = LockProcess(5, writes=True), LockProcess(6, writes=True)
+    first = InboxLocks(
+        (InboxLockHolders("a", (one,), (), 1000.0), InboxLockHolders("b", (one,), (), 1000.0)), mono=1000.0
+    )
     clock.pass_(7)
-    again = InboxLocks((Hold("a", (one,), (other,), 1007.0), Hold("b", (other,), (), 1007.0)), mono=clock.monotonic())
-    seen = proc_locks.since(first, again)
-    assert [seen.seen_s(hold) for hold in seen.held] == [7.0, 0.0]
+    again = InboxLocks(
+        (InboxLockHolders("a", (one,), (other,), 1007.0), InboxLockHolders("b", (other,), (), 1007.0)),
+        mono=clock.monotonic(),
+    )
+    seen = proc_locks.keep_first_seen_times(first, again)
+    assert [seen.observed_seconds(hold) for hold in seen.held] == [7.0, 0.0]
     assert [hold.waiters for hold in seen.held] == [(other,), ()]
 
 
 def test_process_when_the_kernel_does_not_name_it_then_is_said_so() -> None:
-    assert proc_locks.who(Process(0, writes=True)) == "a process that the kernel does not name"
-    assert proc_locks.who(Process(7, writes=True, name="vi")) == "pid 7 vi"
-    assert proc_locks.who(Process(7, writes=True)) == "pid 7"
-    hold = Hold("a", (), (Process(7, writes=True),))
-    assert proc_locks.verdict(hold) == "its holder is not shown; somebody waits for it"
+    assert proc_locks.describe_process(LockProcess(0, writes=True)) == "a process that the kernel does not name"
+    assert proc_locks.describe_process(LockProcess(7, writes=True, name="vi")) == "pid 7 vi"
+    assert proc_locks.describe_process(LockProcess(7, writes=True)) == "pid 7"
+    hold = InboxLockHolders("a", (), (LockProcess(7, writes=True),))
+    assert proc_locks.describe_holders(hold) == "its holder is not shown; somebody waits for it"
 
 
 def test_look_when_the_kernel_names_no_pid_then_no_process_is_asked_about_and_nothing_is_to_be_killed(
-    home: Home,
+    home: CommHome,
 ) -> None:
     """Signal and start of pid 0 are those of this process's own group: it must never be taken for a holder's pid."""
     path = f"{home.inboxes}/h.lock"
@@ -287,8 +295,8 @@ def test_look_when_the_kernel_names_no_pid_then_no_process_is_asked_about_and_no
     machine = Machine()
     machine.start(4121)
     machine.running[0] = "77"
-    for pid, known in ((0, Process(0, writes=True)), (4121, Process(4121, writes=True, start="101"))):
+    for pid, known in ((0, LockProcess(0, writes=True)), (4121, LockProcess(4121, writes=True, start="101"))):
         listing = f"1: FLOCK  ADVISORY  WRITE {pid} {place} 0 EOF\n".encode()
-        (hold,) = proc_locks.look(home._replace(disk=Told(listing), procs=machine.start())).held
+        (hold,) = proc_locks.scan_inbox_locks(home._replace(disk=Told(listing), procs=machine.start())).held
         assert hold.holders[0]._replace(name="") == known
-        assert ("kill" in proc_locks.next_step(hold)) is (pid > 0)
+        assert ("kill" in proc_locks.suggest_next_step(hold)) is (pid > 0)

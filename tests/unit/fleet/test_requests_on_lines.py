@@ -4,29 +4,29 @@ import json
 
 import pytest
 
-from sot_tui.agents.report import BLOCKED, Report
+from sot_tui.agents.report import BLOCKED, StatusReport
 from sot_tui.agents.sessions import claude_files, claude_subagents
-from sot_tui.agents.sessions.handle_links import Link
-from sot_tui.agents.sessions.session import Files, Session, moment
+from sot_tui.agents.sessions.handle_links import HandleLink
+from sot_tui.agents.sessions.session import CachedFileReader, Session, parse_timestamp
 from sot_tui.base.disk import Disk
-from sot_tui.fleet import needs, session_lines, state as rules
-from sot_tui.fleet.values import Agent, Fleet, Request, RowSeen
+from sot_tui.fleet import needs, session_matching, state as rules
+from sot_tui.fleet.values import Agent, Fleet, Request, RowSnapshot
 
 
 def session(pid, since):
-    return Session("claude", "same", "/shop", report=Report(BLOCKED, since=since), pid=pid)
+    return Session("claude", "same", "/shop", report=StatusReport(BLOCKED, since=since), pid=pid)
 
 
 @pytest.mark.parametrize("times", [(1.0, 2.0), (2.0, 1.0)])
 def test_handle_stays_with_its_process_when_its_conversation_is_open_twice(times):
     fleet = Fleet(host="box", agents={"shop": Agent("shop", host="box")})
     sessions = [session(10, times[0]), session(20, times[1])]
-    lines = session_lines.by_line(fleet, sessions, {"shop": Link("same", pid=10)}, 3.0)
+    lines = session_matching.match_sessions(fleet, sessions, {"shop": HandleLink("same", pid=10)}, 3.0)
     assert {key: one.pid for key, one in lines.items()} == {"shop": 10, "session:claude:same": 20}
 
 
 def test_dialog_on_a_rows_screen_stands_in_for_its_own_request_only():
-    row = RowSeen("ws-1", "shop", "shop", "/shop", "claude", "ready", report=Report(BLOCKED, since=1.0))
+    row = RowSnapshot("ws-1", "shop", "shop", "/shop", "claude", "ready", report=StatusReport(BLOCKED, since=1.0))
     key = rules.row_key(row.id)
     requests = {
         name: Request(name, "same", needs.TERMINAL, 1.0, "permission", name, (name,), (), asker=name, command=command)
@@ -34,9 +34,9 @@ def test_dialog_on_a_rows_screen_stands_in_for_its_own_request_only():
     }
     fleet = Fleet(host="box", rows={row.id: row}, sessions={key: session(10, 1.0)}, requests=requests)
     dialog = Request("keys", row.id, needs.KEYS, 1.0, "permission", "", ("│ make", "│ lint"), ("Yes", "No"))
-    listed = needs.listed(fleet, {key: dialog}, 2.0)
+    listed = needs.list_needs(fleet, {key: dialog}, 2.0)
     assert [(need["id"], need["subagent"]) for need in listed] == [("keys", "bob"), ("ann", "ann")]
-    assert rules.answerable(fleet, rules.line_of(fleet, key), 2.0) == []  # so the screen is read
+    assert rules.answerable_requests(fleet, rules.find_agent(fleet, key), 2.0) == []  # so the screen is read
 
 
 def test_subagents_request_is_settled_only_by_the_result_of_its_own_call(tmp_path):
@@ -47,7 +47,9 @@ def test_subagents_request_is_settled_only_by_the_result_of_its_own_call(tmp_pat
     def is_settled_after(second, **part):
         with log.open("a") as file:
             print(json.dumps({"timestamp": f"2026-01-01T00:00:{second}Z", "message": {"content": [part]}}), file=file)
-        return claude_subagents.is_settled(Files(Disk()), event, moment("2026-01-01T00:00:20Z"))
+        return claude_subagents.is_request_resolved(
+            CachedFileReader(Disk()), event, parse_timestamp("2026-01-01T00:00:20Z")
+        )
 
     assert not is_settled_after(10, type="tool_use", id="earlier", name="Bash", input={"n": 1})
     assert not is_settled_after(11, type="tool_result", tool_use_id="earlier")
@@ -58,7 +60,7 @@ def test_subagents_request_is_settled_only_by_the_result_of_its_own_call(tmp_pat
 
 
 def test_request_that_no_hook_has_sent_takes_its_command_from_the_screen():
-    report = Report(BLOCKED, "permission prompt")
+    report = StatusReport(BLOCKED, "permission prompt")
     dialog = " Bash command · from the bob agent\n Run it\n╌╌╌\n │ make\n │ lint\n╌╌╌\n ❯ 1. Yes\n   2. No"
     assert claude_files.with_command_on_screen(report, dialog).says == "approve from the bob agent: make lint"
     assert claude_files.with_command_on_screen(report, f"{dialog}\n Edit file\n╌╌╌\n+a\n╌╌╌\n") == report

@@ -6,8 +6,8 @@ import os
 import socket
 from typing import TYPE_CHECKING
 
-from sot_tui.comm.home import Home
-from sot_tui.fleet import look
+from sot_tui.comm.home import CommHome
+from sot_tui.fleet import scan
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -16,15 +16,15 @@ if TYPE_CHECKING:
 
 
 def test_rows_when_no_daemon_is_there_then_there_are_none(comm_home: Path) -> None:
-    assert look.rows(Home(str(comm_home)), os.environ, "box") == ()
+    assert scan.fetch_rows(CommHome(str(comm_home)), os.environ, "box") == ()
 
 
 def test_rows_when_the_daemon_does_not_answer_then_they_are_not_known(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(look, "ROWS_SECS", 0.1)
+    monkeypatch.setattr(scan, "ROWS_TIMEOUT_SECS", 0.1)
     path = str(comm_home.parent / "mute.sock")
     with socket.socket(socket.AF_UNIX) as mute:
         mute.bind(path)
         mute.listen()
-        assert look.rows(Home(str(comm_home)), {**os.environ, "SOT_SOCKET": path}, "box") is None
+        assert scan.fetch_rows(CommHome(str(comm_home)), {**os.environ, "SOT_SOCKET": path}, "box") is None

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from sot_tui.agents.catalog import HOOKED
-from sot_tui.base.errors import Refused
+from sot_tui.agents.catalog import WITH_HOOKS
+from sot_tui.base.errors import RefusedError
 from sot_tui.hooks import hook_entries
 
-AGENTS = tuple(HOOKED)
+AGENTS = tuple(WITH_HOOKS)
 GUARD = "test -x sot-tui || exit 0; exec "
 
 
@@ -49,15 +49,15 @@ def test_entries_when_installed_and_taken_out_then_the_settings_are_as_before(
     settings: dict[str, Any], agent: str
 ) -> None:
     before = copy.deepcopy(settings)
-    there = hook_entries.installed(settings, agent, "sot-tui")
-    again = hook_entries.installed(there, agent, "sot-tui")
+    there = hook_entries.with_hooks_installed(settings, agent, "sot-tui")
+    again = hook_entries.with_hooks_installed(there, agent, "sot-tui")
     assert settings == before
     assert json.dumps(again) == json.dumps(there)
-    assert hook_entries.missing(there, agent, "sot-tui") == []
-    assert hook_entries.missing(settings, agent, "sot-tui") == list(HOOKED[agent].hooks)
-    assert len(commands(there)) == len(commands(before)) + len(HOOKED[agent].hooks)
+    assert hook_entries.missing_entries(there, agent, "sot-tui") == []
+    assert hook_entries.missing_entries(settings, agent, "sot-tui") == list(WITH_HOOKS[agent].hooks)
+    assert len(commands(there)) == len(commands(before)) + len(WITH_HOOKS[agent].hooks)
     assert set(commands(before)) <= set(commands(there))
-    back = hook_entries.uninstalled(there)
+    back = hook_entries.with_hooks_removed(there)
     assert back == before
     assert json.dumps(back) == json.dumps(before)
 
@@ -65,30 +65,30 @@ def test_entries_when_installed_and_taken_out_then_the_settings_are_as_before(
 @pytest.mark.parametrize("settings", [{"hooks": {}}, {"hooks": {"Stop": []}}])
 def test_entries_when_taken_out_of_what_was_an_empty_table_then_that_goes_too(settings: dict[str, Any]) -> None:
     """It says nothing, and whether it stood there before is not known any more."""
-    assert hook_entries.uninstalled(settings) == settings
-    assert hook_entries.uninstalled(hook_entries.installed(settings, "claude", "sot-tui")) == {}
+    assert hook_entries.with_hooks_removed(settings) == settings
+    assert hook_entries.with_hooks_removed(hook_entries.with_hooks_installed(settings, "claude", "sot-tui")) == {}
 
 
 @pytest.mark.parametrize("agent", AGENTS)
 def test_entries_when_of_another_place_or_version_then_an_install_puts_the_right_ones_in_their_stead(
     agent: str,
 ) -> None:
-    older = hook_entries.installed({}, agent, "'/old place/bin/sot-tui'")
+    older = hook_entries.with_hooks_installed({}, agent, "'/old place/bin/sot-tui'")
     older["hooks"].setdefault("SubagentStop", []).append({"hooks": [hook("/old/sot-tui hook retired-event")]})
     older["hooks"].setdefault("Stop", [{"hooks": []}])[0]["hooks"].append(hook("mine"))
     older["hooks"]["Stop"].append({"hooks": [hook("sot-tui hook stop", timeout=999)]})
-    there = hook_entries.installed(older, agent, "sot-tui")
+    there = hook_entries.with_hooks_installed(older, agent, "sot-tui")
     assert sorted(commands(there)) == sorted(
-        [*commands(hook_entries.installed({}, agent, "sot-tui")), ("Stop", "", "mine")]
+        [*commands(hook_entries.with_hooks_installed({}, agent, "sot-tui")), ("Stop", "", "mine")]
     )
-    assert commands(hook_entries.uninstalled(older)) == [("Stop", "", "mine")]
+    assert commands(hook_entries.with_hooks_removed(older)) == [("Stop", "", "mine")]
 
 
 def test_entries_when_doubled_then_an_install_leaves_one() -> None:
-    there = hook_entries.installed({}, "claude", "sot-tui")
+    there = hook_entries.with_hooks_installed({}, "claude", "sot-tui")
     doubled = copy.deepcopy(there)
     doubled["hooks"]["Stop"] *= 2
-    assert hook_entries.installed(doubled, "claude", "sot-tui") == there
+    assert hook_entries.with_hooks_installed(doubled, "claude", "sot-tui") == there
 
 
 @pytest.mark.parametrize(
@@ -98,17 +98,17 @@ def test_entries_when_doubled_then_an_install_leaves_one() -> None:
 )  # fmt: skip
 def test_settings_when_of_another_shape_then_they_are_refused_and_not_repaired(settings: dict[str, Any]) -> None:
     for act in (
-        lambda: hook_entries.installed(settings, "claude", "sot-tui"),
-        lambda: hook_entries.uninstalled(settings),
-        lambda: hook_entries.missing(settings, "claude", "sot-tui"),
+        lambda: hook_entries.with_hooks_installed(settings, "claude", "sot-tui"),
+        lambda: hook_entries.with_hooks_removed(settings),
+        lambda: hook_entries.missing_entries(settings, "claude", "sot-tui"),
     ):
-        with pytest.raises(Refused):
+        with pytest.raises(RefusedError):
             act()
 
 
 def test_claudes_entries_when_listed_then_they_are_the_contracts_and_the_subagents_guard() -> None:
     """WRK-14, SUB-02: Claude Code gets hooks for prompts, questions, turn ends, heartbeats and subagent commands."""
-    assert commands(hook_entries.installed({}, "claude", "sot-tui")) == [
+    assert commands(hook_entries.with_hooks_installed({}, "claude", "sot-tui")) == [
         ("SessionStart", "", "sot-tui hook session-start"),
         ("SessionStart", "", "sot-tui hook watch"),
         ("UserPromptSubmit", "", "sot-tui hook prompt"),
@@ -130,7 +130,7 @@ def test_codexs_entries_when_listed_then_they_are_the_contracts_and_nothing_stan
 
     Codex rejects a file with any top-level key other than `hooks`.
     """
-    there = hook_entries.installed({}, "codex", "sot-tui")
+    there = hook_entries.with_hooks_installed({}, "codex", "sot-tui")
     assert list(there) == ["hooks"]
     assert commands(there) == [
         ("UserPromptSubmit", "", "sot-tui hook prompt --agent codex"),
@@ -155,7 +155,7 @@ def pushes(settings: dict[str, Any]) -> list[tuple[str, str, str]]:
     return [one for one in commands(settings) if "notify" in one[2]]
 
 
-BARE = [entry for entry in HOOKED["claude"].hooks if entry.event != "Stop"]
+BARE = [entry for entry in WITH_HOOKS["claude"].hooks if entry.event != "Stop"]
 
 
 def test_notifiers_entries_when_asked_for_then_claude_has_three_and_codex_none() -> None:
@@ -164,12 +164,16 @@ def test_notifiers_entries_when_asked_for_then_claude_has_three_and_codex_none()
     Finished turns and needs cause a push; subagents do not, so SubagentStop has no entry. One entry both checks and
     announces a turn's end, because a held turn has not finished.
     """
-    assert pushes(hook_entries.installed({}, "claude", "sot-tui", notify=True)) == PUSHES
-    stops = [one for one in commands(hook_entries.installed({}, "claude", "sot-tui", notify=True)) if one[0] == "Stop"]
+    assert pushes(hook_entries.with_hooks_installed({}, "claude", "sot-tui", notify=True)) == PUSHES
+    stops = [
+        one
+        for one in commands(hook_entries.with_hooks_installed({}, "claude", "sot-tui", notify=True))
+        if one[0] == "Stop"
+    ]
     assert stops == PUSHES[:1]
-    assert pushes(hook_entries.installed({}, "codex", "sot-tui", notify=True)) == []
-    assert pushes(hook_entries.installed({}, "claude", "sot-tui")) == []
-    there = hook_entries.installed({}, "claude", "sot-tui", notify=True)
+    assert pushes(hook_entries.with_hooks_installed({}, "codex", "sot-tui", notify=True)) == []
+    assert pushes(hook_entries.with_hooks_installed({}, "claude", "sot-tui")) == []
+    there = hook_entries.with_hooks_installed({}, "claude", "sot-tui", notify=True)
     waits = [one["timeout"] for groups in there["hooks"].values() for group in groups for one in group["hooks"]
              if "notify" in one["command"]]  # fmt: skip
     assert sorted(waits) == [15, 90, 90]
@@ -180,34 +184,34 @@ def test_notifiers_entries_when_installed_and_taken_out_then_the_settings_are_as
     settings: dict[str, Any],
 ) -> None:
     before = copy.deepcopy(settings)
-    there = hook_entries.installed(settings, "claude", "sot-tui", notify=True)
+    there = hook_entries.with_hooks_installed(settings, "claude", "sot-tui", notify=True)
     assert settings == before
-    assert hook_entries.installed(there, "claude", "sot-tui", notify=True) == there
-    assert hook_entries.missing(there, "claude", "sot-tui", notify=True) == []
-    wanted = [*BARE, *HOOKED["claude"].push_hooks]
-    assert hook_entries.missing(settings, "claude", "sot-tui", notify=True) == wanted
+    assert hook_entries.with_hooks_installed(there, "claude", "sot-tui", notify=True) == there
+    assert hook_entries.missing_entries(there, "claude", "sot-tui", notify=True) == []
+    wanted = [*BARE, *WITH_HOOKS["claude"].push_hooks]
+    assert hook_entries.missing_entries(settings, "claude", "sot-tui", notify=True) == wanted
     assert set(commands(before)) <= set(commands(there))
-    assert json.dumps(hook_entries.uninstalled(there)) == json.dumps(before)
-    bare = hook_entries.uninstalled(there, only_notify=True)
-    assert hook_entries.missing(bare, "claude", "sot-tui") == []
-    assert hook_entries.installed(bare, "claude", "sot-tui") == bare
+    assert json.dumps(hook_entries.with_hooks_removed(there)) == json.dumps(before)
+    bare = hook_entries.with_hooks_removed(there, only_notify=True)
+    assert hook_entries.missing_entries(bare, "claude", "sot-tui") == []
+    assert hook_entries.with_hooks_installed(bare, "claude", "sot-tui") == bare
     assert pushes(bare) == []
-    assert hook_entries.uninstalled(bare, only_notify=True) == bare
-    plain = hook_entries.installed(settings, "claude", "sot-tui")
-    assert hook_entries.uninstalled(plain, only_notify=True) == plain
+    assert hook_entries.with_hooks_removed(bare, only_notify=True) == bare
+    plain = hook_entries.with_hooks_installed(settings, "claude", "sot-tui")
+    assert hook_entries.with_hooks_removed(plain, only_notify=True) == plain
 
 
 def test_notifiers_entries_when_they_stand_and_nobody_asks_then_an_install_keeps_and_renews_them() -> None:
-    older = hook_entries.installed({}, "claude", "/old/sot-tui", notify=True)
-    assert pushes(hook_entries.installed(older, "claude", "sot-tui")) == PUSHES
-    assert len(hook_entries.missing(older, "claude", "sot-tui")) == 15
+    older = hook_entries.with_hooks_installed({}, "claude", "/old/sot-tui", notify=True)
+    assert pushes(hook_entries.with_hooks_installed(older, "claude", "sot-tui")) == PUSHES
+    assert len(hook_entries.missing_entries(older, "claude", "sot-tui")) == 15
     del older["hooks"]["Notification"]
-    assert pushes(hook_entries.installed(older, "claude", "sot-tui"))[0] == PUSHES[0]
-    assert len(pushes(hook_entries.installed(older, "claude", "sot-tui"))) == 3
+    assert pushes(hook_entries.with_hooks_installed(older, "claude", "sot-tui"))[0] == PUSHES[0]
+    assert len(pushes(hook_entries.with_hooks_installed(older, "claude", "sot-tui"))) == 3
     alone = {"hooks": {"Stop": [{"hooks": [hook("sot-tui hook stop --notify", timeout=90)]}]}}
-    assert pushes(hook_entries.installed(alone, "claude", "sot-tui")) == PUSHES
+    assert pushes(hook_entries.with_hooks_installed(alone, "claude", "sot-tui")) == PUSHES
     apart = {"hooks": {"Stop": [{"hooks": [hook("sot-tui notify --harness claude-code")]}]}}  # in another version
-    assert pushes(hook_entries.installed(apart, "claude", "sot-tui")) == PUSHES
+    assert pushes(hook_entries.with_hooks_installed(apart, "claude", "sot-tui")) == PUSHES
 
 
 @pytest.mark.parametrize(
@@ -225,15 +229,15 @@ def test_notifiers_entry_when_another_pushes_at_its_event_then_it_stays_away_and
     """Each need causes one push."""
     settings = {"hooks": {"Stop": [{"hooks": [hook(command)]}]}}
     before = copy.deepcopy(settings)
-    there = hook_entries.installed(settings, "claude", "sot-tui", notify=True)
+    there = hook_entries.with_hooks_installed(settings, "claude", "sot-tui", notify=True)
     assert pushes(there) == [("Stop", "", command), *PUSHES[1:]]
     assert ("Stop", "", "sot-tui hook stop-gently") in commands(there)
-    assert hook_entries.missing(there, "claude", "sot-tui", notify=True) == []
-    assert hook_entries.uninstalled(there) == before
+    assert hook_entries.missing_entries(there, "claude", "sot-tui", notify=True) == []
+    assert hook_entries.with_hooks_removed(there) == before
     # Ours goes again where another is added beside it.
-    both = hook_entries.installed({}, "claude", "sot-tui", notify=True)
+    both = hook_entries.with_hooks_installed({}, "claude", "sot-tui", notify=True)
     both["hooks"]["Stop"].append({"hooks": [hook(command)]})
-    assert sorted(pushes(hook_entries.installed(both, "claude", "sot-tui"))) == sorted(pushes(there))
+    assert sorted(pushes(hook_entries.with_hooks_installed(both, "claude", "sot-tui"))) == sorted(pushes(there))
 
 
 @pytest.mark.parametrize(
@@ -244,18 +248,18 @@ def test_notifiers_entry_when_another_pushes_at_its_event_then_it_stays_away_and
 )  # fmt: skip
 def test_entry_when_it_only_looks_like_the_notifiers_then_it_is_the_persons_own(command: str) -> None:
     settings = {"hooks": {"Notification": [{"hooks": [hook(command)]}]}}
-    there = hook_entries.installed(settings, "claude", "sot-tui")
+    there = hook_entries.with_hooks_installed(settings, "claude", "sot-tui")
     assert ("Notification", "", command) in commands(there)
-    assert len(commands(there)) == 1 + len(HOOKED["claude"].hooks)
-    assert hook_entries.uninstalled(there) == settings
+    assert len(commands(there)) == 1 + len(WITH_HOOKS["claude"].hooks)
+    assert hook_entries.with_hooks_removed(there) == settings
     if command not in {"sot-tui notify test", "sot-tui notify"}:  # these push
-        both = hook_entries.installed(settings, "claude", "sot-tui", notify=True)
+        both = hook_entries.with_hooks_installed(settings, "claude", "sot-tui", notify=True)
         assert set(PUSHES) <= set(commands(both))
 
 
 def test_install_without_the_optional_form_hook_is_still_complete() -> None:
-    current = hook_entries.installed({}, "claude", "sot-tui")
+    current = hook_entries.with_hooks_installed({}, "claude", "sot-tui")
     earlier = {"hooks": {event: groups for event, groups in current["hooks"].items() if event != "Elicitation"}}
-    assert hook_entries.missing(earlier, "claude", "sot-tui") == []
-    assert hook_entries.is_complete(earlier, "claude", "sot-tui")
-    assert hook_entries.installed(earlier, "claude", "sot-tui") == current
+    assert hook_entries.missing_entries(earlier, "claude", "sot-tui") == []
+    assert hook_entries.is_fully_installed(earlier, "claude", "sot-tui")
+    assert hook_entries.with_hooks_installed(earlier, "claude", "sot-tui") == current

@@ -11,16 +11,16 @@ from typing import Any
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.errors import Refused, SotError, Unreadable
-from sot_tui.comm.home import Home
+from sot_tui.base.errors import RefusedError, SotError, UnreadableError
+from sot_tui.comm.home import CommHome
 from sot_tui.hooks import settings as hook_settings
-from sot_tui.hooks.settings import Changed, Unchanged
+from sot_tui.hooks.settings import SettingsChanged, SettingsUnchanged
 from tests.faults.disks import Dying, Failing, dies, steps_of
 from tests.seams import JumpingClock, Machine
 
 
-def home(disk: Disk | None = None) -> Home:
-    return Home("/nowhere", disk or Disk(), JumpingClock(), Machine().start())
+def home(disk: Disk | None = None) -> CommHome:
+    return CommHome("/nowhere", disk or Disk(), JumpingClock(), Machine().start())
 
 
 def add(settings: dict[str, Any]) -> dict[str, Any]:
@@ -38,8 +38,8 @@ def file(tmp_path: Path) -> Path:
 
 def test_file_when_changed_then_layout_and_mode_stay_and_the_old_text_lies_beside_it(file: Path) -> None:
     before = file.read_bytes()
-    done = hook_settings.change(home(), str(file), add)
-    assert isinstance(done, Changed)
+    done = hook_settings.edit_settings(home(), str(file), add)
+    assert isinstance(done, SettingsChanged)
     assert (
         file.read_text()
         == '{\n    "model": "opus",\n    "é": [\n        1.5,\n        "项目"\n    ],\n    "added": true\n}'
@@ -53,16 +53,16 @@ def test_file_when_changed_then_layout_and_mode_stay_and_the_old_text_lies_besid
 
 def test_file_when_nothing_changes_then_it_is_not_written(file: Path) -> None:
     seen = file.stat()
-    assert hook_settings.change(home(), str(file), dict) == Unchanged()
+    assert hook_settings.edit_settings(home(), str(file), dict) == SettingsUnchanged()
     assert (file.stat().st_ino, file.stat().st_mtime_ns) == (seen.st_ino, seen.st_mtime_ns)
     assert list(file.parent.iterdir()) == [file]
 
 
 def test_file_when_there_is_none_then_it_is_made_private_or_left_out(tmp_path: Path) -> None:
     path = tmp_path / "new" / "settings.json"
-    assert hook_settings.change(home(), str(path), add, make=False) == Unchanged()
+    assert hook_settings.edit_settings(home(), str(path), add, create=False) == SettingsUnchanged()
     assert not path.parent.exists()
-    assert hook_settings.change(home(), str(path), add) == Changed("")
+    assert hook_settings.edit_settings(home(), str(path), add) == SettingsChanged("")
     assert path.read_text() == '{\n  "added": true\n}\n'
     assert path.stat().st_mode & 0o777 == 0o600
 
@@ -78,7 +78,7 @@ def test_file_when_it_is_a_link_then_what_it_leads_to_is_written_and_the_link_st
     else:
         file.unlink()
     file.symlink_to(os.path.relpath(place, file.parent))
-    assert isinstance(hook_settings.change(home(), str(file), add), Changed)
+    assert isinstance(hook_settings.edit_settings(home(), str(file), add), SettingsChanged)
     assert file.is_symlink()
     assert json.loads(place.read_text())["added"] is True
 
@@ -89,8 +89,8 @@ def test_file_when_it_is_a_link_then_what_it_leads_to_is_written_and_the_link_st
 )  # fmt: skip
 def test_file_when_it_is_not_one_strict_object_then_it_is_left_alone(file: Path, data: bytes) -> None:
     file.write_bytes(data)
-    with pytest.raises(Refused, match="is left alone: "):
-        hook_settings.change(home(), str(file), add)
+    with pytest.raises(RefusedError, match="is left alone: "):
+        hook_settings.edit_settings(home(), str(file), add)
     assert file.read_bytes() == data
     assert list(file.parent.iterdir()) == [file]
 
@@ -98,15 +98,15 @@ def test_file_when_it_is_not_one_strict_object_then_it_is_left_alone(file: Path,
 def test_file_when_it_is_none_then_it_is_left_alone(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
     for path in (tmp_path, tmp_path / "pipe"):
-        with pytest.raises(Refused, match="it is no file"):
-            hook_settings.change(home(), str(path), add)
+        with pytest.raises(RefusedError, match="it is no file"):
+            hook_settings.edit_settings(home(), str(path), add)
 
 
 def test_backups_when_of_one_second_then_none_is_written_over(file: Path) -> None:
     backups = set()
     for number in range(3):
-        done = hook_settings.change(home(), str(file), lambda settings, n=number: {**settings, "n": n})  # type: ignore[misc]
-        assert isinstance(done, Changed)
+        done = hook_settings.edit_settings(home(), str(file), lambda settings, n=number: {**settings, "n": n})  # type: ignore[misc]
+        assert isinstance(done, SettingsChanged)
         backups.add(done.backup)
     assert len(backups) == 3
 
@@ -127,22 +127,22 @@ class _Busy(Disk):
 
 
 def test_file_when_another_program_changes_it_meanwhile_then_both_changes_stand(file: Path) -> None:
-    done = hook_settings.change(home(_Busy(file, 2)), str(file), add)
-    assert isinstance(done, Changed)
+    done = hook_settings.edit_settings(home(_Busy(file, 2)), str(file), add)
+    assert isinstance(done, SettingsChanged)
     assert json.loads(file.read_text()) == {"theirs": 3, "added": True}
     assert sorted(path.name for path in file.parent.iterdir()) == sorted([file.name, Path(done.backup).name])
 
 
 def test_file_when_another_program_never_stops_changing_it_then_it_is_left_alone(file: Path) -> None:
-    with pytest.raises(Unreadable, match="another program keeps changing it"):
-        hook_settings.change(home(_Busy(file, 99)), str(file), add)
+    with pytest.raises(UnreadableError, match="another program keeps changing it"):
+        hook_settings.edit_settings(home(_Busy(file, 99)), str(file), add)
     assert "theirs" in json.loads(file.read_text())
     assert list(file.parent.iterdir()) == [file]
 
 
 def test_file_when_any_step_on_the_disk_fails_then_it_stands_whole_and_nothing_is_left(file: Path) -> None:
     before = file.read_bytes()
-    steps = steps_of(lambda disk: hook_settings.change(home(disk), str(file), add))
+    steps = steps_of(lambda disk: hook_settings.edit_settings(home(disk), str(file), add))
     after = file.read_bytes()
     for at, step in enumerate(steps, 1):
         for path in file.parent.iterdir():
@@ -151,7 +151,7 @@ def test_file_when_any_step_on_the_disk_fails_then_it_stands_whole_and_nothing_i
         file.chmod(0o640)
         disk = Failing(at, errno.ENOSPC)
         try:
-            hook_settings.change(home(disk), str(file), add)
+            hook_settings.edit_settings(home(disk), str(file), add)
         except SotError:
             assert file.read_bytes() == before, str(step)
             assert list(file.parent.iterdir()) == [file], str(step)
@@ -165,26 +165,26 @@ def test_file_when_a_rename_was_made_and_answered_with_an_error_then_it_counts_a
     file: Path,
 ) -> None:
     before = file.read_bytes()
-    steps = steps_of(lambda disk: hook_settings.change(home(disk), str(file), add))
+    steps = steps_of(lambda disk: hook_settings.edit_settings(home(disk), str(file), add))
     rename = [step.name for step in steps].index("rename") + 1
     for path in file.parent.glob("*.bak"):
         path.unlink()
     file.write_bytes(before)
-    done = hook_settings.change(home(Failing(rename, errno.EIO, lie=True)), str(file), add)
-    assert isinstance(done, Changed)
+    done = hook_settings.edit_settings(home(Failing(rename, errno.EIO, lie=True)), str(file), add)
+    assert isinstance(done, SettingsChanged)
     assert Path(done.backup).read_bytes() == before
     assert json.loads(file.read_text())["added"] is True
 
 
 def test_file_when_the_process_dies_at_any_step_then_it_stands_whole(file: Path) -> None:
     before = file.read_bytes()
-    steps = steps_of(lambda disk: hook_settings.change(home(disk), str(file), add))
+    steps = steps_of(lambda disk: hook_settings.edit_settings(home(disk), str(file), add))
     after = file.read_bytes()
     for at in range(1, len(steps) + 1):
         for path in file.parent.iterdir():
             path.unlink()
         file.write_bytes(before)
-        assert dies(lambda at=at: hook_settings.change(home(Dying(at)), str(file), add))  # type: ignore[misc]
+        assert dies(lambda at=at: hook_settings.edit_settings(home(Dying(at)), str(file), add))  # type: ignore[misc]
         assert file.read_bytes() in {before, after}
 
 
@@ -198,12 +198,12 @@ def test_file_when_the_process_dies_at_any_step_then_it_stands_whole(file: Path)
     ],
 )
 def test_place_when_asked_then_it_is_the_agents_own(agent: str, environ: dict[str, str], place: str) -> None:
-    assert hook_settings.place(environ, agent) == place
+    assert hook_settings.user_settings_path(environ, agent) == place
 
 
 def test_file_when_changed_then_old_and_new_text_are_flushed_before_it_is_replaced_and_the_folder_after(
     file: Path,
 ) -> None:
-    steps = steps_of(lambda disk: hook_settings.change(home(disk), str(file), add))
+    steps = steps_of(lambda disk: hook_settings.edit_settings(home(disk), str(file), add))
     told = [step.name for step in steps if step.name in {"write", "flush", "flush_folder", "rename"}]
     assert told == ["write", "flush", "write", "flush", "rename", "flush_folder"]

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from sot_tui.base.clock import Stamp
+from sot_tui.base.clock import Timestamp
 from sot_tui.comm import facts
 from sot_tui.hooks import heartbeat, hook_events
 from sot_tui.session import greeting, joining, scratch, turns
-from sot_tui.session.joining import Wish
+from sot_tui.session.joining import JoinRequest
 from tests.joined import KEY, MAIL, JoinedSession
 from tests.sessions import NOW, Session
 
@@ -75,7 +75,7 @@ def test_prompt_when_the_session_is_no_agent_yet_then_its_join_finds_the_turn_ru
     del comm_home
     session.slot.unlink()
     assert session.prompt("/sot-session-start") == ""
-    session.environ[scratch.SESSION_ID] = KEY
+    session.environ[scratch.SESSION_ID_VARIABLE] = KEY
     joined = session.joined()
     entry = session.agents()[joined.handle]
     assert (entry["floor"], entry["state"]) == ("user", "working")
@@ -87,7 +87,7 @@ def test_join_when_the_turn_that_runs_is_another_sessions_then_it_says_nothing(
 ) -> None:
     session.slot.unlink()
     session.prompt("go")
-    session.environ[scratch.SESSION_ID] = key
+    session.environ[scratch.SESSION_ID_VARIABLE] = key
     handle = session.joined().handle
     assert "floor" not in session.agents()[handle]
 
@@ -96,14 +96,14 @@ def test_turn_when_its_note_is_torn_then_there_is_none(session: JoinedSession) -
     slot = session.who_am_i().self_file
     for text in ("", "user", f"user when {KEY}", "user 2026-01-02T03:04:05Z", "\0\0"):
         scratch.write(session.home, "turn-box-a__nopane", text)
-        assert turns.running(session.home, slot, KEY) is None
+        assert turns.get_running_turn(session.home, slot, KEY) is None
 
 
 # -- a question -------------------------------------------------------------------------------------------------------
 
 
 def ask(session: JoinedSession, tool_input: object, **more: object) -> str:
-    return hook_events.ask(session.home, session.who_am_i(), session.event(tool_input=tool_input, **more))
+    return hook_events.record_question(session.home, session.who_am_i(), session.event(tool_input=tool_input, **more))
 
 
 @pytest.mark.parametrize(
@@ -129,10 +129,10 @@ def test_answer_when_it_is_to_the_question_then_the_turn_goes_on_as_the_users(se
     ask(session, {"questions": [{"question": "q?"}]}, tool_use_id="toolu/1 x")
     assert session.scratch("askq-toolu_1_x.marker") == ""
     before = session.h
-    assert hook_events.answer(session.home, session.who_am_i(), session.event(tool_use_id="toolu_2")) == ""
-    assert hook_events.answer(session.home, session.who_am_i(), session.event()) == ""
+    assert hook_events.record_answer(session.home, session.who_am_i(), session.event(tool_use_id="toolu_2")) == ""
+    assert hook_events.record_answer(session.home, session.who_am_i(), session.event()) == ""
     assert session.h == before
-    assert hook_events.answer(session.home, session.who_am_i(), session.event(tool_use_id="toolu/1 x")) == ""
+    assert hook_events.record_answer(session.home, session.who_am_i(), session.event(tool_use_id="toolu/1 x")) == ""
     assert (session.h["floor"], session.h["state"]) == ("user", "working")
     assert "question" not in session.h
     assert session.scratch("askq-toolu_1_x.marker") is None
@@ -145,7 +145,7 @@ def test_answer_when_it_cannot_be_stamped_then_its_mark_stays(
     ask(session, {}, tool_use_id="t")
     here = session.who_am_i()
     Path(session.home.registry).write_text("broken")
-    assert hook_events.answer(session.home, here, session.event(tool_use_id="t")).startswith("FAILED")
+    assert hook_events.record_answer(session.home, here, session.event(tool_use_id="t")).startswith("FAILED")
     assert session.scratch("askq-t.marker") == ""
 
 
@@ -156,11 +156,11 @@ def test_dialog_when_codex_asks_for_a_permission_then_it_reads_red_until_a_tool_
     """WRK-10: in Codex, a permission request sets `dialog` and the next heartbeat clears it."""
     session.facts(floor="user", note="n")
     here = session.who_am_i()
-    assert hook_events.show_dialog(session.home, here, session.event(tool_name="Bash"), "s") == ""
+    assert hook_events.record_permission_dialog(session.home, here, session.event(tool_name="Bash"), "s") == ""
     assert (session.h["state"], session.h["summary"]) == ("blocked", "Allow Bash?")
-    hook_events.beat(session.home, session.who_am_i(), KEY, resumes=False)
+    hook_events.record_heartbeat(session.home, session.who_am_i(), KEY, resumes=False)
     assert session.h["dialog"] == "Allow Bash?"
-    hook_events.beat(session.home, session.who_am_i(), KEY, resumes=True)
+    hook_events.record_heartbeat(session.home, session.who_am_i(), KEY, resumes=True)
     assert (session.h["state"], session.h["summary"]) == ("working", "n")
     assert "dialog" not in session.h
 
@@ -188,15 +188,15 @@ def test_heartbeat_when_a_turn_runs_then_its_stamp_is_renewed_after_a_minute(
     old = entry.pop("status_at", None) if age is None else session.ago(age)
     session.book({"h": session.entry(last_seen=session.ago(3600), note="n", **entry) | {"status_at": old}})
     before = session.h
-    hook_events.beat(session.home, session.who_am_i(), KEY, resumes=False)
+    hook_events.record_heartbeat(session.home, session.who_am_i(), KEY, resumes=False)
     now = {"last_seen": session.ago(0), "status_at": session.ago(0), "state": "working", "summary": "n"}
     assert session.h == ({**before, **now} if stamped else before)
 
 
 def test_heartbeat_when_it_looked_just_then_then_it_is_not_due(session: JoinedSession) -> None:
     assert heartbeat.is_due(session.home, KEY)
-    hook_events.beat(session.home, session.who_am_i(), KEY, resumes=False)
-    tick = Path(session.home.scratch, f"hb-{KEY}.tick")
+    hook_events.record_heartbeat(session.home, session.who_am_i(), KEY, resumes=False)
+    tick = Path(session.home.state_folder, f"hb-{KEY}.tick")
     for age, due in ((0, False), (9.9, False), (10, True), (-5, True)):
         os.utime(tick, (NOW - age, NOW - age))
         assert heartbeat.is_due(session.home, KEY) is due
@@ -204,10 +204,10 @@ def test_heartbeat_when_it_looked_just_then_then_it_is_not_due(session: JoinedSe
 
 
 def test_heartbeat_when_it_looks_again_then_its_tick_is_new(session: JoinedSession) -> None:
-    tick = Path(session.home.scratch, f"hb-{KEY}.tick")
-    heartbeat.looked(session.home, KEY)
+    tick = Path(session.home.state_folder, f"hb-{KEY}.tick")
+    heartbeat.record_check(session.home, KEY)
     os.utime(tick, (1, 1))
-    heartbeat.looked(session.home, KEY)
+    heartbeat.record_check(session.home, KEY)
     assert tick.stat().st_mtime > 1
 
 
@@ -216,7 +216,7 @@ def test_heartbeat_when_the_lock_is_held_then_it_makes_one_try_and_is_silent(ses
     session.facts(floor="user")
     Path(session.home.lock).write_text("box-b:m:b:1:1:1\n")
     before = session.h
-    hook_events.beat(session.home, session.who_am_i(), KEY, resumes=True)
+    hook_events.record_heartbeat(session.home, session.who_am_i(), KEY, resumes=True)
     assert session.h == before
 
 
@@ -228,19 +228,19 @@ def test_hooks_when_the_session_is_no_agent_then_they_stamp_nothing_and_leave_no
 ) -> None:
     session.slot.unlink()
     here, before = session.who_am_i(), session.agents()
-    hook_events.ask(session.home, here, session.event(tool_use_id="t"))
-    hook_events.answer(session.home, here, session.event(tool_use_id="t"))
-    hook_events.show_dialog(session.home, here, session.event(tool_name="Bash"), "s")
-    hook_events.beat(session.home, here, KEY, resumes=True)
+    hook_events.record_question(session.home, here, session.event(tool_use_id="t"))
+    hook_events.record_answer(session.home, here, session.event(tool_use_id="t"))
+    hook_events.record_permission_dialog(session.home, here, session.event(tool_name="Bash"), "s")
+    hook_events.record_heartbeat(session.home, here, KEY, resumes=True)
     assert session.agents() == before
-    assert not Path(session.home.scratch).exists()
+    assert not Path(session.home.state_folder).exists()
 
 
 # -- a start ----------------------------------------------------------------------------------------------------------
 
 
 def greet(session: Session, source: str) -> str:
-    return greeting.greet(session.home, session.who_am_i(), session.environ, str(session.cwd), source)
+    return greeting.join_and_greet(session.home, session.who_am_i(), session.environ, str(session.cwd), source)
 
 
 @pytest.mark.parametrize("source", ["startup", "resume", "clear", "compact", ""])
@@ -278,22 +278,22 @@ def test_start_when_a_row_may_not_join_then_it_is_told_why(comm_home: Path) -> N
 
 def test_start_when_a_process_before_it_died_in_a_turn_then_no_turn_runs(session: JoinedSession) -> None:
     session.prompt("go")
-    session.environ[scratch.SESSION_ID] = KEY
+    session.environ[scratch.SESSION_ID_VARIABLE] = KEY
     greet(session, "resume")
-    assert turns.running(session.home, session.who_am_i().self_file, KEY) is None
+    assert turns.get_running_turn(session.home, session.who_am_i().self_file, KEY) is None
     assert "floor" not in joined_anew(session)
 
 
 def joined_anew(session: Session) -> dict[str, Any]:
-    outcome = joining.join(session.home, session.environ, str(session.cwd), Wish())
-    assert isinstance(outcome, joining.Joined)
+    outcome = joining.join(session.home, session.environ, str(session.cwd), JoinRequest())
+    assert isinstance(outcome, joining.JoinSuccess)
     entry: dict[str, Any] = session.agents()[outcome.handle]
     return entry
 
 
 def test_stamps_when_renewed_then_state_and_summary_follow_the_facts() -> None:
     entry = {"floor": "user", "note": "n", "state": "odd", "summary": "odd"}
-    after = facts.restamped(entry, Stamp("2026-01-02T03:04:05Z"))
+    after = facts.refresh_timestamps(entry, Timestamp("2026-01-02T03:04:05Z"))
     assert (after["state"], after["summary"]) == ("working", "n")
     assert after["last_seen"] == after["status_at"] == "2026-01-02T03:04:05Z"
     assert entry["state"] == "odd"

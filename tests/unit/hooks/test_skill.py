@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 import sot_tui
-from sot_tui.cli import VERBS, module_of
-from sot_tui.comm.facts import Verb
-from sot_tui.comm.home import Home
+from sot_tui.cli import VERBS, verb_module_name
+from sot_tui.comm.facts import StatusVerb
+from sot_tui.comm.home import CommHome
 from sot_tui.hooks import skills, turn_report
-from sot_tui.hooks.skills import Skill
+from sot_tui.hooks.skills import SkillFileState
 from sot_tui.setup.scripts import SCRIPTS
 
 TEXT = (Path(sot_tui.__file__).parent / "skills" / "sot-comm" / "SKILL.md").read_text(encoding="utf-8")
@@ -26,10 +26,10 @@ def test_skill_when_read_then_it_tells_how_to_send_poll_declare_and_join() -> No
 @pytest.mark.parametrize(("verb", "words"), COMMANDS)
 def test_skill_when_it_names_a_command_then_the_verb_and_its_options_are_there(verb: str, words: str) -> None:
     assert verb in VERBS
-    usage = __import__(module_of(verb), fromlist=["USAGE"]).USAGE
+    usage = __import__(verb_module_name(verb), fromlist=["USAGE"]).USAGE
     assert all(option in usage for option in re.findall(r"--[a-z]+", words))
     if verb == "status":
-        assert words.split(maxsplit=1)[0] in {one.value for one in Verb}
+        assert words.split(maxsplit=1)[0] in {one.value for one in StatusVerb}
 
 
 def test_skill_when_it_names_a_script_then_an_install_puts_it_there() -> None:
@@ -38,8 +38,8 @@ def test_skill_when_it_names_a_script_then_an_install_puts_it_there() -> None:
 
 def test_skill_when_it_shows_the_report_markers_then_each_is_read_as_it_says() -> None:
     shown = [line.strip() for line in TEXT.splitlines() if line.strip().startswith("SITREP")]
-    found = [marker.verb for line in shown if (marker := turn_report.marker_in(line)) is not None]
-    assert found == [Verb.DONE, Verb.BLOCKED, Verb.WAITING]
+    found = [marker.verb for line in shown if (marker := turn_report.find_last_marker(line)) is not None]
+    assert found == [StatusVerb.DONE, StatusVerb.BLOCKED, StatusVerb.WAITING]
 
 
 def test_skill_when_read_by_an_agent_then_it_opens_with_a_name_and_what_it_is_for() -> None:
@@ -47,37 +47,37 @@ def test_skill_when_read_by_an_agent_then_it_opens_with_a_name_and_what_it_is_fo
 
 
 @pytest.fixture
-def place(_away_from_home: Path) -> tuple[Home, Path]:
-    return Home(str(_away_from_home / "comm")), _away_from_home / "home/.claude/skills/sot-comm/SKILL.md"
+def place(_away_from_home: Path) -> tuple[CommHome, Path]:
+    return CommHome(str(_away_from_home / "comm")), _away_from_home / "home/.claude/skills/sot-comm/SKILL.md"
 
 
-def test_skill_when_installed_then_stands_and_when_uninstalled_then_is_gone(place: tuple[Home, Path]) -> None:
+def test_skill_when_installed_then_stands_and_when_uninstalled_then_is_gone(place: tuple[CommHome, Path]) -> None:
     home, path = place
-    assert skills.place({"HOME": str(path.parents[3])}, "claude", "sot-comm") == str(path)
-    assert skills.install(home, str(path), "sot-comm") is Skill.MISSING
+    assert skills.install_path({"HOME": str(path.parents[3])}, "claude", "sot-comm") == str(path)
+    assert skills.install(home, str(path), "sot-comm") is SkillFileState.MISSING
     assert path.read_text().startswith(TEXT)
     assert path.stat().st_mode & 0o777 == 0o644
-    assert skills.install(home, str(path), "sot-comm") is Skill.OURS
-    assert skills.uninstall(home, str(path), "sot-comm") is Skill.OURS
+    assert skills.install(home, str(path), "sot-comm") is SkillFileState.OURS
+    assert skills.uninstall(home, str(path), "sot-comm") is SkillFileState.OURS
     assert not path.parent.exists()
-    assert skills.uninstall(home, str(path), "sot-comm") is Skill.MISSING
+    assert skills.uninstall(home, str(path), "sot-comm") is SkillFileState.MISSING
 
 
 def test_skill_when_an_older_one_of_ours_lies_there_then_is_brought_up_to_date(
-    place: tuple[Home, Path], monkeypatch: pytest.MonkeyPatch
+    place: tuple[CommHome, Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     home, path = place
     with monkeypatch.context() as older:
-        older.setattr(skills, "text", lambda _name: skills._sealed(b"of an older release\n"))
+        older.setattr(skills, "render_file", lambda _name: skills._add_seal(b"of an older release\n"))
         skills.install(home, str(path), "sot-comm")
-    assert skills.standing(home, str(path), "sot-comm") is Skill.OTHER
-    assert skills.install(home, str(path), "sot-comm") is Skill.OTHER
+    assert skills.check_file_state(home, str(path), "sot-comm") is SkillFileState.OTHER
+    assert skills.install(home, str(path), "sot-comm") is SkillFileState.OTHER
     assert path.read_text().startswith(TEXT)
 
 
 @pytest.mark.parametrize("what", ["own", "changed", "link", "folder", "empty"])
 def test_skill_when_a_person_keeps_their_own_then_is_neither_written_over_nor_removed(
-    place: tuple[Home, Path], what: str
+    place: tuple[CommHome, Path], what: str
 ) -> None:
     home, path = place
     path.parent.mkdir(parents=True)
@@ -85,21 +85,21 @@ def test_skill_when_a_person_keeps_their_own_then_is_neither_written_over_nor_re
         case "own":
             path.write_text("mine")
         case "changed":
-            path.write_bytes(skills.text("sot-comm").replace(b"poll", b"pull", 1))
+            path.write_bytes(skills.render_file("sot-comm").replace(b"poll", b"pull", 1))
         case "link":
-            (path.parent / "real.md").write_bytes(skills.text("sot-comm"))
+            (path.parent / "real.md").write_bytes(skills.render_file("sot-comm"))
             path.symlink_to("real.md")
         case "folder":
             path.mkdir()
         case _:
             path.write_text("")
     before = sorted((one.name, one.is_file() and one.read_bytes()) for one in path.parent.rglob("*"))
-    assert skills.install(home, str(path), "sot-comm") is Skill.FOREIGN
-    assert skills.uninstall(home, str(path), "sot-comm") is Skill.FOREIGN
+    assert skills.install(home, str(path), "sot-comm") is SkillFileState.FOREIGN
+    assert skills.uninstall(home, str(path), "sot-comm") is SkillFileState.FOREIGN
     assert sorted((one.name, one.is_file() and one.read_bytes()) for one in path.parent.rglob("*")) == before
 
 
-def test_skill_when_a_person_keeps_a_file_beside_it_then_that_stays(place: tuple[Home, Path]) -> None:
+def test_skill_when_a_person_keeps_a_file_beside_it_then_that_stays(place: tuple[CommHome, Path]) -> None:
     home, path = place
     skills.install(home, str(path), "sot-comm")
     (path.parent / "notes.md").write_text("mine")
@@ -109,4 +109,4 @@ def test_skill_when_a_person_keeps_a_file_beside_it_then_that_stays(place: tuple
 
 def test_skills_when_a_wheel_is_built_then_every_one_is_a_file_of_the_package() -> None:
     for name in skills.SKILLS:
-        assert skills.text(name).startswith(f"---\nname: {name}\n".encode())
+        assert skills.render_file(name).startswith(f"---\nname: {name}\n".encode())

@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 
 from sot_tui import cli
-from sot_tui.agents.catalog import HOOKED
+from sot_tui.agents.catalog import WITH_HOOKS
 from sot_tui.hooks import subagent
-from sot_tui.hooks.hook_input import Input
-from sot_tui.session.ancestry import Process, Walk, judge
+from sot_tui.hooks.hook_input import HookInput
+from sot_tui.session.ancestry import AncestorChain, AncestorProcess, analyze_ancestry
 
 
-def event(command: object, **more: object) -> Input:
-    return Input({"tool_name": "Bash", "tool_input": {"command": command}, **more})
+def event(command: object, **more: object) -> HookInput:
+    return HookInput({"tool_name": "Bash", "tool_input": {"command": command}, **more})
 
 
 @pytest.mark.parametrize(
@@ -35,18 +35,18 @@ def event(command: object, **more: object) -> Input:
     ],
 )
 def test_command_when_it_uses_mail_then_a_subagent_is_denied_it_and_a_session_is_not(command: str) -> None:
-    why = subagent.denial(event(command, agent_id="a1"))
+    why = subagent.subagent_denial_reason(event(command, agent_id="a1"))
     assert why is not None
     assert why.startswith("A subagent uses no mail: `")
     assert "\n" not in why
-    assert subagent.denial(event(command)) is None
-    assert subagent.denial(event(command, agent_id="")) is None
-    assert subagent.denial(event(command, agent_id=None)) is None
+    assert subagent.subagent_denial_reason(event(command)) is None
+    assert subagent.subagent_denial_reason(event(command, agent_id="")) is None
+    assert subagent.subagent_denial_reason(event(command, agent_id=None)) is None
 
 
 @pytest.mark.parametrize("agent_id", [7, ["a"], {"a": 1}, "a", True])
 def test_subagent_when_its_id_is_of_another_kind_then_it_is_one_all_the_same(agent_id: object) -> None:
-    assert subagent.denial(event("comm-poll.sh", agent_id=agent_id))
+    assert subagent.subagent_denial_reason(event("comm-poll.sh", agent_id=agent_id))
 
 
 @pytest.mark.parametrize(
@@ -70,12 +70,12 @@ def test_subagent_when_its_id_is_of_another_kind_then_it_is_one_all_the_same(age
     ],
 )
 def test_command_when_it_uses_no_mail_then_a_subagent_may_run_it(command: object) -> None:
-    assert subagent.denial(event(command, agent_id="a1")) is None
+    assert subagent.subagent_denial_reason(event(command, agent_id="a1")) is None
 
 
 def test_verbs_when_one_is_new_then_it_is_known_whether_a_subagent_may_use_it() -> None:
     """A verb that is named nowhere here would be open to subagents by forgetting."""
-    of_a_person = {"explain", "doctor", "info", "hook", "hooks", "install", "service", *cli.ELSEWHERE}
+    of_a_person = {"explain", "doctor", "info", "hook", "hooks", "install", "service", *cli.EXTERNAL_MODULES}
     of_a_person |= {"notify", "notifyd", "session-metadata", "needs", "away", "find", "finished", "changes"}
     of_a_person |= {"setup", "prompt", "prompt-channel"}
     named = {verb for verb in cli.VERBS if verb.startswith(subagent.SESSION_VERBS)}
@@ -88,9 +88,13 @@ def test_subagent_when_its_shell_runs_a_verb_then_the_walk_takes_it_for_its_sess
 
     In Claude Code a hook blocks the subagent. In Codex, only its instructions hold it back.
     """
-    chain = (Process(("/bin/zsh", "-c", "comm-poll.sh")), Process(("claude",)), Process(("-zsh",)))
-    assert judge(Walk(chain, complete=True), "").refusal("") is None
-    guarded = {agent for agent, table in HOOKED.items() if any(entry.words == "subagent" for entry in table.hooks)}
+    chain = (
+        AncestorProcess(("/bin/zsh", "-c", "comm-poll.sh")),
+        AncestorProcess(("claude",)),
+        AncestorProcess(("-zsh",)),
+    )
+    assert analyze_ancestry(AncestorChain(chain, complete=True), "").refusal_reason("") is None
+    guarded = {agent for agent, table in WITH_HOOKS.items() if any(entry.words == "subagent" for entry in table.hooks)}
     assert guarded == {"claude"}
     root = Path(__file__).parents[3]
     skill = root / "sot_tui/skills/sot-comm/SKILL.md"

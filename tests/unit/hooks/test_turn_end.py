@@ -12,7 +12,7 @@ from sot_tui.comm import registry
 from sot_tui.hooks import stop_feedback, turn_end
 from sot_tui.session import scratch, turns
 from tests.joined import KEY, MAIL, JoinedSession
-from tests.sessions import Above
+from tests.sessions import FakeAncestorsDisk
 
 
 @pytest.fixture
@@ -56,7 +56,7 @@ def test_turn_when_the_agent_gives_no_id_then_it_is_held_but_not_twice_in_a_row(
     session.mail("peer")
     assert session.held(session="") == MAIL
     assert session.ended(session="", held_before=True) == ()
-    assert not Path(session.home.scratch).exists()
+    assert not Path(session.home.state_folder).exists()
 
 
 @pytest.mark.parametrize("cap", [1, 3, 8])
@@ -84,8 +84,8 @@ def test_turn_when_the_agent_knows_no_bound_then_every_new_batch_holds_it(sessio
     ("said", "cap"), [("", 8), ("3", 3), ("0", 0), ("-1", -1), ("x", 8), ("9" * 5000, 8), (" 4 ", 4)]
 )
 def test_cap_when_said_then_it_is_read_as_the_agent_reads_it(said: str, cap: int) -> None:
-    assert turn_end.cap_said({turn_end.CAP: said}) == cap
-    assert turn_end.cap_said({}) == 8
+    assert turn_end.read_hold_limit({turn_end.HOLD_LIMIT_VARIABLE: said}) == cap
+    assert turn_end.read_hold_limit({}) == 8
 
 
 def test_count_of_holds_when_an_earlier_turn_was_broken_off_then_it_starts_anew(session: JoinedSession) -> None:
@@ -99,7 +99,7 @@ def test_count_of_holds_when_an_earlier_turn_was_broken_off_then_it_starts_anew(
     assert session.held(held_before=True, cap=1) == MAIL
 
 
-class _Full(Above):
+class _Full(FakeAncestorsDisk):
     """A disk on which nothing new can be written below `state/`."""
 
     def open(self, path: str, flags: int) -> int:
@@ -118,7 +118,7 @@ def test_turn_when_nothing_can_be_remembered_then_it_is_held_once_and_not_for_ev
     assert session.h["state"] == "done"
 
 
-class _FullForMail(Above):
+class _FullForMail(FakeAncestorsDisk):
     """A disk on which what is remembered of mail cannot be written, and the rest can."""
 
     def open(self, path: str, flags: int) -> int:
@@ -136,38 +136,38 @@ def test_turn_when_only_a_part_can_be_remembered_then_nothing_of_it_stays_and_th
     session.mail("peer")
     session.home = session.home._replace(disk=_FullForMail())
     assert session.ended(held_before=True) == ()
-    assert not [name for name in os.listdir(session.home.scratch) if "tick" in name]
+    assert not [name for name in os.listdir(session.home.state_folder) if "tick" in name]
 
 
 def test_turn_when_an_earlier_one_was_held_and_never_ended_then_its_notices_are_none_of_this_one(
     session: JoinedSession,
 ) -> None:
-    stop_feedback.tell(session.home, KEY, "of an earlier turn")
+    stop_feedback.record_notice(session.home, KEY, "of an earlier turn")
     session.mail("peer")
     assert session.held() == MAIL
-    assert stop_feedback.told(session.home, KEY) == [MAIL]
+    assert stop_feedback.read_notices(session.home, KEY) == [MAIL]
 
 
 def test_running_when_a_turn_was_begun_then_it_is_its_own_session_s_alone_until_it_ends(session: JoinedSession) -> None:
     home, slot = session.home, session.who_am_i().self_file
-    turns.begin(home, slot, "", "user")
-    assert turns.running(home, slot, "") is None
-    turns.begin(home, slot, KEY, "machine")
-    assert turns.running(home, slot, KEY) == turns.Turn("machine", session.ago(0))
-    assert turns.running(home, slot, "other") is None
-    assert turns.running(home, slot, "") is None
-    turns.end(home, slot)
-    assert turns.running(home, slot, KEY) is None
+    turns.record_turn_start(home, slot, "", "user")
+    assert turns.get_running_turn(home, slot, "") is None
+    turns.record_turn_start(home, slot, KEY, "machine")
+    assert turns.get_running_turn(home, slot, KEY) == turns.RunningTurn("machine", session.ago(0))
+    assert turns.get_running_turn(home, slot, "other") is None
+    assert turns.get_running_turn(home, slot, "") is None
+    turns.record_turn_end(home, slot)
+    assert turns.get_running_turn(home, slot, KEY) is None
 
 
 def test_hold_when_it_could_not_be_told_then_nothing_is_remembered_of_it(session: JoinedSession) -> None:
     session.mail("peer")
-    turn = turn_end.TurnEnd(KEY, held_before=False, transcript="", last_message="")
+    turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript="", last_message="")
     hold = session.check(turn)
-    assert isinstance(hold, turn_end.Hold)
+    assert isinstance(hold, turn_end.TurnHeld)
     assert session.scratch(f"mail-{KEY}.tick") is None
-    turn_end.untold(session.home, hold)
-    assert list(Path(session.home.scratch).iterdir()) == []
+    turn_end.discard_hold(session.home, hold)
+    assert list(Path(session.home.state_folder).iterdir()) == []
     assert session.held() == MAIL
 
 
@@ -269,21 +269,21 @@ def test_turn_when_it_passes_then_what_was_kept_for_it_is_gone(session: JoinedSe
     session.says()
     session.prompt("go")
     slot = session.who_am_i().self_file
-    assert turns.running(session.home, slot, KEY)
+    assert turns.get_running_turn(session.home, slot, KEY)
     session.mail("peer")
     session.held()
     assert session.scratch(f"stop-feedback-{KEY}.jsonl")
     session.ended(held_before=True)
     assert session.scratch(f"stop-feedback-{KEY}.jsonl") is None
-    assert turns.running(session.home, slot, KEY) is None
+    assert turns.get_running_turn(session.home, slot, KEY) is None
 
 
 def test_turn_when_another_row_took_the_handle_meanwhile_then_nothing_is_stamped(session: JoinedSession) -> None:
     here = session.who_am_i()
     session.book({"h": session.entry(workspace_id="ws-9", floor="user")})
     before = session.agents()
-    outcome = turn_end.check(session.home, here, turn_end.TurnEnd(KEY, False, "", ""))
-    assert outcome == turn_end.Ended()
+    outcome = turn_end.check_turn_end(session.home, here, turn_end.TurnEndEvent(KEY, False, "", ""))
+    assert outcome == turn_end.TurnEndAllowed()
     assert session.agents() == before
 
 
@@ -293,8 +293,8 @@ def test_turn_when_the_registry_cannot_be_written_then_it_ends_and_says_so(
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "0")
     here = session.who_am_i()
     Path(session.home.registry).write_text("broken")
-    outcome = turn_end.check(session.home, here, turn_end.TurnEnd(KEY, False, "", ""))
-    assert outcome == turn_end.Ended((registry.NOT_WRITTEN,))
+    outcome = turn_end.check_turn_end(session.home, here, turn_end.TurnEndEvent(KEY, False, "", ""))
+    assert outcome == turn_end.TurnEndAllowed((registry.NOT_WRITTEN,))
 
 
 def test_scratch_when_two_write_at_once_then_neither_fails(session: JoinedSession) -> None:

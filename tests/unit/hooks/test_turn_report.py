@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.base.text import LINE_LIMIT
-from sot_tui.comm.facts import Verb
-from sot_tui.comm.home import Home
+from sot_tui.base.text import MAX_LINE_CHARS
+from sot_tui.comm.facts import StatusVerb
+from sot_tui.comm.home import CommHome
 from sot_tui.hooks import stop_feedback, turn_report
-from sot_tui.hooks.turn_report import Marker, marker_in
+from sot_tui.hooks.turn_report import TurnReportMarker, find_last_marker
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -23,25 +23,25 @@ HELD = "New sot-comm mail for @h — run comm-poll.sh now, act on it, then end t
 @pytest.mark.parametrize(
     ("text", "marker"),
     [
-        ("SITREP: all done", Marker(Verb.DONE, "all done")),
-        ("SITREP-QUESTION: which?", Marker(Verb.BLOCKED, "which?")),
-        ("SITREP-WAITING: for CI", Marker(Verb.WAITING, "for CI")),
-        ("prose\n\nSITREP: headline\n\nmore prose", Marker(Verb.DONE, "headline")),
-        ("## **SITREP-QUESTION:** Which branch?  \nbecause", Marker(Verb.BLOCKED, "** Which branch?")),
-        ("**SITREP-QUESTION: which box?**\n", Marker(Verb.BLOCKED, "which box?")),
-        ("SITREP-WAITING:\n\nfor the nightly run", Marker(Verb.WAITING, "for the nightly run")),
-        ("**SITREP:**\n\n  the docs\nmore", Marker(Verb.DONE, "the docs")),
-        ("SITREP: first\nSITREP-WAITING: last", Marker(Verb.WAITING, "last")),
-        ("SITREP: a\r\nb", Marker(Verb.DONE, "a")),
-        ("SITREP:", Marker(Verb.DONE, None)),
-        ("SITREP-QUESTION:  \n \n", Marker(Verb.BLOCKED, None)),
-        ("SITREP: 项目 — done", Marker(Verb.DONE, "项目 — done")),
-        ("SITREP: half \ud83d", Marker(Verb.DONE, "half \ufffd")),
-        ("SITREP: " + "x" * 3000, Marker(Verb.DONE, "x" * 1999 + "…")),
+        ("SITREP: all done", TurnReportMarker(StatusVerb.DONE, "all done")),
+        ("SITREP-QUESTION: which?", TurnReportMarker(StatusVerb.BLOCKED, "which?")),
+        ("SITREP-WAITING: for CI", TurnReportMarker(StatusVerb.WAITING, "for CI")),
+        ("prose\n\nSITREP: headline\n\nmore prose", TurnReportMarker(StatusVerb.DONE, "headline")),
+        ("## **SITREP-QUESTION:** Which branch?  \nbecause", TurnReportMarker(StatusVerb.BLOCKED, "** Which branch?")),
+        ("**SITREP-QUESTION: which box?**\n", TurnReportMarker(StatusVerb.BLOCKED, "which box?")),
+        ("SITREP-WAITING:\n\nfor the nightly run", TurnReportMarker(StatusVerb.WAITING, "for the nightly run")),
+        ("**SITREP:**\n\n  the docs\nmore", TurnReportMarker(StatusVerb.DONE, "the docs")),
+        ("SITREP: first\nSITREP-WAITING: last", TurnReportMarker(StatusVerb.WAITING, "last")),
+        ("SITREP: a\r\nb", TurnReportMarker(StatusVerb.DONE, "a")),
+        ("SITREP:", TurnReportMarker(StatusVerb.DONE, None)),
+        ("SITREP-QUESTION:  \n \n", TurnReportMarker(StatusVerb.BLOCKED, None)),
+        ("SITREP: 项目 — done", TurnReportMarker(StatusVerb.DONE, "项目 — done")),
+        ("SITREP: half \ud83d", TurnReportMarker(StatusVerb.DONE, "half \ufffd")),
+        ("SITREP: " + "x" * 3000, TurnReportMarker(StatusVerb.DONE, "x" * 1999 + "…")),
     ],
 )
-def test_marker_when_a_message_has_one_then_the_last_with_its_text(text: str, marker: Marker) -> None:
-    assert turn_report.marker_in(text) == marker
+def test_marker_when_a_message_has_one_then_the_last_with_its_text(text: str, marker: TurnReportMarker) -> None:
+    assert turn_report.find_last_marker(text) == marker
 
 
 @pytest.mark.parametrize(
@@ -50,7 +50,7 @@ def test_marker_when_a_message_has_one_then_the_last_with_its_text(text: str, ma
      "sitrep: x", "MYSITREP: x"],
 )  # fmt: skip
 def test_marker_when_a_message_has_none_then_nothing(text: str) -> None:
-    assert turn_report.marker_in(text) is None
+    assert turn_report.find_last_marker(text) is None
 
 
 # -- the turn ---------------------------------------------------------------------------------------------------------
@@ -75,18 +75,18 @@ def codex(role: str, text: str, **more: object) -> dict[str, Any]:
     return {"type": CODEX, "payload": message, **more}
 
 
-def marker(folder: Path, lines: Iterable[dict[str, Any] | str], last: str = "", **more: Any) -> Marker | None:
+def marker(folder: Path, lines: Iterable[dict[str, Any] | str], last: str = "", **more: Any) -> TurnReportMarker | None:
     path = folder / "transcript.jsonl"
     path.write_text("".join((line if isinstance(line, str) else json.dumps(line)) + "\n" for line in lines))
-    home = Home(str(folder / "comm"))
+    home = CommHome(str(folder / "comm"))
     since, told = more.get("since", ""), more.get("told", ())
-    return turn_report.marker_of_turn(home, str(path), last, since, told)
+    return turn_report.find_turn_marker(home, str(path), last, since, told)
 
 
 def test_marker_when_anywhere_in_the_turn_then_the_last_one(tmp_path: Path) -> None:
     """WAK-15: the turn's latest marker sets the state, once the turn is allowed to end."""
     lines = [user(), says("SITREP: early"), RESULT, says("SITREP-QUESTION: late"), RESULT, says("anything else?")]
-    assert marker(tmp_path, lines) == Marker(Verb.BLOCKED, "late")
+    assert marker(tmp_path, lines) == TurnReportMarker(StatusVerb.BLOCKED, "late")
 
 
 def test_marker_when_it_stands_before_the_turn_then_it_does_not_count(tmp_path: Path) -> None:
@@ -94,8 +94,10 @@ def test_marker_when_it_stands_before_the_turn_then_it_does_not_count(tmp_path: 
 
 
 def test_marker_when_the_agents_last_message_has_one_then_it_wins_over_the_transcript(tmp_path: Path) -> None:
-    assert marker(tmp_path, [user(), says("SITREP: early")], "SITREP-WAITING: late") == Marker(Verb.WAITING, "late")
-    assert marker(tmp_path, [user(), says("SITREP: early")], "no marker") == Marker(Verb.DONE, "early")
+    assert marker(tmp_path, [user(), says("SITREP: early")], "SITREP-WAITING: late") == TurnReportMarker(
+        StatusVerb.WAITING, "late"
+    )
+    assert marker(tmp_path, [user(), says("SITREP: early")], "no marker") == TurnReportMarker(StatusVerb.DONE, "early")
 
 
 @pytest.mark.parametrize(
@@ -119,7 +121,9 @@ def test_turn_when_something_stands_in_it_that_is_no_prompt_then_it_goes_on_befo
     tmp_path: Path, aside: dict[str, Any] | str
 ) -> None:
     """WAK-15: the turn continues across the notice that holds it."""
-    assert marker(tmp_path, [user(), says("SITREP: kept"), aside], told=[HELD]) == Marker(Verb.DONE, "kept")
+    assert marker(tmp_path, [user(), says("SITREP: kept"), aside], told=[HELD]) == TurnReportMarker(
+        StatusVerb.DONE, "kept"
+    )
 
 
 @pytest.mark.parametrize("prompt", [user("[sot-comm] you have mail: run comm-poll.sh"), user([{"type": "image"}])])
@@ -138,8 +142,8 @@ def test_turn_when_it_is_known_when_it_began_then_nothing_older_counts(tmp_path:
         says("nothing", timestamp="2026-01-02T03:05:01.000Z"),
     ]
     assert marker(tmp_path, lines, since="2026-01-02T03:05:00Z") is None
-    assert marker(tmp_path, lines) == Marker(Verb.DONE, "old")
-    assert marker(tmp_path, lines, since="2026-01-02T03:04:09Z") == Marker(Verb.DONE, "old")
+    assert marker(tmp_path, lines) == TurnReportMarker(StatusVerb.DONE, "old")
+    assert marker(tmp_path, lines, since="2026-01-02T03:04:09Z") == TurnReportMarker(StatusVerb.DONE, "old")
 
 
 def test_turn_when_it_is_codexs_then_its_messages_are_read_too(tmp_path: Path) -> None:
@@ -149,34 +153,37 @@ def test_turn_when_it_is_codexs_then_its_messages_are_read_too(tmp_path: Path) -
         codex("user", "b"),
         codex("assistant", "SITREP: new"),
     ]
-    assert marker(tmp_path, lines) == Marker(Verb.DONE, "new")
+    assert marker(tmp_path, lines) == TurnReportMarker(StatusVerb.DONE, "new")
     assert marker(tmp_path, lines[:3]) is None
 
 
-@pytest.mark.parametrize("at", [1, 100, turn_report._BLOCK - 60, turn_report._BLOCK, turn_report._BLOCK * 3])
+@pytest.mark.parametrize(
+    "at",
+    [1, 100, turn_report._FIRST_BLOCK_BYTES - 60, turn_report._FIRST_BLOCK_BYTES, turn_report._FIRST_BLOCK_BYTES * 3],
+)
 def test_transcript_when_it_is_longer_than_a_look_then_no_line_is_lost(tmp_path: Path, at: int) -> None:
     filler = {"type": "assistant", "message": {"role": "assistant", "content": "x" * at}}
     lines = [user(), says("SITREP: far"), *[filler] * 5]
-    assert marker(tmp_path, lines) == Marker(Verb.DONE, "far")
-    assert marker(tmp_path, [says("SITREP: first"), *[filler] * 5]) == Marker(Verb.DONE, "first")
+    assert marker(tmp_path, lines) == TurnReportMarker(StatusVerb.DONE, "far")
+    assert marker(tmp_path, [says("SITREP: first"), *[filler] * 5]) == TurnReportMarker(StatusVerb.DONE, "first")
 
 
 def test_transcript_when_it_is_longer_than_the_bound_then_only_its_end_counts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(turn_report, "TRANSCRIPT_LIMIT", 3000)
+    monkeypatch.setattr(turn_report, "MAX_TRANSCRIPT_BYTES", 3000)
     filler = says("x" * 1000)
     assert marker(tmp_path, [user(), says("SITREP: far"), *[filler] * 9]) is None
-    assert marker(tmp_path, [user(), *[filler] * 9, says("SITREP: near")]) == Marker(Verb.DONE, "near")
+    assert marker(tmp_path, [user(), *[filler] * 9, says("SITREP: near")]) == TurnReportMarker(StatusVerb.DONE, "near")
 
 
 def test_transcript_when_it_cannot_be_read_then_there_is_no_marker(tmp_path: Path) -> None:
     import os
 
-    home = Home(str(tmp_path))
+    home = CommHome(str(tmp_path))
     os.mkfifo(tmp_path / "pipe")
     for path in ("/nonexistent/x", str(tmp_path), str(tmp_path / "pipe"), "a\0b", "relative"):
-        assert turn_report.marker_of_turn(home, path, "", "", ()) is None
+        assert turn_report.find_turn_marker(home, path, "", "", ()) is None
 
 
 def test_notice_when_a_prompt_only_looks_close_then_it_is_a_prompt() -> None:
@@ -186,7 +193,10 @@ def test_notice_when_a_prompt_only_looks_close_then_it_is_a_prompt() -> None:
 
 
 def test_marker_when_its_text_is_as_long_as_a_shown_line_then_it_is_whole_and_a_longer_one_cut() -> None:
-    for length, said in ((LINE_LIMIT, "x" * LINE_LIMIT), (LINE_LIMIT + 1, "x" * (LINE_LIMIT - 1) + "…")):
-        found = marker_in("SITREP: " + "x" * length)
+    for length, said in (
+        (MAX_LINE_CHARS, "x" * MAX_LINE_CHARS),
+        (MAX_LINE_CHARS + 1, "x" * (MAX_LINE_CHARS - 1) + "…"),
+    ):
+        found = find_last_marker("SITREP: " + "x" * length)
         assert found is not None
         assert found.text == said

@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from sot_tui.engine.prompts import keyboard
-from sot_tui.engine.prompts.delivery import Delivery, Status
-from sot_tui.engine.rows.row import Phase, Wanted
+from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
+from sot_tui.engine.rows.row import RowPhase, RowSpec
 from sot_tui.wake import input_box
-from sot_tui.wake.prompt import text_of
+from sot_tui.wake.prompt import screen_lines
 from tests.rows.supervised import DEADLINE_S, scripted, supervised, until
 
 __all__ = ["supervised"]
@@ -41,8 +41,8 @@ class Terminal:
         self.rows, self.folder, self.id = rows, folder, ""
 
     async def start(self, *command, shows="❯"):
-        self.id = (await self.rows.create(Wanted("api", str(self.folder), command=command))).id
-        await until(lambda: self.rows.find(self.id).phase is Phase.READY)
+        self.id = (await self.rows.create(RowSpec("api", str(self.folder), command=command))).id
+        await until(lambda: self.rows.find(self.id).phase is RowPhase.READY)
         await self.shows(shows)
 
     async def start_agent(self):
@@ -54,7 +54,7 @@ class Terminal:
 
     async def shows(self, words):
         async with asyncio.timeout(DEADLINE_S):
-            while words not in "\n".join(text_of((await self.rows.screen(self.id)).screen)):  # noqa: ASYNC110
+            while words not in "\n".join(screen_lines((await self.rows.screen(self.id)).screen)):  # noqa: ASYNC110
                 await asyncio.sleep(0.02)
 
     async def press(self, keys):
@@ -84,8 +84,10 @@ def impatient(monkeypatch):
 
 async def test_prompt_is_submitted_once_and_its_control_characters_press_no_keys(terminal):
     await terminal.start_agent()
-    assert await keyboard.why_not_ready(terminal.rows, terminal.id, "claude") == ""
-    assert await terminal.prompt("one\x1b[201~\r\ntwo\x15\x03 \x9b201~é\\\n") == Delivery(Status.DELIVERED)
+    assert await keyboard.check_ready_for_prompt(terminal.rows, terminal.id, "claude") == ""
+    assert await terminal.prompt("one\x1b[201~\r\ntwo\x15\x03 \x9b201~é\\\n") == DeliveryResult(
+        DeliveryStatus.DELIVERED
+    )
     assert terminal.logged("submitted") == ["one\ntwo é\\ "]
     assert not terminal.logged("empty_enter")
 
@@ -97,7 +99,7 @@ async def test_nothing_is_typed_into_a_dialog_or_a_turn(terminal, order, shown, 
     await terminal.start_agent()
     (terminal.folder / "orders").write_text(f"{order}\n")
     await terminal.shows(shown)
-    assert await terminal.prompt("1") == Delivery(Status.NOT_NOW, reason)
+    assert await terminal.prompt("1") == DeliveryResult(DeliveryStatus.NOT_NOW, reason)
     assert not terminal.logged("got")
 
 
@@ -105,30 +107,30 @@ async def test_nothing_is_typed_into_a_draft(terminal):
     await terminal.start_agent()
     await terminal.press(b"half a thought\x01")
     await terminal.shows("half a thought")
-    assert await terminal.prompt("hello") == Delivery(Status.NOT_NOW, input_box.DRAFT)
+    assert await terminal.prompt("hello") == DeliveryResult(DeliveryStatus.NOT_NOW, input_box.DRAFT)
     assert "".join(terminal.logged("got")) == "half a thought\x01"
 
 
 async def test_nothing_is_typed_while_the_user_presses_keys(terminal, monkeypatch):
-    monkeypatch.setattr(keyboard, "PERSON_SECS", 600)
+    monkeypatch.setattr(keyboard, "USER_TYPING_SECS", 600)
     await terminal.start_agent()
     await terminal.press(b"\x01")
-    assert await terminal.prompt("hello") == Delivery(Status.NOT_NOW, keyboard.USER_TYPES)
+    assert await terminal.prompt("hello") == DeliveryResult(DeliveryStatus.NOT_NOW, keyboard.USER_TYPES)
 
 
 async def test_nothing_is_typed_into_the_shell_below_a_box_that_an_agent_has_left(terminal, monkeypatch):
-    monkeypatch.setattr(keyboard, "PERSON_SECS", 0)
+    monkeypatch.setattr(keyboard, "USER_TYPING_SECS", 0)
     (terminal.folder / "box").write_text(BOX)
     await terminal.start("sh", "-c", "cat box; PS1= exec sh -i")
     async with asyncio.timeout(DEADLINE_S):
         while not (await terminal.rows.screen(terminal.id)).signs.at_prompt:  # noqa: ASYNC110
             await asyncio.sleep(0.02)
-    assert await terminal.prompt("touch ran\nnow") == Delivery(Status.NOT_NOW, keyboard.NOT_RUNNING)
+    assert await terminal.prompt("touch ran\nnow") == DeliveryResult(DeliveryStatus.NOT_NOW, keyboard.NOT_RUNNING)
 
 
 async def test_nothing_is_typed_without_bracketed_paste(terminal):
     await terminal.start_puppet(BOX + "\x1b[?2004l")
-    assert await terminal.prompt("two\nlines") == Delivery(Status.NOT_NOW, input_box.STARTING)
+    assert await terminal.prompt("two\nlines") == DeliveryResult(DeliveryStatus.NOT_NOW, input_box.STARTING)
 
 
 async def test_first_prompt_waits_for_a_dialog_that_replaces_the_box_of_a_starting_agent(terminal, monkeypatch):
@@ -143,13 +145,13 @@ async def test_first_prompt_waits_for_a_dialog_that_replaces_the_box_of_a_starti
         return await screen(key)
 
     monkeypatch.setattr(terminal.rows, "screen", slow_start)
-    assert await terminal.prompt("hello") == Delivery(Status.NOT_NOW, input_box.DIALOG)
+    assert await terminal.prompt("hello") == DeliveryResult(DeliveryStatus.NOT_NOW, input_box.DIALOG)
     assert not terminal.logged("got")
 
 
 async def test_enter_is_not_pressed_once_the_user_has_typed_behind_the_paste(terminal, monkeypatch):
     await terminal.start_agent()
-    type_on = terminal.rows.type_on
+    type_on = terminal.rows.type_if_unchanged
 
     async def then_a_key(*arguments):
         refused = await type_on(*arguments)
@@ -157,8 +159,8 @@ async def test_enter_is_not_pressed_once_the_user_has_typed_behind_the_paste(ter
             await terminal.press(b" ")
         return refused
 
-    monkeypatch.setattr(terminal.rows, "type_on", then_a_key)
-    assert (await terminal.prompt("hello")).status is Status.UNKNOWN
+    monkeypatch.setattr(terminal.rows, "type_if_unchanged", then_a_key)
+    assert (await terminal.prompt("hello")).status is DeliveryStatus.UNKNOWN
     assert "\r" not in "".join(terminal.logged("got"))
 
 
@@ -166,18 +168,18 @@ async def test_enter_is_not_pressed_once_the_user_has_typed_behind_the_paste(ter
 @pytest.mark.parametrize("shown", ["something else", "draft hello", f"\x1b[2J\x1b[H{LIMIT}"])
 async def test_enter_is_not_pressed_unless_the_box_shows_the_text_alone(terminal, shown):
     await terminal.start_puppet(BOX, shown)
-    assert (await terminal.prompt("hello")).status is Status.FAILED
+    assert (await terminal.prompt("hello")).status is DeliveryStatus.FAILED
     assert terminal.logged("got") == ["\x1b[200~hello \x1b[201~"]
 
 
 @pytest.mark.usefixtures("impatient")
 async def test_enter_that_leaves_the_text_in_the_box_is_not_repeated(terminal):
     await terminal.start_puppet(BOX, "hello ", "\x1b[2;3H")
-    assert (await terminal.prompt("hello")).status is Status.UNKNOWN
+    assert (await terminal.prompt("hello")).status is DeliveryStatus.UNKNOWN
     assert terminal.logged("got")[1:] == ["\r"]
 
 
-@pytest.mark.parametrize(("text", "status"), [("/exit", Status.DELIVERED), ("hello", Status.UNKNOWN)])
+@pytest.mark.parametrize(("text", "status"), [("/exit", DeliveryStatus.DELIVERED), ("hello", DeliveryStatus.UNKNOWN)])
 async def test_agent_that_ends_at_enter_has_taken_only_a_command(terminal, text, status):
     await terminal.start_puppet(BOX, f"{text} ")
     assert (await terminal.prompt(text)).status is status
@@ -187,13 +189,13 @@ async def test_agent_of_the_users_own_is_typed_into_if_it_runs_a_known_program(t
     monkeypatch.setattr(keyboard, "START_SECS", 1.0)
     (terminal.folder / "claude").write_text(PUPPET)
     await terminal.start(sys.executable, "claude", BOX, "hello ", BOX)
-    assert await terminal.prompt("hello", "mine") == Delivery(Status.DELIVERED)
+    assert await terminal.prompt("hello", "mine") == DeliveryResult(DeliveryStatus.DELIVERED)
 
 
 async def test_unknown_agent_fails_with_a_reason(terminal):
     await terminal.start_puppet(BOX)
-    assert await keyboard.why_not_ready(terminal.rows, terminal.id, "mine") == ""
-    assert await terminal.prompt("hello", "mine") == Delivery(Status.FAILED, keyboard.UNKNOWN_BOX)
+    assert await keyboard.check_ready_for_prompt(terminal.rows, terminal.id, "mine") == ""
+    assert await terminal.prompt("hello", "mine") == DeliveryResult(DeliveryStatus.FAILED, keyboard.UNKNOWN_BOX)
     assert not terminal.logged("got")
 
 

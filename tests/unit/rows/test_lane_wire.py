@@ -7,11 +7,11 @@ import json
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.engine.rows import lane_wire
-from sot_tui.engine.rows.lane_wire import Malformed
-from sot_tui.engine.rows.terminal_values import Key, Mouse
+from sot_tui.engine.rows import capsule_protocol
+from sot_tui.engine.rows.capsule_protocol import MalformedCapsuleMessage
+from sot_tui.engine.rows.terminal_values import KeyPress, MouseInput
 from sot_tui.wake.cells import Cell
-from sot_tui.wake.terminal import Terminal
+from sot_tui.wake.terminal import TerminalEmulator
 from tests.properties.examples import drawn
 
 pytestmark = pytest.mark.bytes
@@ -39,11 +39,11 @@ CELLS = st.builds(
 def _through(rows: list[tuple[int, tuple[Cell, ...]]], columns: int) -> dict[int, tuple[Cell, ...]]:
     """Return rows as they come out of the lines they went into."""
     found = {}
-    for part in lane_wire.parts(rows):
-        line = lane_wire.line({"id": 1, **part})
-        assert len(line) <= lane_wire.LINE_LIMIT
+    for part in capsule_protocol.encode_rows(rows):
+        line = capsule_protocol.encode_line({"id": 1, **part})
+        assert len(line) <= capsule_protocol.LINE_LIMIT
         assert line.count(b"\n") == 1
-        found.update(lane_wire.rows_of(lane_wire.parsed(line[:-1]), columns))
+        found.update(capsule_protocol.decode_rows(capsule_protocol.decode_line(line[:-1]), columns))
     return found
 
 
@@ -58,7 +58,7 @@ def test_rows_when_they_cross_then_they_come_out_as_they_went_in(cells: list[lis
 
 
 def test_screen_when_a_program_drew_it_then_it_comes_out_equal_cell_for_cell() -> None:
-    terminal = Terminal(40, 6)
+    terminal = TerminalEmulator(40, 6)
     terminal.feed("plain \x1b[2mdim\x1b[0m \x1b[4:3;58:2::255:0:0mcurly\x1b[0m 漢字 ❤️ e\u0301\r\n".encode() * 5, 0)
     rows = terminal.snapshot(0).rows
     assert any(cell.dim for row in rows for cell in row)
@@ -67,17 +67,17 @@ def test_screen_when_a_program_drew_it_then_it_comes_out_equal_cell_for_cell() -
 
 
 def test_wrapped_when_it_crosses_then_it_comes_out_as_it_went_in_and_absent_is_none() -> None:
-    said = lane_wire.of_wrapped(enumerate((0, 40, 39, 0)))
-    assert lane_wire.parsed(lane_wire.line(said)[:-1]) == {"wrapped": {"1": 40, "2": 39}}
-    assert lane_wire.wrapped_of(said, range(4), 40) == (0, 40, 39, 0)
-    assert lane_wire.of_wrapped(enumerate((0, 0))) == {}
-    assert lane_wire.wrapped_of({}, range(2), 40) == (0, 0)  # an older capsule
+    said = capsule_protocol.encode_wrapped(enumerate((0, 40, 39, 0)))
+    assert capsule_protocol.decode_line(capsule_protocol.encode_line(said)[:-1]) == {"wrapped": {"1": 40, "2": 39}}
+    assert capsule_protocol.decode_wrapped(said, range(4), 40) == (0, 40, 39, 0)
+    assert capsule_protocol.encode_wrapped(enumerate((0, 0))) == {}
+    assert capsule_protocol.decode_wrapped({}, range(2), 40) == (0, 0)  # an older capsule
 
 
 @pytest.mark.parametrize("said", [[1], "1", {"1": 41}, {"1": -1}, {"1": True}, {"1": "4"}])
 def test_wrapped_when_it_is_none_then_it_is_malformed(said: object) -> None:
-    with pytest.raises(lane_wire.Malformed):
-        lane_wire.wrapped_of({"wrapped": said}, range(4), 40)
+    with pytest.raises(capsule_protocol.MalformedCapsuleMessage):
+        capsule_protocol.decode_wrapped({"wrapped": said}, range(4), 40)
 
 
 def test_rows_when_every_cell_looks_different_then_no_line_is_too_long() -> None:
@@ -87,7 +87,7 @@ def test_rows_when_every_cell_looks_different_then_no_line_is_too_long() -> None
         (line, tuple(Cell(wide, fg=colours[line * 500 + column], bold=True) for column in range(500)))
         for line in range(40)
     ]
-    assert len(list(lane_wire.parts(rows))) > 10
+    assert len(list(capsule_protocol.encode_rows(rows))) > 10
     assert _through(rows, 500) == dict(rows)
 
 
@@ -105,8 +105,8 @@ def test_rows_when_every_cell_looks_different_then_no_line_is_too_long() -> None
     ],
 )
 def test_line_when_it_is_no_message_then_it_is_malformed(line: bytes) -> None:
-    with pytest.raises(Malformed):
-        lane_wire.parsed(line)
+    with pytest.raises(MalformedCapsuleMessage):
+        capsule_protocol.decode_line(line)
 
 
 @pytest.mark.parametrize(
@@ -127,21 +127,24 @@ def test_line_when_it_is_no_message_then_it_is_malformed(line: bytes) -> None:
     ],
 )
 def test_part_when_it_is_none_then_it_is_malformed(part: dict[str, object]) -> None:
-    with pytest.raises(Malformed):
-        lane_wire.rows_of(part, 2)
+    with pytest.raises(MalformedCapsuleMessage):
+        capsule_protocol.decode_rows(part, 2)
 
 
 @given(st.text(), st.booleans(), st.booleans(), st.booleans())
 def test_key_when_it_crosses_then_it_comes_out_as_it_went_in(name: str, ctrl: bool, alt: bool, shift: bool) -> None:
-    key = Key(name, ctrl, alt, shift)
-    line = lane_wire.line({"id": 1, "keys": [lane_wire.of_key(key)]})
-    back = lane_wire.keys_of(lane_wire.parsed(line[:-1]))[0]
+    key = KeyPress(name, ctrl, alt, shift)
+    line = capsule_protocol.encode_line({"id": 1, "keys": [capsule_protocol.encode_key(key)]})
+    back = capsule_protocol.decode_keys(capsule_protocol.decode_line(line[:-1]))[0]
     assert back == key._replace(name=name.encode("utf-8", "replace").decode())
 
 
 def test_mouse_when_it_crosses_then_it_comes_out_as_it_went_in() -> None:
-    mouse = Mouse("move", 999, 499, "none", ctrl=True, shift=True)
-    assert lane_wire.mouse_of(json.loads(lane_wire.line(lane_wire.of_mouse(mouse)))) == mouse
+    mouse = MouseInput("move", 999, 499, "none", ctrl=True, shift=True)
+    assert (
+        capsule_protocol.decode_mouse(json.loads(capsule_protocol.encode_line(capsule_protocol.encode_mouse(mouse))))
+        == mouse
+    )
 
 
 @pytest.mark.parametrize(
@@ -153,17 +156,17 @@ def test_mouse_when_it_crosses_then_it_comes_out_as_it_went_in() -> None:
         {"keys": [["a", "x"]]},
         {"keys": [["a", 1]]},
         {"keys": [[1, ""]]},
-        {"keys": [["a", ""]] * (lane_wire.KEYS_LIMIT + 1)},
+        {"keys": [["a", ""]] * (capsule_protocol.KEYS_LIMIT + 1)},
     ],
 )
 def test_keys_when_they_are_none_then_they_are_malformed(message: dict[str, object]) -> None:
-    with pytest.raises(Malformed):
-        lane_wire.keys_of(message)
+    with pytest.raises(MalformedCapsuleMessage):
+        capsule_protocol.decode_keys(message)
 
 
 @pytest.mark.parametrize(
     "change", [{"what": "lick"}, {"button": "fourth"}, {"column": -1}, {"line": 500}, {"with": "z"}, {"column": True}]
 )
 def test_mouse_when_it_is_none_then_it_is_malformed(change: dict[str, object]) -> None:
-    with pytest.raises(Malformed):
-        lane_wire.mouse_of({**lane_wire.of_mouse(Mouse("press", 0, 0)), **change})
+    with pytest.raises(MalformedCapsuleMessage):
+        capsule_protocol.decode_mouse({**capsule_protocol.encode_mouse(MouseInput("press", 0, 0)), **change})

@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.errors import Unreadable
+from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.rows import last_screen
-from sot_tui.wake.terminal import Screen, Terminal
+from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 
 if TYPE_CHECKING:
     from pathlib import Path
 
 
-def drawn(data: bytes, columns: int = 20, lines: int = 4) -> Screen:
-    terminal = Terminal(columns, lines)
+def drawn(data: bytes, columns: int = 20, lines: int = 4) -> ScreenSnapshot:
+    terminal = TerminalEmulator(columns, lines)
     terminal.feed(data, 0.0)
     return terminal.snapshot(0.0)
 
@@ -27,7 +27,7 @@ def test_screen_when_kept_then_every_cell_and_mode_is_read_back(tmp_path: Path) 
         b"\x1b]2;a title\x07one line that is wrapped\r\n\x1b[1;38;2;1;2;3mbold\x1b[0m \x1b[4:3mcurl\r\n"
         b"\xe6\xbc\xa2e\xcc\x81\x1b[?25l\x1b[?2004h"
     )
-    (tmp_path / last_screen.FILE).write_text(last_screen.text_of(screen))
+    (tmp_path / last_screen.FILE).write_text(last_screen.serialize_screen(screen))
     assert last_screen.read(Disk(), str(tmp_path)) == screen
     assert (tmp_path / last_screen.FILE).read_bytes().isascii(), "nothing in the file acts on who looks into it"
 
@@ -39,7 +39,7 @@ def test_screen_when_there_is_no_file_then_it_is_absent(tmp_path: Path) -> None:
 def test_screen_when_it_is_larger_than_any_persons_then_it_is_not_kept() -> None:
     screen = drawn(b"", 1000, 50)
     row = (screen.rows[0][0]._replace(data="e" + "\u0301" * 8),) * screen.columns
-    assert last_screen.text_of(screen._replace(rows=(row,) * screen.lines)) == ""
+    assert last_screen.serialize_screen(screen._replace(rows=(row,) * screen.lines)) == ""
 
 
 @pytest.mark.parametrize(
@@ -59,7 +59,7 @@ def test_screen_when_it_is_larger_than_any_persons_then_it_is_not_kept() -> None
 def test_screen_when_it_is_damaged_then_it_is_unreadable_and_not_absent(
     tmp_path: Path, change: dict[str, object]
 ) -> None:
-    said = json.loads(last_screen.text_of(drawn(b"words")))
+    said = json.loads(last_screen.serialize_screen(drawn(b"words")))
     (tmp_path / last_screen.FILE).write_text(json.dumps(said | change))
-    with pytest.raises(Unreadable, match="damaged"):
+    with pytest.raises(UnreadableError, match="damaged"):
         last_screen.read(Disk(), str(tmp_path))

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.process_proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.engine.rows import orphans, run_folder
-from sot_tui.engine.rows.orphans import end_for_good, end_orphan
-from sot_tui.engine.rows.run_folder import Record, Voyage
+from sot_tui.engine.rows.orphans import stop_orphan, stop_orphan_and_record_exit
+from sot_tui.engine.rows.run_folder import RunRecord, RunWriter
 from tests.seams import JumpingClock
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 RUN = "0190aaaa-0000-7000-8000-000000000001"
 
 
-class Told(SystemProcs):
+class Told(SystemProcessInfo):
     """The machine, but for what it is told to say of a boot and a start."""
 
     def __init__(self, boot: str, start: str | None) -> None:
@@ -31,7 +31,7 @@ class Told(SystemProcs):
     def boot_id(self) -> str:
         return self._boot
 
-    def start_of(self, pid: int) -> str | None:  # noqa: ARG002  (there is one process here)
+    def start_time(self, pid: int) -> str | None:  # noqa: ARG002  (there is one process here)
         return self._start
 
 
@@ -50,10 +50,10 @@ def process() -> Iterator[subprocess.Popen[bytes]]:
 
 def recorded(folder: Path, pid: int, boot: str, start: str) -> str:
     """Return a row whose last run has such an agent, and no end."""
-    kept = Voyage(Disk(), str(folder), RUN)
+    kept = RunWriter(Disk(), str(folder), RUN)
     assert kept.open() is None
-    kept.write(Record(RUN, ("sh",), "/", 1.0, agent=pid, agent_start=start, boot=boot))
-    kept.point()
+    kept.write_record(RunRecord(RUN, ("sh",), "/", 1.0, agent=pid, agent_start=start, boot=boot))
+    kept.make_current()
     kept.close()
     return str(folder)
 
@@ -69,19 +69,19 @@ def test_process_when_it_may_be_another_then_it_is_left_alone(
     """As in LCK-04, an unreadable value matches nothing, not even itself."""
     said_boot, said_start = ("-" if boot == "-" else "b1"), ("-" if start == "-" else "7")
     row = recorded(tmp_path, process.pid, said_boot, said_start)
-    assert end_orphan(Disk(), JumpingClock(), Told(boot, start), row) == ""
+    assert stop_orphan(Disk(), JumpingClock(), Told(boot, start), row) == ""
     assert process.poll() is None
 
 
 @pytest.mark.parametrize("pid", [0, 1, -1])
 def test_record_when_it_names_no_agent_then_no_group_is_signalled(tmp_path: Path, pid: int) -> None:
     row = recorded(tmp_path, pid, "b1", "7")
-    assert end_orphan(Disk(), JumpingClock(), Told("b1", "7"), row) == ""
+    assert stop_orphan(Disk(), JumpingClock(), Told("b1", "7"), row) == ""
 
 
 def test_agent_when_it_is_the_very_process_then_it_is_ended(tmp_path: Path, process: subprocess.Popen[bytes]) -> None:
     row = recorded(tmp_path, process.pid, "b1", "7")
-    assert end_orphan(Disk(), RealTime(), Told("b1", "7"), row) == ""
+    assert stop_orphan(Disk(), RealTime(), Told("b1", "7"), row) == ""
     assert process.wait() < 0
 
 
@@ -100,15 +100,15 @@ def test_agent_when_it_does_not_end_then_the_start_is_told_why_and_not_for_ever(
     clock = JumpingClock()
     began = clock.monotonic()
     assert (
-        end_orphan(Disk(), clock, Told("b1", "7"), row) == f"the agent of its last run (pid {2**22 + 5}) does not end"
+        stop_orphan(Disk(), clock, Told("b1", "7"), row) == f"the agent of its last run (pid {2**22 + 5}) does not end"
     )
-    assert clock.monotonic() - began <= 2 * orphans.PATIENCE_SECS + 0.1
+    assert clock.monotonic() - began <= 2 * orphans.SIGNAL_WAIT_SECS + 0.1
 
 
 def test_row_when_it_has_never_run_or_cannot_be_read_then_there_is_no_orphan(tmp_path: Path) -> None:
-    assert end_orphan(Disk(), JumpingClock(), SystemProcs(), str(tmp_path)) == ""
+    assert stop_orphan(Disk(), JumpingClock(), SystemProcessInfo(), str(tmp_path)) == ""
     (tmp_path / "drawer.voyage").write_text("nonsense")
-    assert end_orphan(Disk(), JumpingClock(), SystemProcs(), str(tmp_path)) == ""
+    assert stop_orphan(Disk(), JumpingClock(), SystemProcessInfo(), str(tmp_path)) == ""
 
 
 @pytest.mark.parametrize(
@@ -128,13 +128,13 @@ def test_end_when_the_agent_cannot_be_known_then_only_a_proof_of_its_end_counts(
 ) -> None:
     """Not proved dead is alive."""
     row = recorded(tmp_path, process.pid, "b1", "7")
-    said = end_for_good(Disk(), JumpingClock(), Told(boot, start), row, "for the test")
-    record = run_folder.record(Disk(), row, RUN)
+    said = stop_orphan_and_record_exit(Disk(), JumpingClock(), Told(boot, start), row, "for the test")
+    record = run_folder.read_record(Disk(), row, RUN)
     assert record is not None
     assert process.poll() is None
     if over:
         assert said == ""
-        assert (record.reason, record.words) == ("for the test", "it has ended (for the test)")
+        assert (record.reason, record.exit_description) == ("for the test", "it has ended (for the test)")
     else:
         assert said == f"whether the agent of its last run (pid {process.pid}) lives cannot be told"
         assert record.ended is None
@@ -143,11 +143,11 @@ def test_end_when_the_agent_cannot_be_known_then_only_a_proof_of_its_end_counts(
 def test_end_when_nothing_tells_of_the_run_then_it_is_not_claimed(tmp_path: Path) -> None:
     row = str(tmp_path)
     clock, procs = JumpingClock(), Told("b1", None)
-    assert end_for_good(Disk(), clock, procs, row, "") == "", "it has never run"
+    assert stop_orphan_and_record_exit(Disk(), clock, procs, row, "") == "", "it has never run"
     (tmp_path / "drawer.voyage").write_text(RUN)
-    assert end_for_good(Disk(), clock, procs, row, "") == "its run belongs to another implementation"
+    assert stop_orphan_and_record_exit(Disk(), clock, procs, row, "") == "its run belongs to another implementation"
     (tmp_path / "drawer.voyage").write_text("nonsense")
-    assert end_for_good(Disk(), clock, procs, row, "") == f"{row}/drawer.voyage names no run"
+    assert stop_orphan_and_record_exit(Disk(), clock, procs, row, "") == f"{row}/drawer.voyage names no run"
 
 
 def test_end_when_it_cannot_be_written_then_it_is_not_claimed(tmp_path: Path) -> None:
@@ -155,10 +155,10 @@ def test_end_when_it_cannot_be_written_then_it_is_not_claimed(tmp_path: Path) ->
     draft = tmp_path / "voyages" / RUN / "run.json.draft"
     draft.mkdir()
     clock, procs = JumpingClock(), Told("b1", None)
-    assert end_for_good(Disk(), clock, procs, row, "") == "its end is not on disk yet: Is a directory"
+    assert stop_orphan_and_record_exit(Disk(), clock, procs, row, "") == "its end is not on disk yet: Is a directory"
     draft.rmdir()
-    held = Voyage(Disk(), row, RUN)
+    held = RunWriter(Disk(), row, RUN)
     assert held.open() is None
-    assert end_for_good(Disk(), clock, procs, row, "") == "another process writes its run"
+    assert stop_orphan_and_record_exit(Disk(), clock, procs, row, "") == "another process writes its run"
     held.close()
-    assert end_for_good(Disk(), clock, procs, row, "") == ""
+    assert stop_orphan_and_record_exit(Disk(), clock, procs, row, "") == ""

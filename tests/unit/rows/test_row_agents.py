@@ -11,11 +11,11 @@ import pytest
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.doors import own_server
 from sot_tui.base import paths
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows import launch
-from sot_tui.engine.rows.row import Row, run_id
+from sot_tui.engine.rows.row import Row, new_run_id
 
-HERE = launch.Place("/h/.sot-comm", "box", "/run/user/1/sot/sessions/sot.sock", "/opt/sot/bin")
+HERE = launch.EnginePaths("/h/.sot-comm", "box", "/run/user/1/sot/sessions/sot.sock", "/opt/sot/bin")
 ROW = Row("ws-api-1", "api", "api", "/src/api", 1, agent="claude", agent_name="api-box")
 
 
@@ -30,12 +30,12 @@ def programs(_away_from_home: Path) -> dict[str, str]:
     return {"PATH": f"relative:{folder}", "HOME": str(_away_from_home / "home")}
 
 
-HOME = Home("/nowhere")
+HOME = CommHome("/nowhere")
 MINE, OTHER = "11111111-2222-4333-8444-555555555555", "99999999-2222-4333-8444-555555555555"
 
 
 def argv(row, environ, *, resumes):
-    return launch.plan(HOME, row, environ, HERE, resumes=resumes).words
+    return launch.plan_launch(HOME, row, environ, HERE, resumes=resumes).argv
 
 
 def conversation(config, name, text=""):
@@ -46,8 +46,8 @@ def conversation(config, name, text=""):
 
 
 def test_claude_when_run_again_then_takes_up_its_own_conversation_and_no_other(programs):
-    first = launch.prepare(HOME, ROW, programs, HERE, resumes=False)
-    assert first.own[1:] == ("--session-id", first.conversation), "no permission mode and no prompt of ours"
+    first = launch.prepare_launch(HOME, ROW, programs, HERE, resumes=False)
+    assert first.agent_argv[1:] == ("--session-id", first.conversation), "no permission mode and no prompt of ours"
     conversation(f"{programs['HOME']}/.claude", OTHER)
     anew = argv(ROW, programs, resumes=True)
     assert anew[1] == "--session-id", "nothing was said in its own"
@@ -59,13 +59,13 @@ def test_claude_when_run_again_then_takes_up_its_own_conversation_and_no_other(p
 @pytest.mark.parametrize("reported", ["--help", "../x", "*", "a b", ""])
 def test_conversation_when_what_is_reported_is_no_id_then_the_row_keeps_its_own(programs, reported):
     folder = paths.row_folder(programs, ROW.id)
-    conversations.keep(HOME, folder, "claude", MINE)
-    conversations.follow(HOME, folder, "claude", reported)
-    assert conversations.of_row(HOME, folder, "claude") == MINE
+    conversations.store_conversation_id(HOME, folder, "claude", MINE)
+    conversations.record_reported_conversation(HOME, folder, "claude", reported)
+    assert conversations.read_conversation_id(HOME, folder, "claude") == MINE
 
 
 def test_conversation_when_the_agents_folder_is_another_or_unreadable_then_it_is_looked_for_there(programs, tmp_path):
-    conversations.keep(HOME, paths.row_folder(programs, ROW.id), "claude", MINE)
+    conversations.store_conversation_id(HOME, paths.row_folder(programs, ROW.id), "claude", MINE)
     conversation(f"{programs['HOME']}/.claude-auth/work", MINE)
     conversation(tmp_path, MINE)
     assert MINE not in argv(ROW, programs, resumes=True)
@@ -90,8 +90,8 @@ def test_codex_when_started_then_joins_by_name_first(programs: dict[str, str]) -
     row = replace(ROW, agent="codex", agent_name="", root="/src/My Repo")
     words = argv(row, programs, resumes=True)
     assert words[:2] == ("/bin/sh", "-c")
-    path = launch.environment(row, catalog.DEFAULT, programs, HERE)["PATH"]
-    server = own_server.launcher("codex", paths.door_socket(paths.row_folder(programs, row.id)))
+    path = launch.build_environment(row, catalog.DEFAULT, programs, HERE)["PATH"]
+    server = own_server.launcher_prefix("codex", paths.answer_socket_path(paths.row_folder(programs, row.id)))
     codex = (*server, f"{programs['PATH'][9:]}/codex", "-c", f"shell_environment_policy.set.PATH={path}")
     assert words[4:] == ("/opt/sot/bin/sot-tui", "My-Repo-cx-box", *codex)
     named = argv(replace(row, agent_name="mine"), programs, resumes=False)
@@ -100,7 +100,7 @@ def test_codex_when_started_then_joins_by_name_first(programs: dict[str, str]) -
 
 def test_agent_when_its_program_is_nowhere_then_is_refused_with_what_was_searched(programs: dict[str, str]) -> None:
     (Path(programs["PATH"][9:]) / "claude").chmod(0o644)  # there, but no program
-    with pytest.raises(launch.NotFound) as raised:
+    with pytest.raises(launch.AgentUnavailable) as raised:
         argv(ROW, programs, resumes=False)
     words = str(raised.value)
     assert words.startswith(f"claude not found (searched: {programs['PATH'][9:]}, ")
@@ -121,7 +121,7 @@ def test_command_when_the_person_names_one_then_runs_as_given(programs: dict[str
 
 def test_environment_when_an_agent_starts_then_has_the_wires_variables(programs: dict[str, str]) -> None:
     """An agent starts with exactly these `SOT` and `CLAUDE` variables."""
-    told = launch.environment(ROW, catalog.DEFAULT, programs, HERE)
+    told = launch.build_environment(ROW, catalog.DEFAULT, programs, HERE)
     assert {name: value for name, value in told.items() if name.startswith(("SOT", "CLAUDE"))} == {
         "SOT_SESSION": "1",
         "SOT_SOCKET": "/run/user/1/sot/sessions/sot.sock",
@@ -138,12 +138,12 @@ def test_environment_when_an_agent_starts_then_has_the_wires_variables(programs:
     assert told["PATH"].split(":") == [
         f"{programs['HOME']}/.local/bin",
         *programs["PATH"].split(":"),
-        f"{paths.own_state(programs)}/bin",
+        f"{paths.tui_state_folder(programs)}/bin",
         "/opt/sot/bin",
     ]
     assert told["PWD"] == "/src/api"
-    assert "SOT_COMM_NAME" not in launch.environment(replace(ROW, agent_name=""), catalog.DEFAULT, programs, HERE)
-    again = launch.environment(ROW, catalog.DEFAULT, told, HERE)
+    assert "SOT_COMM_NAME" not in launch.build_environment(replace(ROW, agent_name=""), catalog.DEFAULT, programs, HERE)
+    again = launch.build_environment(ROW, catalog.DEFAULT, told, HERE)
     assert again["PATH"] == told["PATH"]
 
 
@@ -156,7 +156,7 @@ def test_environment_when_an_agent_starts_then_has_the_wires_variables(programs:
     ],
 )  # fmt: skip
 def test_environment_when_a_variable_is_not_for_an_agent_then_is_not_inherited(name: str) -> None:
-    told = launch.environment(
+    told = launch.build_environment(
         ROW, catalog.DEFAULT, {"PATH": "/bin", "HOME": "/h", name: "secret", "LANG": "C.UTF-8"}, HERE
     )
     assert "secret" not in told.values()
@@ -164,15 +164,15 @@ def test_environment_when_a_variable_is_not_for_an_agent_then_is_not_inherited(n
 
 
 def test_account_when_a_claude_row_has_one_then_its_folder_is_named() -> None:
-    told = launch.environment(replace(ROW, account="work"), catalog.DEFAULT, {"HOME": "/h"}, HERE)
+    told = launch.build_environment(replace(ROW, account="work"), catalog.DEFAULT, {"HOME": "/h"}, HERE)
     assert told["CLAUDE_CONFIG_DIR"] == "/h/.claude-auth/work"
-    assert "CLAUDE_CONFIG_DIR" not in launch.environment(
-        replace(ROW, account="work", agent="codex"), catalog.SHIPPED["codex"], os.environ, HERE
+    assert "CLAUDE_CONFIG_DIR" not in launch.build_environment(
+        replace(ROW, account="work", agent="codex"), catalog.BUILT_IN["codex"], os.environ, HERE
     )
 
 
 def test_run_id_when_made_later_then_sorts_later_and_is_a_uuid_of_version_7() -> None:
-    one, two = run_id(1_780_000_000.0, bytes(10)), run_id(1_780_000_000.001, b"\xff" * 10)
+    one, two = new_run_id(1_780_000_000.0, bytes(10)), new_run_id(1_780_000_000.001, b"\xff" * 10)
     assert one[:13].replace("-", "") == f"{1_780_000_000_000:012x}"
     assert one < two
     assert (two[14], two[19]) == ("7", "b")

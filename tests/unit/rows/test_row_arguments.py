@@ -16,13 +16,13 @@ import pytest
 from sot_tui.agents import arguments, catalog, conversations, permission_modes, unreported_conversations
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows import launch, store
 from sot_tui.engine.rows.row import Row
 from sot_tui.session import start_defaults
 
-HERE = launch.Place("/h/.sot-comm", "box", "", "/opt/sot/bin")
-HOME = Home("/nowhere")
+HERE = launch.EnginePaths("/h/.sot-comm", "box", "", "/opt/sot/bin")
+HOME = CommHome("/nowhere")
 ID, OTHER = "11111111-2222-4333-8444-555555555555", "99999999-2222-4333-8444-555555555555"
 TRANSCRIPTS = {
     "claude": f".claude/projects/p/{ID}.jsonl",
@@ -36,7 +36,7 @@ TRANSCRIPTS = {
 def environ(_away_from_home):
     folder = _away_from_home / "bin"
     folder.mkdir()
-    for name in catalog.SHIPPED:
+    for name in catalog.BUILT_IN:
         write(folder / name, "#!/bin/sh\n").chmod(0o755)
     return {"PATH": str(folder), "HOME": str(_away_from_home / "home")}
 
@@ -55,21 +55,21 @@ def row_of(agent, words=""):
 
 def line(launched):
     """Return the agent's arguments without the PATH that Codex is given."""
-    words = launched.own[3:] if launched.own[0].endswith("codex") else launched.own[1:]
+    words = launched.agent_argv[3:] if launched.agent_argv[0].endswith("codex") else launched.agent_argv[1:]
     return shlex.join(words).replace(launched.conversation or ID, "ID")
 
 
 def resumed(environ, agent, words, *, recorded="", shown="", shown_later=False):
     row = row_of(agent, words)
     folder = paths.row_folder(environ, row.id)
-    conversations.keep(HOME, folder, agent, ID)
+    conversations.store_conversation_id(HOME, folder, agent, ID)
     if agent in TRANSCRIPTS:
         records = [{"permissionMode": recorded}] * bool(recorded) + [{"toolUseResult": {"permissionMode": "auto"}}]
         at = time.time() + (-100 if shown_later else 100)
         write(Path(environ["HOME"], TRANSCRIPTS[agent]), "\n".join(map(json.dumps, records)), at)
     if shown:
-        permission_modes.note(HOME.disk, folder, catalog.SHIPPED[agent], shown)
-    return line(launch.plan(HOME, row, environ, HERE, resumes=True))
+        permission_modes.store_mode(HOME.disk, folder, catalog.BUILT_IN[agent], shown)
+    return line(launch.plan_launch(HOME, row, environ, HERE, resumes=True))
 
 
 @pytest.mark.parametrize(
@@ -90,7 +90,7 @@ def resumed(environ, agent, words, *, recorded="", shown="", shown_later=False):
     ],
 )
 def test_arguments_when_resumed_then_no_prompt_or_choice_of_conversation_repeats(environ, agent, given, first, again):
-    assert first in {None, line(launch.plan(HOME, row_of(agent, given), environ, HERE, resumes=False))}
+    assert first in {None, line(launch.plan_launch(HOME, row_of(agent, given), environ, HERE, resumes=False))}
     assert resumed(environ, agent, given) == again
 
 
@@ -125,9 +125,10 @@ def test_mode_when_resumed_then_is_the_last_one(environ, agent, given, recorded,
 
 def test_agent_file_when_it_sets_a_mode_and_a_prompt_then_a_resume_keeps_the_conversations_mode(environ):
     write(
-        Path(catalog.own_folder(environ), "claude.toml"), 'start = ["--permission-mode", "auto"]\nfirst_prompt = "hi"'
+        Path(catalog.custom_agents_folder(environ), "claude.toml"),
+        'start = ["--permission-mode", "auto"]\nfirst_prompt = "hi"',
     )
-    first = launch.plan(HOME, row_of("claude"), environ, HERE, resumes=False)
+    first = launch.plan_launch(HOME, row_of("claude"), environ, HERE, resumes=False)
     assert line(first) == "--permission-mode auto --session-id ID hi"
     assert resumed(environ, "claude", "", recorded="plan") == "--permission-mode plan --resume ID hi"
 
@@ -142,23 +143,25 @@ def test_agent_file_when_it_sets_a_mode_and_a_prompt_then_a_resume_keeps_the_con
     ],
 )
 def test_mode_when_on_screen_then_only_the_footer_counts(agent, lines, mode):
-    assert permission_modes.on_screen(catalog.SHIPPED[agent], lines) == mode
+    assert permission_modes.read_mode_from_screen(catalog.BUILT_IN[agent], lines) == mode
 
 
 @pytest.mark.parametrize(
     ("given", "has_server"), [("-m a", True), ("--add-dir /x", False), ("-s read-only resume x", False)]
 )
 def test_codex_when_a_client_would_refuse_its_arguments_then_it_runs_without_a_server(environ, given, has_server):
-    words = launch.plan(HOME, row_of("codex", given), environ, HERE, resumes=False).words
+    words = launch.plan_launch(HOME, row_of("codex", given), environ, HERE, resumes=False).argv
     assert ("sot_tui.agents.doors.own_server" in words, "--no-daemon" in words) == (has_server, not has_server)
 
 
 def test_opencode_when_its_version_has_a_background_service_then_the_row_does_not_use_it(environ):
-    assert line(launch.plan(HOME, row_of("opencode"), environ, HERE, resumes=False)) == ""
+    assert line(launch.plan_launch(HOME, row_of("opencode"), environ, HERE, resumes=False)) == ""
     write(Path(environ["HOME"], "two/opencode"), "#!/bin/sh\necho '  --standalone  Run alone'\n").chmod(0o755)
     environ["PATH"] = f"{environ['HOME']}/two"
-    assert line(launch.plan(HOME, row_of("opencode"), environ, HERE, resumes=False)) == "--standalone"
-    assert line(launch.plan(HOME, row_of("opencode", "--server u"), environ, HERE, resumes=False)) == "--server u"
+    assert line(launch.plan_launch(HOME, row_of("opencode"), environ, HERE, resumes=False)) == "--standalone"
+    assert (
+        line(launch.plan_launch(HOME, row_of("opencode", "--server u"), environ, HERE, resumes=False)) == "--server u"
+    )
 
 
 @pytest.mark.parametrize(
@@ -174,9 +177,9 @@ def test_opencode_when_its_version_has_a_background_service_then_the_row_does_no
 )
 def test_stored_command_when_it_starts_an_agent_then_it_is_loaded_as_that_agent(command, agent):
     words = tuple(command.split())
-    row = store.parse(store.text_of(replace(row_of("none"), command=words)), "api")
+    row = store.parse_row(store.format_row(replace(row_of("none"), command=words)), "api")
     assert (row.agent, row.command or (row.program, *row.arguments)) == (agent, words)
-    assert store.parse(store.text_of(row), "api") == row
+    assert store.parse_row(store.format_row(row), "api") == row
 
 
 @pytest.mark.parametrize(
@@ -192,35 +195,35 @@ def test_stored_command_when_it_starts_an_agent_then_it_is_loaded_as_that_agent(
     ],
 )
 def test_arguments_when_not_from_the_user_then_nothing_in_them_may_be_a_prompt(agent, given, is_refused):
-    table = catalog.SHIPPED[agent]
-    assert bool(arguments.problem(table, given.split(), from_user=False)) == is_refused
-    assert arguments.problem(table, given.split(), from_user=True) is None
+    table = catalog.BUILT_IN[agent]
+    assert bool(arguments.find_argument_error(table, given.split(), from_user=False)) == is_refused
+    assert arguments.find_argument_error(table, given.split(), from_user=True) is None
 
 
 @pytest.mark.parametrize("word", ["a\0b", "\udcff", "x" * 40_000], ids=["nul", "not UTF-8", "long"])
 def test_arguments_when_they_cannot_be_stored_then_are_refused(word):
-    assert arguments.problem(catalog.DEFAULT, [word], from_user=True)
+    assert arguments.find_argument_error(catalog.DEFAULT, [word], from_user=True)
 
 
 def test_arguments_when_the_conversation_is_cleared_then_the_new_one_has_them_in_the_history(environ):
-    launch.prepare(HOME, row_of("claude", "--model opus hi"), environ, HERE, resumes=False)
+    launch.prepare_launch(HOME, row_of("claude", "--model opus hi"), environ, HERE, resumes=False)
     folder = paths.row_folder(environ, "ws-api-1")
-    conversations.follow(HOME, folder, "claude", ID)
-    launch.prepare(HOME, row_of("claude"), environ, HERE, resumes=False)
-    conversations.follow(HOME, folder, "claude", OTHER)
-    assert conversations.arguments_of(HOME, os.path.dirname(folder), "claude", ID) == ("--model", "opus")
-    assert conversations.arguments_of(HOME, os.path.dirname(folder), "claude", OTHER) == ()
+    conversations.record_reported_conversation(HOME, folder, "claude", ID)
+    launch.prepare_launch(HOME, row_of("claude"), environ, HERE, resumes=False)
+    conversations.record_reported_conversation(HOME, folder, "claude", OTHER)
+    assert conversations.read_last_arguments(HOME, os.path.dirname(folder), "claude", ID) == ("--model", "opus")
+    assert conversations.read_last_arguments(HOME, os.path.dirname(folder), "claude", OTHER) == ()
 
 
 def test_defaults_when_a_worktree_is_asked_then_they_are_its_projects_and_a_damaged_file_is_kept(environ, tmp_path):
     write(tmp_path / "tree/.git", f"gitdir: {tmp_path}/api/.git/worktrees/tree\n")
-    start_defaults.remember(HOME, environ, f"{tmp_path}/api", "claude", ["--model", "a", "-c", "hi"])
-    start_defaults.remember(HOME, environ, f"{tmp_path}/tree", "codex", None)
+    start_defaults.save_defaults(HOME, environ, f"{tmp_path}/api", "claude", ["--model", "a", "-c", "hi"])
+    start_defaults.save_defaults(HOME, environ, f"{tmp_path}/tree", "codex", None)
     assert start_defaults.read(HOME, environ, f"{tmp_path}/tree") == ("codex", {"claude": ("--model", "a")})
     assert start_defaults.read(HOME, environ, f"{tmp_path}/web") == ("", {})
-    path = write(Path(paths.own_state(environ), "start-defaults.json"), "{")
+    path = write(Path(paths.tui_state_folder(environ), "start-defaults.json"), "{")
     with pytest.raises(SotError, match="damaged"):
-        start_defaults.remember(HOME, environ, "/api", "claude", [])
+        start_defaults.save_defaults(HOME, environ, "/api", "claude", [])
     assert path.read_text() == "{"
 
 
@@ -254,7 +257,9 @@ def test_unreported_conversation_when_a_run_is_over_then_is_the_one_it_named_or_
     environ, agent, mine, farewell
 ):
     def last(screen=()):
-        return unreported_conversations.last_of_run(catalog.SHIPPED[agent], environ, "/src/api", (1000, 2000), screen)
+        return unreported_conversations.find_last_conversation(
+            catalog.BUILT_IN[agent], environ, "/src/api", (1000, 2000), screen
+        )
 
     stored(environ, agent, "before", 900)
     stored(environ, agent, "after", 2100)

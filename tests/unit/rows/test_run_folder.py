@@ -11,14 +11,14 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.errors import Unreadable
+from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.rows import run_folder
-from sot_tui.engine.rows.run_folder import Busy, Record, Voyage
+from sot_tui.engine.rows.run_folder import RunLocked, RunRecord, RunWriter
 from tests.faults.disks import Failing, steps_of
 from tests.seams import JumpingClock
 
 RUNS = [f"0190aaaa-0000-7000-8000-{number:012x}" for number in range(10)]
-SAID = Record(RUNS[0], ("claude", "--continue"), "/srv/MyRepo", 100.5)
+SAID = RunRecord(RUNS[0], ("claude", "--continue"), "/srv/MyRepo", 100.5)
 
 
 @pytest.fixture
@@ -28,12 +28,12 @@ def row(tmp_path: Path) -> str:
     return str(folder)
 
 
-def made(row: str, run: str, disk: Disk | None = None) -> Voyage:
+def made(row: str, run: str, disk: Disk | None = None) -> RunWriter:
     """Return a run that has begun and points to itself."""
-    one = Voyage(disk or Disk(), row, run)
+    one = RunWriter(disk or Disk(), row, run)
     assert one.open() is None
-    one.write(SAID._replace(run=run))
-    one.point()
+    one.write_record(SAID._replace(run=run))
+    one.make_current()
     return one
 
 
@@ -46,19 +46,19 @@ def events(path: Path) -> list[list[object]]:
 
 def test_record_when_written_then_it_is_read_back_whole(row: str) -> None:
     one = made(row, RUNS[0])
-    assert run_folder.pointer(Disk(), row) == RUNS[0]
-    assert run_folder.record(Disk(), row, RUNS[0]) == SAID
+    assert run_folder.read_current_run_id(Disk(), row) == RUNS[0]
+    assert run_folder.read_record(Disk(), row, RUNS[0]) == SAID
     ended = SAID._replace(ended=200.25, signal=9, reason="the row was destroyed")
-    one.write(ended)
-    assert run_folder.record(Disk(), row, RUNS[0]) == ended
-    assert ended.words == "it was ended by signal 9 (the row was destroyed)"
-    assert SAID._replace(ended=1.0, exit=3).words == "it exited with 3"
-    assert not SAID.words
+    one.write_record(ended)
+    assert run_folder.read_record(Disk(), row, RUNS[0]) == ended
+    assert ended.exit_description == "it was ended by signal 9 (the row was destroyed)"
+    assert SAID._replace(ended=1.0, exit=3).exit_description == "it exited with 3"
+    assert not SAID.exit_description
 
 
 def test_record_when_there_is_none_then_it_is_absent_and_not_unreadable(row: str) -> None:
-    assert run_folder.pointer(Disk(), row) == ""
-    assert run_folder.record(Disk(), row, RUNS[0]) is None
+    assert run_folder.read_current_run_id(Disk(), row) == ""
+    assert run_folder.read_record(Disk(), row, RUNS[0]) is None
 
 
 @pytest.mark.parametrize(
@@ -79,25 +79,25 @@ def test_record_when_there_is_none_then_it_is_absent_and_not_unreadable(row: str
 )
 def test_record_when_it_is_damaged_then_it_is_unreadable_and_not_absent(row: str, text: str) -> None:
     made(row, RUNS[0])
-    Path(run_folder.folder(row, RUNS[0]), "run.json").write_text(text)
-    with pytest.raises(Unreadable):
-        run_folder.record(Disk(), row, RUNS[0])
+    Path(run_folder.run_path(row, RUNS[0]), "run.json").write_text(text)
+    with pytest.raises(UnreadableError):
+        run_folder.read_record(Disk(), row, RUNS[0])
 
 
 def test_pointer_when_it_names_no_run_then_it_is_unreadable(row: str) -> None:
     Path(row, "drawer.voyage").write_text("../../etc\n")
-    with pytest.raises(Unreadable):
-        run_folder.pointer(Disk(), row)
+    with pytest.raises(UnreadableError):
+        run_folder.read_current_run_id(Disk(), row)
 
 
 def test_run_when_another_process_writes_it_then_it_is_busy(row: str) -> None:
     made(row, RUNS[0])
-    assert Voyage(Disk(), row, RUNS[0]).open() == Busy()
+    assert RunWriter(Disk(), row, RUNS[0]).open() == RunLocked()
 
 
 def test_files_when_made_then_only_their_owner_may_open_them(row: str) -> None:
     one = made(row, RUNS[0])
-    one.recording(JumpingClock(), 80, 24).output(b"x")
+    one.create_recorder(JumpingClock(), 80, 24).record_output(b"x")
     for folder, _, names in os.walk(row):
         if folder != row:
             assert os.stat(folder).st_mode & 0o777 == 0o700
@@ -109,13 +109,13 @@ def test_files_when_made_then_only_their_owner_may_open_them(row: str) -> None:
 def test_end_when_any_step_fails_then_the_record_is_the_old_or_the_new_one(tmp_path: Path, error: int) -> None:
     """Whatever step fails, the record says that the run goes on, or how it ended: nothing between."""
 
-    def written(disk: Disk, name: str) -> tuple[str, Record]:
+    def written(disk: Disk, name: str) -> tuple[str, RunRecord]:
         row = str(tmp_path / name)
         os.mkdir(row)
         one = made(row, RUNS[0])
         one._disk = disk
         ended = SAID._replace(ended=5.0, exit=0)
-        one.write(ended)
+        one.write_record(ended)
         return row, ended
 
     count = len(steps_of(lambda disk: written(disk, "counted")))
@@ -124,10 +124,10 @@ def test_end_when_any_step_fails_then_the_record_is_the_old_or_the_new_one(tmp_p
         try:
             written(Failing(step, error), f"ws-{step}")
         except OSError:
-            found = run_folder.record(Disk(), row, RUNS[0])
+            found = run_folder.read_record(Disk(), row, RUNS[0])
             assert found is not None
             assert found.ended in {None, 5.0}
-        assert not os.path.exists(f"{run_folder.folder(row, RUNS[0])}/run.json.draft") or step == count
+        assert not os.path.exists(f"{run_folder.run_path(row, RUNS[0])}/run.json.draft") or step == count
 
 
 # -- the recording ---------------------------------------------------------------------------------------------------
@@ -135,15 +135,15 @@ def test_end_when_any_step_fails_then_the_record_is_the_old_or_the_new_one(tmp_p
 
 def test_recording_when_read_then_it_is_what_was_written_with_its_times_and_sizes(row: str) -> None:
     clock = JumpingClock()
-    one = made(row, RUNS[0]).recording(clock, 80, 24)
-    one.output("pr\x1b[2mompt ❯ ".encode(), later=True)
-    assert not Path(run_folder.folder(row, RUNS[0]), "run.cast").exists()
+    one = made(row, RUNS[0]).create_recorder(clock, 80, 24)
+    one.record_output("pr\x1b[2mompt ❯ ".encode(), later=True)
+    assert not Path(run_folder.run_path(row, RUNS[0]), "run.cast").exists()
     clock.pass_(1.25)
-    one.output("é".encode()[:1])
-    one.output("é".encode()[1:] + b"\xff")
-    one.resized(120, 40)
+    one.record_output("é".encode()[:1])
+    one.record_output("é".encode()[1:] + b"\xff")
+    one.record_resize(120, 40)
     one.close()
-    path = Path(run_folder.folder(row, RUNS[0]), "run.cast")
+    path = Path(run_folder.run_path(row, RUNS[0]), "run.cast")
     assert json.loads(path.read_text().splitlines()[0])["width"] == 80
     assert events(path) == [
         [0.0, "o", "pr\x1b[2mompt ❯ "],
@@ -154,11 +154,11 @@ def test_recording_when_read_then_it_is_what_was_written_with_its_times_and_size
 
 
 def test_recording_when_an_agent_writes_for_days_then_the_newest_is_kept_and_the_bound_holds(row: str) -> None:
-    one = made(row, RUNS[0]).recording(JumpingClock(), 80, 24)
-    folder = Path(run_folder.folder(row, RUNS[0]))
+    one = made(row, RUNS[0]).create_recorder(JumpingClock(), 80, 24)
+    folder = Path(run_folder.run_path(row, RUNS[0]))
     most = 0
     for number in range(600):
-        one.output(b"%06d" % number + b"\xff" * 65530)
+        one.record_output(b"%06d" % number + b"\xff" * 65530)
         most = max(most, sum(path.stat().st_size for path in folder.glob("*.cast")))
     assert run_folder.RUN_LIMIT_BYTES // 3 < most <= run_folder.RUN_LIMIT_BYTES
     before, now = events(folder / "run.before.cast"), events(folder / "run.cast")
@@ -179,29 +179,29 @@ def test_recording_when_the_disk_is_full_for_a_while_then_it_says_what_is_missin
             super().write(descriptor, data)
 
     disk = Full()
-    one = made(row, RUNS[0], disk).recording(clock, 80, 24)
-    one.output(b"before")
+    one = made(row, RUNS[0], disk).create_recorder(clock, 80, 24)
+    one.record_output(b"before")
     disk.full = True
-    one.output(b"lost")
+    one.record_output(b"lost")
     disk.full = False
-    one.output(b"too soon")
+    one.record_output(b"too soon")
     assert one.lost == 12
     clock.pass_(run_folder.PAUSE_SECS)
-    one.output(b"after")
+    one.record_output(b"after")
     assert one.lost == 0
-    said = [event[1:] for event in events(Path(run_folder.folder(row, RUNS[0]), "run.cast"))]
+    said = [event[1:] for event in events(Path(run_folder.run_path(row, RUNS[0]), "run.cast"))]
     assert said == [["o", "before"], ["m", "12 characters could not be recorded here"], ["o", "after"]]
 
 
 def test_recording_when_no_file_can_be_made_at_first_then_it_begins_with_a_header_later(row: str) -> None:
     clock = JumpingClock()
-    one = made(row, RUNS[0]).recording(clock, 80, 24)
-    folder = Path(run_folder.folder(row, RUNS[0]))
+    one = made(row, RUNS[0]).create_recorder(clock, 80, 24)
+    folder = Path(run_folder.run_path(row, RUNS[0]))
     (folder / "run.cast").mkdir()
-    one.output(b"lost")
+    one.record_output(b"lost")
     (folder / "run.cast").rmdir()
     clock.pass_(run_folder.PAUSE_SECS)
-    one.output(b"kept")
+    one.record_output(b"kept")
     assert [event[1] for event in events(folder / "run.cast")] == ["m", "o"]
 
 
@@ -213,7 +213,7 @@ def kept(row: str) -> list[str]:
     return sorted(os.listdir(f"{row}/voyages"))
 
 
-def closed(one: Voyage) -> Voyage:
+def closed(one: RunWriter) -> RunWriter:
     """Let a run's lock go, as the end of its process does."""
     os.close(one._lock)
     return one
@@ -221,15 +221,15 @@ def closed(one: Voyage) -> Voyage:
 
 def test_prune_when_there_are_many_runs_then_the_newest_five_stay(row: str) -> None:
     for run in RUNS[:7]:
-        closed(made(row, run)).recording(JumpingClock(), 80, 24).output(b"x")
-    made(row, RUNS[7]).prune()
+        closed(made(row, run)).create_recorder(JumpingClock(), 80, 24).record_output(b"x")
+    made(row, RUNS[7]).prune_old_runs()
     assert kept(row) == RUNS[3:8]
 
 
 def test_prune_when_a_run_is_older_than_the_current_one_by_name_then_the_current_one_stays(row: str) -> None:
     for run in RUNS[1:8]:
         closed(made(row, run))
-    made(row, RUNS[0]).prune()
+    made(row, RUNS[0]).prune_old_runs()
     assert kept(row) == [RUNS[0], *RUNS[4:8]]
 
 
@@ -239,15 +239,15 @@ def test_prune_when_a_folder_is_not_ours_then_it_is_left_alone(row: str, tmp_pat
     elsewhere = tmp_path / "elsewhere"
     elsewhere.mkdir()
     (elsewhere / "run.json").write_text("precious")
-    Path(run_folder.folder(row, RUNS[0]), "notes.txt").write_text("a person's")
-    os.unlink(f"{run_folder.folder(row, RUNS[1])}/run.json")
-    os.symlink(elsewhere / "run.json", f"{run_folder.folder(row, RUNS[1])}/run.json")
-    lock = os.open(f"{run_folder.folder(row, RUNS[2])}/writer.lock", os.O_RDWR)
+    Path(run_folder.run_path(row, RUNS[0]), "notes.txt").write_text("a person's")
+    os.unlink(f"{run_folder.run_path(row, RUNS[1])}/run.json")
+    os.symlink(elsewhere / "run.json", f"{run_folder.run_path(row, RUNS[1])}/run.json")
+    lock = os.open(f"{run_folder.run_path(row, RUNS[2])}/writer.lock", os.O_RDWR)
     fcntl.flock(lock, fcntl.LOCK_EX)
-    os.symlink(elsewhere, run_folder.folder(row, "0180aaaa-0000-7000-8000-000000000000"))
+    os.symlink(elsewhere, run_folder.run_path(row, "0180aaaa-0000-7000-8000-000000000000"))
     Path(row, "voyages", "notes").mkdir()
-    made(row, RUNS[7]).prune()
+    made(row, RUNS[7]).prune_old_runs()
     os.close(lock)
     assert kept(row) == ["0180aaaa-0000-7000-8000-000000000000", *RUNS[:8], "notes"]
     assert (elsewhere / "run.json").read_text() == "precious"
-    assert sorted(os.listdir(run_folder.folder(row, RUNS[0]))) == ["notes.txt", "run.json", "writer.lock"]
+    assert sorted(os.listdir(run_folder.run_path(row, RUNS[0]))) == ["notes.txt", "run.json", "writer.lock"]

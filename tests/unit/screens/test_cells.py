@@ -13,9 +13,9 @@ from rich.console import Console
 from rich.style import Style
 from textual.color import Color
 
-from sot_tui.screens.terminal.cells import Span, UnderlineKinds, shown, strip_of
+from sot_tui.screens.terminal.cells import OverlaySpan, UnderlineStyleFilter, render_row, sanitize_cell
 from sot_tui.wake.cells import BLANK, Cell
-from sot_tui.wake.terminal import Screen, Terminal
+from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 from tests.unit.wake.test_terminal_recordings import FOLDER, INDEX
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from textual.strip import Strip
 
 CONSOLE = Console(color_system="truecolor", force_terminal=True)
-KINDS = UnderlineKinds(lambda: CONSOLE, colours=True)
+KINDS = UnderlineStyleFilter(lambda: CONSOLE, colours=True)
 DRAWN_ELSE = {
     "⚠\ufe0f": "⚠",
     "ℹ\ufe0f": "ℹ",
@@ -48,16 +48,16 @@ def bytes_of(strip: Strip) -> str:
 
 def seen(rows: Sequence[tuple[Cell, ...]], columns: int) -> tuple[tuple[Cell, ...], ...]:
     """Return the cells of a terminal that is sent some rows as they are painted."""
-    terminal = Terminal(columns, len(rows))
+    terminal = TerminalEmulator(columns, len(rows))
     for y, row in enumerate(rows):
-        terminal.feed(f"\x1b[{y + 1}H{bytes_of(strip_of(row, columns, None))}".encode(), 0.0)
+        terminal.feed(f"\x1b[{y + 1}H{bytes_of(render_row(row, columns, None))}".encode(), 0.0)
     return terminal.snapshot(0.0).rows
 
 
-def end_of(entry: dict[str, Any]) -> list[Screen]:
+def end_of(entry: dict[str, Any]) -> list[ScreenSnapshot]:
     with (FOLDER / entry["file"]).open(encoding="utf-8") as file:
         head, *events = map(json.loads, file)
-    terminal = Terminal(head["width"], head["height"])
+    terminal = TerminalEmulator(head["width"], head["height"])
     screens = []
     for at, (now, kind, data) in enumerate(events):
         if kind == "o":
@@ -91,7 +91,7 @@ def test_recording_when_cut_anywhere_then_each_cell_stays_in_its_column(entry: d
     for start in (0, 1, 7, 33):
         for columns in (1, 20, 120):
             for row in screen.rows:
-                strip = strip_of(row[start:], columns, None)
+                strip = render_row(row[start:], columns, None)
                 assert sum(cell_len(segment.text) for segment in strip) == columns == strip.cell_length
 
 
@@ -111,7 +111,7 @@ TEXTS = st.lists(st.sampled_from([*"ab 漢字❯─│█é한", "e\u0301"]), mi
 
 @given(st.lists(st.tuples(LOOKS, TEXTS), max_size=8))
 def test_cells_when_they_look_in_any_way_then_they_are_drawn_so(parts: list[tuple[str, str]]) -> None:
-    terminal = Terminal(30, 4)
+    terminal = TerminalEmulator(30, 4)
     terminal.feed("".join(look + text for look, text in parts).encode(), 0.0)
     rows = [
         tuple(cell if cell.underline else cell._replace(underline_color="default") for cell in row)
@@ -122,7 +122,7 @@ def test_cells_when_they_look_in_any_way_then_they_are_drawn_so(parts: list[tupl
 
 @given(st.lists(st.characters(), min_size=1, max_size=4).map("".join), st.sampled_from([1, 2]))
 def test_cell_when_its_text_is_any_then_it_takes_its_columns_and_acts_on_nothing(data: str, columns: int) -> None:
-    text = shown(data, columns)
+    text = sanitize_cell(data, columns)
     assert cell_len(text) == columns
     for char in text:
         assert unicodedata.category(char) not in {"Cc", "Cf", "Cs", "Zl", "Zp"}
@@ -137,28 +137,28 @@ def test_cell_when_its_text_is_any_then_it_takes_its_columns_and_acts_on_nothing
 def test_row_when_its_cells_are_hostile_then_the_line_is_as_wide_as_it_was_said(
     row: list[Cell], start: int, columns: int
 ) -> None:
-    strip = strip_of(row[start:], columns, None, [Span(2, 4, Style(reverse=True))])
+    strip = render_row(row[start:], columns, None, [OverlaySpan(2, 4, Style(reverse=True))])
     assert sum(cell_len(segment.text) for segment in strip) == columns
     assert not set(bytes_of(strip).replace("\x1b[", "")) & {chr(code) for code in (*range(0x20), *range(0x7F, 0xA0))}
 
 
 def test_wide_sign_when_the_edge_cuts_it_then_no_half_of_it_is_drawn() -> None:
     row = (Cell("a"), Cell("漢"), Cell(""), Cell("b"))
-    assert strip_of(row, 2, None).text == "a "
-    assert strip_of(row[2:], 2, None).text == " b"
-    assert strip_of(row, 4, None).text == "a漢b"
-    assert strip_of((), 3, None).text == "   "
-    assert strip_of((BLANK,), 3, None).text == "   "
+    assert render_row(row, 2, None).text == "a "
+    assert render_row(row[2:], 2, None).text == " b"
+    assert render_row(row, 4, None).text == "a漢b"
+    assert render_row((), 3, None).text == "   "
+    assert render_row((BLANK,), 3, None).text == "   "
 
 
 def test_span_when_it_begins_in_a_wide_sign_then_the_whole_sign_is_marked() -> None:
     row = (Cell("漢"), Cell(""), Cell("b"))
-    strip = strip_of(row, 3, None, [Span(1, 2, Style(reverse=True))])
+    strip = render_row(row, 3, None, [OverlaySpan(1, 2, Style(reverse=True))])
     assert [(segment.text, bool(segment.style and segment.style.reverse)) for segment in strip] == [
         ("漢", True), ("b", False),
     ]  # fmt: skip
 
 
 def test_underline_when_its_kind_is_not_known_to_the_terminal_then_a_plain_one_was_asked_for_before() -> None:
-    strip = strip_of((Cell("x", fg="red", underline=3, underline_color="0000ff"),), 1, None)
+    strip = render_row((Cell("x", fg="red", underline=3, underline_color="0000ff"),), 1, None)
     assert bytes_of(strip) == "\x1b[4;31m\x1b[4:3m\x1b[58:2::0:0:255mx\x1b[0m"

@@ -12,38 +12,38 @@ from rich.style import Style
 from textual.color import Color
 
 from sot_tui.screens import show
-from sot_tui.screens.glyphs import AsciiSigns, plain
+from sot_tui.screens.glyphs import AsciiFilter, to_ascii
 
 SHOWN = "▌ ◆ ✓ ● ◌ ○ ? ◇ ╌ ◐ └ · … – — ≥ → ↑ ↓ ←→ “x” ──┼──│╭╮ ▇▇ ▏ 🔎"
 
 
 @pytest.mark.parametrize("every_sign", [True, False])
 def test_signs_when_drawn_in_ascii_then_each_keeps_its_width(every_sign: bool) -> None:
-    told = plain(SHOWN, every_sign)
+    told = to_ascii(SHOWN, every_sign)
     assert told.isascii()
     assert cell_len(told) == cell_len(SHOWN)
 
 
 def test_shapes_when_drawn_in_ascii_then_every_state_can_still_be_told_from_every_other() -> None:
-    shapes = [plain(shape, every_sign=False) for shape in show.SHAPES.values()]
+    shapes = [to_ascii(shape, all_characters=False) for shape in show.STATE_SYMBOLS.values()]
     assert len(set(shapes)) == len(shapes)
 
 
 @pytest.mark.parametrize(("every_sign", "said"), [(True, "?? caf? > ??"), (False, "漢 café > 👍")])
 def test_foreign_text_when_the_terminal_speaks_utf8_then_stays_as_it_is(every_sign: bool, said: str) -> None:
-    assert plain("漢 café → 👍", every_sign) == said
+    assert to_ascii("漢 café → 👍", every_sign) == said
     assert cell_len(said) == cell_len("漢 café → 👍")
 
 
 def test_line_when_filtered_then_keeps_its_styles_and_leaves_ascii_alone() -> None:
     bold = Style(bold=True)
     line = [Segment("abc", bold), Segment("● x", bold)]
-    drawn = AsciiSigns(every_sign=False).apply(line, Color(0, 0, 0))
+    drawn = AsciiFilter(all_characters=False).apply(line, Color(0, 0, 0))
     assert drawn[0] is line[0]
     assert drawn[1] == Segment("* x", bold)
 
 
-_ASK = "import os; from sot_tui.base.text import speaks_utf8; print(speaks_utf8(os.environ))"
+_ASK = "import os; from sot_tui.base.text import is_utf8_locale; print(is_utf8_locale(os.environ))"
 
 
 @pytest.mark.parametrize(

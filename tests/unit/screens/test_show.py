@@ -45,57 +45,61 @@ def assert_inert(text: str) -> None:
 
 @pytest.mark.parametrize("text", HOSTILE)
 def test_text_when_plain_then_is_one_inert_line_of_one_width(text: str) -> None:
-    shown = show.plain(text)
+    shown = show.sanitize(text)
     assert_inert(shown)
     assert cell_len(shown) == per_sign(shown) == max(0, wcswidth(shown))
 
 
 def test_marks_when_they_have_no_letter_or_are_many_then_are_left_out() -> None:
     """A mark at the start of a column would join the column before it."""
-    assert show.plain("\u0301x") == "x"
-    assert show.plain("q" + "\u0323" * 9) == "q\u0323\u0323"
+    assert show.sanitize("\u0301x") == "x"
+    assert show.sanitize("q" + "\u0323" * 9) == "q\u0323\u0323"
 
 
 @given(st.text(max_size=60), st.integers(0, 50))
 def test_text_when_fitted_then_has_exactly_its_cells_for_everybody_who_counts(text: str, cells: int) -> None:
-    for fitted in (show.fit(show.plain(text), cells), show.fit_right(show.plain(text), cells)):
+    for fitted in (show.fit_to_width(show.sanitize(text), cells), show.align_right(show.sanitize(text), cells)):
         assert_inert(fitted)
         assert cell_len(fitted) == per_sign(fitted) == cells
 
 
 @given(st.lists(st.sampled_from(HOSTILE), max_size=4).map("".join), st.integers(0, 40))
 def test_hostile_text_when_fitted_then_has_exactly_its_cells(text: str, cells: int) -> None:
-    assert cell_len(show.fit(show.plain(text), cells)) == cells
+    assert cell_len(show.fit_to_width(show.sanitize(text), cells)) == cells
 
 
 @given(st.text(max_size=200), st.integers(14, 60), st.integers(1, 4))
 def test_text_when_hung_beside_its_label_then_stays_within_its_cells(text: str, cells: int, lines: int) -> None:
-    told = str(show.hang("why", text, cells, 12, lines)).split("\n")
+    told = str(show.hanging_indent("why", text, cells, 12, lines)).split("\n")
     assert len(told) <= lines
     assert all(cell_len(line) <= cells for line in told)
 
 
 def test_long_text_when_hung_then_is_broken_at_blanks_and_cut_with_an_ellipsis() -> None:
-    told = str(show.hang("why", "one two three four five six", 12, 4, 2)).split("\n")
+    told = str(show.hanging_indent("why", "one two three four five six", 12, 4, 2)).split("\n")
     assert told == ["why one two", "    three f…"]
 
 
 @pytest.mark.parametrize("text", HOSTILE)
 def test_text_when_made_content_then_no_markup_is_read(text: str) -> None:
-    for content in (show.words(text), show.words(text, "b $error"), show.ours("[b]$x[/] is", x=text)):
+    for content in (
+        show.safe_content(text),
+        show.safe_content(text, "b $error"),
+        show.from_markup("[b]$x[/] is", x=text),
+    ):
         assert "@click" not in str(content.spans)
-    assert str(show.words(text)) == show.plain(text)
+    assert str(show.safe_content(text)) == show.sanitize(text)
 
 
 def test_paragraph_when_it_is_long_then_is_not_cut_and_nothing_in_it_acts() -> None:
-    assert show.paragraph("a\tb\x1b[2J\r") == "a    b␛[2J␍"
-    assert len(show.paragraph("x" * 50_000)) == 50_000
+    assert show.sanitize_long_line("a\tb\x1b[2J\r") == "a    b␛[2J␍"
+    assert len(show.sanitize_long_line("x" * 50_000)) == 50_000
 
 
 @given(st.text("ab é漢\u0301", max_size=200), st.integers(1, 30))
 def test_text_when_folded_then_each_line_fits_and_nothing_but_blanks_is_lost(text: str, room: int) -> None:
-    shown = show.plain(text)
-    lines = list(show.folded(shown, room))
+    shown = show.sanitize(text)
+    lines = list(show.wrap_text(shown, room))
     assert all(cell_len(line) <= max(2, room) for line in lines)
     assert "".join(lines).replace(" ", "") == shown.replace(" ", "")
 
@@ -116,14 +120,14 @@ def test_text_when_folded_then_each_line_fits_and_nothing_but_blanks_is_lost(tex
     ],
 )
 def test_text_when_folded_then_breaks_at_blanks_where_there_are_some(text: str, lines: list[str]) -> None:
-    assert list(show.folded(text, 8)) == lines
+    assert list(show.wrap_text(text, 8)) == lines
 
 
 def test_words_when_given_a_string_then_refuse_it() -> None:
     with pytest.raises(TypeError):
-        show.Words().update("[/]")
+        show.SafeText().update("[/]")
 
 
 @pytest.mark.parametrize(("since", "text"), [(None, "–"), (100.0, "0s"), (88.0, "12s"), (-7100.0, "2h"), (200.0, "0s")])
 def test_age_when_shown_then_is_one_unit(since: float | None, text: str) -> None:
-    assert show.age(since, 100.0) == text
+    assert show.format_age(since, 100.0) == text

@@ -10,9 +10,9 @@ from typing import NamedTuple
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.session import ancestry
-from sot_tui.session.ancestry import Process, Verdict, Walk
+from sot_tui.session.ancestry import AncestorChain, AncestorProcess, CapsuleCheckResult
 
 
 class Entry(NamedTuple):
@@ -44,19 +44,21 @@ class Proc(Disk):
 linux_only = pytest.mark.skipif(sys.platform != "linux", reason="/proc is Linux's")
 
 
-def walked(table: dict[int, Entry], pid: int = 9) -> Walk:
-    return ancestry.walk_from(Home("/none", disk=Proc(table)), pid)
+def walked(table: dict[int, Entry], pid: int = 9) -> AncestorChain:
+    return ancestry.read_ancestors(CommHome("/none", disk=Proc(table)), pid)
 
 
 @linux_only
 def test_walk_when_every_ancestor_can_be_read_then_it_is_complete_to_the_top() -> None:
     table = {9: Entry(5, started=30), 5: Entry(1, b"bash\0-c\0a b\0", 20), 1: Entry(0, b"/sbin/init\0", 10)}
-    assert walked(table) == Walk((Process(("bash", "-c", "a b")), Process(("/sbin/init",))), complete=True)
+    assert walked(table) == AncestorChain(
+        (AncestorProcess(("bash", "-c", "a b")), AncestorProcess(("/sbin/init",))), complete=True
+    )
 
 
 @linux_only
 def test_walk_when_this_very_process_then_its_parent_comes_first() -> None:
-    walk = ancestry.walk_from(Home("/none"), os.getpid())
+    walk = ancestry.read_ancestors(CommHome("/none"), os.getpid())
     with open(f"/proc/{os.getppid()}/cmdline", "rb") as file:
         assert "\0".join(walk.chain[0].args).encode() == file.read().removesuffix(b"\0")
 
@@ -68,7 +70,7 @@ def test_walk_when_longer_than_64_ancestors_then_it_is_refused(deep: int) -> Non
     table = {number: Entry(number + 1 if number < deep else 0) for number in range(deep + 1)}
     walk = walked(table, 0)
     assert walk.complete is (deep == 64)
-    assert (ancestry.judge(walk, "").verdict is Verdict.OK) is (deep == 64)
+    assert (ancestry.analyze_ancestry(walk, "").verdict is CapsuleCheckResult.OK) is (deep == 64)
 
 
 @linux_only
@@ -86,7 +88,7 @@ def test_walk_when_longer_than_64_ancestors_then_it_is_refused(deep: int) -> Non
 def test_walk_when_an_ancestor_cannot_be_read_then_it_is_refused(what: str, table: dict[int, Entry]) -> None:
     walk = walked(table)
     assert not walk.complete, what
-    refusal = ancestry.judge(walk, "").refusal("")
+    refusal = ancestry.analyze_ancestry(walk, "").refusal_reason("")
     assert refusal is not None
     assert "cannot be read in full" in refusal
 
@@ -100,28 +102,30 @@ def test_walk_when_the_parent_has_just_ended_then_it_goes_on_at_the_new_one() ->
             return super().read(path)
 
     disk = Reparented({9: Entry(5, started=30), 1: Entry(0, b"init\0", 1)})
-    assert ancestry.walk_from(Home("/none", disk=disk), 9) == Walk((Process(("init",)),), complete=True)
+    assert ancestry.read_ancestors(CommHome("/none", disk=disk), 9) == AncestorChain(
+        (AncestorProcess(("init",)),), complete=True
+    )
 
 
 @linux_only
 def test_walk_when_arguments_are_no_utf8_or_none_then_they_are_kept_as_they_are() -> None:
     table = {9: Entry(5), 5: Entry(4, b"a\xff\0\0b\0"), 4: Entry(0, b"")}
-    assert walked(table).chain == (Process(("a\udcff", "", "b")), Process(()))
+    assert walked(table).chain == (AncestorProcess(("a\udcff", "", "b")), AncestorProcess(()))
 
 
 @linux_only
 def test_parent_when_asked_for_then_its_program_is_named() -> None:
     code = (
-        "import os; from sot_tui.session import ancestry; from sot_tui.comm.home import Home; "
-        "print(ancestry.parent_name(Home('/none'), os.getpid()))"
+        "import os; from sot_tui.session import ancestry; from sot_tui.comm.home import CommHome; "
+        "print(ancestry.parent_name(CommHome('/none'), os.getpid()))"
     )
     outer = ["bash", "-c", 'exec -a /x/sotd bash -c \'"$0" -c "$1"; exit\' "$0" "$1"', sys.executable, code]
     ran = subprocess.run(outer, capture_output=True, text=True, check=True)
     assert ran.stdout == "sotd\n"
 
 
-def judged(*chain: tuple[str, ...], row: str = "") -> ancestry.Judgement:
-    return ancestry.judge(Walk(tuple(Process(args) for args in chain), complete=True), row)
+def judged(*chain: tuple[str, ...], row: str = "") -> ancestry.AncestryAnalysis:
+    return ancestry.analyze_ancestry(AncestorChain(tuple(AncestorProcess(args) for args in chain), complete=True), row)
 
 
 @pytest.mark.parametrize(
@@ -148,18 +152,23 @@ def test_node_when_it_is_the_child_of_another_node_host_then_both_count() -> Non
 
 def test_capsule_when_its_folder_stands_after_the_dashes_then_it_is_another() -> None:
     chain = ("sot-capsule", "--", "/s/workspaces/ws-1")
-    assert judged(chain, row="ws-1").verdict is Verdict.OTHER_CAPSULE
-    assert judged(chain).verdict is Verdict.OK
+    assert judged(chain, row="ws-1").verdict is CapsuleCheckResult.OTHER_CAPSULE
+    assert judged(chain).verdict is CapsuleCheckResult.OK
 
 
 def test_arguments_when_unknown_then_they_equal_nothing() -> None:
     """SUB-10, ROW-05: with unreadable arguments, an agent counts as one layer and node causes a refusal."""
-    native, host = Process(("codex",), whole=False), Process(("node", "codex"))
-    assert ancestry.judge(Walk((native, host), complete=True), "").agents == ("codex", "codex")
-    assert ancestry.judge(Walk((native,), complete=True), "").verdict is Verdict.OK
-    assert ancestry.judge(Walk((Process(("node",), whole=False),), complete=True), "").verdict is Verdict.UNREAD
-    capsule = Walk((Process(("sot-capsule",), whole=False),), complete=True)
-    assert ancestry.judge(capsule, "ws-1").verdict is Verdict.OTHER_CAPSULE
+    native, host = AncestorProcess(("codex",), args_complete=False), AncestorProcess(("node", "codex"))
+    assert ancestry.analyze_ancestry(AncestorChain((native, host), complete=True), "").agents == ("codex", "codex")
+    assert ancestry.analyze_ancestry(AncestorChain((native,), complete=True), "").verdict is CapsuleCheckResult.OK
+    assert (
+        ancestry.analyze_ancestry(
+            AncestorChain((AncestorProcess(("node",), args_complete=False),), complete=True), ""
+        ).verdict
+        is CapsuleCheckResult.UNREAD
+    )
+    capsule = AncestorChain((AncestorProcess(("sot-capsule",), args_complete=False),), complete=True)
+    assert ancestry.analyze_ancestry(capsule, "ws-1").verdict is CapsuleCheckResult.OTHER_CAPSULE
 
 
 @linux_only
@@ -167,10 +176,10 @@ def test_walk_when_a_whole_command_line_is_the_end_mark_then_it_ends_as_at_the_t
     """LIM-06: on Linux, the command line `!end` is mistaken for the root of the process tree."""
     above = {5: Entry(3, b"claude\0"), 3: Entry(2, b"!end\0"), 2: Entry(1, b"codex\0")}
     walk = walked({9: Entry(5), **above})
-    assert walk == Walk((Process(("claude",)),), complete=True)
-    assert ancestry.judge(walk, "ws-1").verdict is Verdict.TOP
+    assert walk == AncestorChain((AncestorProcess(("claude",)),), complete=True)
+    assert ancestry.analyze_ancestry(walk, "ws-1").verdict is CapsuleCheckResult.TOP
     more = walked({9: Entry(5), **above, 3: Entry(2, b"!end\0x\0"), 1: Entry(0)})
-    assert ancestry.judge(more, "").agents == ("claude", "codex")
+    assert ancestry.analyze_ancestry(more, "").agents == ("claude", "codex")
 
 
 @pytest.mark.parametrize("mark", ["\x1f", "\x1e", "\x1c", "\x1b", "\n", "\r"])
@@ -181,4 +190,4 @@ def test_walk_when_an_argument_holds_a_records_mark_then_it_is_one_argument_all_
     table = {9: Entry(5), 5: Entry(4, b"node\0" + hidden + b"\0"), 4: Entry(0, b"init\0")}
     walk = walked(table)
     assert walk.chain[0].args == ("node", hidden.decode())
-    assert ancestry.judge(walk, "").agents == ()
+    assert ancestry.analyze_ancestry(walk, "").agents == ()

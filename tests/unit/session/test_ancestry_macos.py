@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from sot_tui.base.process_proof import SystemProcs
+from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.session import ancestry, identity, joining, start as session_start
-from sot_tui.session.ancestry import Judgement, Verdict
+from sot_tui.session.ancestry import AncestryAnalysis, CapsuleCheckResult
 from tests.golden.tables import rows
 from tests.sessions import Machine, Session
 
@@ -18,12 +18,17 @@ LISTING = Path(__file__).parents[2].joinpath("data", "macos", "ps.txt").read_tex
 ALPHA, BETA, GAMMA, DELTA, EPS = "ws-alpha-1", "ws-beta-2", "ws-gamma-3", "ws-delta-4", "ws-eps-5"
 
 
-def judged(pid: int, row: str = "") -> Judgement:
-    return ancestry.judge(ancestry.walk_in_listing(LISTING, pid), row)
+def judged(pid: int, row: str = "") -> AncestryAnalysis:
+    return ancestry.analyze_ancestry(ancestry.read_ancestors_from_ps(LISTING, pid), row)
 
 
-OK, UNREAD, OTHER, TOP = Verdict.OK, Verdict.UNREAD, Verdict.OTHER_CAPSULE, Verdict.TOP
-CASES: dict[str, tuple[int, str, tuple[str, ...], Verdict]] = {
+OK, UNREAD, OTHER, TOP = (
+    CapsuleCheckResult.OK,
+    CapsuleCheckResult.UNREAD,
+    CapsuleCheckResult.OTHER_CAPSULE,
+    CapsuleCheckResult.TOP,
+)
+CASES: dict[str, tuple[int, str, tuple[str, ...], CapsuleCheckResult]] = {
     "one agent": (732, "", ("claude",), OK),
     "no agent, and an editor on its notes": (760, "", (), OK),
     "an application whose path has a space above": (657, "", (), OK),
@@ -52,15 +57,15 @@ CASES: dict[str, tuple[int, str, tuple[str, ...], Verdict]] = {
 
 @pytest.mark.parametrize(("pid", "row", "agents", "verdict"), CASES.values(), ids=CASES)
 def test_listing_when_it_holds_a_case_of_the_contract_then_it_is_judged_as_on_linux(
-    pid: int, row: str, agents: tuple[str, ...], verdict: Verdict
+    pid: int, row: str, agents: tuple[str, ...], verdict: CapsuleCheckResult
 ) -> None:
     """SUB-09: if macOS hides a process's arguments, only its name is known.
 
     Such an agent counts as a layer of its own, even below its node host. Such a node process causes a refusal.
     """
-    walk = ancestry.walk_in_listing(LISTING, pid)
-    assert len(walk.chain) <= ancestry.WALK_LIMIT
-    assert ancestry.judge(walk, row) == Judgement(agents, verdict)
+    walk = ancestry.read_ancestors_from_ps(LISTING, pid)
+    assert len(walk.chain) <= ancestry.MAX_ANCESTORS
+    assert ancestry.analyze_ancestry(walk, row) == AncestryAnalysis(agents, verdict)
 
 
 def printed(chain: list[list[str]], ends: str) -> str:
@@ -74,8 +79,8 @@ def printed(chain: list[list[str]], ends: str) -> str:
 
 @pytest.mark.parametrize("row", rows("agent-layers"), ids=lambda row: row["what"])
 def test_golden_ancestry_when_as_ps_prints_it_then_judged_as_observed(row: dict[str, Any]) -> None:
-    walk = ancestry.walk_in_listing(printed(row["chain"], row["walk_ends"]), 100)
-    judgement = ancestry.judge(walk, row["row"])
+    walk = ancestry.read_ancestors_from_ps(printed(row["chain"], row["walk_ends"]), 100)
+    judgement = ancestry.analyze_ancestry(walk, row["row"])
     assert (list(judgement.agents), judgement.verdict.value) == (row["agents"], row["verdict"])
 
 
@@ -93,11 +98,11 @@ def test_listing_when_a_path_holds_a_space_then_its_agent_is_not_seen_and_its_ca
     A space in the program's path hides an agent or a capsule, and a lone `--` in the state path hides the row's id.
     Processes in a row that is hidden either way are refused.
     """
-    assert judged(963) == Judgement(("codex",), OK)
+    assert judged(963) == AncestryAnalysis(("codex",), OK)
     assert judged(932, GAMMA).verdict is TOP
     assert judged(942, DELTA).verdict is OTHER
     for pid, row in ((932, GAMMA), (942, DELTA)):
-        assert "is not shown to run inside that row's capsule" in (judged(pid, row).refusal(row) or "")
+        assert "is not shown to run inside that row's capsule" in (judged(pid, row).refusal_reason(row) or "")
 
 
 def test_listing_when_a_state_root_lies_in_another_rows_voyages_then_it_matches_that_row_too() -> None:
@@ -144,7 +149,7 @@ def test_listing_when_an_agent_goes_by_another_name_then_it_is_not_seen() -> Non
     ],
 )
 def test_listing_when_it_is_cut_off_or_makes_no_sense_then_refused(listing: str) -> None:
-    assert ancestry.judge(ancestry.walk_in_listing(listing, 100), "").verdict is UNREAD
+    assert ancestry.analyze_ancestry(ancestry.read_ancestors_from_ps(listing, 100), "").verdict is UNREAD
 
 
 @pytest.mark.parametrize("separator", ["\n", "\r", "\x0b", "\x1c", "\x85", "\u2028"])
@@ -153,13 +158,13 @@ def test_listing_when_an_argument_forges_a_line_then_it_hides_no_agent(separator
     real = "    1     0 /sbin/launchd\n   90     1 claude\n  100    91 sh\n"
     forged = f"   91    90 codex exec x{separator}  100     1 zsh{separator}   91     1 zsh\n"
     for listing in (real + forged, forged + real):
-        judgement = ancestry.judge(ancestry.walk_in_listing(listing, 100), "")
-        assert judgement.refusal("") is not None
+        judgement = ancestry.analyze_ancestry(ancestry.read_ancestors_from_ps(listing, 100), "")
+        assert judgement.refusal_reason("") is not None
         assert (judgement.agents == ("codex", "claude")) is (separator != "\n")
 
 
 def test_system_when_it_is_no_mac_then_proc_is_read_and_no_listing() -> None:
-    assert SystemProcs().listing() is None
+    assert SystemProcessInfo().ps_output() is None
 
 
 # -- the verbs --------------------------------------------------------------------------------------------------------
@@ -175,10 +180,10 @@ class Mac(Machine):
     def pid(self) -> int:
         return self._pid
 
-    def start_of(self, pid: int) -> str | None:
+    def start_time(self, pid: int) -> str | None:
         return "1767323045" if pid == self._pid else None
 
-    def listing(self) -> str | None:
+    def ps_output(self) -> str | None:
         return LISTING
 
 
@@ -206,7 +211,7 @@ def test_verbs_when_the_listing_refuses_a_process_then_nothing_is_made(
     session = on_mac(comm_home.parent, pid, row)
     assert said in (session.who_am_i().refusal or "")
     assert said in session.refused().notes[-1]
-    started = session_start.start(session.home, session.environ, str(session.cwd))
+    started = session_start.start_session(session.home, session.environ, str(session.cwd))
     assert (started.handle, said in started.notes[-1]) == ("", True)
     assert not comm_home.exists()
 
@@ -218,8 +223,8 @@ def test_verbs_when_the_listing_proves_a_row_then_it_joins_reads_and_leaves_as_i
     assert session.who_am_i().name == "alpha-Box-A"
     stray = on_mac(comm_home.parent, 732)
     stray.claims("alpha-Box-A\nrepo=alpha\nroot={root}\n")
-    assert identity.sender_fault(stray.who_am_i()) is not None
-    assert isinstance(joining.leave(session.home, session.who_am_i()), joining.Left)
+    assert identity.send_refusal_reason(stray.who_am_i()) is not None
+    assert isinstance(joining.leave(session.home, session.who_am_i()), joining.LeaveSuccess)
 
 
 def test_parent_when_the_listing_names_a_daemon_then_it_may_send_a_rows_event(comm_home: Path) -> None:
@@ -230,19 +235,19 @@ def test_parent_when_the_listing_names_a_daemon_then_it_may_send_a_rows_event(co
 
 def test_lineage_when_a_process_is_listed_twice_or_not_at_all_then_it_is_not_whole(comm_home: Path) -> None:
     home = on_mac(comm_home.parent, 732).home
-    walk = ancestry.lineage(home, 732)
+    walk = ancestry.read_full_lineage(home, 732)
     assert (walk.chain[0].args[0], walk.complete) == ("/bin/sh", True)
 
     class Forged(Mac):
-        def listing(self) -> str | None:
+        def ps_output(self) -> str | None:
             return f"{LISTING}  732     1 zsh\n"
 
     for listed, pid in ((Forged(732), 732), (Mac(732), 4711)):
-        assert not ancestry.lineage(home._replace(procs=listed), pid).complete
+        assert not ancestry.read_full_lineage(home._replace(procs=listed), pid).complete
 
 
 @pytest.mark.parametrize(("digits", "known"), [(10, True), (11, False)])
 def test_listing_when_a_number_is_longer_than_any_process_has_then_it_names_none(digits: int, *, known: bool) -> None:
     parent = "9" * digits
-    walk = ancestry.walk_in_listing(f"  100 {parent} sh\n{parent} 0 claude\n", 100)
+    walk = ancestry.read_ancestors_from_ps(f"  100 {parent} sh\n{parent} 0 claude\n", 100)
     assert walk.complete is known

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base.errors import Misuse, Refused, Unreadable
+from sot_tui.base.errors import RefusedError, UnreadableError, UsageError
 from sot_tui.comm import names
 from sot_tui.session import identity
-from sot_tui.session.identity import Binding, Pin
-from tests.sessions import Above, Session
+from sot_tui.session.identity import PinnedIdentity, RowBinding
+from tests.sessions import FakeAncestorsDisk, Session
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -32,7 +32,7 @@ def session(comm_home: Path) -> Session:
 
 
 def project(session: Session, cwd: Path, said: Path | str = "") -> tuple[str, str]:
-    found = identity.project_of(session.home, {"PWD": str(said)}, str(cwd))
+    found = identity.find_project(session.home, {"PWD": str(said)}, str(cwd))
     return found.root, found.repo
 
 
@@ -95,7 +95,7 @@ def test_project_when_the_shell_says_another_folder_then_it_is_not_believed(sess
 def test_project_when_its_path_is_no_utf8_then_text_stands_for_it(session: Session) -> None:
     odd = os.fsdecode(os.fsencode(session.folder) + b"/odd\xff")
     os.mkdir(odd)
-    found = identity.project_of(session.home, {}, odd)
+    found = identity.find_project(session.home, {}, odd)
     assert found.folder == odd
     assert (found.root, found.repo) == (f"{session.folder}/odd\ufffd", "odd\ufffd")
 
@@ -143,7 +143,7 @@ def test_self_file_when_it_cannot_be_read_then_it_is_not_taken_for_absent(sessio
         os.mkfifo(session.slot)
     else:
         session.slot.symlink_to(session.slot)
-    with pytest.raises(Unreadable, match="could not be read, so this session's identity is unknown"):
+    with pytest.raises(UnreadableError, match="could not be read, so this session's identity is unknown"):
         session.who_am_i()
 
 
@@ -151,10 +151,10 @@ def test_self_file_when_an_older_version_named_it_by_the_raw_host_then_it_is_rea
     session: Session,
 ) -> None:
     """REG-23: the raw host name serves only to derive handles and to find a valid legacy slot."""
-    older = Path(session.home.selves) / "Box-A__nopane.txt"
+    older = Path(session.home.self_folder) / "Box-A__nopane.txt"
     session.claims("h\nrepo=alpha\nroot={root}\n", older).book({"h": None})
     here = session.who_am_i()
-    assert (here.name, here.self_file.path, here.self_file.older) == ("h", str(session.slot), str(older))
+    assert (here.name, here.self_file.path, here.self_file.legacy_path) == ("h", str(session.slot), str(older))
     session.claims("h\nrepo=alpha\nroot=/elsewhere\n", older)
     assert (session.who_am_i().name, session.who_am_i().notes) == ("", ())
     session.claims("h\nrepo=alpha\n", older)
@@ -162,7 +162,7 @@ def test_self_file_when_an_older_version_named_it_by_the_raw_host_then_it_is_rea
 
 
 def test_self_file_when_read_from_an_older_slot_then_a_join_moves_it(session: Session) -> None:
-    older = Path(session.home.selves) / "Box-A__nopane.txt"
+    older = Path(session.home.self_folder) / "Box-A__nopane.txt"
     session.claims("h\nrepo=alpha\nroot={root}\n", older).book({"h": None})
     assert session.joined().handle == "h"
     assert session.slot.exists()
@@ -172,7 +172,7 @@ def test_self_file_when_read_from_an_older_slot_then_a_join_moves_it(session: Se
 @pytest.mark.parametrize("row", ["a/b", "..", "a b", "\n"])
 def test_row_when_the_variable_is_no_row_id_then_it_is_misuse(session: Session, row: str) -> None:
     session.environ["SOT_WORKSPACE_ID"] = row
-    with pytest.raises(Misuse, match="SOT_WORKSPACE_ID"):
+    with pytest.raises(UsageError, match="SOT_WORKSPACE_ID"):
         session.who_am_i()
     assert not Path(session.home.path).exists()
 
@@ -205,14 +205,14 @@ def test_self_file_when_written_then_it_is_private_and_leaves_nothing_beside_it(
     identity.write_self_file(session.home, str(session.slot), "h", identity.make_project("/p/alpha"))
     assert session.slot.read_text() == "h\nrepo=alpha\nroot=/p/alpha\n"
     assert stat.S_IMODE(session.slot.stat().st_mode) == 0o600
-    assert os.listdir(session.home.selves) == [session.slot.name]
+    assert os.listdir(session.home.self_folder) == [session.slot.name]
 
 
 def test_self_file_when_a_dead_process_left_a_temp_file_of_the_same_name_then_it_is_no_hindrance(
     session: Session,
 ) -> None:
     session.who_am_i()
-    taken = session.home.procs.serial() + 1
+    taken = session.home.procs.next_serial() + 1
     left = Path(f"{session.slot}.tmp.{session.home.procs.pid()}.{taken}")
     left.write_text("x")
     identity.write_self_file(session.home, str(session.slot), "h", identity.make_project("/p/alpha"))
@@ -222,7 +222,7 @@ def test_self_file_when_a_dead_process_left_a_temp_file_of_the_same_name_then_it
 
 @pytest.mark.parametrize("step", ["write", "flush", "rename"])
 def test_self_file_when_a_step_of_its_writing_fails_then_the_old_one_stands_alone(session: Session, step: str) -> None:
-    class Failing(Above):
+    class Failing(FakeAncestorsDisk):
         def __getattribute__(self, name: str) -> object:
             if name == step:
                 raise OSError(28, "No space left on device")
@@ -233,7 +233,7 @@ def test_self_file_when_a_step_of_its_writing_fails_then_the_old_one_stands_alon
     with pytest.raises(OSError, match="No space left"):
         identity.write_self_file(home, str(session.slot), "h", identity.make_project("/p/alpha"))
     assert session.slot.read_text() == "old\n"
-    assert os.listdir(session.home.selves) == [session.slot.name]
+    assert os.listdir(session.home.self_folder) == [session.slot.name]
 
 
 # -- the handle and the rows ------------------------------------------------------------------------------------------
@@ -241,14 +241,14 @@ def test_self_file_when_a_step_of_its_writing_fails_then_the_old_one_stands_alon
 
 def test_binding_when_asked_then_one_of_four_answers(session: Session) -> None:
     session.book({"h": session.entry(workspace_id="ws-1"), "free": None, "odd": session.entry(workspace_id=7), "x": 3})
-    book = session.claims("x\nrepo=alpha\nroot={root}\n").who_am_i().book
-    assert identity.row_binding(book, "h", "ws-1") == (Binding.OWNER, "ws-1")
-    assert identity.row_binding(book, "h", "ws-2") == (Binding.OTHER, "ws-1")
-    assert identity.row_binding(book, "h", "") == (Binding.OTHER, "ws-1")
+    book = session.claims("x\nrepo=alpha\nroot={root}\n").who_am_i().registry_snapshot
+    assert identity.row_binding(book, "h", "ws-1") == (RowBinding.OWNER, "ws-1")
+    assert identity.row_binding(book, "h", "ws-2") == (RowBinding.OTHER, "ws-1")
+    assert identity.row_binding(book, "h", "") == (RowBinding.OTHER, "ws-1")
     for handle in ("free", "odd", "x", "nobody"):
-        assert identity.row_binding(book, handle, "") == (Binding.UNBOUND, "")
-    unread = session.registry("broken").who_am_i().book
-    assert identity.row_binding(unread, "h", "ws-1") == (Binding.UNREADABLE, "")
+        assert identity.row_binding(book, handle, "") == (RowBinding.UNBOUND, "")
+    unread = session.registry("broken").who_am_i().registry_snapshot
+    assert identity.row_binding(unread, "h", "ws-1") == (RowBinding.UNREADABLE, "")
 
 
 def test_handle_when_its_own_row_holds_it_then_it_holds(session: Session) -> None:
@@ -261,7 +261,7 @@ def test_handle_when_the_registry_is_unreadable_then_it_is_kept_unverified(sessi
     session.claims("h\nrepo=alpha\nroot={root}\n").registry("")
     here = session.who_am_i()
     assert here.name == "h"
-    assert "is unverified; nothing was sent" in (identity.sender_fault(here) or "")
+    assert "is unverified; nothing was sent" in (identity.send_refusal_reason(here) or "")
 
 
 def test_process_when_refused_then_nothing_is_made(session: Session) -> None:
@@ -272,7 +272,7 @@ def test_process_when_refused_then_nothing_is_made(session: Session) -> None:
 
 def test_pin_when_the_program_states_its_own_identity_then_variables_do_not_count(session: Session) -> None:
     session.environ.update(SOT_COMM_SELF_FILE="/nowhere/box-a__ws-1.txt", SOT_WORKSPACE_ID="ws-1")
-    pin = Pin(f"{session.home.selves}/operator-my__box.txt", identity.make_project(session.home.path))
+    pin = PinnedIdentity(f"{session.home.self_folder}/operator-my__box.txt", identity.make_project(session.home.path))
     outcome = session.joined("operator-box-a", pin=pin)
     assert outcome.handle == "operator-box-a"
     assert session.agents()["operator-box-a"]["workspace_id"] == ""
@@ -282,7 +282,7 @@ def test_pin_when_the_program_states_its_own_identity_then_variables_do_not_coun
 
 def test_home_when_it_cannot_be_made_then_one_sentence_says_so(session: Session) -> None:
     Path(session.home.path).write_text("a file")
-    with pytest.raises(Unreadable, match=r"the comm home .* cannot be used: Not a directory"):
+    with pytest.raises(UnreadableError, match=r"the comm home .* cannot be used: Not a directory"):
         session.who_am_i()
     assert Path(session.home.path).read_text() == "a file"
 
@@ -292,7 +292,7 @@ def test_working_folder_when_it_is_gone_then_it_is_refused(session: Session, mon
     gone.mkdir()
     monkeypatch.chdir(gone)
     gone.rmdir()
-    with pytest.raises(Refused, match="the working folder is gone"):
+    with pytest.raises(RefusedError, match="the working folder is gone"):
         identity.working_folder()
 
 
@@ -318,7 +318,7 @@ def test_join_when_the_self_files_handle_has_come_to_another_project_then_it_is_
     session.claims("h\nrepo=alpha\nroot={root}\n").book({"h": session.entry(root="/elsewhere", last_seen=STALE)})
     outcome = session.joined()
     assert outcome.handle == "alpha-Box-A"
-    assert not outcome.stranded
+    assert not outcome.skipped_live_handle
     assert outcome.notes == ("comm: '@h' is already held by /elsewhere — joining as '@alpha-Box-A' instead",)
 
 
@@ -326,7 +326,7 @@ def test_join_when_two_tiers_are_anothers_then_the_third_is_taken_and_the_first_
     other = session.entry(root="/elsewhere {x}", last_seen=STALE)
     session.book({"alpha-Box-A": other, "alpha-work-Box-A": other})
     outcome = session.joined()
-    third = names.derived(str(session.cwd), "Box-A", 3)
+    third = names.derive_handle(str(session.cwd), "Box-A", 3)
     assert outcome.handle == third
     assert outcome.notes == (
         f"comm: '@alpha-Box-A' is already held by /elsewhere {{x}} — joining as '@{third}' instead",
@@ -339,7 +339,7 @@ def test_join_when_what_it_steps_past_is_live_then_it_warns_how_to_take_it_back(
     session.book({"alpha-Box-A": session.entry(root=root)})
     outcome = session.joined()
     assert outcome.handle == "alpha-work-Box-A"
-    assert outcome.stranded
+    assert outcome.skipped_live_handle
     assert outcome.notes[1] == (
         "comm-join.sh: WARNING — @alpha-Box-A is live, so what is sent to it does not come here. If it was this "
         "session's own and nobody else's, take it back: comm-leave.sh --name alpha-work-Box-A, then comm-join.sh "
@@ -351,12 +351,12 @@ def test_join_when_it_steps_past_a_rows_handle_then_there_is_no_stranding_warnin
     """HLD-12: a join that skips a row's handle prints one note and no warnings."""
     session.book({"alpha-Box-A": session.entry(workspace_id="ws-1"), "alpha-work-Box-A": session.entry(root="/x")})
     outcome = session.joined()
-    assert not outcome.stranded
+    assert not outcome.skipped_live_handle
     assert len(outcome.notes) == 1
 
 
 def test_join_when_every_tier_is_anothers_then_it_fails_and_takes_none(session: Session) -> None:
-    tiers = [names.derived(str(session.cwd), "Box-A", tier) for tier in (1, 2, 3)]
+    tiers = [names.derive_handle(str(session.cwd), "Box-A", tier) for tier in (1, 2, 3)]
     session.book({tier: session.entry(root="/elsewhere") for tier in tiers})
     assert "give one with --name" in session.refused().notes[-1]
     assert not session.slot.exists()
@@ -470,20 +470,20 @@ def test_slot_when_it_names_a_root_then_that_decides_whose_it_is_and_its_repo_ot
     handle: str, repo: str, root: str, *, another: bool
 ) -> None:
     slot = identity.SelfFile("/s", "", shared=False, pinned=False, present=True, handle=handle, repo=repo, root=root)
-    assert slot.is_of_another(identity.Project("/a", "/a", "alpha")) is another
+    assert slot.belongs_to_other_project(identity.Project("/a", "/a", "alpha")) is another
 
 
 @pytest.mark.parametrize("named", [True, False])
 def test_self_file_when_it_cannot_be_read_then_the_systems_word_and_the_file_if_it_names_one(
     session: Session, *, named: bool
 ) -> None:
-    class Broken(Above):
+    class Broken(FakeAncestorsDisk):
         def open(self, path: str, flags: int) -> int:
             if path == str(session.slot):
                 raise OSError(5, "Input/output error", path) if named else OSError(5, "Input/output error")
             return super().open(path, flags)
 
     session.home = session.home._replace(disk=Broken())
-    with pytest.raises(Unreadable) as caught:
+    with pytest.raises(UnreadableError) as caught:
         session.who_am_i()
     assert str(caught.value).endswith(f": Input/output error{f' ({session.slot})' if named else ''}")

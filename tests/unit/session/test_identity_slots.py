@@ -7,52 +7,52 @@ from pathlib import Path
 import pytest
 
 from sot_tui import cli
-from sot_tui.comm.home import Home
-from sot_tui.session import identity_slots
-from sot_tui.session.identity_slots import Finding
+from sot_tui.comm.home import CommHome
+from sot_tui.session import self_files
+from sot_tui.session.self_files import SlugMatch
 
 SLOTS = {
-    "box__ws-alpha-1.txt": ("alpha", "/w/alpha", Finding.AGREES),
-    "box__ws-My-Repo-12.txt": ("My Repo", "/w/My Repo", Finding.DIFFERS),
-    "box__ws-my-repo-12.txt": ("My Repo", "/w/My Repo", Finding.AGREES),
-    "box__ws-alpha-2-9.txt": ("alpha", "/w/alpha", Finding.SUFFIXED),
-    "box__ws-work-alpha-3.txt": ("alpha", "/home/work/alpha", Finding.BY_PATH),
-    "box__ws-beta-4.txt": ("alpha", "/w/alpha", Finding.DIFFERS),
-    "box__ws-alphabet-5.txt": ("alpha", "/w/alpha", Finding.DIFFERS),
-    "box__ws-old-6.txt": ("", "", Finding.NO_REPO),
-    "box__nopane.txt": ("alpha", "/w/alpha", Finding.NOT_KEYED),
-    "mine.txt": ("alpha", "/w/alpha", Finding.NOT_KEYED),
+    "box__ws-alpha-1.txt": ("alpha", "/w/alpha", SlugMatch.AGREES),
+    "box__ws-My-Repo-12.txt": ("My Repo", "/w/My Repo", SlugMatch.DIFFERS),
+    "box__ws-my-repo-12.txt": ("My Repo", "/w/My Repo", SlugMatch.AGREES),
+    "box__ws-alpha-2-9.txt": ("alpha", "/w/alpha", SlugMatch.SUFFIXED),
+    "box__ws-work-alpha-3.txt": ("alpha", "/home/work/alpha", SlugMatch.BY_PATH),
+    "box__ws-beta-4.txt": ("alpha", "/w/alpha", SlugMatch.DIFFERS),
+    "box__ws-alphabet-5.txt": ("alpha", "/w/alpha", SlugMatch.DIFFERS),
+    "box__ws-old-6.txt": ("", "", SlugMatch.NO_REPO),
+    "box__nopane.txt": ("alpha", "/w/alpha", SlugMatch.NOT_KEYED),
+    "mine.txt": ("alpha", "/w/alpha", SlugMatch.NOT_KEYED),
 }
 """Files with what they say, and what the audit finds."""
 
 
 @pytest.fixture
-def home(comm_home: Path) -> Home:
+def home(comm_home: Path) -> CommHome:
     comm_home.joinpath("self").mkdir(parents=True)
     for file, (repo, root, _) in SLOTS.items():
         lines = [f"h-{file}", *([f"repo={repo}", f"root={root}"] if repo else [])]
         comm_home.joinpath("self", file).write_text("\n".join(lines) + "\n")
     comm_home.joinpath("self", "box__ws-x-1.txt.tmp.1.1").write_text("a draft is no slot")
-    return Home(str(comm_home))
+    return CommHome(str(comm_home))
 
 
-def test_slot_when_audited_then_its_key_is_compared_with_the_repo_it_carries(home: Home) -> None:
+def test_slot_when_audited_then_its_key_is_compared_with_the_repo_it_carries(home: CommHome) -> None:
     """VRB-06: a slot's key must match its `repo=` line, allowing for a suffix or a path qualifier."""
-    found = {slot.handle.removeprefix("h-"): slot.finding for slot in identity_slots.audit(home)}
+    found = {slot.handle.removeprefix("h-"): slot.finding for slot in self_files.audit_self_files(home)}
     assert found == {file: finding for file, (_, _, finding) in SLOTS.items()}
 
 
 def test_audit_when_slots_name_a_different_project_then_they_are_reported_with_exit_1(
-    home: Home, capfd: pytest.CaptureFixture[str]
+    home: CommHome, capfd: pytest.CaptureFixture[str]
 ) -> None:
     """VRB-06: the audit lists slots that belong to another project and exits with 1."""
     assert cli.main(["self-audit"]) == 1
     shown = capfd.readouterr().out.splitlines()
-    wrong = [file for file, (_, _, finding) in SLOTS.items() if finding is Finding.DIFFERS]
+    wrong = [file for file, (_, _, finding) in SLOTS.items() if finding is SlugMatch.DIFFERS]
     assert sorted(line.split("@h-")[1].split()[0] for line in shown[:-1]) == sorted(wrong)
     assert all(line.startswith("DIFFERS") for line in shown[:-1])
     for file in wrong:
-        Path(home.selves, file).unlink()
+        Path(home.self_folder, file).unlink()
     assert cli.main(["self-audit"]) == 0
     assert capfd.readouterr().out.count("\n") == 1
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.session import scratch
 
 if TYPE_CHECKING:
@@ -26,9 +26,9 @@ class Full(Disk):
 
 
 @pytest.fixture
-def home(comm_home: Path) -> Home:
+def home(comm_home: Path) -> CommHome:
     comm_home.mkdir(exist_ok=True)
-    return Home(str(comm_home))
+    return CommHome(str(comm_home))
 
 
 @pytest.mark.parametrize(
@@ -42,23 +42,23 @@ def home(comm_home: Path) -> Home:
     ],
 )
 def test_key_when_an_agent_says_any_id_then_it_is_one_part_of_a_file_s_name(text: str, key: str) -> None:
-    assert scratch.key(text) == key
+    assert scratch.file_safe_key(text) == key
 
 
-def test_draft_when_settled_then_it_stands_in_its_place_alone(home: Home) -> None:
-    made = scratch.draft(home, "a", "one")
+def test_draft_when_settled_then_it_stands_in_its_place_alone(home: CommHome) -> None:
+    made = scratch.stage_file(home, "a", "one")
     assert made is not None
     assert scratch.read(home, "a") == ""
-    scratch.settle(home, made)
+    scratch.commit_staged_file(home, made)
     assert scratch.read(home, "a") == "one"
-    assert os.listdir(home.scratch) == ["a"]
+    assert os.listdir(home.state_folder) == ["a"]
 
 
-def test_draft_when_the_disk_takes_it_not_then_nothing_of_it_stays(home: Home) -> None:
+def test_draft_when_the_disk_takes_it_not_then_nothing_of_it_stays(home: CommHome) -> None:
     full = home._replace(disk=Full())
-    assert scratch.draft(full, "a", "one") is None
-    assert os.listdir(home.scratch) == []
-    made = scratch.draft(home, "a", "one")
+    assert scratch.stage_file(full, "a", "one") is None
+    assert os.listdir(home.state_folder) == []
+    made = scratch.stage_file(home, "a", "one")
     assert made is not None
-    scratch.settle(full, made)
-    assert os.listdir(home.scratch) == []
+    scratch.commit_staged_file(full, made)
+    assert os.listdir(home.state_folder) == []

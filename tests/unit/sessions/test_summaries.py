@@ -10,12 +10,17 @@ from pathlib import Path
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.agents.sessions.session import READ_BYTES, Files
-from sot_tui.agents.sessions.unannounced import Conversation, Process, Reader, owners
+from sot_tui.agents.sessions.inferred_sessions import (
+    InferredSessionReader,
+    InteractiveAgentProcess,
+    StoredConversation,
+    match_conversations,
+)
+from sot_tui.agents.sessions.session import READ_BYTES, CachedFileReader
 from sot_tui.agents.transcripts.summaries import claude_log, codex_log, copilot_log, gemini_log, pi_log, wording
-from sot_tui.agents.transcripts.summaries.follower import Follower, summarise
+from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower, summarise_records
 from sot_tui.base.disk import Disk
-from sot_tui.comm.home import home_here
+from sot_tui.comm.home import current_home
 
 RECORDED = Path(__file__).parents[2] / "data" / "conversations"
 LOGS = [claude_log, codex_log, copilot_log, gemini_log, pi_log]
@@ -51,14 +56,14 @@ def call(command):
 
 @pytest.mark.parametrize(("name", "log"), [("claude-2.1.358", claude_log), ("codex-0.177.3", codex_log)])
 def test_recorded_log_when_it_grows_in_any_pieces_then_each_step_is_told(tmp_path, name, log):
-    data, path, follower = (RECORDED / f"{name}.jsonl").read_bytes(), tmp_path / "log", Follower(Disk())
+    data, path, follower = (RECORDED / f"{name}.jsonl").read_bytes(), tmp_path / "log", TranscriptFollower(Disk())
     activities = set()
     for start in range(0, len(data), 211):
         with path.open("ab") as file:
             file.write(data[start : start + 211])
-        summary = follower.summary(str(path), log.FORMAT)
+        summary = follower.read_summary(str(path), log.FORMAT)
         activities.add(summary.activity)
-    assert summary == summarise(data, log.FORMAT)
+    assert summary == summarise_records(data, log.FORMAT)
     assert (summary.first_prompt, summary.turn, summary.answer, summary.activity) == ("ASKED", "done", "ANSWERED", "")
     assert activities & {"Writing notes.md", "Editing notes.md"}
     assert any(words.startswith("Running echo") for words in activities)
@@ -66,19 +71,19 @@ def test_recorded_log_when_it_grows_in_any_pieces_then_each_step_is_told(tmp_pat
 
 def test_log_when_huge_then_its_ends_are_read_and_afterwards_only_what_is_appended(tmp_path):
     path, disk = tmp_path / "log", CountingDisk()
-    follower = Follower(disk)
+    follower = TranscriptFollower(disk)
     with path.open("wb") as file:
         file.write(lines(prompt("Limit by key")))
         file.seek(100 << 20)
         file.write(b"\n" + lines(prompt("And anonymous calls?"), answer("They share a bucket.")))
-    summary = follower.summary(str(path), claude_log.FORMAT)
+    summary = follower.read_summary(str(path), claude_log.FORMAT)
     assert (summary.title, summary.answer) == ("Limit by key", "They share a bucket.")
     assert disk.count < READ_BYTES
     disk.count = 0
-    assert (follower.summary(str(path), claude_log.FORMAT), disk.count) == (summary, 0)
+    assert (follower.read_summary(str(path), claude_log.FORMAT), disk.count) == (summary, 0)
     with path.open("ab") as file:
         file.write(lines(prompt("Test it"), call("pytest -q")))
-    summary = follower.summary(str(path), claude_log.FORMAT)
+    summary = follower.read_summary(str(path), claude_log.FORMAT)
     assert (summary.title, summary.activity, summary.answer) == ("Limit by key", "Running pytest -q", "")
     assert disk.count < 2000
 
@@ -86,16 +91,16 @@ def test_log_when_huge_then_its_ends_are_read_and_afterwards_only_what_is_append
 def test_log_when_long_records_surround_prompt_and_answer_then_both_are_found(tmp_path):
     path, filler = tmp_path / "log", {"type": "attachment", "content": "x" * 400_000}
     path.write_bytes(lines(filler, prompt("Limit by key"), *[filler] * 5, answer("Done."), filler))
-    summary = Follower(Disk()).summary(str(path), claude_log.FORMAT)
+    summary = TranscriptFollower(Disk()).read_summary(str(path), claude_log.FORMAT)
     assert (summary.title, summary.turn, summary.answer) == ("Limit by key", "done", "Done.")
 
 
 def test_log_when_rewritten_longer_then_nothing_of_the_old_one_stays(tmp_path):
-    path, follower = tmp_path / "log", Follower(Disk())
+    path, follower = tmp_path / "log", TranscriptFollower(Disk())
     path.write_bytes(lines(prompt("old"), answer("Old.")))
-    follower.summary(str(path), claude_log.FORMAT)
+    follower.read_summary(str(path), claude_log.FORMAT)
     path.write_bytes(lines(prompt("a newer conversation"), call("ls")))
-    assert follower.summary(str(path), claude_log.FORMAT).title == "a newer conversation"
+    assert follower.read_summary(str(path), claude_log.FORMAT).title == "a newer conversation"
 
 
 @pytest.mark.parametrize(
@@ -109,8 +114,8 @@ def test_log_when_rewritten_longer_then_nothing_of_the_old_one_stays(tmp_path):
     ],
 )
 def test_claude_record_when_it_is_no_turn_then_the_last_answer_stands(record):
-    before = summarise(lines(prompt("go"), answer("Done.")), claude_log.FORMAT)
-    assert summarise(lines(record), claude_log.FORMAT, before) == before
+    before = summarise_records(lines(prompt("go"), answer("Done.")), claude_log.FORMAT)
+    assert summarise_records(lines(record), claude_log.FORMAT, before) == before
 
 
 def gemini(status):
@@ -150,7 +155,7 @@ def copilot(kind, **data):
     ],
 )
 def test_other_agents_log_when_read_then_it_tells_the_turn(log, records, turn, words):
-    summary = summarise(lines(*records), log.FORMAT)
+    summary = summarise_records(lines(*records), log.FORMAT)
     assert (summary.turn, summary.activity or summary.error or summary.answer) == (turn, words)
 
 
@@ -178,7 +183,7 @@ ANY_JSON = st.recursive(
 
 @given(st.sampled_from(LOGS), st.lists(st.dictionaries(KEYS, ANY_JSON), max_size=5), st.binary())
 def test_records_when_of_any_shape_then_the_words_are_valid_text(log, records, damage):
-    summary = summarise(damage + b"\n" + lines(*records), log.FORMAT)
+    summary = summarise_records(damage + b"\n" + lines(*records), log.FORMAT)
     assert len(f"{summary.title}{summary.activity}{summary.answer}".encode()) < 2000
 
 
@@ -193,15 +198,17 @@ def test_records_when_of_any_shape_then_the_words_are_valid_text(log, records, d
     ],
 )
 def test_command_when_only_a_shell_wraps_it_then_the_wrapper_goes(command, shown):
-    assert wording.without_shell(command) == (shown or command)
+    assert wording.strip_shell_wrapper(command) == (shown or command)
 
 
 def test_answer_when_markdown_then_its_start_is_plain():
     markdown = "## Done\n\n- **Limits** apply, see [docs](http://x) and `**/*.ts`\n```py\n__init__.py\n```"
-    assert wording.plain_start(markdown) == "Done Limits apply, see docs and **/*.ts __init__.py"
+    assert wording.markdown_to_one_line(markdown) == "Done Limits apply, see docs and **/*.ts __init__.py"
 
 
-FIRST, SECOND = (Process(pid, "pi", "/p", "", began, ("pi",)) for pid, began in ((1, 100.0), (2, 500.0)))
+FIRST, SECOND = (
+    InteractiveAgentProcess(pid, "pi", "/p", "", began, ("pi",)) for pid, began in ((1, 100.0), (2, 500.0))
+)
 
 
 @pytest.mark.parametrize(
@@ -210,11 +217,11 @@ FIRST, SECOND = (Process(pid, "pi", "/p", "", began, ("pi",)) for pid, began in 
         ([FIRST], [("old", 1, 50), ("a", 101, 200), ("b", 300, 310)], {1: "b"}),
         ([FIRST, SECOND], [("a", 101, 900), ("b", 502, 600)], {1: "a", 2: "b"}),
         ([FIRST, SECOND], [("a", 101, 200), ("b", 502, 600), ("whose", 700, 710)], {}),
-        ([FIRST, SECOND._replace(words=("pi", "--session", "old"))], [("old", 1, 600)], {2: "old"}),
+        ([FIRST, SECOND._replace(argv=("pi", "--session", "old"))], [("old", 1, 600)], {2: "old"}),
     ],
 )
 def test_conversations_when_processes_share_a_folder_then_only_certain_owners_count(running, stored, owned):
-    found = owners(running, [Conversation(*fields) for fields in stored])
+    found = match_conversations(running, [StoredConversation(*fields) for fields in stored])
     assert {process.pid: conversation.id for process, conversation in found.items()} == owned
 
 
@@ -229,5 +236,10 @@ def test_old_log_that_a_new_gemini_only_adds_notes_to_is_not_its_conversation(co
         {"$set": {"memoryScratchpad": {}}},
     )
     (logs / "old.jsonl").write_bytes(lines({"sessionId": "old"}, *said).replace(b"2026-", b"2020-"))
-    process = Process(os.getpid(), "gemini", "/p", str(store), time.time() - 60, ("gemini", *words))
-    assert [one.id for one in Reader(home_here(), Files(Disk()), Follower(Disk())).sessions([process])] == listed
+    process = InteractiveAgentProcess(os.getpid(), "gemini", "/p", str(store), time.time() - 60, ("gemini", *words))
+    assert [
+        one.id
+        for one in InferredSessionReader(
+            current_home(), CachedFileReader(Disk()), TranscriptFollower(Disk())
+        ).read_sessions([process])
+    ] == listed

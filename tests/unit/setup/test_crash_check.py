@@ -14,9 +14,9 @@ def crash_findings(capfd):
 
 def test_doctor_when_the_dashboard_crashed_then_it_names_the_log_and_warns_for_a_week(capfd):
     assert crash_findings(capfd) == []
-    crash_log.report(os.environ, ZeroDivisionError())
+    crash_log.report_crash(os.environ, ZeroDivisionError())
     (recent,) = crash_findings(capfd)
     assert recent["level"] == "warn"
-    assert crash_log.path(os.environ) in recent["fact"]
-    os.utime(crash_log.path(os.environ), (1, 1))
+    assert crash_log.crash_log_path(os.environ) in recent["fact"]
+    os.utime(crash_log.crash_log_path(os.environ), (1, 1))
     assert [finding["level"] for finding in crash_findings(capfd)] == ["ok"]

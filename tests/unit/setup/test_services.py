@@ -13,12 +13,12 @@ from typing import Any
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.base.errors import Refused, Unreadable
-from sot_tui.comm.home import Home
+from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.comm.home import CommHome
 from sot_tui.setup import services
 from sot_tui.setup.checks import daemon_checks, finding
-from sot_tui.setup.checks.finding import Level
-from sot_tui.setup.services import Manager, Service, Stand
+from sot_tui.setup.checks.finding import FindingLevel
+from sot_tui.setup.services import ServiceFile, ServiceFileState, ServiceManager
 
 SOTD = '/opt/a b/50%/$x/"q"/sotd'
 
@@ -29,17 +29,17 @@ def environ(**more: str) -> dict[str, str]:
 
 
 @pytest.fixture
-def home() -> Home:
-    return Home("/nowhere")
+def home() -> CommHome:
+    return CommHome("/nowhere")
 
 
 @pytest.fixture(params=["linux", "darwin"])
-def one(request: pytest.FixtureRequest) -> Service:
-    return services.service(environ(), SOTD, str(request.param))
+def one(request: pytest.FixtureRequest) -> ServiceFile:
+    return services.build_service_file(environ(), SOTD, str(request.param))
 
 
 def test_unit_when_written_then_names_the_daemon_as_it_is_and_no_row_ends_with_it() -> None:
-    one = services.service(environ(), SOTD, "linux")
+    one = services.build_service_file(environ(), SOTD, "linux")
     assert one.path == f"{os.environ['XDG_CONFIG_HOME']}/systemd/user/sotd.service"
     lines = one.text.splitlines()
     assert 'ExecStart="/opt/a b/50%%/$x/\\"q\\"/sotd" run' in lines
@@ -47,7 +47,7 @@ def test_unit_when_written_then_names_the_daemon_as_it_is_and_no_row_ends_with_i
     assert 'Environment="SOT_COMM_HOME=x\\"y\\\\z"' in lines
     assert {"Type=notify", "KillMode=process", "OOMPolicy=continue", "WatchdogSec=60"} <= set(lines)
     assert "SECRET" not in one.text
-    nowhere = services.service(environ(XDG_CONFIG_HOME="not/absolute"), SOTD, "linux")
+    nowhere = services.build_service_file(environ(XDG_CONFIG_HOME="not/absolute"), SOTD, "linux")
     assert nowhere.path == f"{os.environ['HOME']}/.config/systemd/user/sotd.service"
 
 
@@ -59,7 +59,7 @@ def test_unit_when_systemd_reads_it_then_it_finds_no_fault(tmp_path: Path) -> No
     command.write_text("#!/bin/sh\n")
     command.chmod(0o755)
     path = tmp_path / "sotd.service"
-    path.write_text(services.service(environ(), str(command), "linux").text)
+    path.write_text(services.build_service_file(environ(), str(command), "linux").text)
     ran = subprocess.run(
         ["systemd-analyze", "--user", "--man=no", "verify", str(path)],
         capture_output=True,
@@ -71,7 +71,7 @@ def test_unit_when_systemd_reads_it_then_it_finds_no_fault(tmp_path: Path) -> No
 
 
 def test_launch_agent_when_written_then_is_a_plist_and_no_row_ends_with_it() -> None:
-    one = services.service(environ(SHELL="/a&b<c>"), SOTD, "darwin")
+    one = services.build_service_file(environ(SHELL="/a&b<c>"), SOTD, "darwin")
     assert one.path == f"{os.environ['HOME']}/Library/LaunchAgents/sot-tui.sotd.plist"
     said = plistlib.loads(one.text.encode())
     assert said["ProgramArguments"] == [SOTD, "run"]
@@ -87,88 +87,101 @@ def test_launch_agent_when_written_then_is_a_plist_and_no_row_ends_with_it() -> 
         "XDG_CONFIG_HOME": os.environ["XDG_CONFIG_HOME"],
         "XDG_STATE_HOME": os.environ["XDG_STATE_HOME"],
     }
-    assert services.lacks(Disk(), one, one.text) == ()
-    assert services.lacks(Disk(), one, one.text.replace("AbandonProcessGroup", "Else")) == ("AbandonProcessGroup",)
+    assert services.find_missing_settings(Disk(), one, one.text) == ()
+    assert services.find_missing_settings(Disk(), one, one.text.replace("AbandonProcessGroup", "Else")) == (
+        "AbandonProcessGroup",
+    )
 
 
 def test_service_when_pushes_are_configured_then_where_the_secrets_lie_and_never_a_secret(
-    home: Home, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    home: CommHome, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / "50% topic").write_text("https://SECRET\n")
     more = {"STEWARD_NTFY_URL": "https://SECRET", "STEWARD_NTFY_TOKEN": "SECRET"}
     for platform in ("linux", "darwin"):
-        bare = services.service(environ(**more), SOTD, platform)
+        bare = services.build_service_file(environ(**more), SOTD, platform)
         assert "SECRET" not in bare.text
-        assert services.sender(home.disk, bare, bare.text) is services.Sender.NONE
-        one = services.service(environ(**more, STEWARD_NTFY_URL_FILE="50% topic"), SOTD, platform)
+        assert services.read_push_state(home.disk, bare, bare.text) is services.ServicePushState.NONE
+        one = services.build_service_file(environ(**more, STEWARD_NTFY_URL_FILE="50% topic"), SOTD, platform)
         assert "SECRET" not in one.text
         assert str(tmp_path / "50% topic").replace("%", "%%" if platform == "linux" else "%") in one.text
-        assert services.sender(home.disk, one, one.text) is services.Sender.HAS
-        off = services.service(environ(STEWARD_NTFY_URL_FILE="50% topic", STEWARD_NTFY_DISABLED="true"), SOTD, platform)
-        assert services.sender(home.disk, off, off.text) is services.Sender.OFF
-        gone = services.service(environ(STEWARD_NTFY_URL_FILE="gone"), SOTD, platform)
-        assert services.sender(home.disk, gone, gone.text) is services.Sender.UNREADABLE
+        assert services.read_push_state(home.disk, one, one.text) is services.ServicePushState.HAS
+        off = services.build_service_file(
+            environ(STEWARD_NTFY_URL_FILE="50% topic", STEWARD_NTFY_DISABLED="true"), SOTD, platform
+        )
+        assert services.read_push_state(home.disk, off, off.text) is services.ServicePushState.OFF
+        gone = services.build_service_file(environ(STEWARD_NTFY_URL_FILE="gone"), SOTD, platform)
+        assert services.read_push_state(home.disk, gone, gone.text) is services.ServicePushState.UNREADABLE
 
 
 @pytest.mark.parametrize(
     ("said", "found"),
     [
-        ("EnvironmentFile=/x/y", services.Sender.PERHAPS),
-        ("EnvironmentFile=/x/y\nEnvironmentFile=", services.Sender.NONE),
-        ("Environment=A=b STEWARD_NTFY_URL=https://x 'C=d e'", services.Sender.HAS),
-        ("Environment=STEWARD_NTFY_URL=https://x\nEnvironment=", services.Sender.NONE),
-        ("Environment=STEWARD_NTFY_URL_FILE=%h/topic", services.Sender.HAS),
-        ('Environment="STEWARD_NTFY_URL=https://x', services.Sender.NONE),
-        ("", services.Sender.NONE),
+        ("EnvironmentFile=/x/y", services.ServicePushState.PERHAPS),
+        ("EnvironmentFile=/x/y\nEnvironmentFile=", services.ServicePushState.NONE),
+        ("Environment=A=b STEWARD_NTFY_URL=https://x 'C=d e'", services.ServicePushState.HAS),
+        ("Environment=STEWARD_NTFY_URL=https://x\nEnvironment=", services.ServicePushState.NONE),
+        ("Environment=STEWARD_NTFY_URL_FILE=%h/topic", services.ServicePushState.HAS),
+        ('Environment="STEWARD_NTFY_URL=https://x', services.ServicePushState.NONE),
+        ("", services.ServicePushState.NONE),
     ],
 )
-def test_sender_when_a_drop_in_names_one_then_it_counts(home: Home, said: str, found: services.Sender) -> None:
-    one = services.service(environ(), SOTD, "linux")
+def test_sender_when_a_drop_in_names_one_then_it_counts(
+    home: CommHome, said: str, found: services.ServicePushState
+) -> None:
+    one = services.build_service_file(environ(), SOTD, "linux")
     folder = Path(f"{one.path}.d")
     folder.mkdir(parents=True)
     (folder / "more.conf").write_text(f"[Service]\n{said}\n")
-    assert services.sender(home.disk, one, one.text) is found
+    assert services.read_push_state(home.disk, one, one.text) is found
 
 
 @pytest.mark.parametrize("text", ["", "<plist>", "<plist><array/></plist>"])
-def test_sender_when_a_launch_agent_is_none_then_it_names_none(home: Home, text: str) -> None:
-    one = services.service(environ(), SOTD, "darwin")
-    assert services.sender(home.disk, one, text) is services.Sender.NONE
+def test_sender_when_a_launch_agent_is_none_then_it_names_none(home: CommHome, text: str) -> None:
+    one = services.build_service_file(environ(), SOTD, "darwin")
+    assert services.read_push_state(home.disk, one, text) is services.ServicePushState.NONE
 
 
 def test_secrets_when_they_are_there_by_value_alone_then_said_with_what_to_do() -> None:
     url, token = {"STEWARD_NTFY_URL": "https://SECRET"}, {"STEWARD_NTFY_TOKEN": "SECRET"}
     files = {"STEWARD_NTFY_URL_FILE": "/t", "STEWARD_NTFY_TOKEN_FILE": "/k"}
-    assert services.left_out({}) == services.left_out(files) == services.left_out({**url, **token, **files}) == ()
-    assert services.said_of(services.left_out({**url, "STEWARD_NTFY_TOKEN_FILE": "/k"})) == (
+    assert (
+        services.find_omitted_secrets({})
+        == services.find_omitted_secrets(files)
+        == services.find_omitted_secrets({**url, **token, **files})
+        == ()
+    )
+    assert services.describe_omitted_secrets(
+        services.find_omitted_secrets({**url, "STEWARD_NTFY_TOKEN_FILE": "/k"})
+    ) == (
         "$STEWARD_NTFY_URL is secret, so the service file leaves it out and the daemon sends no notifications: "
         "put it in a private file (0600), set STEWARD_NTFY_URL_FILE to the path"
     )
-    both = services.said_of(services.left_out({**url, **token}))
+    both = services.describe_omitted_secrets(services.find_omitted_secrets({**url, **token}))
     assert both.startswith("$STEWARD_NTFY_URL and $STEWARD_NTFY_TOKEN are secret, ")
     assert both.endswith(
         "put each in a private file (0600), set STEWARD_NTFY_URL_FILE and STEWARD_NTFY_TOKEN_FILE to the path"
     )
-    only = services.said_of(services.left_out({**token, "STEWARD_NTFY_URL_FILE": "/t"}))
+    only = services.describe_omitted_secrets(services.find_omitted_secrets({**token, "STEWARD_NTFY_URL_FILE": "/t"}))
     assert "and the daemon sends without it: put it in " in only
 
 
 def test_service_when_a_value_cannot_be_written_down_then_refused() -> None:
     for more in ({"PATH": "/a\n[Service]\nExecStart=/evil"}, {"SOT_COMM_HOME": "/a\udcff"}):
-        with pytest.raises(Refused, match="contains an unprintable character"):
-            services.service(environ(**more), SOTD, "linux")
-    with pytest.raises(Refused, match="sotd contains"):
-        services.service(environ(), "/a\tb", "linux")
+        with pytest.raises(RefusedError, match="contains an unprintable character"):
+            services.build_service_file(environ(**more), SOTD, "linux")
+    with pytest.raises(RefusedError, match="sotd contains"):
+        services.build_service_file(environ(), "/a\tb", "linux")
 
 
 def test_install_when_nothing_stands_then_written_once_and_uninstall_leaves_nothing_of_it(
-    home: Home, one: Service
+    home: CommHome, one: ServiceFile
 ) -> None:
-    assert services.look(home.disk, one).stand is Stand.MISSING
+    assert services.inspect_service_file(home.disk, one).state is ServiceFileState.MISSING
     assert services.uninstall(home, one) is False
     assert services.install(home, one) is True
-    assert services.look(home.disk, one).stand is Stand.INSTALLED
+    assert services.inspect_service_file(home.disk, one).state is ServiceFileState.INSTALLED
     assert Path(one.path).stat().st_mode & 0o777 == 0o600
     inode = Path(one.path).stat().st_ino
     assert services.install(home, one) is False
@@ -177,11 +190,13 @@ def test_install_when_nothing_stands_then_written_once_and_uninstall_leaves_noth
     assert list(Path(one.path).parent.iterdir()) == []
 
 
-def test_install_when_an_install_of_another_environment_stands_then_put_in_its_place(home: Home, one: Service) -> None:
-    platform = "darwin" if one.manager is Manager.LAUNCHD else "linux"
-    older = services.service(environ(SHELL="/bin/sh"), "/elsewhere/sotd", platform)
+def test_install_when_an_install_of_another_environment_stands_then_put_in_its_place(
+    home: CommHome, one: ServiceFile
+) -> None:
+    platform = "darwin" if one.manager is ServiceManager.LAUNCHD else "linux"
+    older = services.build_service_file(environ(SHELL="/bin/sh"), "/elsewhere/sotd", platform)
     services.install(home, older)
-    assert services.look(home.disk, one).stand is Stand.OLDER
+    assert services.inspect_service_file(home.disk, one).state is ServiceFileState.OLDER
     assert services.install(home, one) is True
     services.install(home, older)
     assert services.uninstall(home, one) is True
@@ -189,45 +204,47 @@ def test_install_when_an_install_of_another_environment_stands_then_put_in_its_p
 
 @pytest.mark.parametrize("how", ["foreign", "changed"])
 def test_file_when_another_hand_wrote_or_changed_it_then_neither_written_over_nor_removed(
-    home: Home, one: Service, how: str
+    home: CommHome, one: ServiceFile, how: str
 ) -> None:
     path = Path(one.path)
     path.parent.mkdir(parents=True)
     text = one.text.replace("15", "16") if how == "changed" else "[Service]\nExecStart=/usr/bin/other\n"
     path.write_text(text)
-    stand = Stand.CHANGED if how == "changed" else Stand.FOREIGN
-    assert services.look(home.disk, one).stand is stand
-    with pytest.raises(Refused, match=f"is {stand.value}; nothing was written; --force overwrites it"):
+    stand = ServiceFileState.CHANGED if how == "changed" else ServiceFileState.FOREIGN
+    assert services.inspect_service_file(home.disk, one).state is stand
+    with pytest.raises(RefusedError, match=f"is {stand.value}; nothing was written; --force overwrites it"):
         services.install(home, one)
-    with pytest.raises(Refused, match=f"is {stand.value}, so it was kept"):
+    with pytest.raises(RefusedError, match=f"is {stand.value}, so it was kept"):
         services.uninstall(home, one)
     assert path.read_text() == text
     assert services.install(home, one, force=True) is True
     assert path.read_text() == one.text
 
 
-def test_uninstall_when_it_is_enabled_then_refused_with_the_command_that_stops_it(home: Home) -> None:
-    one = services.service(environ(), SOTD, "linux")
+def test_uninstall_when_it_is_enabled_then_refused_with_the_command_that_stops_it(home: CommHome) -> None:
+    one = services.build_service_file(environ(), SOTD, "linux")
     services.install(home, one)
     wants = Path(one.path).parent / "default.target.wants"
     wants.mkdir()
     (wants / "sotd.service").symlink_to(one.path)
-    assert services.look(home.disk, one).enabled
-    with pytest.raises(Refused, match=r"first run: systemctl --user disable --now sotd\.service"):
+    assert services.inspect_service_file(home.disk, one).enabled
+    with pytest.raises(RefusedError, match=r"first run: systemctl --user disable --now sotd\.service"):
         services.uninstall(home, one)
     (wants / "sotd.service").unlink()
     assert services.uninstall(home, one)
 
 
-def test_file_when_it_cannot_be_read_or_written_then_said_and_not_taken_for_missing(home: Home, one: Service) -> None:
+def test_file_when_it_cannot_be_read_or_written_then_said_and_not_taken_for_missing(
+    home: CommHome, one: ServiceFile
+) -> None:
     Path(one.path).mkdir(parents=True)
-    with pytest.raises(Unreadable, match="could not be read: Is a directory"):
+    with pytest.raises(UnreadableError, match="could not be read: Is a directory"):
         services.install(home, one)
     Path(one.path).rmdir()
     folder = Path(one.path).parent
     folder.rmdir()
     folder.write_text("in the way")
-    with pytest.raises(Unreadable, match="could not be "):
+    with pytest.raises(UnreadableError, match="could not be "):
         services.install(home, one)
 
 
@@ -244,64 +261,64 @@ def test_file_when_it_cannot_be_read_or_written_then_said_and_not_taken_for_miss
 def test_unit_when_it_is_looked_at_then_what_it_lacks_is_named_with_its_drop_ins(
     text: str, drop: str, lacking: tuple[str, ...]
 ) -> None:
-    one = services.service(environ(), SOTD, "linux")
+    one = services.build_service_file(environ(), SOTD, "linux")
     if drop:
         Path(f"{one.path}.d").mkdir(parents=True)
         Path(f"{one.path}.d", "x.conf").write_text(drop)
-    assert services.lacks(Disk(), one, text) == lacking
+    assert services.find_missing_settings(Disk(), one, text) == lacking
 
 
 def test_linger_when_asked_then_by_the_name_of_the_account(tmp_path: Path) -> None:
     import pwd
 
     folder = tmp_path / "there" / "linger"
-    assert services.lingers(Disk(), str(folder)) is None
+    assert services.is_linger_enabled(Disk(), str(folder)) is None
     folder.parent.mkdir()
-    assert services.lingers(Disk(), str(folder)) is False
+    assert services.is_linger_enabled(Disk(), str(folder)) is False
     folder.mkdir()
-    assert services.lingers(Disk(), str(folder)) is False
+    assert services.is_linger_enabled(Disk(), str(folder)) is False
     (folder / pwd.getpwuid(os.geteuid()).pw_name).touch()
-    assert services.lingers(Disk(), str(folder)) is True
+    assert services.is_linger_enabled(Disk(), str(folder)) is True
 
 
 def test_doctor_when_no_row_would_outlive_the_daemon_then_a_fault_with_the_very_next_step() -> None:
-    def said(**more: Any) -> list[tuple[Level, str, str]]:
-        found = daemon_checks.Service("/u/sotd.service", Stand.INSTALLED)._replace(**more)
-        return [(one.level, one.fact, one.step) for one in daemon_checks.of_service(found)]
+    def said(**more: Any) -> list[tuple[FindingLevel, str, str]]:
+        found = daemon_checks.ServiceFacts("/u/sotd.service", ServiceFileState.INSTALLED)._replace(**more)
+        return [(one.level, one.fact, one.step) for one in daemon_checks.assess_service(found)]
 
-    assert said() == [(Level.OK, "/u/sotd.service", "")]
-    assert said(stand=Stand.MISSING, lingers=False)[0][0] is Level.OK
-    assert said(lacks=("KillMode=process", "OOMPolicy=continue"), stand=Stand.FOREIGN) == [
+    assert said() == [(FindingLevel.OK, "/u/sotd.service", "")]
+    assert said(stand=ServiceFileState.MISSING, lingers=False)[0][0] is FindingLevel.OK
+    assert said(lacks=("KillMode=process", "OOMPolicy=continue"), stand=ServiceFileState.FOREIGN) == [
         (
-            Level.FAULT,
+            FindingLevel.FAULT,
             "/u/sotd.service lacks KillMode=process: stopping or restarting the daemon ends every agent",
             "sot-tui service install --force",
         ),
         (
-            Level.WARN,
+            FindingLevel.WARN,
             "/u/sotd.service lacks OOMPolicy=continue: an agent that runs out of memory ends the daemon too",
             "sot-tui service install --force",
         ),
     ]
-    assert said(stand=Stand.OLDER)[0][2] == "sot-tui service install"
+    assert said(stand=ServiceFileState.OLDER)[0][2] == "sot-tui service install"
     assert said(enabled=True, lingers=False)[1] == (
-        Level.WARN,
+        FindingLevel.WARN,
         "linger is off, so the daemon and its agents end at your last logout",
         "loginctl enable-linger",
     )
-    assert said(lingers=True)[1][0] is Level.OK
-    assert said(fault="it could not be read")[0][0] is Level.WARN
+    assert said(lingers=True)[1][0] is FindingLevel.OK
+    assert said(fault="it could not be read")[0][0] is FindingLevel.WARN
 
 
 def test_commands_when_said_for_each_manager_then_they_are_its_own() -> None:
-    systemd, launchd = (services.service(environ(), SOTD, name) for name in ("linux", "darwin"))
+    systemd, launchd = (services.build_service_file(environ(), SOTD, name) for name in ("linux", "darwin"))
     assert (
         services.start_command(systemd)
         == "systemctl --user daemon-reload && systemctl --user enable --now sotd.service"
     )
-    assert services.forget_command(systemd) == "systemctl --user daemon-reload"
+    assert services.unload_command(systemd) == "systemctl --user daemon-reload"
     assert services.start_command(launchd).startswith(f"launchctl bootstrap gui/{os.getuid()} ")
-    assert services.forget_command(launchd) == services.stop_command(launchd)
+    assert services.unload_command(launchd) == services.stop_command(launchd)
     assert services.stop_command(launchd).startswith(f"launchctl bootout gui/{os.getuid()}/")
 
 
@@ -317,14 +334,16 @@ def test_daemon_command_when_none_lies_beside_then_the_first_of_the_search_path_
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(sys, "executable", str(tmp_path / "beside" / "python"))
     monkeypatch.setenv("PATH", f"here::{tmp_path}/none:{tmp_path}/there")
-    assert services.daemon_command() == f"{tmp_path}/there/sotd"
+    assert services.find_daemon_command() == f"{tmp_path}/there/sotd"
     (tmp_path / "there" / "sotd").chmod(0o644)
-    assert services.daemon_command() == ""
+    assert services.find_daemon_command() == ""
     (tmp_path / "beside" / "sotd").symlink_to(tmp_path / "here" / "sotd")
-    assert services.daemon_command() == f"{tmp_path}/beside/sotd"
+    assert services.find_daemon_command() == f"{tmp_path}/beside/sotd"
 
 
 def test_doctor_when_a_secret_cannot_stand_in_the_service_file_then_that_is_a_line_of_its_own() -> None:
-    found = daemon_checks.Service("/u/sotd.service", Stand.INSTALLED, left_out="the token is not in it")
-    said = finding.Finding(Level.WARN, "service", "the token is not in it", "sot-tui service install")
-    assert daemon_checks.of_service(found)[1:] == (said,)
+    found = daemon_checks.ServiceFacts(
+        "/u/sotd.service", ServiceFileState.INSTALLED, omitted_secrets="the token is not in it"
+    )
+    said = finding.DoctorFinding(FindingLevel.WARN, "service", "the token is not in it", "sot-tui service install")
+    assert daemon_checks.assess_service(found)[1:] == (said,)

@@ -8,8 +8,8 @@ import pytest
 
 from sot_tui.engine import screen_verb
 from sot_tui.wake import choices, dialog
-from sot_tui.wake.choices import Way
-from sot_tui.wake.terminal import Terminal
+from sot_tui.wake.choices import SelectionMethod
+from sot_tui.wake.terminal import TerminalEmulator
 from tests.unit.wake.test_terminal_recordings import INDEX
 
 DATA = Path(__file__).parents[2] / "data"
@@ -19,20 +19,20 @@ BOX = (RULE, "❯\u00a0", RULE)
 
 
 def offered(*lines):
-    terminal = Terminal(60, 60)
+    terminal = TerminalEmulator(60, 60)
     terminal.feed("\r\n".join(lines).encode(), 0.0)
-    return choices.offered(terminal.snapshot(0.0))
+    return choices.parse_dialog(terminal.snapshot(0.0))
 
 
 def end_of(name):
-    return screen_verb.moment_at(*screen_verb.read(str(DATA / name)), None)
+    return screen_verb.replay_until(*screen_verb.read_recording(str(DATA / name)), None)
 
 
 @pytest.mark.parametrize("file", [one["file"] for one in INDEX if one["verdict"].startswith("dialog")])
 def test_dialog_when_recorded_then_it_can_be_answered_and_is_cut_only_where_the_screen_is_small(file):
-    offer = choices.offered(end_of(f"recordings/{file}").screen)
+    offer = choices.parse_dialog(end_of(f"recordings/{file}").screen)
     assert len(offer.keys) >= 2
-    assert offer.cut == ("40x15" in file)
+    assert offer.is_truncated == ("40x15" in file)
 
 
 @pytest.mark.parametrize(
@@ -55,16 +55,16 @@ def test_dialog_when_recorded_then_it_can_be_answered_and_is_cut_only_where_the_
 )
 def test_answer_when_chosen_then_its_key_is_the_one_that_the_dialog_offers(file, choice, label, key):
     moment = end_of(f"{file}.cast")
-    offer = choices.offered(moment.screen)
-    assert (offer.labels[choice], offer.next_key(choice), offer.cut) == (label, key, False)
+    offer = choices.parse_dialog(moment.screen)
+    assert (offer.labels[choice], offer.next_key(choice), offer.is_truncated) == (label, key, False)
     assert moment.waiting is not None
 
 
 @pytest.mark.parametrize("agent", ["claude", "codex", "opencode"])
 def test_dialog_when_its_agent_has_no_room_for_it_then_it_is_known_to_be_cut(agent):
     moment = end_of(f"dialogs/{agent}-tall.cast")
-    assert choices.offered(moment.screen).cut
-    assert moment.waiting.kind is dialog.Kind.PERMISSION
+    assert choices.parse_dialog(moment.screen).is_truncated
+    assert moment.waiting.kind is dialog.DialogKind.PERMISSION
 
 
 @pytest.mark.parametrize("forged", ["---", "─" * 50, "Would you like to run the following command?", "1. Yes", "╭──╮"])
@@ -79,7 +79,12 @@ def test_command_when_a_line_of_it_looks_like_a_frame_then_what_stands_above_it_
 
 def test_menu_when_it_has_no_frame_then_all_above_it_is_shown_and_a_full_screen_counts_as_cut():
     offer = offered("1. read", "2. change", "3. test", "", *PLAIN)
-    assert (offer.lines[-6:], offer.keys, offer.way, offer.cut) == (PLAIN, ("1", "2"), Way.NUMBER, False)
+    assert (offer.lines[-6:], offer.keys, offer.method, offer.is_truncated) == (
+        PLAIN,
+        ("1", "2"),
+        SelectionMethod.NUMBER,
+        False,
+    )
     assert offered("before", RULE, "", *PLAIN).lines == PLAIN
     assert offered(*map(str, range(200)), *PLAIN).cut
 
@@ -124,7 +129,7 @@ def test_option_when_it_is_wrapped_then_it_is_one_answer():
 def test_question_when_it_has_boxes_to_tick_then_an_answer_is_known_not_to_end_it():
     asked = ("Which? (select all that apply)", "1. [ ] Red", "2. Skip", "⇆ tab  ↑↓ select  enter toggle  esc dismiss")
     offer = offered("before", *(f"  ┃  {line}" for line in asked))
-    assert (offer.needs_more(0), offer.needs_more(1)) == (True, False)
+    assert (offer.needs_more_input(0), offer.needs_more_input(1)) == (True, False)
 
 
 @pytest.mark.parametrize(
@@ -146,23 +151,23 @@ def test_question_when_it_has_boxes_to_tick_then_an_answer_is_known_not_to_end_i
     ],
 )
 def test_recorded_dialog_has_the_right_effects_and_refusal(file, effects, refusal):
-    offer = choices.offered(end_of(f"{file}.cast").screen)
-    assert (offer.effects, offer.refusal) == (tuple(effects.split()), refusal)
+    offer = choices.parse_dialog(end_of(f"{file}.cast").screen)
+    assert (offer.effects, offer.refusal_index) == (tuple(effects.split()), refusal)
 
 
 def test_yes_with_unknown_conditions_needs_confirmation_and_a_remembered_no_is_not_the_refusal():
     options = ("❯ 1. Yes, and grant", "  2. Allow for this file", "  3. No, and don't ask again", "  4. No")
     offer = offered(RULE, "Allow it?", *options)
-    assert (offer.effects, offer.refusal) == (("lasting", "lasting", "deny", "deny"), 3)
+    assert (offer.effects, offer.refusal_index) == (("lasting", "lasting", "deny", "deny"), 3)
 
 
 def test_codex_plan_menu_is_a_plan_whose_yes_changes_the_mode():
     options = ("› 1. Yes, implement this plan  Switch to Default", "  2. No, stay in Plan mode     Continue planning")
     offer = offered("• Proposed Plan", "  Implement this plan?", "", *options, "", "  enter select · esc back")
-    assert (offer.kind, offer.effects, offer.refusal) == ("plan", ("mode", "deny"), 1)
+    assert (offer.kind, offer.effects, offer.refusal_index) == ("plan", ("mode", "deny"), 1)
 
 
 def test_multi_select_that_enter_would_submit_is_ticked_with_space():
     hints = " ↑/↓ select · space toggle · enter accept · ctrl+d decline · esc to cancel"
     offer = offered(RULE, " Which?", "", " ❯ • Red", "   • Blue", "", hints)
-    assert (offer.next_key(0), offer.needs_more(0), offer.refusal) == (("space", True), True, None)
+    assert (offer.next_key(0), offer.needs_more_input(0), offer.refusal_index) == (("space", True), True, None)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.wake import dialog
-from sot_tui.wake.terminal import Terminal
+from sot_tui.wake.terminal import TerminalEmulator
 
 APPROVAL = dialog.APPROVAL
 RULE = "─" * 60
@@ -11,14 +11,14 @@ MENU = (RULE, " Bash command", "", "   git push", "", " Do you want to proceed?"
 HINT = "   Esc to cancel · Tab to amend"
 
 
-def read(*lines: str) -> dialog.Waiting | None:
-    terminal = Terminal(60, 30)
+def read(*lines: str) -> dialog.OpenDialog | None:
+    terminal = TerminalEmulator(60, 30)
     terminal.feed("\r\n".join(lines).encode(), 0.0)
-    return dialog.read(terminal.snapshot(0.0))
+    return dialog.detect_dialog(terminal.snapshot(0.0))
 
 
 def test_waiting_when_hints_stand_below_its_options_then_as_many_lines_as_hints_have_and_no_more() -> None:
-    waits = dialog.Waiting(dialog.Kind.PERMISSION, "Bash command")
+    waits = dialog.OpenDialog(dialog.DialogKind.PERMISSION, "Bash command")
     assert read(*MENU, "", HINT) == waits
     assert read(*MENU, "", "", "", "", "", "", HINT) == waits
     assert read(*MENU, "", "a", "b", "c", "Esc to cancel") == waits
@@ -30,53 +30,53 @@ def test_waiting_when_hints_stand_below_its_options_then_as_many_lines_as_hints_
 
 def test_waiting_when_the_menu_has_one_option_then_it_is_no_menu_and_only_some_kinds_need_none() -> None:
     assert read(*MENU[:-1], HINT) is None
-    assert read(RULE, " Accessing workspace:", "", " Is it yours?", " ❯ 1. Yes", HINT) == dialog.Waiting(
-        dialog.Kind.TRUST, "Accessing workspace:"
+    assert read(RULE, " Accessing workspace:", "", " Is it yours?", " ❯ 1. Yes", HINT) == dialog.OpenDialog(
+        dialog.DialogKind.TRUST, "Accessing workspace:"
     )
     anew = read(RULE, " Trust this folder?", "", " Is it yours?", " ❯ 1. No, exit", "   2. Yes", HINT)  # from 2.1.356
-    assert anew == dialog.Waiting(dialog.Kind.TRUST, "Trust this folder?")
+    assert anew == dialog.OpenDialog(dialog.DialogKind.TRUST, "Trust this folder?")
 
 
 def test_waiting_when_words_of_a_kind_stand_far_below_its_heading_then_they_are_its_matter() -> None:
     matter = (" Bash command", "", "   a", "   b", "   c", "   Auto mode", "", " Do you want to proceed?")
     options = (" ❯ 1. Yes", "   2. No", HINT)
-    assert read(RULE, *matter, *options) == dialog.Waiting(dialog.Kind.PERMISSION, "Bash command")
+    assert read(RULE, *matter, *options) == dialog.OpenDialog(dialog.DialogKind.PERMISSION, "Bash command")
     heading = (" Enable auto mode?", "", "   a")
-    assert read(RULE, *heading, *options) == dialog.Waiting(dialog.Kind.AUTO_MODE, "Enable auto mode?")
+    assert read(RULE, *heading, *options) == dialog.OpenDialog(dialog.DialogKind.AUTO_MODE, "Enable auto mode?")
 
 
 def test_waiting_when_it_is_a_plan_then_its_heading_names_it_and_else_what_it_asks() -> None:
     options = (" ❯ 1. Yes", "   2. No", HINT)
     plan = (RULE, " Ready to code?", "", "   a plan", "", " Would you like to go on?", *options)
-    assert read(*plan) == dialog.Waiting(dialog.Kind.PLAN, "Ready to code?")
+    assert read(*plan) == dialog.OpenDialog(dialog.DialogKind.PLAN, "Ready to code?")
     other = (RULE, " Fetch", "", "   a page", "", " Do you want to fetch this?", *options)
-    assert read(*other) == dialog.Waiting(dialog.Kind.PERMISSION, "Do you want to fetch this?")
+    assert read(*other) == dialog.OpenDialog(dialog.DialogKind.PERMISSION, "Do you want to fetch this?")
 
 
 def test_waiting_when_codex_asks_leave_then_the_nearest_question_above_that_is_no_reason_names_it() -> None:
     options = ("› 1. Yes", "  2. No", "", APPROVAL)
-    approval = dialog.Waiting(dialog.Kind.PERMISSION, "Run this command?")
+    approval = dialog.OpenDialog(dialog.DialogKind.PERMISSION, "Run this command?")
     assert read("Would it?", "Run this command?", "Reason: may I?", "", *options) == approval
-    assert read("words", "", *options) == dialog.Waiting(dialog.Kind.PERMISSION, "words")
+    assert read("words", "", *options) == dialog.OpenDialog(dialog.DialogKind.PERMISSION, "words")
     assert read("words", "  1. Yes", "  2. No", "", APPROVAL) is None
-    question = dialog.Waiting(dialog.Kind.QUESTION, "Which one?")
+    question = dialog.OpenDialog(dialog.DialogKind.QUESTION, "Which one?")
     assert read("Question 1/2", "Which one?", "", *options[:-1], "enter to submit answer") == question
     assert read("") is None
 
 
 def test_looks_when_two_in_a_row_agree_then_and_only_then_it_has_changed() -> None:
-    one, other = (dialog.Waiting(dialog.Kind.PERMISSION, line) for line in ("one", "other"))
-    looks = dialog.Looks()
+    one, other = (dialog.OpenDialog(dialog.DialogKind.PERMISSION, line) for line in ("one", "other"))
+    looks = dialog.DialogDebouncer()
     settled = []
     for seen in (one, one, other, one, other, other, None, other, None, None):
-        looks = looks.after(seen)
+        looks = looks.with_reading(seen)
         settled.append(looks.settled)
     assert settled == [None, one, one, one, one, other, other, other, other, None]
 
 
 def test_waiting_when_its_options_have_no_numbers_then_their_margin_tells_them() -> None:
     top = (RULE, " Bash command", "", " Do you want to proceed?", " ❯ Yes")
-    waits = dialog.Waiting(dialog.Kind.PERMISSION, "Bash command")
+    waits = dialog.OpenDialog(dialog.DialogKind.PERMISSION, "Bash command")
     more = "     and so on"
     assert read(*top, "   No", HINT.strip()) == waits
     assert read(*top, more, more, more, "   No", HINT.strip()) == waits
@@ -86,14 +86,14 @@ def test_waiting_when_its_options_have_no_numbers_then_their_margin_tells_them()
 
 def test_waiting_when_a_rule_is_the_screen_s_last_line_then_no_dialog_goes_on_below_it() -> None:
     lines = (*MENU, HINT, RULE)
-    terminal = Terminal(60, len(lines))
+    terminal = TerminalEmulator(60, len(lines))
     terminal.feed("\r\n".join(lines).encode(), 0.0)
-    assert dialog.read(terminal.snapshot(0.0)) is None
+    assert dialog.detect_dialog(terminal.snapshot(0.0)) is None
     goes_on = (RULE, " Bash command", "", " Do you want to proceed?", " ❯ 1. Yes", RULE, "   2. No", HINT)
-    assert read(*goes_on) == dialog.Waiting(dialog.Kind.PERMISSION, "Bash command")
+    assert read(*goes_on) == dialog.OpenDialog(dialog.DialogKind.PERMISSION, "Bash command")
 
 
 def test_waiting_when_a_dialog_s_answers_are_keys_then_its_last_line_with_text_says_so() -> None:
     lines = (RULE, " Enable auto mode?", "", "   words of it", "", " Enter to confirm · Esc to cancel")
-    assert read(*lines) == dialog.Waiting(dialog.Kind.AUTO_MODE, "Enable auto mode?")
+    assert read(*lines) == dialog.OpenDialog(dialog.DialogKind.AUTO_MODE, "Enable auto mode?")
     assert read(*lines, "", "   more") is None

@@ -8,8 +8,8 @@ import pytest
 from sot_tui.agents.input_boxes import STYLES
 from sot_tui.wake import input_box
 from sot_tui.wake.input_box import DIALOG, DRAFT, NO_BOX, SHELL_MODE, WORKING
-from sot_tui.wake.replay import Replay
-from sot_tui.wake.terminal import Terminal
+from sot_tui.wake.replay import RecordingPlayer
+from sot_tui.wake.terminal import TerminalEmulator
 
 DATA = Path(__file__).parents[2] / "data"
 PASTED = {
@@ -28,7 +28,7 @@ OBSTACLES = {
 
 
 def draw(recorded):
-    terminal, (column, line, visible) = Terminal(*recorded["size"]), recorded["cursor"]
+    terminal, (column, line, visible) = TerminalEmulator(*recorded["size"]), recorded["cursor"]
     rows = "".join(f"\x1b[{number}H\x1b[m{row}" for number, row in enumerate(recorded["rows"], 1))
     terminal.feed(f"{rows}\x1b[{line + 1};{column + 1}H\x1b[?25{'lh'[visible]}".encode(), 0)
     return terminal.snapshot(0)
@@ -48,27 +48,29 @@ def screens(*situations, agent=""):
 
 @screens()
 def test_only_the_empty_box_of_an_idle_agent_takes_a_prompt(agent, recorded):
-    assert input_box.why_not_empty(draw(recorded), STYLES[agent]) == OBSTACLES[recorded["situation"]]
+    assert input_box.why_not_ready(draw(recorded), STYLES[agent]) == OBSTACLES[recorded["situation"]]
 
 
 @screens()
 def test_box_holds_a_text_only_where_it_was_pasted(agent, recorded):
     screen, situation = draw(recorded), recorded["situation"]
-    assert input_box.holds(screen, STYLES[agent], PASTED.get(situation, "another text")) == (situation in PASTED)
+    assert input_box.contains_only(screen, STYLES[agent], PASTED.get(situation, "another text")) == (
+        situation in PASTED
+    )
 
 
 @screens("pasted")
 def test_box_with_more_or_less_than_the_text_does_not_hold_it(agent, recorded):
     screen, text = draw(recorded), PASTED["pasted"]
     for other in (text.removeprefix("Rename the "), text.removesuffix(" tests"), f"{text} twice"):
-        assert not input_box.holds(screen, STYLES[agent], other)
+        assert not input_box.contains_only(screen, STYLES[agent], other)
 
 
 @screens("pasted", "pasted-long", "finished", "working", "permission", "draft")
 def test_text_has_gone_once_the_box_is_empty_or_covered_or_holds_something_else(agent, recorded):
     situation = recorded["situation"]
     text = PASTED.get(situation, PASTED["pasted"])
-    assert input_box.has_gone(draw(recorded), STYLES[agent], text) == (situation not in PASTED)
+    assert input_box.has_left_box(draw(recorded), STYLES[agent], text) == (situation not in PASTED)
 
 
 @screens("fresh", "finished", "finished-after-error", "working", "esc", "refused", "error")
@@ -76,13 +78,13 @@ def test_screen_tells_how_the_last_turn_ended(agent, recorded):
     expected = {"esc": "esc", "refused": "esc", "error": "error"}.get(recorded["situation"], "")
     if (agent, expected) == ("pi", "error"):  # it reports that itself
         expected = ""
-    assert input_box.stopped_by(draw(recorded), agent) == expected
+    assert input_box.detect_stop_cause(draw(recorded), agent) == expected
 
 
 @screens("finished")
 def test_conversation_that_speaks_of_keys_and_modes_is_no_dialog(agent, recorded):
     rows = [row.replace("Rename the parser", "NORMAL esc cancel") for row in recorded["rows"]]
-    assert input_box.why_not_empty(draw({**recorded, "rows": rows}), STYLES[agent]) == ""
+    assert input_box.why_not_ready(draw({**recorded, "rows": rows}), STYLES[agent]) == ""
 
 
 @screens("fresh", agent="opencode")
@@ -92,14 +94,14 @@ def test_box_that_names_no_model_yet_is_still_starting(agent, recorded):
         row[: row.find("┃") + 1] if number > cursor + 1 and "┃" in row else row
         for number, row in enumerate(recorded["rows"])
     ]
-    assert input_box.why_not_empty(draw({**recorded, "rows": rows}), STYLES[agent]) == input_box.STARTING
+    assert input_box.why_not_ready(draw({**recorded, "rows": rows}), STYLES[agent]) == input_box.STARTING
 
 
 @screens("menu")
 def test_menu_names_the_command_that_enter_would_pick(agent, recorded):
-    screen, blank = draw(recorded), Terminal(1, 1).snapshot(0)
-    assert input_box.menu_choice(screen, STYLES[agent], blank) == {"gemini": "memory", "opencode": "new"}[agent]
-    assert input_box.menu_choice(screen, STYLES[agent], screen) == ""
+    screen, blank = draw(recorded), TerminalEmulator(1, 1).snapshot(0)
+    assert input_box.selected_menu_entry(screen, STYLES[agent], blank) == {"gemini": "memory", "opencode": "new"}[agent]
+    assert input_box.selected_menu_entry(screen, STYLES[agent], screen) == ""
 
 
 @pytest.mark.parametrize(
@@ -113,8 +115,8 @@ def test_menu_names_the_command_that_enter_would_pick(agent, recorded):
 )
 def test_older_versions_take_a_prompt_where_their_recording_says_free(entry):
     head, *events = map(json.loads, (DATA / "recordings" / entry["file"]).read_text().splitlines())
-    replay = Replay(head["width"], head["height"])
+    replay = RecordingPlayer(head["width"], head["height"])
     for event in events:
-        replay.take(event)
-    obstacle = input_box.why_not_empty(replay.look(events[-1][0]).screen, STYLES[entry["file"].split("-")[0]])
+        replay.feed_event(event)
+    obstacle = input_box.why_not_ready(replay.snapshot_at(events[-1][0]).screen, STYLES[entry["file"].split("-")[0]])
     assert (not obstacle) == (entry["verdict"] == "free"), obstacle

@@ -5,9 +5,9 @@ import os
 
 import pytest
 
-from sot_tui.engine.rows import lane_wire
+from sot_tui.engine.rows import capsule_protocol
 from sot_tui.wake import passthrough
-from sot_tui.wake.terminal import Terminal
+from sot_tui.wake.terminal import TerminalEmulator
 
 PULL = "https://example.org/pull/7"
 
@@ -17,7 +17,7 @@ def link(address, text):
 
 
 def fed(text, size=(20, 3)):
-    terminal = Terminal(*size)
+    terminal = TerminalEmulator(*size)
     terminal.feed(text.encode(), 0.0)
     return terminal
 
@@ -47,7 +47,7 @@ def linked(row):
     ids=lambda value: ascii(value[:30]),
 )
 def test_address_when_filtered_then_only_a_safe_one_remains(address, expected):
-    assert passthrough.safe_link(address) == expected
+    assert passthrough.sanitize_link(address) == expected
 
 
 def test_link_when_attributes_are_reset_inside_then_it_lasts_until_it_is_closed():
@@ -63,17 +63,17 @@ def test_link_when_scrolled_off_then_history_keeps_it():
 
 def test_rows_when_sent_then_links_arrive_and_a_reader_that_ignores_them_gets_the_text():
     row = fed(link(PULL, "a") + "b").snapshot(0.0).rows[0]
-    (part,) = lane_wire.parts([(0, row)])
-    assert lane_wire.rows_of(part, 20) == {0: row}
+    (part,) = capsule_protocol.encode_rows([(0, row)])
+    assert capsule_protocol.decode_rows(part, 20) == {0: row}
     assert {len(look) for look in part["looks"]} == {5}
     del part["links"]
-    assert lane_wire.rows_of(part, 20) == {0: tuple(cell._replace(link="") for cell in row)}
+    assert capsule_protocol.decode_rows(part, 20) == {0: tuple(cell._replace(link="") for cell in row)}
 
 
 def test_rows_when_every_cell_has_a_long_link_then_each_part_fits_a_line():
     terminal = fed("".join(link(f"{PULL}/{number:02000}", "x") for number in range(2000)), (1000, 2))
-    parts = list(lane_wire.parts(enumerate(terminal.snapshot(0.0).rows)))
-    assert max(len(lane_wire.line(part)) for part in parts) < lane_wire.LINE_LIMIT
+    parts = list(capsule_protocol.encode_rows(enumerate(terminal.snapshot(0.0).rows)))
+    assert max(len(capsule_protocol.encode_line(part)) for part in parts) < capsule_protocol.LINE_LIMIT
 
 
 def copy(text, selection="c"):
@@ -96,9 +96,9 @@ def copy(text, selection="c"):
     ids=["plain", "newest", "controls", "tmux", "long", "too-long", "primary", "query", "damaged"],
 )
 def test_copy_when_written_in_pieces_then_it_is_taken_once_and_never_answered(output, expected):
-    terminal, data = Terminal(20, 3), output.encode()
+    terminal, data = TerminalEmulator(20, 3), output.encode()
     for piece in (data[:3], data[3:4], data[4:20_000], data[20_000:]):
         terminal.feed(piece, 0.0)
-    assert passthrough.copied_text(terminal.take_copy()) == expected
-    assert (terminal.take_copy(), terminal.replies()) == ("", b"")
+    assert passthrough.decode_clipboard_text(terminal.take_clipboard_write()) == expected
+    assert (terminal.take_clipboard_write(), terminal.take_replies()) == ("", b"")
     assert not "".join(cell.data for cell in terminal.snapshot(0.0).rows[0]).strip()

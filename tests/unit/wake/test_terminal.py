@@ -8,21 +8,21 @@ import sys
 import pytest
 
 from sot_tui.wake.cells import BLANK, Cell
-from sot_tui.wake.grid import Grid
+from sot_tui.wake.grid import ScreenGrid
 from sot_tui.wake.sequences import KEYPAD, MOUSE_SGR, PASTE
-from sot_tui.wake.terminal import Screen, Terminal
+from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 
 COLUMNS, LINES = 20, 6
 
 
-def shown(program: str | bytes, columns: int = COLUMNS, lines: int = LINES) -> Screen:
+def shown(program: str | bytes, columns: int = COLUMNS, lines: int = LINES) -> ScreenSnapshot:
     """Return what a program shows."""
-    terminal = Terminal(columns, lines)
+    terminal = TerminalEmulator(columns, lines)
     terminal.feed(program if isinstance(program, bytes) else program.encode(), now=0.0)
     return terminal.snapshot(now=0.0)
 
 
-def rows(screen: Screen) -> str:
+def rows(screen: ScreenSnapshot) -> str:
     """Return the rows' text, joined by bars, without the blank ones at the end."""
     return "|".join(["".join([cell.data for cell in row]).rstrip(" ") for row in screen.rows]).rstrip("|")
 
@@ -182,7 +182,7 @@ def test_terminal_when_given_a_program_then_it_shows_this(program: str, wanted: 
 
 @pytest.mark.parametrize("program", TABLE, ids=map(ascii, TABLE))
 def test_terminal_when_the_reads_cut_anywhere_then_it_shows_the_same(program: str) -> None:
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     for byte in program.encode():
         terminal.feed(bytes([byte]), now=0.0)
         terminal.snapshot(now=0.0)
@@ -245,36 +245,36 @@ def test_dim_suggestion_when_the_agent_draws_its_own_cursor_then_only_the_cell_u
 
 
 def test_snapshot_when_a_frame_is_not_complete_then_it_is_the_last_complete_one() -> None:
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"before\x1b[?2026h\x1b[2Jhalf", now=1.0)
     assert rows(terminal.snapshot(now=1.5)) == "before"
-    assert terminal.synchronizing(now=1.5)
+    assert terminal.is_synchronizing(now=1.5)
     revision = terminal.revision
     terminal.feed(b" and whole", now=1.6)
     assert terminal.revision == revision
     terminal.feed(b"\x1b[?2026l", now=1.7)
-    assert not terminal.synchronizing(now=1.7)
+    assert not terminal.is_synchronizing(now=1.7)
     assert terminal.revision > revision
     assert rows(terminal.snapshot(now=1.7)) == "      half and whole"
 
 
 def test_snapshot_when_a_frame_never_ends_then_it_is_given_up_after_a_second() -> None:
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"before\x1b[?2026h\rafter!", now=1.0)
     terminal.feed(b"\x1b[?2026h", now=1.9)
     assert rows(terminal.snapshot(now=1.99)) == "before"
     assert rows(terminal.snapshot(now=2.0)) == "after!"
-    assert not terminal.synchronizing(now=2.0)
+    assert not terminal.is_synchronizing(now=2.0)
 
 
 def test_snapshot_when_frames_follow_each_other_in_one_read_then_the_last_complete_one_is_shown() -> None:
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"\x1b[?2026hone\x1b[?2026l\x1b[?2026h\rtwo", now=1.0)
     assert rows(terminal.snapshot(now=1.0)) == "one"
 
 
 def test_frame_when_the_terminal_is_resized_or_reset_then_it_is_not_waited_for() -> None:
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"\x1b[?2026hnew", now=1.0)
     terminal.resize(10, 4)
     assert rows(terminal.snapshot(now=1.0)) == "new"
@@ -286,7 +286,7 @@ def test_frame_when_the_terminal_is_resized_or_reset_then_it_is_not_waited_for()
 
 
 def test_rows_when_nothing_changed_in_them_then_they_are_the_same_objects() -> None:
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"one\r\ntwo\r\nthree", now=0.0)
     before = terminal.snapshot(now=0.0)
     terminal.feed(b"\x1b[2;1HTWO\x1b[1;1Hone", now=0.0)
@@ -296,7 +296,7 @@ def test_rows_when_nothing_changed_in_them_then_they_are_the_same_objects() -> N
 
 
 def test_revision_when_the_same_is_drawn_again_then_it_stays() -> None:
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"one\x1b[31mtwo", now=0.0)
     before = terminal.snapshot(now=0.0)
     terminal.feed(b"\x1b[2J\x1b[H\x1b[mone\x1b[31mtwo", now=0.0)
@@ -313,7 +313,7 @@ def test_revision_when_the_same_is_drawn_again_then_it_stays() -> None:
     ids=ascii,
 )
 def test_revision_when_anything_a_reader_sees_changes_then_it_grows(change: str) -> None:
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     before = terminal.revision
     terminal.feed(change.encode(), now=0.0)
     assert terminal.revision > before
@@ -383,18 +383,18 @@ ANSWERS = {
 
 @pytest.mark.parametrize(("query", "answer"), ANSWERS.items(), ids=map(ascii, ANSWERS))
 def test_query_when_asked_then_it_is_answered_once_or_not_at_all(query: str, answer: bytes) -> None:
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(query.encode(), now=0.0)
-    assert terminal.replies() == answer
-    assert terminal.replies() == b""
+    assert terminal.take_replies() == answer
+    assert terminal.take_replies() == b""
 
 
 def test_answers_when_nobody_takes_them_then_they_are_bounded() -> None:
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"\x1b[c" * 10_000, now=0.0)
-    assert len(terminal.replies()) <= 4096
+    assert len(terminal.take_replies()) <= 4096
     terminal.feed(b"\x1b[c", now=0.0)
-    assert terminal.replies() == b"\x1b[?62;22c"
+    assert terminal.take_replies() == b"\x1b[?62;22c"
 
 
 # -- modes -------------------------------------------------------------------------------------------------------------
@@ -421,7 +421,7 @@ def test_soft_reset_when_asked_for_then_no_text_goes() -> None:
 
 
 def test_full_reset_when_asked_for_then_all_is_as_at_the_start_but_title_and_history() -> None:
-    terminal = Terminal(COLUMNS, 2)
+    terminal = TerminalEmulator(COLUMNS, 2)
     terminal.feed(b"\x1b]2;t\x07a\r\nb\r\nc\x1b[?1049h\x1b[31mx\x1b[2;2r\x1b[?2004h\x1b(0\x1bcq", now=0.0)
     screen = terminal.snapshot(now=0.0)
     assert (rows(screen), screen.title, screen.alternate) == ("q", "t", False)
@@ -433,7 +433,7 @@ def test_full_reset_when_asked_for_then_all_is_as_at_the_start_but_title_and_his
 
 
 def test_history_when_rows_scroll_off_the_main_screen_then_the_last_of_them_are_kept() -> None:
-    terminal = Terminal(COLUMNS, 3, history=3)
+    terminal = TerminalEmulator(COLUMNS, 3, history=3)
     terminal.feed(b"\r\n".join(b"row %d" % number for number in range(9)), now=0.0)
     assert (terminal.history_length, terminal.history_total) == (3, 6)
     kept = terminal.history_rows(-5, 99)
@@ -447,14 +447,14 @@ def test_history_when_rows_scroll_off_the_main_screen_then_the_last_of_them_are_
 
 
 def test_history_when_the_screen_has_another_width_then_its_rows_have_that_too() -> None:
-    terminal = Terminal(4, 1)
+    terminal = TerminalEmulator(4, 1)
     terminal.feed("ab日\r\nc\r\n".encode(), now=0.0)
     terminal.resize(3, 1)
     assert ["".join([cell.data for cell in row]) for row in terminal.history_rows(0, 9)] == ["ab ", "c  "]
 
 
 def test_resize_when_rows_go_then_the_cursor_stays_inside_and_rows_go_into_history() -> None:
-    terminal = Terminal(COLUMNS, 6)
+    terminal = TerminalEmulator(COLUMNS, 6)
     terminal.feed(b"1\r\n2\r\n3\r\n4\r\n5\r\n6", now=0.0)
     terminal.resize(COLUMNS, 3)
     screen = terminal.snapshot(now=0.0)
@@ -468,7 +468,7 @@ def test_resize_when_rows_go_then_the_cursor_stays_inside_and_rows_go_into_histo
 
 
 def test_resize_when_a_row_comes_back_from_history_then_it_was_no_longer_than_it_is() -> None:
-    terminal = Terminal(COLUMNS, 2)
+    terminal = TerminalEmulator(COLUMNS, 2)
     terminal.feed(b"a\r\nb\r\nc", now=0.0)
     terminal.resize(COLUMNS, 3)
     terminal.feed(b"\x1b[2H\bQ", now=0.0)
@@ -476,7 +476,7 @@ def test_resize_when_a_row_comes_back_from_history_then_it_was_no_longer_than_it
 
 
 def test_resize_when_columns_go_then_the_cursor_stays_inside_and_no_half_character_is_left() -> None:
-    terminal = Terminal(COLUMNS, 3)
+    terminal = TerminalEmulator(COLUMNS, 3)
     terminal.feed("123456789日\x1b[15C\x1b7".encode(), now=0.0)
     terminal.resize(10, 3)
     screen = terminal.snapshot(now=0.0)
@@ -486,7 +486,7 @@ def test_resize_when_columns_go_then_the_cursor_stays_inside_and_no_half_charact
 
 
 def test_resize_when_columns_come_then_they_have_tab_stops_and_the_region_is_gone() -> None:
-    terminal = Terminal(10, 3)
+    terminal = TerminalEmulator(10, 3)
     terminal.feed(b"\x1b[2;3r", now=0.0)
     terminal.resize(40, 4)
     terminal.feed(b"\t\t\tx\x1b[4;1H\n", now=0.0)
@@ -495,7 +495,7 @@ def test_resize_when_columns_come_then_they_have_tab_stops_and_the_region_is_gon
 
 
 def test_resize_when_on_the_alternate_screen_then_the_main_one_is_resized_too() -> None:
-    terminal = Terminal(COLUMNS, 4)
+    terminal = TerminalEmulator(COLUMNS, 4)
     terminal.feed(b"1\r\n2\r\n3\x1b[?1049hx", now=0.0)
     terminal.resize(2, 2)
     terminal.feed(b"\x1b[?1049l!", now=0.0)
@@ -504,7 +504,7 @@ def test_resize_when_on_the_alternate_screen_then_the_main_one_is_resized_too() 
 
 
 def test_resize_when_the_alternate_screen_kept_no_cursor_then_the_main_one_loses_no_text() -> None:
-    terminal = Terminal(COLUMNS, 4)
+    terminal = TerminalEmulator(COLUMNS, 4)
     terminal.feed(b"1\r\n2\r\n3\r\n4\x1b[?47h\x1b[H", now=0.0)
     terminal.resize(COLUMNS, 2)
     terminal.feed(b"\x1b[?47l", now=0.0)
@@ -517,7 +517,7 @@ def test_soft_reset_when_on_the_alternate_screen_then_the_main_cursor_comes_back
 
 @pytest.mark.parametrize(("columns", "lines"), [(0, 0), (1, 1), (-3, 7), (1, 9), (500, 1)])
 def test_size_when_it_makes_no_sense_then_nothing_breaks(columns: int, lines: int) -> None:
-    terminal = Terminal(columns, lines)
+    terminal = TerminalEmulator(columns, lines)
     program = "".join(TABLE).encode()
     terminal.feed(program, now=0.0)
     screen = terminal.snapshot(now=0.0)
@@ -538,7 +538,7 @@ def test_cell_when_accents_are_heaped_on_it_then_it_is_bounded() -> None:
 
 
 def test_history_when_every_cell_is_unlike_all_others_then_old_rows_go_first() -> None:
-    terminal = Terminal(80, 24)
+    terminal = TerminalEmulator(80, 24)
     for line in range(400):
         cells = "".join(f"\x1b[38;2;{line % 256};{line // 256};{column}mx" for column in range(80))
         terminal.feed(cells.encode() + b"\r\n", now=0.0)
@@ -558,13 +558,13 @@ def test_terminal_when_loaded_alone_then_it_is_light() -> None:
 
 def wrapped(*steps: bytes | tuple[int, int], columns: int = 4, lines: int = 4) -> tuple[tuple[int, ...], list[int]]:
     """Return how far each row of the screen, and of history, goes on in the next one after writes and resizes."""
-    terminal = Terminal(columns, lines)
+    terminal = TerminalEmulator(columns, lines)
     for step in steps:
         if isinstance(step, bytes):
             terminal.feed(step, now=0.0)
         else:
             terminal.resize(*step)
-    return terminal.snapshot(now=0.0).wrapped, terminal.history_wrapped(0, 99)
+    return terminal.snapshot(now=0.0).wrapped, terminal.history_wrap_counts(0, 99)
 
 
 def test_wrapped_when_text_goes_past_the_edge_then_its_row_goes_on_and_no_other() -> None:
@@ -625,16 +625,16 @@ def test_wide_character_when_it_is_as_wide_as_the_screen_then_it_is_shown(column
 
 def test_cells_when_a_mark_is_heaped_on_one_then_each_counts_as_made() -> None:
     """What is made is what bounds the history: a cell that is not counted is one that may be held for ever."""
-    grid = Grid(20, 6, 10)
+    grid = ScreenGrid(20, 6, 10)
     grid.draw("e")
-    made = grid.palette.made
+    made = grid.palette.cells_created
     grid.draw("\u0301")
     grid.draw("\u0302")
-    assert grid.palette.made == made + 2
+    assert grid.palette.cells_created == made + 2
 
 
 def test_resize_when_columns_come_then_the_new_ones_alone_have_stops_of_their_own() -> None:
-    terminal = Terminal(16, 4)
+    terminal = TerminalEmulator(16, 4)
     terminal.feed(b"\x1b[3g", 0.0)
     terminal.resize(32, 4)
     terminal.feed(b"\tx\ty", 0.0)
@@ -643,7 +643,7 @@ def test_resize_when_columns_come_then_the_new_ones_alone_have_stops_of_their_ow
 
 @pytest.mark.parametrize("columns", [5, 6, 7, 20, 80, 81])
 def test_history_when_a_row_was_mostly_blank_then_its_text_and_its_looks_come_back_whole(columns: int) -> None:
-    terminal = Terminal(columns, 2)
+    terminal = TerminalEmulator(columns, 2)
     terminal.feed(b"ab\r\n\x1b[44m\x1b[K\x1b[m\r\n" + b"x" * columns + b"\r\n\r\n", 0.0)
     kept = terminal.history_rows(0, 3)
     assert ["".join(cell.data for cell in row).rstrip() for row in kept] == ["ab", "", "x" * columns]
@@ -664,7 +664,7 @@ def test_history_when_a_row_was_mostly_blank_then_its_text_and_its_looks_come_ba
 def test_tab_when_the_screen_had_another_width_then_a_stop_is_inside_it(
     columns: int, before: bytes, size: int, after: bytes, shows: str
 ) -> None:
-    terminal = Terminal(columns, 4)
+    terminal = TerminalEmulator(columns, 4)
     terminal.feed(before, 0.0)
     terminal.resize(size, 4)
     terminal.feed(after, 0.0)
@@ -675,16 +675,16 @@ def test_tab_when_the_screen_had_another_width_then_a_stop_is_inside_it(
 
 
 def test_snapshot_when_nothing_was_written_yet_then_it_is_a_blank_screen() -> None:
-    screen = Terminal(4, 2).snapshot(0.0)
+    screen = TerminalEmulator(4, 2).snapshot(0.0)
     assert (screen.columns, screen.lines, screen.rows) == (4, 2, ((BLANK,) * 4,) * 2)
 
 
 def test_frame_when_a_second_has_passed_then_it_is_waited_for_no_more_and_the_next_one_is_a_frame_of_its_own() -> None:
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"\x1b[?2026ha", 2.0)
-    assert terminal.synchronizing(2.999)
+    assert terminal.is_synchronizing(2.999)
     assert rows(terminal.snapshot(2.999)) == ""
-    assert not terminal.synchronizing(3.0)
+    assert not terminal.is_synchronizing(3.0)
     assert rows(terminal.snapshot(3.0)) == "a"
     terminal.feed(b"\x1b[?2026hb", 4.0)
     terminal.feed(b"\x1b[?2026hc", 6.0)
@@ -697,12 +697,12 @@ def test_cursor_when_its_shape_is_chosen_then_only_a_known_one_counts(shape: str
 
 
 def test_sequences_when_each_is_another_then_few_are_remembered_and_each_does_what_it_says() -> None:
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     kept = []
     for number in range(6000):
         terminal.feed(f"\x1b[1;{number}H".encode(), 0.0)
         assert terminal.snapshot(0.0).cursor_x == min(max(1, number), COLUMNS) - 1
-        kept.append(len(terminal._plans))
+        kept.append(len(terminal._csi_cache))
     assert max(kept) == 2048
 
 
@@ -713,11 +713,11 @@ def test_titles_when_more_are_put_aside_than_are_kept_then_the_first_ten_come_ba
 
 
 def test_answers_when_they_are_as_many_bytes_as_may_wait_then_the_last_one_is_whole() -> None:
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"\x1b[5n" * 2000, 0.0)
-    assert terminal.replies() == b"\x1b[0n" * 1024
+    assert terminal.take_replies() == b"\x1b[0n" * 1024
     terminal.feed(b"\x1b[5n", 0.0)
-    assert terminal.replies() == b"\x1b[0n"
+    assert terminal.take_replies() == b"\x1b[0n"
 
 
 def test_title_when_it_holds_controls_at_the_ends_of_their_ranges_then_none_of_them_is_kept() -> None:
@@ -741,7 +741,7 @@ def test_title_when_it_holds_controls_at_the_ends_of_their_ranges_then_none_of_t
     ],
 )
 def test_sequence_when_it_is_long_or_odd_then_the_reads_make_no_difference(program: str, wanted: str) -> None:
-    whole, cut = shown(program), Terminal(COLUMNS, LINES)
+    whole, cut = shown(program), TerminalEmulator(COLUMNS, LINES)
     for byte in program.encode():
         cut.feed(bytes([byte]), 0.0)
     assert rows(whole) == rows(cut.snapshot(0.0)) == wanted
@@ -749,7 +749,7 @@ def test_sequence_when_it_is_long_or_odd_then_the_reads_make_no_difference(progr
 
 
 def test_sequence_when_it_has_a_blank_and_a_read_cuts_it_then_the_blank_is_a_part_of_it() -> None:
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     for part in (b"\x1b[4", b" ", b"q"):
         terminal.feed(part, 0.0)
     assert terminal.snapshot(0.0).cursor_shape == 4
@@ -760,7 +760,7 @@ def test_command_when_it_is_as_long_as_is_kept_then_it_counts_and_a_longer_one_m
     length: int, kept: bool
 ) -> None:
     payload = "2;title" if kept else "2;"
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(f"\x1b]{payload}{'t' * (length - len(payload))}\x07x".encode(), 0.0)
     assert (terminal.snapshot(0.0).title != "") is kept
     assert rows(terminal.snapshot(0.0)) == "x"

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.wake.terminal import Screen, Terminal
+from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -28,11 +28,11 @@ _ATTRIBUTES: dict[str, Callable[[Cell], object]] = {
 }
 
 
-def replayed(entry: dict[str, Any], moments: list[float]) -> Iterator[Screen]:
+def replayed(entry: dict[str, Any], moments: list[float]) -> Iterator[ScreenSnapshot]:
     """Return the screen at some moments of a recording, and at its end."""
     with (FOLDER / entry["file"]).open(encoding="utf-8") as file:
         head, *events = map(json.loads, file)
-    terminal = Terminal(head["width"], head["height"])
+    terminal = TerminalEmulator(head["width"], head["height"])
     moments = list(moments)
     now = 0.0
     for now, kind, data in events:
@@ -45,7 +45,7 @@ def replayed(entry: dict[str, Any], moments: list[float]) -> Iterator[Screen]:
     yield terminal.snapshot(now)
 
 
-def _text(screen: Screen) -> list[str]:
+def _text(screen: ScreenSnapshot) -> list[str]:
     return ["".join([cell.data for cell in row]).rstrip(" ") for row in screen.rows]
 
 
@@ -61,7 +61,7 @@ def _spans(row: tuple[Cell, ...], has: Callable[[Cell], object]) -> list[list[in
     return spans
 
 
-def _hold(screen: Screen, shown: dict[str, Any]) -> None:
+def _hold(screen: ScreenSnapshot, shown: dict[str, Any]) -> None:
     rows = _text(screen)
     assert list(map(_composed, rows)) == list(map(_composed, shown["screen"]))
     cursor = shown["cursor"]

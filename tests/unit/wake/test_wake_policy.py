@@ -7,13 +7,20 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.wake import policy, prompt, replay
-from sot_tui.wake.policy import Act, Due, RowFacts, Rung, Sight, Stretch
-from sot_tui.wake.prompt import WAKE_LINE, Verdict
-from sot_tui.wake.terminal import Terminal
-from sot_tui.wake.typist import Enter, Goal, Stop, Type, Typist, Wait
+from sot_tui.wake.attempt import PressEnterStep, StopStep, TypeLineStep, WaitStep, WakeAttempt, WakeGoal
+from sot_tui.wake.policy import (
+    DueWakeAction,
+    LastWake,
+    RowWakeContext,
+    StillnessTracker,
+    TerminalObservation,
+    WakeAction,
+)
+from sot_tui.wake.prompt import WAKE_LINE, PromptVerdict
+from sot_tui.wake.terminal import TerminalEmulator
 
 if TYPE_CHECKING:
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.wake.terminal import ScreenSnapshot
 
 COLUMNS, LINES = 80, 12
 RULE = "─" * COLUMNS
@@ -28,9 +35,9 @@ def screen(
     at: tuple[int, int] = (0, 2),
     osc: str = "",
     columns: int = COLUMNS,
-) -> Screen:
+) -> ScreenSnapshot:
     """Return a screen with a box: the rows of it, its rules, what is below, and the cursor in it by row and column."""
-    terminal = Terminal(columns, LINES)
+    terminal = TerminalEmulator(columns, LINES)
     rows = [*([""] * (LINES - 2 - len(box) - len(below))), above, *box, under, *below]
     drawn = "\r\n".join(rows)
     first = LINES - 1 - len(box) - len(below)
@@ -38,11 +45,11 @@ def screen(
     return terminal.snapshot(0.0)
 
 
-def free(**more: object) -> Screen:
+def free(**more: object) -> ScreenSnapshot:
     return screen(FREE, **more)  # type: ignore[arg-type]
 
 
-def holding(text: str = WAKE_LINE) -> Screen:
+def holding(text: str = WAKE_LINE) -> ScreenSnapshot:
     return screen(f"❯\u00a0{text}\x1b[7m \x1b[27m", at=(0, 2 + len(text)))
 
 
@@ -63,9 +70,9 @@ def holding(text: str = WAKE_LINE) -> Screen:
         screen("❯\u00a0", above="─" * 40, under="─" * 40, columns=40),
     ],
 )
-def test_prompt_when_free_then_nothing_is_against_it(shown: Screen) -> None:
+def test_prompt_when_free_then_nothing_is_against_it(shown: ScreenSnapshot) -> None:
     """WAK-02: a prompt that shows only dim text, such as a suggestion, is free."""
-    assert prompt.read(shown).verdict is Verdict.FREE, prompt.read(shown).reason
+    assert prompt.read_claude_prompt(shown).verdict is PromptVerdict.FREE, prompt.read_claude_prompt(shown).reason
 
 
 REFUSED = {
@@ -106,12 +113,12 @@ REFUSED = {
 def test_prompt_when_it_is_not_clearly_free_then_it_is_refused_and_the_reason_said(case: str) -> None:
     """WAK-02: a draft blocks the wake regardless of the cursor's position."""
     shown, reason = REFUSED[case]
-    found = prompt.read(shown)
-    assert (found.verdict, found.reason) == (Verdict.REFUSED, reason)
+    found = prompt.read_claude_prompt(shown)
+    assert (found.verdict, found.reason) == (PromptVerdict.REFUSED, reason)
 
 
 def test_prompt_when_the_box_holds_just_the_line_then_it_says_so() -> None:
-    assert prompt.read(holding()).verdict is Verdict.HOLDS
+    assert prompt.read_claude_prompt(holding()).verdict is PromptVerdict.HOLDS
 
 
 # -- conditions and vetoes --------------------------------------------------------------------------------------------
@@ -119,82 +126,86 @@ def test_prompt_when_the_box_holds_just_the_line_then_it_says_so() -> None:
 STILL = policy.STILL_SECS
 
 
-def judged(shown: Screen, *, row: RowFacts | None = None, still_s: float = STILL, **sight: Any) -> tuple[Act, str]:
-    found = policy.judge(Sight(shown, **sight), row or RowFacts(), still_s)
-    return found.act, found.reason
+def judged(
+    shown: ScreenSnapshot, *, row: RowWakeContext | None = None, still_s: float = STILL, **sight: Any
+) -> tuple[WakeAction, str]:
+    found = policy.decide_wake(TerminalObservation(shown, **sight), row or RowWakeContext(), still_s)
+    return found.action, found.reason
 
 
 def test_judge_when_free_and_still_then_type_and_with_the_line_in_the_box_enter() -> None:
-    assert judged(free()) == (Act.TYPE, "")
-    assert judged(holding()) == (Act.ENTER, "")
+    assert judged(free()) == (WakeAction.TYPE, "")
+    assert judged(holding()) == (WakeAction.ENTER, "")
 
 
 @pytest.mark.parametrize("shown", [free(), holding()])
-def test_judge_when_not_still_for_a_second_and_a_half_then_no(shown: Screen) -> None:
+def test_judge_when_not_still_for_a_second_and_a_half_then_no(shown: ScreenSnapshot) -> None:
     """WAK-03: the wake waits until the screen has been unchanged for 1.5 s."""
-    assert judged(shown, still_s=1.49) == (Act.NO, policy.MOVING)
-    assert judged(shown, still_s=1.5)[0] is not Act.NO
+    assert judged(shown, still_s=1.49) == (WakeAction.NO, policy.SCREEN_CHANGING)
+    assert judged(shown, still_s=1.5)[0] is not WakeAction.NO
 
 
 ROWS = {
-    "codex": (RowFacts("codex"), "codex: never typed into"),
-    "a shell": (RowFacts("shell"), "shell: never typed into"),
-    "vim": (RowFacts(vim=True), policy.VIM),
-    "stop hook": (RowFacts(stop_age=59.9), policy.STOP_HOOK),
-    "stop hook just ahead of our clock": (RowFacts(stop_age=-1.0), policy.STOP_HOOK),
-    "floor with a heartbeat": (RowFacts(floor_age=19.9), "a turn is at work (fresh heartbeat)"),
+    "codex": (RowWakeContext("codex"), "codex: never typed into"),
+    "a shell": (RowWakeContext("shell"), "shell: never typed into"),
+    "vim": (RowWakeContext(vim=True), policy.VIM),
+    "stop hook": (RowWakeContext(stop_age=59.9), policy.STOP_HOOK),
+    "stop hook just ahead of our clock": (RowWakeContext(stop_age=-1.0), policy.STOP_HOOK),
+    "floor with a heartbeat": (RowWakeContext(floor_age=19.9), "a turn is at work (fresh heartbeat)"),
 }
 
 
 @pytest.mark.parametrize("case", ROWS)
 def test_judge_when_the_row_forbids_it_then_no_and_why(case: str) -> None:
     row, reason = ROWS[case]
-    assert judged(free(), row=row) == judged(holding(), row=row) == (Act.NO, reason)
+    assert judged(free(), row=row) == judged(holding(), row=row) == (WakeAction.NO, reason)
 
 
-@pytest.mark.parametrize("row", [RowFacts(stop_age=60.0), RowFacts(stop_age=-1.1), RowFacts(floor_age=20.0)])
-def test_judge_when_a_mark_is_old_or_of_a_wrong_clock_then_it_holds_nothing(row: RowFacts) -> None:
+@pytest.mark.parametrize(
+    "row", [RowWakeContext(stop_age=60.0), RowWakeContext(stop_age=-1.1), RowWakeContext(floor_age=20.0)]
+)
+def test_judge_when_a_mark_is_old_or_of_a_wrong_clock_then_it_holds_nothing(row: RowWakeContext) -> None:
     """WAK-13: `stop_at` stops blocking the wake after 60 seconds."""
-    assert judged(free(), row=row) == (Act.TYPE, "")
+    assert judged(free(), row=row) == (WakeAction.TYPE, "")
 
 
 SIGHTS: dict[str, tuple[dict[str, Any], str]] = {
-    "lag": ({"lag": 1}, policy.LAGS),
-    "in a frame": ({"synchronizing": True}, policy.LAGS),
+    "lag": ({"lag": 1}, policy.SCREEN_LAGGING),
+    "in a frame": ({"synchronizing": True}, policy.SCREEN_LAGGING),
     "unread keys": ({"queued": 1}, policy.UNREAD_KEYS),
-    "a person": ({"person_s": 2.4}, policy.PERSON),
+    "a person": ({"person_s": 2.4}, policy.USER_TYPING),
 }
 
 
 @pytest.mark.parametrize("case", SIGHTS)
 def test_judge_when_the_sight_is_not_whole_or_somebody_types_then_no_and_why(case: str) -> None:
     sight, reason = SIGHTS[case]
-    assert judged(free(), **sight) == judged(holding(), **sight) == (Act.NO, reason)
+    assert judged(free(), **sight) == judged(holding(), **sight) == (WakeAction.NO, reason)
 
 
 def test_judge_when_the_person_is_gone_for_long_enough_then_yes() -> None:
-    assert judged(free(), person_s=2.5) == (Act.TYPE, "")
+    assert judged(free(), person_s=2.5) == (WakeAction.TYPE, "")
 
 
 AGENTS = ("  x", "  ● main", "  ◯ general-purpose")
 GRAY = "\x1b[38;5;246m❯\x1b[39m\u00a0"
 WORK = {
-    "colour": (screen(GRAY), "colour of the prompt", policy.STRONG_SECS),
-    "dim glyph": (screen("\x1b[2m❯\x1b[22m\u00a0"), "colour of the prompt", policy.STRONG_SECS),
-    "hint": (free(below=("  manual · esc to interrupt",)), "interrupt hint", policy.STRONG_SECS),
+    "colour": (screen(GRAY), "colour of the prompt", policy.STRONG_EVIDENCE_SECS),
+    "dim glyph": (screen("\x1b[2m❯\x1b[22m\u00a0"), "colour of the prompt", policy.STRONG_EVIDENCE_SECS),
+    "hint": (free(below=("  manual · esc to interrupt",)), "interrupt hint", policy.STRONG_EVIDENCE_SECS),
     "hint below a status line": (
         free(below=("  mine", "  manual · esc to interrupt")),
         "interrupt hint",
-        policy.STRONG_SECS,
+        policy.STRONG_EVIDENCE_SECS,
     ),
     "queued": (
         screen("❯\u00a0\x1b[2mPress up to edit queued messages\x1b[22m"),
         "messages are queued",
-        policy.STRONG_SECS,
+        policy.STRONG_EVIDENCE_SECS,
     ),
-    "title": (free(osc="\x1b]0;◐ Claude Code\x07"), "title", policy.WEAK_SECS),
-    "title of an older version": (free(osc="\x1b]0;⠂ Claude Code\x07"), "title", policy.WEAK_SECS),
-    "status": (free(osc="\x1b]7501;state=working\x07"), "status report: working", policy.WEAK_SECS),
+    "title": (free(osc="\x1b]0;◐ Claude Code\x07"), "title", policy.WEAK_EVIDENCE_SECS),
+    "title of an older version": (free(osc="\x1b]0;⠂ Claude Code\x07"), "title", policy.WEAK_EVIDENCE_SECS),
+    "status": (free(osc="\x1b]7501;state=working\x07"), "status report: working", policy.WEAK_EVIDENCE_SECS),
     "title beside background agents": (
         free(osc="\x1b]0;◑ Claude Code\x07", below=AGENTS),
         "title",
@@ -212,35 +223,35 @@ WORK = {
 def test_judge_when_work_is_seen_then_it_is_a_veto_with_its_name_and_not_for_good(case: str) -> None:
     """A veto makes the wake stricter; none leaves an idle row deaf for ever."""
     shown, name, until = WORK[case]
-    assert judged(shown) == (Act.NO, f"a turn is at work ({name})")
-    assert judged(shown, still_s=until - 0.1) == (Act.NO, f"a turn is at work ({name})")
-    assert judged(shown, still_s=until) == (Act.TYPE, "")
+    assert judged(shown) == (WakeAction.NO, f"a turn is at work ({name})")
+    assert judged(shown, still_s=until - 0.1) == (WakeAction.NO, f"a turn is at work ({name})")
+    assert judged(shown, still_s=until) == (WakeAction.TYPE, "")
 
 
 def test_judge_when_the_status_report_says_blocked_then_no() -> None:
     shown = free(osc="\x1b]7501;state=blocked:kind=permission\x07")
-    assert judged(shown, still_s=1000.0) == (Act.NO, "a turn is at work (status report: blocked)")
+    assert judged(shown, still_s=1000.0) == (WakeAction.NO, "a turn is at work (status report: blocked)")
 
 
 @pytest.mark.parametrize("state", ["idle", "done", "error"])
 def test_judge_when_the_agent_reports_no_work_then_yes(state: str) -> None:
     shown = free(osc=f"\x1b]7501;state={state}:app=claude-code\x07\x1b]0;✳ Claude Code\x07")
-    assert judged(shown) == (Act.TYPE, "")
+    assert judged(shown) == (WakeAction.TYPE, "")
 
 
 def test_judge_when_only_seldom_looks_saw_rest_then_nothing_is_typed_yet() -> None:
     """Looks that lie seconds apart may miss a change: they weaken a veto and never make up for the hold."""
     shown, _, until = WORK["title"]
-    assert policy.judge(Sight(shown), RowFacts(), 1.0, until).reason == policy.MOVING
-    assert policy.judge(Sight(shown), RowFacts(), 1.5, until).act is Act.TYPE
+    assert policy.decide_wake(TerminalObservation(shown), RowWakeContext(), 1.0, until).reason == policy.SCREEN_CHANGING
+    assert policy.decide_wake(TerminalObservation(shown), RowWakeContext(), 1.5, until).action is WakeAction.TYPE
 
 
 def test_stretch_when_the_watched_part_changes_then_it_begins_anew_and_the_footer_is_not_watched() -> None:
     """WAK-03: changes in the footer under the input box are ignored."""
-    stretch = Stretch().watched(free(below=AGENTS), 1.0)
-    assert stretch.watched(free(below=("  x", "  ● main", "  ◯ general-purpose 4s")), 2.0).since == 1.0
-    assert stretch.watched(free(above="─" * 70 + " label " + "─" * 3, below=AGENTS), 3.0).since == 3.0
-    assert stretch.watched(free(at=(0, 1), below=AGENTS), 4.0).since == 4.0
+    stretch = StillnessTracker().observe(free(below=AGENTS), 1.0)
+    assert stretch.observe(free(below=("  x", "  ● main", "  ◯ general-purpose 4s")), 2.0).since == 1.0
+    assert stretch.observe(free(above="─" * 70 + " label " + "─" * 3, below=AGENTS), 3.0).since == 3.0
+    assert stretch.observe(free(at=(0, 1), below=AGENTS), 4.0).since == 4.0
 
 
 # -- the mail -------------------------------------------------------------------------------------------------------
@@ -249,107 +260,110 @@ def test_stretch_when_the_watched_part_changes_then_it_begins_anew_and_the_foote
 @pytest.mark.parametrize(
     ("unread", "newest", "rung", "now", "due"),
     [
-        (0, 0, None, 0.0, Due.NOTHING),
-        (1, 5, None, 0.0, Due.WAKE),
-        (1, 5, Rung(5, 0.0), 599.9, Due.NOTHING),
-        (1, 5, Rung(5, 0.0), 600.0, Due.WAKE),
-        (2, 6, Rung(5, 0.0), 1.0, Due.WAKE),
-        (0, 0, Rung(5, 0.0), 1.0, Due.FORGET),
-        (1, 5, Rung(5, 0.0, owed=True), 1.0, Due.COMPLETE),
-        (0, 0, Rung(5, 0.0, owed=True), 1.0, Due.COMPLETE),
-        (2, 6, Rung(5, 0.0, owed=True), 1.0, Due.COMPLETE),
-        (1, 5, Rung(5, 0.0, owed=True, not_before=10.0), 9.9, Due.NOTHING),
-        (1, 5, Rung(5, 0.0, owed=True, not_before=10.0), 10.0, Due.COMPLETE),
-        (1, 5, Rung(5, 0.0, owed=True), 600.0, Due.WAKE),
-        (0, 0, Rung(5, 0.0, owed=True), 600.0, Due.FORGET),
+        (0, 0, None, 0.0, DueWakeAction.NOTHING),
+        (1, 5, None, 0.0, DueWakeAction.WAKE),
+        (1, 5, LastWake(5, 0.0), 599.9, DueWakeAction.NOTHING),
+        (1, 5, LastWake(5, 0.0), 600.0, DueWakeAction.WAKE),
+        (2, 6, LastWake(5, 0.0), 1.0, DueWakeAction.WAKE),
+        (0, 0, LastWake(5, 0.0), 1.0, DueWakeAction.FORGET),
+        (1, 5, LastWake(5, 0.0, enter_pending=True), 1.0, DueWakeAction.COMPLETE),
+        (0, 0, LastWake(5, 0.0, enter_pending=True), 1.0, DueWakeAction.COMPLETE),
+        (2, 6, LastWake(5, 0.0, enter_pending=True), 1.0, DueWakeAction.COMPLETE),
+        (1, 5, LastWake(5, 0.0, enter_pending=True, not_before=10.0), 9.9, DueWakeAction.NOTHING),
+        (1, 5, LastWake(5, 0.0, enter_pending=True, not_before=10.0), 10.0, DueWakeAction.COMPLETE),
+        (1, 5, LastWake(5, 0.0, enter_pending=True), 600.0, DueWakeAction.WAKE),
+        (0, 0, LastWake(5, 0.0, enter_pending=True), 600.0, DueWakeAction.FORGET),
     ],
 )
 def test_due_when_mail_and_memory_are_so_then_that_is_due(
-    unread: int, newest: int, rung: Rung | None, now: float, due: Due
+    unread: int, newest: int, rung: LastWake | None, now: float, due: DueWakeAction
 ) -> None:
     """WAK-08, WAK-09: each batch gets one notice and a reminder after ten minutes; a pending Enter comes first."""
-    assert policy.due(unread, newest, rung, now) is due
+    assert policy.due_action(unread, newest, rung, now) is due
 
 
 # -- one attempt ----------------------------------------------------------------------------------------------------
 
 
-def _typed(goal: Goal = Goal.WAKE) -> Typist:
-    typist = Typist(goal, RowFacts(), 0.0)
-    assert typist.step(Sight(free()), 0.0) == Wait(policy.MOVING)
-    assert isinstance(typist.step(Sight(free()), 1.5), Type)
+def _typed(goal: WakeGoal = WakeGoal.WAKE) -> WakeAttempt:
+    typist = WakeAttempt(goal, RowWakeContext(), 0.0)
+    assert typist.next_step(TerminalObservation(free()), 0.0) == WaitStep(policy.SCREEN_CHANGING)
+    assert isinstance(typist.next_step(TerminalObservation(free()), 1.5), TypeLineStep)
     return typist
 
 
 def test_typist_when_the_line_stands_alone_then_enter_and_the_end() -> None:
     typist = _typed()
-    assert typist.owes_enter
-    assert typist.step(Sight(free()), 1.6) == Wait("the line is not in the box yet")
-    assert isinstance(typist.step(Sight(holding()), 1.7), Enter)
-    assert typist.step(Sight(free()), 1.8) == Stop("")
-    assert not typist.owes_enter
+    assert typist.enter_pending
+    assert typist.next_step(TerminalObservation(free()), 1.6) == WaitStep("the line is not in the box yet")
+    assert isinstance(typist.next_step(TerminalObservation(holding()), 1.7), PressEnterStep)
+    assert typist.next_step(TerminalObservation(free()), 1.8) == StopStep("")
+    assert not typist.enter_pending
 
 
 @pytest.mark.parametrize(
     "seen",
     [
-        Sight(holding(f"{WAKE_LINE} x")),
-        Sight(free()),
-        Sight(holding(), lag=1),
-        Sight(holding(), synchronizing=True),
-        Sight(holding(), queued=1),
-        Sight(holding(), person_s=0.1),
+        TerminalObservation(holding(f"{WAKE_LINE} x")),
+        TerminalObservation(free()),
+        TerminalObservation(holding(), lag=1),
+        TerminalObservation(holding(), synchronizing=True),
+        TerminalObservation(holding(), queued=1),
+        TerminalObservation(holding(), user_idle_s=0.1),
     ],
 )
-def test_typist_when_the_line_is_not_seen_alone_then_no_enter_and_it_is_owed(seen: Sight) -> None:
+def test_typist_when_the_line_is_not_seen_alone_then_no_enter_and_it_is_owed(seen: TerminalObservation) -> None:
     """WAK-09: Enter is sent only when the prompt contains the notice and nothing else."""
     typist = _typed()
-    assert isinstance(typist.step(seen, 2.0), Wait)
-    assert isinstance(typist.step(seen._replace(person_s=seen.person_s and 2.0), 4.5), Stop)
-    assert typist.owes_enter
+    assert isinstance(typist.next_step(seen, 2.0), WaitStep)
+    assert isinstance(typist.next_step(seen._replace(user_idle_s=seen.user_idle_s and 2.0), 4.5), StopStep)
+    assert typist.enter_pending
 
 
 def test_typist_when_the_screen_had_changed_at_the_key_then_nothing_was_typed_and_the_hold_begins_anew() -> None:
     typist = _typed()
-    typist.missed()
-    assert not typist.owes_enter
+    typist.undo_step()
+    assert not typist.enter_pending
     moved = free(above="─" * 70 + " label " + "─" * 3)
-    assert typist.step(Sight(moved), 1.6) == Wait(policy.MOVING)
-    assert isinstance(typist.step(Sight(moved), 3.1), Type)
+    assert typist.next_step(TerminalObservation(moved), 1.6) == WaitStep(policy.SCREEN_CHANGING)
+    assert isinstance(typist.next_step(TerminalObservation(moved), 3.1), TypeLineStep)
 
 
 def test_typist_when_enter_was_missed_then_it_is_owed_until_it_is_sent() -> None:
     typist = _typed()
-    assert isinstance(typist.step(Sight(holding()), 1.7), Enter)
-    typist.missed()
-    assert typist.owes_enter
-    assert isinstance(typist.step(Sight(holding()), 1.8), Enter)
+    assert isinstance(typist.next_step(TerminalObservation(holding()), 1.7), PressEnterStep)
+    typist.undo_step()
+    assert typist.enter_pending
+    assert isinstance(typist.next_step(TerminalObservation(holding()), 1.8), PressEnterStep)
 
 
 def test_typist_when_enter_leaves_the_line_there_then_it_is_owed_again() -> None:
     typist = _typed()
-    assert isinstance(typist.step(Sight(holding()), 1.7), Enter)
-    assert isinstance(typist.step(Sight(holding()), 3.1), Wait)
-    assert isinstance(typist.step(Sight(holding()), 3.2), Stop)
-    assert typist.owes_enter
+    assert isinstance(typist.next_step(TerminalObservation(holding()), 1.7), PressEnterStep)
+    assert isinstance(typist.next_step(TerminalObservation(holding()), 3.1), WaitStep)
+    assert isinstance(typist.next_step(TerminalObservation(holding()), 3.2), StopStep)
+    assert typist.enter_pending
 
 
 def test_typist_when_only_enter_is_due_then_a_free_box_gets_nothing() -> None:
-    typist = Typist(Goal.COMPLETE, RowFacts(), 0.0)
-    typist.step(Sight(free()), 0.0)
-    assert isinstance(typist.step(Sight(free()), 1.5), Stop)
+    typist = WakeAttempt(WakeGoal.COMPLETE, RowWakeContext(), 0.0)
+    typist.next_step(TerminalObservation(free()), 0.0)
+    assert isinstance(typist.next_step(TerminalObservation(free()), 1.5), StopStep)
     assert typist.found_free
-    held = Typist(Goal.COMPLETE, RowFacts(), 0.0)
-    held.step(Sight(holding()), 0.0)
-    assert isinstance(held.step(Sight(holding()), 1.5), Enter)
+    held = WakeAttempt(WakeGoal.COMPLETE, RowWakeContext(), 0.0)
+    held.next_step(TerminalObservation(holding()), 0.0)
+    assert isinstance(held.next_step(TerminalObservation(holding()), 1.5), PressEnterStep)
 
 
 def test_typist_when_the_screen_never_rests_then_it_is_left_to_the_next_tick() -> None:
-    typist = Typist(Goal.WAKE, RowFacts(), 0.0)
-    steps = [typist.step(Sight(free(above="─" * (40 + at) + " a " + "─" * (37 - at))), at * 0.5) for at in range(10)]
-    assert all(isinstance(step, Wait) for step in steps[:8])
-    assert isinstance(steps[8], Stop)
-    assert steps[8].reason == policy.MOVING
+    typist = WakeAttempt(WakeGoal.WAKE, RowWakeContext(), 0.0)
+    steps = [
+        typist.next_step(TerminalObservation(free(above="─" * (40 + at) + " a " + "─" * (37 - at))), at * 0.5)
+        for at in range(10)
+    ]
+    assert all(isinstance(step, WaitStep) for step in steps[:8])
+    assert isinstance(steps[8], StopStep)
+    assert steps[8].reason == policy.SCREEN_CHANGING
 
 
 # -- edges, and what a person is told -------------------------------------------------------------------------------
@@ -363,12 +377,14 @@ def test_work_when_the_title_begins_with_a_sign_of_the_turning_dots_then_a_turn_
     sign: str, works: bool
 ) -> None:
     shown = free(osc=f"\x1b]0;{sign} words\x07")
-    found = policy.work_seen(Sight(shown), RowFacts(), prompt.read(shown), 0.0)
+    found = policy.find_work_evidence(
+        TerminalObservation(shown), RowWakeContext(), prompt.read_claude_prompt(shown), 0.0
+    )
     assert found == ("title" if works else "")
 
 
-def drawn(*lines: str) -> Screen:
-    terminal = Terminal(COLUMNS, LINES)
+def drawn(*lines: str) -> ScreenSnapshot:
+    terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed("\r\n".join(lines).encode(), 0.0)
     return terminal.snapshot(0.0)
 
@@ -376,90 +392,90 @@ def drawn(*lines: str) -> Screen:
 @pytest.mark.parametrize(
     ("lines", "row", "reason"),
     [
-        (("$ ls",), RowFacts(), prompt.NO_BOX),
-        (("$ ls",), RowFacts(dialog=True), policy.DIALOG_OPEN),
+        (("$ ls",), RowWakeContext(), prompt.NO_BOX),
+        (("$ ls",), RowWakeContext(dialog=True), policy.DIALOG_OPEN),
         (
             (RULE, " Bash command", "", " Do you want to proceed?", " ❯ 1. Yes", "   2. No", "   Esc to cancel"),
-            RowFacts(),
+            RowWakeContext(),
             policy.DIALOG_OPEN,
         ),
     ],
 )
 def test_judge_when_there_is_no_box_then_a_dialog_is_said_only_where_one_waits(
-    lines: tuple[str, ...], row: RowFacts, reason: str
+    lines: tuple[str, ...], row: RowWakeContext, reason: str
 ) -> None:
-    judged = policy.judge(Sight(drawn(*lines)), row, 60.0)
-    assert (judged.act, judged.reason) == (Act.NO, reason)
+    judged = policy.decide_wake(TerminalObservation(drawn(*lines)), row, 60.0)
+    assert (judged.action, judged.reason) == (WakeAction.NO, reason)
 
 
 @pytest.mark.parametrize(("width", "rows"), [(42, 1), (41, 2), (22, 2), (21, 3), (14, 3), (13, 4), (11, 4), (1, 4)])
 def test_room_when_a_box_is_just_wide_enough_then_the_line_takes_no_row_more(width: int, rows: int) -> None:
     """Its words as they are wrapped: `[sot-comm] you` has 14 signs, `mail: run comm-poll.sh` 22, the whole line 42."""
-    assert prompt.room(width) == rows
+    assert prompt.wake_line_height(width) == rows
 
 
-@pytest.mark.parametrize(("columns", "verdict"), [(18, Verdict.FREE), (17, Verdict.REFUSED)])
+@pytest.mark.parametrize(("columns", "verdict"), [(18, PromptVerdict.FREE), (17, PromptVerdict.REFUSED)])
 def test_prompt_when_the_line_just_fits_its_rows_then_it_is_free_and_in_a_narrower_box_not(
-    columns: int, verdict: Verdict
+    columns: int, verdict: PromptVerdict
 ) -> None:
     rule = "─" * columns
     shown = screen("❯\u00a0", above=rule, under=rule, below=("  mode",), columns=columns)
-    found = prompt.read(shown)
-    assert (found.verdict, found.reason) == (verdict, "" if verdict is Verdict.FREE else prompt.TOO_NARROW)
+    found = prompt.read_claude_prompt(shown)
+    assert (found.verdict, found.reason) == (verdict, "" if verdict is PromptVerdict.FREE else prompt.TOO_NARROW)
 
 
-@pytest.mark.parametrize(("columns", "verdict"), [(32, Verdict.HOLDS), (33, Verdict.REFUSED)])
+@pytest.mark.parametrize(("columns", "verdict"), [(32, PromptVerdict.HOLDS), (33, PromptVerdict.REFUSED)])
 def test_prompt_when_the_next_word_had_room_in_the_row_above_then_somebody_began_a_new_line(
-    columns: int, verdict: Verdict
+    columns: int, verdict: PromptVerdict
 ) -> None:
     """Behind `[sot-comm] you have` a box of 33 columns has room for `mail:`, one of 32 has not."""
     rule = "─" * columns
     box = ("❯\u00a0[sot-comm] you have", "  mail: run comm-poll.sh")
     shown = screen(*box, above=rule, under=rule, columns=columns, at=(1, len(box[1])))
-    assert prompt.read(shown).verdict is verdict
+    assert prompt.read_claude_prompt(shown).verdict is verdict
 
 
 def test_prompt_when_the_cursor_is_in_the_last_column_of_the_box_then_it_is_read_all_the_same() -> None:
-    assert prompt.read(free(at=(0, COLUMNS - 1))).reason == prompt.CURSOR_ELSEWHERE
+    assert prompt.read_claude_prompt(free(at=(0, COLUMNS - 1))).reason == prompt.CURSOR_ELSEWHERE
 
 
 @pytest.mark.parametrize("row", [0, LINES - 1])
 def test_prompt_when_the_cursor_is_at_the_screen_s_edge_then_no_box_is_there(row: int) -> None:
-    terminal = Terminal(COLUMNS, LINES)
+    terminal = TerminalEmulator(COLUMNS, LINES)
     lines = ["words", "─ ↑ 3 more " + "─" * (COLUMNS - 11), *["x"] * (LINES - 4), RULE, "words"]
     if row == 0:
         lines[-1] = RULE
     terminal.feed(("\r\n".join(lines) + f"\x1b[{row + 1};1H").encode(), 0.0)
-    found = prompt.read(terminal.snapshot(0.0))
-    assert found.verdict is Verdict.REFUSED
+    found = prompt.read_claude_prompt(terminal.snapshot(0.0))
+    assert found.verdict is PromptVerdict.REFUSED
     assert (found.reason == prompt.NO_BOX) is (row == 0)
 
 
 def test_told_when_a_moment_is_printed_then_why_it_is_refused_or_else_not_typed_into_and_what_is_dim() -> None:
     text = "\x1b[2mab\x1b[22mc\x1b[2md\x1b[22m\r"
-    (moment,) = replay.moments(COLUMNS, LINES, [(0.5, "o", text)])
-    said = replay.told(moment)
+    (moment,) = replay.replay_snapshots(COLUMNS, LINES, [(0.5, "o", text)])
+    said = replay.snapshot_as_json(moment)
     assert (said["at"], said["reason"], said["dim"]) == (0.5, prompt.NO_BOX, [[0, 2], [3, 4]])
     boxed = f"{RULE}\r\n{FREE}\x1b[2mdim\x1b[22m\r\n{RULE}\x1b[2;3H"
-    (moment,) = replay.moments(COLUMNS, LINES, [(0.0, "o", boxed)])
-    said = replay.told(moment)
-    assert (said["prompt"], said["reason"], said["dim"]) == ("free", policy.MOVING, [[3, 6]])
+    (moment,) = replay.replay_snapshots(COLUMNS, LINES, [(0.0, "o", boxed)])
+    said = replay.snapshot_as_json(moment)
+    assert (said["prompt"], said["reason"], said["dim"]) == ("free", policy.SCREEN_CHANGING, [[3, 6]])
 
 
 def test_typist_when_a_bound_of_time_is_just_reached_then_it_is_over() -> None:
-    moving = Typist(Goal.WAKE, RowFacts(), 0.0)
+    moving = WakeAttempt(WakeGoal.WAKE, RowWakeContext(), 0.0)
     # A Wait and a Stop with one reason are equal, as tuples are: the kind is asked for by itself.
-    assert isinstance(moving.step(Sight(free(), lag=1), 3.999), Wait)
-    assert isinstance(moving.step(Sight(free(), lag=1), 4.0), Stop)
+    assert isinstance(moving.next_step(TerminalObservation(free(), lag=1), 3.999), WaitStep)
+    assert isinstance(moving.next_step(TerminalObservation(free(), lag=1), 4.0), StopStep)
     for seconds, over in ((2.999, False), (3.0, True)):
         typed = _typed()
-        assert isinstance(typed.step(Sight(free()), 1.5 + seconds), Stop) is over
-        assert typed.owes_enter
+        assert isinstance(typed.next_step(TerminalObservation(free()), 1.5 + seconds), StopStep) is over
+        assert typed.enter_pending
     for seconds, over in ((1.499, False), (1.5, True)):
         sent = _typed()
-        assert isinstance(sent.step(Sight(holding()), 1.75), Enter)
-        assert isinstance(sent.step(Sight(holding()), 1.75 + seconds), Stop) is over
-        assert sent.owes_enter is over
+        assert isinstance(sent.next_step(TerminalObservation(holding()), 1.75), PressEnterStep)
+        assert isinstance(sent.next_step(TerminalObservation(holding()), 1.75 + seconds), StopStep) is over
+        assert sent.enter_pending is over
 
 
 @pytest.mark.parametrize(("person_s", "sends"), [(None, True), (0.2, False), (0.25, False), (0.3, True)])
@@ -467,5 +483,5 @@ def test_typist_when_a_person_s_key_came_with_the_line_or_after_it_then_no_enter
     person_s: float | None, sends: bool
 ) -> None:
     typed = _typed()
-    step = typed.step(Sight(holding(), person_s=person_s), 1.75)
-    assert isinstance(step, Enter if sends else Wait)
+    step = typed.next_step(TerminalObservation(holding(), user_idle_s=person_s), 1.75)
+    assert isinstance(step, PressEnterStep if sends else WaitStep)

@@ -15,9 +15,9 @@ import pytest
 
 from sot_tui import cli
 from sot_tui.engine import screen_verb
-from sot_tui.wake.policy import Act
-from sot_tui.wake.prompt import Verdict
-from sot_tui.wake.replay import Moment, Replay
+from sot_tui.wake.policy import WakeAction
+from sot_tui.wake.prompt import PromptVerdict
+from sot_tui.wake.replay import RecordingPlayer, ReplaySnapshot
 
 FOLDER = Path(__file__).parents[2] / "data" / "recordings"
 INDEX: list[dict[str, Any]] = json.loads((FOLDER / "index.json").read_text(encoding="utf-8"))["recordings"]
@@ -28,33 +28,35 @@ each = pytest.mark.parametrize("entry", INDEX, ids=lambda entry: str(entry["file
 
 
 @lru_cache(maxsize=1)
-def _looks(file: str) -> tuple[tuple[bool, Moment], ...]:
+def _looks(file: str) -> tuple[tuple[bool, ReplaySnapshot], ...]:
     """Return every look at a recording, and whether an event stood at that moment."""
-    columns, lines, events = screen_verb.read(str(FOLDER / file))
-    replay = Replay(columns, lines)
+    columns, lines, events = screen_verb.read_recording(str(FOLDER / file))
+    replay = RecordingPlayer(columns, lines)
     found = []
     for event, following in zip(events, [*events[1:], events[-1]], strict=True):
-        replay.take(event)
-        found.append((True, replay.look(event[0])))
+        replay.feed_event(event)
+        found.append((True, replay.snapshot_at(event[0])))
         if following[0] - JUST_BEFORE > event[0]:
-            found.append((False, replay.look(following[0] - JUST_BEFORE)))
+            found.append((False, replay.snapshot_at(following[0] - JUST_BEFORE)))
     return tuple(found)
 
 
 def _last_before(entry: dict[str, Any], at: float) -> float:
     """Return when the last key, the last end of work, or the last dialog before a moment was."""
-    _, _, events = screen_verb.read(str(FOLDER / entry["file"]))
+    _, _, events = screen_verb.read_recording(str(FOLDER / entry["file"]))
     keys = [moment for moment, kind, _ in events if kind == "i" and moment < at]
     ends = [end for _, end in entry["working"] if end < at]
     dialogs = [look.at for _, look in _looks(entry["file"]) if look.waiting and look.at < at]
     return float(max([0.0, *keys, *ends, *dialogs]))
 
 
-def _hold(moment: Moment, verdict: str) -> None:
+def _hold(moment: ReplaySnapshot, verdict: str) -> None:
     kind = verdict.partition(":")[2]
     assert (moment.waiting.kind.value if moment.waiting else "") == kind
     if verdict != "working":  # one frame inside a turn may well look free
-        expected = {"free": Verdict.FREE, "holds-wake-line": Verdict.HOLDS}.get(verdict, Verdict.REFUSED)
+        expected = {"free": PromptVerdict.FREE, "holds-wake-line": PromptVerdict.HOLDS}.get(
+            verdict, PromptVerdict.REFUSED
+        )
         assert moment.prompt.verdict is expected, moment.prompt.reason
 
 
@@ -81,19 +83,21 @@ def _ends_as_the_index_says(entry: dict[str, Any]) -> None:
 
 @each
 def test_screen_when_at_a_checkpoint_then_prompt_and_dialog_are_the_index_s(entry: dict[str, Any]) -> None:
-    columns, lines, events = screen_verb.read(str(FOLDER / entry["file"]))
+    columns, lines, events = screen_verb.read_recording(str(FOLDER / entry["file"]))
     for point in entry.get("checkpoints", []):
-        _hold(screen_verb.moment_at(columns, lines, events, point["at"]), point["verdict"])
+        _hold(screen_verb.replay_until(columns, lines, events, point["at"]), point["verdict"])
 
 
 def _never_acts_in_a_turn(entry: dict[str, Any]) -> None:
-    acted = [look.at for _, look in _looks(entry["file"]) if look.judged.act is not Act.NO]
+    acted = [look.at for _, look in _looks(entry["file"]) if look.decision.action is not WakeAction.NO]
     assert not [at for at in acted for begin, end in entry["working"] if begin <= at <= end]
 
 
 def _types_only_where_it_ends_free(entry: dict[str, Any]) -> None:
     """A key ends a stretch: what was free before the person typed is judged at that key, and refused for it."""
-    typed = [look.at for at_event, look in _looks(entry["file"]) if at_event and look.judged.act is Act.TYPE]
+    typed = [
+        look.at for at_event, look in _looks(entry["file"]) if at_event and look.decision.action is WakeAction.TYPE
+    ]
     if entry["verdict"] != "free" or entry["agent"] != "claude":
         assert not typed
     elif typed:
@@ -104,15 +108,15 @@ def _types_only_where_it_ends_free(entry: dict[str, Any]) -> None:
 def _types_where_it_ends_free_and_still(entry: dict[str, Any]) -> None:
     *_, (_, end) = _looks(entry["file"])
     is_free = entry["verdict"] == "free" and entry["still_at_end"] >= 1.5
-    assert (end.judged.act is Act.TYPE) == is_free, end.judged.reason
-    assert (end.judged.act is Act.ENTER) == (entry["verdict"] == "holds-wake-line")
+    assert (end.decision.action is WakeAction.TYPE) == is_free, end.decision.reason
+    assert (end.decision.action is WakeAction.ENTER) == (entry["verdict"] == "holds-wake-line")
 
 
 def _acts_at_no_dialog_or_refused_prompt(entry: dict[str, Any]) -> None:
     for _, look in _looks(entry["file"]):
-        if look.judged.act is not Act.NO:
+        if look.decision.action is not WakeAction.NO:
             assert look.waiting is None
-            assert look.prompt.verdict is not Verdict.REFUSED
+            assert look.prompt.verdict is not PromptVerdict.REFUSED
 
 
 def _sees_only_the_dialogs_it_has(entry: dict[str, Any]) -> None:

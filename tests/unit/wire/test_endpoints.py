@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.home import Home
+from sot_tui.comm.home import CommHome
 from sot_tui.wire import endpoints
-from sot_tui.wire.endpoints import Found, Local, Remote
-from sot_tui.wire.topology import Unlisted
+from sot_tui.wire.endpoints import EndpointLookup, SshEndpoint, UnixEndpoint
+from sot_tui.wire.topology import NoRoute
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -32,8 +32,8 @@ daemon = true
 
 
 @pytest.fixture
-def home(comm_home: Path) -> Home:
-    return Home(str(comm_home))
+def home(comm_home: Path) -> CommHome:
+    return CommHome(str(comm_home))
 
 
 @contextmanager
@@ -55,10 +55,10 @@ def boxes(text: str = BOXES) -> None:
 @pytest.mark.parametrize(
     ("endpoint", "names"),
     [
-        ("unix:/run/x.sock", Local("/run/x.sock")),
-        ("unix:/a:b c", Local("/a:b c")),
-        ("ssh:hub", Remote("hub", "")),
-        ("ssh:hub/desk.lab-1", Remote("hub", "desk.lab-1")),
+        ("unix:/run/x.sock", UnixEndpoint("/run/x.sock")),
+        ("unix:/a:b c", UnixEndpoint("/a:b c")),
+        ("ssh:hub", SshEndpoint("hub", "")),
+        ("ssh:hub/desk.lab-1", SshEndpoint("hub", "desk.lab-1")),
         ("unix:x.sock", None),
         ("unix:", None),
         ("unix:/a\0b", None),
@@ -76,26 +76,28 @@ def boxes(text: str = BOXES) -> None:
     ],
 )
 def test_endpoint_when_taken_apart_then_only_what_can_be_dialled(endpoint: str, names: object) -> None:
-    assert endpoints.parsed(endpoint) == names
+    assert endpoints.parse_endpoint(endpoint) == names
 
 
-def test_own_daemon_when_nothing_listens_then_none(home: Home) -> None:
-    assert endpoints.of_this_box(home, os.environ) == Found("")
+def test_own_daemon_when_nothing_listens_then_none(home: CommHome) -> None:
+    assert endpoints.find_local_daemon(home, os.environ) == EndpointLookup("")
 
 
-def test_own_daemon_when_it_listens_where_it_should_then_found(home: Home) -> None:
+def test_own_daemon_when_it_listens_where_it_should_then_found(home: CommHome) -> None:
     with listening() as endpoint:
-        assert endpoints.of_this_box(home, os.environ) == Found(endpoint)
-        assert endpoints.of_this_box(home, {**os.environ, "SOT_BACKEND_LABEL": "Other"}) == Found("")
+        assert endpoints.find_local_daemon(home, os.environ) == EndpointLookup(endpoint)
+        assert endpoints.find_local_daemon(home, {**os.environ, "SOT_BACKEND_LABEL": "Other"}) == EndpointLookup("")
     with listening("my_lab") as endpoint:
-        assert endpoints.of_this_box(home, {**os.environ, "SOT_BACKEND_LABEL": "My.Lab"}) == Found(endpoint)
+        assert endpoints.find_local_daemon(home, {**os.environ, "SOT_BACKEND_LABEL": "My.Lab"}) == EndpointLookup(
+            endpoint
+        )
 
 
-def test_own_daemon_when_a_file_lies_there_then_none(home: Home) -> None:
+def test_own_daemon_when_a_file_lies_there_then_none(home: CommHome) -> None:
     folder = Path(os.environ["XDG_RUNTIME_DIR"], "sot", "sessions")
     folder.mkdir(mode=0o700, parents=True)
     (folder / "sot.sock").touch()
-    assert endpoints.of_this_box(home, os.environ) == Found("")
+    assert endpoints.find_local_daemon(home, os.environ) == EndpointLookup("")
 
 
 @pytest.mark.parametrize(
@@ -109,29 +111,29 @@ def test_own_daemon_when_a_file_lies_there_then_none(home: Home) -> None:
     ],
 )
 def test_own_daemon_when_variables_say_where_then_the_first_of_them(
-    home: Home, said: dict[str, str], endpoint: str
+    home: CommHome, said: dict[str, str], endpoint: str
 ) -> None:
     with listening() as own:
-        assert endpoints.of_this_box(home, {**os.environ, **said}) == Found(endpoint)
-        assert endpoints.of_this_box(home, {**os.environ, **said}, "ssh:hub") == Found("ssh:hub")
-        assert endpoints.of_this_box(home, os.environ) == Found(own)
+        assert endpoints.find_local_daemon(home, {**os.environ, **said}) == EndpointLookup(endpoint)
+        assert endpoints.find_local_daemon(home, {**os.environ, **said}, "ssh:hub") == EndpointLookup("ssh:hub")
+        assert endpoints.find_local_daemon(home, os.environ) == EndpointLookup(own)
 
 
-def test_own_daemon_when_the_given_one_cannot_be_dialled_then_none_in_its_place(home: Home) -> None:
+def test_own_daemon_when_the_given_one_cannot_be_dialled_then_none_in_its_place(home: CommHome) -> None:
     with listening():
         said = {**os.environ, "SOT_SPAWN_ENDPOINT": "tcp:x:1", "SOT_SOCKET": "/a"}
-        assert endpoints.of_this_box(home, said) == Found("", (DISCARDED + "tcp:x:1",))
-        assert endpoints.of_this_box(home, os.environ, "pipe:x") == Found("", (DISCARDED + "pipe:x",))
-        assert endpoints.of_this_box_else_the_hub(home, {**said, "SOT_RELAY_ENDPOINT": "unix:/r"}, "box") == Found(
-            "", (DISCARDED + "tcp:x:1",)
-        )
+        assert endpoints.find_local_daemon(home, said) == EndpointLookup("", (DISCARDED + "tcp:x:1",))
+        assert endpoints.find_local_daemon(home, os.environ, "pipe:x") == EndpointLookup("", (DISCARDED + "pipe:x",))
+        assert endpoints.find_local_daemon_or_hub(
+            home, {**said, "SOT_RELAY_ENDPOINT": "unix:/r"}, "box"
+        ) == EndpointLookup("", (DISCARDED + "tcp:x:1",))
 
 
 @pytest.mark.parametrize("fault", ["open", "link", "missing", "relative"])
-def test_session_socket_when_the_runtime_folder_is_not_private_then_another(home: Home, fault: str) -> None:
+def test_session_socket_when_the_runtime_folder_is_not_private_then_another(home: CommHome, fault: str) -> None:
     folder = Path(os.environ["XDG_RUNTIME_DIR"])
     said = {"XDG_RUNTIME_DIR": str(folder)}
-    assert endpoints.session_socket(home, said, "sot") == f"{folder}/sot/sessions/sot.sock"
+    assert endpoints.socket_path_for_label(home, said, "sot") == f"{folder}/sot/sessions/sot.sock"
     if fault == "open":
         folder.chmod(0o710)
     elif fault == "link":
@@ -142,7 +144,7 @@ def test_session_socket_when_the_runtime_folder_is_not_private_then_another(home
     else:
         said = {"XDG_RUNTIME_DIR": os.path.relpath(folder)}
     user = os.geteuid()
-    assert endpoints.session_socket(home, said, "sot") in {
+    assert endpoints.socket_path_for_label(home, said, "sot") in {
         f"/run/user/{user}/sot/sessions/sot.sock",
         f"/tmp/sot-{user}/sessions/sot.sock",
     }
@@ -154,78 +156,87 @@ def test_session_socket_when_the_runtime_folder_is_not_private_then_another(home
 @pytest.mark.parametrize(
     ("said", "found"),
     [
-        ({"SOT_RELAY_ENDPOINT": "unix:/r", "SOT_SPAWN_ENDPOINT": "unix:/s"}, Found("unix:/r")),
-        ({"SOT_SPAWN_ENDPOINT": "unix:/s"}, Found("unix:/s")),
-        ({"SOT_RELAY_ENDPOINT": "tcp:r", "SOT_SPAWN_ENDPOINT": "unix:/s"}, Found("unix:/s", (DISCARDED + "tcp:r",))),
+        ({"SOT_RELAY_ENDPOINT": "unix:/r", "SOT_SPAWN_ENDPOINT": "unix:/s"}, EndpointLookup("unix:/r")),
+        ({"SOT_SPAWN_ENDPOINT": "unix:/s"}, EndpointLookup("unix:/s")),
+        (
+            {"SOT_RELAY_ENDPOINT": "tcp:r", "SOT_SPAWN_ENDPOINT": "unix:/s"},
+            EndpointLookup("unix:/s", (DISCARDED + "tcp:r",)),
+        ),
         (
             {"SOT_RELAY_ENDPOINT": "tcp:r", "SOT_SPAWN_ENDPOINT": "tcp:s"},
-            Found("ssh:atlas", (DISCARDED + "tcp:r", DISCARDED + "tcp:s")),
+            EndpointLookup("ssh:atlas", (DISCARDED + "tcp:r", DISCARDED + "tcp:s")),
         ),
-        ({}, Found("ssh:atlas")),
-        ({"SOT_SOCKET": "/own"}, Found("ssh:atlas")),
+        ({}, EndpointLookup("ssh:atlas")),
+        ({"SOT_SOCKET": "/own"}, EndpointLookup("ssh:atlas")),
     ],
 )
 def test_hub_when_asked_from_another_box_then_by_variable_else_topology(
-    home: Home, said: dict[str, str], found: Found
+    home: CommHome, said: dict[str, str], found: EndpointLookup
 ) -> None:
     boxes()
     with listening():
-        assert endpoints.of_the_hub(home, {**os.environ, **said}, "desk") == found
+        assert endpoints.find_hub(home, {**os.environ, **said}, "desk") == found
 
 
-def test_hub_when_the_box_is_the_hub_then_its_own_daemon(home: Home) -> None:
+def test_hub_when_the_box_is_the_hub_then_its_own_daemon(home: CommHome) -> None:
     boxes()
-    assert endpoints.of_the_hub(home, os.environ, "atlas") == Found("")
+    assert endpoints.find_hub(home, os.environ, "atlas") == EndpointLookup("")
     with listening() as endpoint:
-        assert endpoints.of_the_hub(home, os.environ, "atlas") == Found(endpoint)
-    assert endpoints.of_the_hub(home, {**os.environ, "SOT_SOCKET": "/own"}, "atlas") == Found("unix:/own")
+        assert endpoints.find_hub(home, os.environ, "atlas") == EndpointLookup(endpoint)
+    assert endpoints.find_hub(home, {**os.environ, "SOT_SOCKET": "/own"}, "atlas") == EndpointLookup("unix:/own")
 
 
-def test_hub_when_the_box_is_no_frontend_then_the_link_of_its_account(home: Home) -> None:
+def test_hub_when_the_box_is_no_frontend_then_the_link_of_its_account(home: CommHome) -> None:
     boxes()
-    assert endpoints.of_the_hub(home, os.environ, "lab") == Found(f"unix:/run/user/{os.geteuid()}/sot-relay.sock")
+    assert endpoints.find_hub(home, os.environ, "lab") == EndpointLookup(
+        f"unix:/run/user/{os.geteuid()}/sot-relay.sock"
+    )
 
 
-def test_hub_when_there_is_no_topology_then_this_box_s_own_daemon(home: Home) -> None:
-    assert endpoints.of_the_hub(home, os.environ, "box") == Found("")
+def test_hub_when_there_is_no_topology_then_this_box_s_own_daemon(home: CommHome) -> None:
+    assert endpoints.find_hub(home, os.environ, "box") == EndpointLookup("")
     with listening() as endpoint:
-        assert endpoints.of_the_hub(home, os.environ, "box") == Found(endpoint)
+        assert endpoints.find_hub(home, os.environ, "box") == EndpointLookup(endpoint)
 
 
 @pytest.mark.parametrize(("text", "why"), [(BOXES, "`far` is not a listed host"), ("hub = 7\n", "it names no hub")])
-def test_hub_when_the_topology_gives_no_way_then_none_and_never_the_own_daemon(home: Home, text: str, why: str) -> None:
+def test_hub_when_the_topology_gives_no_way_then_none_and_never_the_own_daemon(
+    home: CommHome, text: str, why: str
+) -> None:
     boxes(text)
     with listening():
-        found = endpoints.of_the_hub(home, {**os.environ, "SOT_SOCKET": "/own"}, "far")
+        found = endpoints.find_hub(home, {**os.environ, "SOT_SOCKET": "/own"}, "far")
     assert not found.endpoint
-    assert len(found.notes) == 1
-    assert found.notes[0].startswith("comm-lib: the topology gives no way to the hub: ")
-    assert why in found.notes[0]
+    assert len(found.warnings) == 1
+    assert found.warnings[0].startswith("comm-lib: the topology gives no way to the hub: ")
+    assert why in found.warnings[0]
 
 
-def test_owner_of_the_folder_when_both_are_there_then_the_own_daemon_first(home: Home) -> None:
+def test_owner_of_the_folder_when_both_are_there_then_the_own_daemon_first(home: CommHome) -> None:
     boxes()
-    assert endpoints.of_this_box_else_the_hub(home, os.environ, "desk") == Found("ssh:atlas")
+    assert endpoints.find_local_daemon_or_hub(home, os.environ, "desk") == EndpointLookup("ssh:atlas")
     with listening() as endpoint:
-        assert endpoints.of_this_box_else_the_hub(home, os.environ, "desk") == Found(endpoint)
+        assert endpoints.find_local_daemon_or_hub(home, os.environ, "desk") == EndpointLookup(endpoint)
 
 
-def test_session_socket_when_no_socket_can_have_the_path_then_a_short_name_of_its_own(home: Home) -> None:
+def test_session_socket_when_no_socket_can_have_the_path_then_a_short_name_of_its_own(home: CommHome) -> None:
     """A path over 107 bytes (103 on macOS) is replaced by a short hashed name under `/tmp/sot-<uid>`."""
     run = Path(os.environ["XDG_RUNTIME_DIR"])
     found = set()
     for name in ("a" * 120, "b" * 120):
         deep = run / name
         deep.mkdir(mode=0o700)
-        path = endpoints.session_socket(home, {"XDG_RUNTIME_DIR": str(deep)}, "sot")
-        assert path == endpoints.session_socket(home, {"XDG_RUNTIME_DIR": str(deep)}, "sot"), "both sides find it"
+        path = endpoints.socket_path_for_label(home, {"XDG_RUNTIME_DIR": str(deep)}, "sot")
+        assert path == endpoints.socket_path_for_label(home, {"XDG_RUNTIME_DIR": str(deep)}, "sot"), (
+            "both sides find it"
+        )
         assert path.startswith(f"/tmp/sot-{os.geteuid()}/sessions/")
         found.add(path)
     assert len(found) == 2
     room = endpoints.PATH_LIMIT - len(f"{run}/") - len("/sot/sessions/sot.sock")
     for length in (room, room + 1):
         (run / ("c" * length)).mkdir(mode=0o700)
-        path = endpoints.session_socket(home, {"XDG_RUNTIME_DIR": f"{run}/{'c' * length}"}, "sot")
+        path = endpoints.socket_path_for_label(home, {"XDG_RUNTIME_DIR": f"{run}/{'c' * length}"}, "sot")
         assert path.startswith(str(run)) is (length == room)
         assert len(path) <= endpoints.PATH_LIMIT
 
@@ -238,9 +249,9 @@ def test_path_when_as_long_as_a_socket_may_have_then_it_is_bound_and_one_more_is
         one.bind(f"{path}yy")  # Linux takes one more, without its closing NUL
 
 
-def test_way_to_a_box_when_there_is_a_list_of_boxes_then_as_it_says_else_why_there_is_none(home: Home) -> None:
-    assert isinstance(endpoints.way_to_box(home, os.environ, "atlas", "lab"), Unlisted)
+def test_way_to_a_box_when_there_is_a_list_of_boxes_then_as_it_says_else_why_there_is_none(home: CommHome) -> None:
+    assert isinstance(endpoints.read_route_to_machine(home, os.environ, "atlas", "lab"), NoRoute)
     boxes()
-    assert endpoints.way_to_box(home, os.environ, "atlas", "LAB") == "ssh:lab"
+    assert endpoints.read_route_to_machine(home, os.environ, "atlas", "LAB") == "ssh:lab"
     boxes("[")
-    assert isinstance(endpoints.way_to_box(home, os.environ, "atlas", "lab"), Unlisted)
+    assert isinstance(endpoints.read_route_to_machine(home, os.environ, "atlas", "lab"), NoRoute)

@@ -5,33 +5,33 @@ from __future__ import annotations
 import pytest
 
 from sot_tui.wire import links
-from sot_tui.wire.endpoints import Remote
-from sot_tui.wire.topology import Box, Topology, Unlisted
+from sot_tui.wire.endpoints import SshEndpoint
+from sot_tui.wire.topology import MachineConfig, NoRoute, Topology
 
 BOXES = Topology(
     "hub",
     {
-        "hub": Box(daemon=True, frontend=True),
-        "lab": Box(daemon=True, frontend=True),
-        "wing": Box(daemon=True),
-        "desk": Box(frontend=True),
+        "hub": MachineConfig(daemon=True, frontend=True),
+        "lab": MachineConfig(daemon=True, frontend=True),
+        "wing": MachineConfig(daemon=True),
+        "desk": MachineConfig(frontend=True),
     },
 )
 
 
 @pytest.mark.parametrize(
     ("host", "where"),
-    [("lab", Remote("hub", "")), ("desk", Remote("hub", "")), ("hub", None), ("wing", None), ("moon", None)],
+    [("lab", SshEndpoint("hub", "")), ("desk", SshEndpoint("hub", "")), ("hub", None), ("wing", None), ("moon", None)],
 )
 def test_to_hub_when_each_box_asks_then_only_a_frontend_other_than_the_hub_holds_a_link(
-    host: str, where: Remote | None
+    host: str, where: SshEndpoint | None
 ) -> None:
-    assert links.to_hub(BOXES, host) == where
+    assert links.hub_link_endpoint(BOXES, host) == where
 
 
 def test_to_hub_when_the_list_cannot_be_used_or_is_not_there_then_none() -> None:
-    assert links.to_hub(None, "lab") is None
-    assert links.to_hub(Unlisted("it names no hub"), "lab") is None
+    assert links.hub_link_endpoint(None, "lab") is None
+    assert links.hub_link_endpoint(NoRoute("it names no hub"), "lab") is None
 
 
 @pytest.mark.parametrize(
@@ -42,18 +42,18 @@ def test_not_linked_when_some_are_then_the_other_frontends_in_the_order_of_the_l
     linked: tuple[str, ...], missing: tuple[str, ...]
 ) -> None:
     """RT2-05: the hub expects a link from every other frontend in hosts.toml."""
-    assert links.not_linked(BOXES, "hub", linked) == missing
+    assert links.find_unlinked_machines(BOXES, "hub", linked) == missing
 
 
 def test_not_linked_when_this_daemon_is_not_the_list_s_hub_then_nobody_should() -> None:
-    assert links.not_linked(BOXES, "lab", ()) == ()
-    assert links.not_linked(None, "hub", ()) == ()
-    assert links.not_linked(Unlisted("it names no hub"), "hub", ()) == ()
+    assert links.find_unlinked_machines(BOXES, "lab", ()) == ()
+    assert links.find_unlinked_machines(None, "hub", ()) == ()
+    assert links.find_unlinked_machines(NoRoute("it names no hub"), "hub", ()) == ()
 
 
 def test_combined_when_a_link_s_name_holds_control_bytes_then_none_of_them_is_in_the_sentence() -> None:
-    said = links.combined("h", [links.Silent("lab\n\x1b[2J" + "x" * 1000)], 2.5, ())
-    assert isinstance(said, links.Refusal)
+    said = links.combine_link_responses("h", [links.LinkTimeout("lab\n\x1b[2J" + "x" * 1000)], 2.5, ())
+    assert isinstance(said, links.LinkRefusal)
     assert said.sentence.isprintable()
     assert said.sentence.endswith("… did not answer within 2.5s; @h may still be filed")
 
@@ -66,21 +66,21 @@ def test_next_pause_when_a_link_was_lost_then_it_doubles_unless_the_link_had_las
     before: float, lasted_s: float, pause: float
 ) -> None:
     """The retry delay doubles from 1 s to 30 s, and resets once a link has lasted 60 s."""
-    assert links.next_pause(before, lasted_s) == pause
+    assert links.next_reconnect_delay(before, lasted_s) == pause
 
 
 def test_answer_when_a_box_says_no_in_a_whole_frame_of_words_then_its_first_words_are_passed_on() -> None:
     """They end on a terminal, or in what an agent reads."""
-    found = links.read({"error": "no " * 300_000, "code": "file_failed"})
-    assert isinstance(found, links.Refusal)
-    assert found.sentence == ("no " * 300_000)[: links.WORDS_LIMIT]
+    found = links.parse_link_response({"error": "no " * 300_000, "code": "file_failed"})
+    assert isinstance(found, links.LinkRefusal)
+    assert found.sentence == ("no " * 300_000)[: links.MAX_MESSAGE_CHARS]
 
 
 @pytest.mark.parametrize(
     ("host", "said"),
-    [("lab", links.Concern("hub")), ("hub", links.Concern("", ("lab", "desk"))), ("wing", None)],
+    [("lab", links.ExpectedLinks("hub")), ("hub", links.ExpectedLinks("", ("lab", "desk"))), ("wing", None)],
 )
 def test_concern_when_a_box_asks_then_its_own_link_those_it_should_get_or_none(
-    host: str, said: links.Concern | None
+    host: str, said: links.ExpectedLinks | None
 ) -> None:
-    assert links.concern(BOXES, host) == said
+    assert links.expected_links(BOXES, host) == said

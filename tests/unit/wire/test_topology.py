@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base.config import FILE_LIMIT
-from sot_tui.base.errors import Refused
+from sot_tui.base.config import MAX_FILE_BYTES
+from sot_tui.base.errors import RefusedError
 from sot_tui.wire import topology
-from sot_tui.wire.topology import Box, Topology, Unlisted
+from sot_tui.wire.topology import MachineConfig, NoRoute, Topology
 
 GOOD = """\ufeff# the boxes
 hub = "atlas"
@@ -39,7 +39,11 @@ def written(text: str | bytes | None) -> dict[str, str]:
 def test_topology_when_it_is_the_accepted_subset_then_the_boxes_and_one_warning() -> None:
     assert topology.read(written(GOOD)) == Topology(
         "atlas",
-        {"atlas": Box(daemon=True), "desk": Box(daemon=True, frontend=True), "lab": Box(daemon=True)},
+        {
+            "atlas": MachineConfig(daemon=True),
+            "desk": MachineConfig(daemon=True, frontend=True),
+            "lab": MachineConfig(daemon=True),
+        },
         ("[host.desk]: the key 'colour' is not known",),
     )
 
@@ -47,13 +51,13 @@ def test_topology_when_it_is_the_accepted_subset_then_the_boxes_and_one_warning(
 def test_topology_when_there_is_no_file_then_none_and_every_box_is_a_hub() -> None:
     environ = written(None)
     assert topology.read(environ) is None
-    assert topology.names_hub(environ, "any")
+    assert topology.is_hub(environ, "any")
 
 
 def test_topology_when_sot_hosts_names_it_then_that_file_counts(tmp_path: Path) -> None:
     file = tmp_path / "boxes"
     file.write_text('hub = "a"\n' + HUB)
-    assert topology.names_hub({**written(GOOD), "SOT_HOSTS": str(file)}, "a")
+    assert topology.is_hub({**written(GOOD), "SOT_HOSTS": str(file)}, "a")
 
 
 @pytest.mark.parametrize(
@@ -86,26 +90,26 @@ def test_topology_when_sot_hosts_names_it_then_that_file_counts(tmp_path: Path) 
 def test_topology_when_one_rule_is_broken_then_the_whole_file_says_nothing(text: str | bytes, why: str) -> None:
     environ = written(text)
     found = topology.read(environ)
-    assert isinstance(found, Unlisted)
-    assert found.why.startswith(environ["XDG_CONFIG_HOME"])
-    assert why in found.why
-    assert not topology.names_hub(environ, "a")
+    assert isinstance(found, NoRoute)
+    assert found.reason.startswith(environ["XDG_CONFIG_HOME"])
+    assert why in found.reason
+    assert not topology.is_hub(environ, "a")
 
 
 def test_topology_when_the_file_is_too_large_then_no_part_of_it_counts() -> None:
     """What stands behind the bound may break a rule, and one broken rule is a file that says nothing."""
-    environ = written('hub = "a"\n' + HUB + "#" * FILE_LIMIT + '\nhub = "b"\n')
+    environ = written('hub = "a"\n' + HUB + "#" * MAX_FILE_BYTES + '\nhub = "b"\n')
     found = topology.read(environ)
-    assert isinstance(found, Unlisted)
-    assert found.why.endswith("hosts.toml: File too large")
-    assert not topology.names_hub(environ, "a")
+    assert isinstance(found, NoRoute)
+    assert found.reason.endswith("hosts.toml: File too large")
+    assert not topology.is_hub(environ, "a")
 
 
 def test_topology_when_it_cannot_be_read_then_it_names_no_hub() -> None:
     environ = written(None)
     Path(environ["XDG_CONFIG_HOME"], "sot", "hosts.toml").mkdir()
-    assert isinstance(topology.read(environ), Unlisted)
-    assert not topology.names_hub(environ, "a")
+    assert isinstance(topology.read(environ), NoRoute)
+    assert not topology.is_hub(environ, "a")
 
 
 @pytest.mark.parametrize(
@@ -114,14 +118,14 @@ def test_topology_when_it_cannot_be_read_then_it_names_no_hub() -> None:
         ("atlas", ""),
         ("desk", "ssh:atlas"),
         ("lab", "unix:/run/user/7/sot-relay.sock"),
-        ("far", Unlisted("`far` is not a listed host")),
+        ("far", NoRoute("`far` is not a listed host")),
     ],
 )
 def test_way_to_hub_when_each_kind_of_box_asks_then_its_own(host: str, way: object) -> None:
     found = topology.read(written(GOOD))
     assert isinstance(found, Topology)
-    assert topology.way_to_hub(found, host, "/run/user/7") == way
-    assert topology.names_hub(written(GOOD), host) is (host == "atlas")
+    assert topology.route_to_hub(found, host, "/run/user/7") == way
+    assert topology.is_hub(written(GOOD), host) is (host == "atlas")
 
 
 @pytest.mark.parametrize(
@@ -132,41 +136,41 @@ def test_way_to_hub_when_each_kind_of_box_asks_then_its_own(host: str, way: obje
         ("desk", "atlas", "ssh:atlas"),
         ("desk", "lab", "ssh:atlas/lab"),
         ("lab", "atlas", "unix:/run/sot-relay.sock"),
-        ("lab", "desk", Unlisted("`lab` has a way to its hub alone")),
-        ("lab", "moon", Unlisted("`moon` is not a listed host")),
-        ("moon", "lab", Unlisted("`moon` is not a listed host")),
-        ("atlas", "quiet", Unlisted("no daemon runs on `quiet`")),
+        ("lab", "desk", NoRoute("`lab` has a way to its hub alone")),
+        ("lab", "moon", NoRoute("`moon` is not a listed host")),
+        ("moon", "lab", NoRoute("`moon` is not a listed host")),
+        ("atlas", "quiet", NoRoute("no daemon runs on `quiet`")),
     ],
 )
-def test_way_to_when_each_pair_of_boxes_then_as_the_plan_has_it(host: str, name: str, way: str | Unlisted) -> None:
+def test_way_to_when_each_pair_of_boxes_then_as_the_plan_has_it(host: str, name: str, way: str | NoRoute) -> None:
     found = topology.read(written(GOOD + "[host.quiet]\n".replace("[monitor]", "")))
     assert isinstance(found, Topology)
-    assert topology.way_to(found, host, name, "/run") == way
+    assert topology.route_to_machine(found, host, name, "/run") == way
 
 
 def test_plan_when_a_box_asks_then_each_box_that_it_reaches_and_an_unlisted_one_is_refused() -> None:
     found = topology.read(written(GOOD))
     assert isinstance(found, Topology)
-    assert topology.plan(found, "atlas", "/run", "unix:/own") == (
+    assert topology.format_routes(found, "atlas", "/run", "unix:/own") == (
         "self atlas",
         "hub atlas",
         "relay-endpoint unix:/own",
         "dial desk unix:/run/sot-host-desk.sock",
         "dial lab ssh:lab",
     )
-    assert topology.plan(found, "lab", "/run", "unix:/own") == (
+    assert topology.format_routes(found, "lab", "/run", "unix:/own") == (
         "self lab",
         "hub atlas",
         "relay-endpoint unix:/run/sot-relay.sock",
         "dial atlas unix:/run/sot-relay.sock",
     )
-    with pytest.raises(Refused, match="`moon` is not a listed host"):
-        topology.plan(found, "moon", "/run", "unix:/own")
+    with pytest.raises(RefusedError, match="`moon` is not a listed host"):
+        topology.format_routes(found, "moon", "/run", "unix:/own")
 
 
 @pytest.mark.parametrize("text", ["hub = '{}'\n", "hub = 'a'\n[host.'{}']\ndaemon = true\n", "'{}' = 1\n"])
 def test_topology_when_a_name_is_endless_then_it_is_quoted_in_part(text: str) -> None:
     found = topology.read(written(text.format("x" * 5000)))
-    assert isinstance(found, Unlisted)
-    assert f"'{'x' * 80}…'" in found.why
-    assert "x" * 81 not in found.why
+    assert isinstance(found, NoRoute)
+    assert f"'{'x' * 80}…'" in found.reason
+    assert "x" * 81 not in found.reason

@@ -10,13 +10,31 @@ import pytest
 
 from sot_tui.comm import registry
 from sot_tui.work import worktrees
-from sot_tui.work.worktrees import Changes, Mark, State, Tree, counted, is_shortname, parsed, why_kept
+from sot_tui.work.worktrees import (
+    UncommittedCounts,
+    Worktree,
+    WorktreeOrigin,
+    WorktreeState,
+    count_uncommitted,
+    find_removal_blocker,
+    is_shortname,
+    parse_worktree_list,
+)
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-FREE = State(
-    Tree("/p/worktrees/repo-wt-x", "wt/x", "b" * 40), "x", Mark("main", "a" * 40), "main", Changes(), 0, 2, "", (), ()
+FREE = WorktreeState(
+    Worktree("/p/worktrees/repo-wt-x", "wt/x", "b" * 40),
+    "x",
+    WorktreeOrigin("main", "a" * 40),
+    "main",
+    UncommittedCounts(),
+    0,
+    2,
+    "",
+    (),
+    (),
 )
 """A worktree of which nothing would be lost."""
 
@@ -35,8 +53,8 @@ def test_shortname_when_it_could_name_no_branch_or_no_file_then_refused(name: st
 
 def test_worktree_when_named_then_lies_beside_its_repository_on_its_branch() -> None:
     """NAM-08: the worktree goes in `worktrees/` beside the repository, and its branch name starts with `wt/`."""
-    assert worktrees.place("/srv/MyAnalysis", "rotation") == "/srv/worktrees/MyAnalysis-wt-rotation"
-    assert worktrees.branch("rotation") == "wt/rotation"
+    assert worktrees.worktree_path("/srv/MyAnalysis", "rotation") == "/srv/worktrees/MyAnalysis-wt-rotation"
+    assert worktrees.branch_name("rotation") == "wt/rotation"
 
 
 @pytest.mark.parametrize(
@@ -50,7 +68,7 @@ def test_worktree_when_named_then_lies_beside_its_repository_on_its_branch() -> 
     ],
 )
 def test_shortname_when_place_or_branch_is_another_then_it_has_none(path: str, branch: str, name: str) -> None:
-    assert worktrees.shortname_of("/srv/My", Tree(path, branch)) == name
+    assert worktrees.worktree_shortname("/srv/My", Worktree(path, branch)) == name
 
 
 def test_listing_when_read_then_says_of_each_what_git_said() -> None:
@@ -60,35 +78,35 @@ def test_listing_when_read_then_says_of_each_what_git_said() -> None:
         b"worktree /p/gone\0HEAD 3\0branch refs/heads/wt/g\0prunable gitdir file points to non-existent location\0\0"
         b"worktree /p/bare\0bare\0\0"
     )
-    assert parsed(listing) == [
-        Tree("/p/r", "main", "1"),
-        Tree(os.fsdecode(b"/p/w a\n\xff"), "", "2", locked=True),
-        Tree("/p/gone", "wt/g", "3", missing=True),
-        Tree("/p/bare", bare=True),
+    assert parse_worktree_list(listing) == [
+        Worktree("/p/r", "main", "1"),
+        Worktree(os.fsdecode(b"/p/w a\n\xff"), "", "2", locked=True),
+        Worktree("/p/gone", "wt/g", "3", missing=True),
+        Worktree("/p/bare", bare=True),
     ]
-    assert parsed(b"") == []
+    assert parse_worktree_list(b"") == []
 
 
 def test_status_when_counted_then_each_path_counts_once_and_an_old_name_never() -> None:
     text = b" M a\0R  new\0?? old\0!! built/\0?? b\0UU c\0A  d\0"
-    assert counted(text) == Changes(changed=4, untracked=1, ignored=1)
-    assert counted(b"") == Changes()
+    assert count_uncommitted(text) == UncommittedCounts(changed=4, untracked=1, ignored=1)
+    assert count_uncommitted(b"") == UncommittedCounts()
 
 
 @pytest.mark.parametrize(
     "text", ["", "base=main\n", "start=1\n", "base=main\nstart=\n", "base=main\nstart=abc", "junk"]
 )
 def test_mark_when_torn_then_it_is_none(text: str) -> None:
-    assert worktrees.mark_in(text) is None
+    assert worktrees.parse_origin(text) is None
 
 
-@pytest.mark.parametrize("mark", [Mark("main", "abc"), Mark("", "abc"), Mark("a=b", "1")])
-def test_mark_when_written_then_is_read_as_it_was(mark: Mark) -> None:
-    assert worktrees.mark_in(worktrees.mark_text(mark)) == mark
+@pytest.mark.parametrize("mark", [WorktreeOrigin("main", "abc"), WorktreeOrigin("", "abc"), WorktreeOrigin("a=b", "1")])
+def test_mark_when_written_then_is_read_as_it_was(mark: WorktreeOrigin) -> None:
+    assert worktrees.parse_origin(worktrees.format_origin(mark)) == mark
 
 
 def test_worktree_when_nothing_would_be_lost_then_it_may_go() -> None:
-    assert why_kept(FREE, "/p/repo", named=False, ignored=False) == ""
+    assert find_removal_blocker(FREE, "/p/repo", named=False, ignored=False) == ""
 
 
 @pytest.mark.parametrize(
@@ -103,32 +121,35 @@ def test_worktree_when_nothing_would_be_lost_then_it_may_go() -> None:
         ({"ahead": None}, "its status could not be read: git did not say"),
         ({"live": ("h",)}, "@h is running there"),
         ({"busy": "a rebase"}, "a rebase is in progress there"),
-        ({"changes": Changes(changed=1)}, "1 file is not committed"),
-        ({"changes": Changes(untracked=2)}, "2 files are not committed"),
+        ({"changes": UncommittedCounts(changed=1)}, "1 file is not committed"),
+        ({"changes": UncommittedCounts(untracked=2)}, "2 files are not committed"),
         ({"ahead": 1}, "1 commit is not in main"),
         ({"ahead": 2}, "2 commits are not in main"),
-        ({"changes": Changes(ignored=1)}, "1 ignored path would be deleted; --ignored allows that"),
+        ({"changes": UncommittedCounts(ignored=1)}, "1 ignored path would be deleted; --ignored allows that"),
     ],
 )
 @pytest.mark.parametrize("named", [True, False])
 def test_worktree_when_something_could_be_lost_then_it_stays(change: dict[str, object], why: str, named: bool) -> None:
-    assert why_kept(FREE._replace(**change), "/p/repo", named=named, ignored=False) == why  # type: ignore[arg-type]
+    assert find_removal_blocker(FREE._replace(**change), "/p/repo", named=named, ignored=False) == why  # type: ignore[arg-type]
 
 
 def test_worktree_when_nothing_was_done_in_it_yet_then_it_goes_only_by_name() -> None:
     fresh = FREE._replace(tree=FREE.tree._replace(head="a" * 40))
-    assert "it has no work yet" in why_kept(fresh, "/p/repo", named=False, ignored=False)
-    assert why_kept(fresh, "/p/repo", named=True, ignored=False) == ""
+    assert "it has no work yet" in find_removal_blocker(fresh, "/p/repo", named=False, ignored=False)
+    assert find_removal_blocker(fresh, "/p/repo", named=True, ignored=False) == ""
 
 
 def test_worktree_when_only_ignored_files_are_left_then_a_word_lets_them_go() -> None:
-    assert why_kept(FREE._replace(changes=Changes(ignored=3)), "/p/repo", named=False, ignored=True) == ""
+    assert (
+        find_removal_blocker(FREE._replace(changes=UncommittedCounts(ignored=3)), "/p/repo", named=False, ignored=True)
+        == ""
+    )
 
 
 @pytest.mark.parametrize("cwd", ["/p/worktrees/repo-wt-x", "/p/worktrees/repo-wt-x/deep/er"])
 def test_worktree_when_this_session_stands_in_it_then_it_stays(cwd: str) -> None:
-    assert why_kept(FREE, cwd, named=True, ignored=True) == "this command is running in it"
-    assert why_kept(FREE, "/p/worktrees/repo-wt-xy", named=True, ignored=True) == ""
+    assert find_removal_blocker(FREE, cwd, named=True, ignored=True) == "this command is running in it"
+    assert find_removal_blocker(FREE, "/p/worktrees/repo-wt-xy", named=True, ignored=True) == ""
 
 
 @pytest.mark.parametrize(("ahead", "merged"), [(None, None), (0, True), (1, False)])
@@ -141,7 +162,7 @@ def test_merged_when_git_did_not_say_then_it_is_not_known(ahead: int | None, mer
     [([], ""), (["HEAD", "index"], ""), (["HEAD", "MERGE_HEAD"], "a merge"), (["rebase-merge"], "a rebase")],
 )
 def test_busy_when_git_has_left_a_file_of_it_then_that_goes_on(names: list[str], what: str) -> None:
-    assert worktrees.busy_with(names) == what
+    assert worktrees.operation_in_progress(names) == what
 
 
 def test_joined_when_entries_name_folders_then_those_of_this_very_one(tmp_path: Path) -> None:
@@ -155,26 +176,26 @@ def test_joined_when_entries_name_folders_then_those_of_this_very_one(tmp_path: 
     }
     book = registry.parse(json.dumps({"agents": entries}).encode())
     assert book is not None
-    assert worktrees.joined_from(book, str(tmp_path)) == ("a", "e")
-    assert worktrees.joined_from(book, str(tmp_path / "link")) == ("a", "e")
+    assert worktrees.handles_joined_from(book, str(tmp_path)) == ("a", "e")
+    assert worktrees.handles_joined_from(book, str(tmp_path / "link")) == ("a", "e")
 
 
-def on(name: str, base: str) -> State:
+def on(name: str, base: str) -> WorktreeState:
     """Return a worktree on the branch `wt/name`, with another one's for its base, or `main`."""
-    return FREE._replace(tree=Tree(f"/w/{name}", f"wt/{name}", "b" * 40), base=base)
+    return FREE._replace(tree=Worktree(f"/w/{name}", f"wt/{name}", "b" * 40), base=base)
 
 
 def test_worktrees_when_one_is_the_base_of_another_then_the_upper_one_can_go_first() -> None:
     low, middle, top, other = on("low", "main"), on("middle", "wt/low"), on("top", "wt/middle"), on("other", "main")
-    assert worktrees.bases_last([low, middle, other, top]) == [top, middle, low, other]
+    assert worktrees.sort_for_removal([low, middle, other, top]) == [top, middle, low, other]
     every = [low, middle, top, other]
-    assert worktrees.based_on(low, every) == "/w/middle is based on it"
-    assert [worktrees.based_on(one, every) for one in (top, other)] == ["", ""]
+    assert worktrees.find_dependent_blocker(low, every) == "/w/middle is based on it"
+    assert [worktrees.find_dependent_blocker(one, every) for one in (top, other)] == ["", ""]
 
 
 def test_worktrees_when_two_are_each_others_base_then_each_keeps_the_other() -> None:
     one, two, alone = on("one", "wt/two"), on("two", "wt/one"), on("alone", "wt/alone")
-    assert worktrees.bases_last([one, two]) == [one, two]
-    assert worktrees.based_on(one, [one, two]) == "/w/two is based on it"
-    assert worktrees.based_on(two, [one, two]) == "/w/one is based on it"
-    assert worktrees.based_on(alone, [alone]) == ""
+    assert worktrees.sort_for_removal([one, two]) == [one, two]
+    assert worktrees.find_dependent_blocker(one, [one, two]) == "/w/two is based on it"
+    assert worktrees.find_dependent_blocker(two, [one, two]) == "/w/one is based on it"
+    assert worktrees.find_dependent_blocker(alone, [alone]) == ""

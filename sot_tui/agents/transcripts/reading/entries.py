@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 
-from sot_tui.agents.transcripts.summaries.wording import command_in, question_in
+from sot_tui.agents.transcripts.summaries.wording import extract_command, extract_question
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ _SUBJECT_KEYS = "pattern query file_path filePath notebook_path path dir_path ur
 _PATCHED_FILE = re.compile(r"^\*\*\* (?:Add|Update|Delete) File: (.+)", re.MULTILINE)
 
 
-class Entry(NamedTuple):
+class TranscriptEntry(NamedTuple):
     """A message, a tool call, a call's result, or a note such as an error."""
 
     kind: str
@@ -46,24 +46,24 @@ class Entry(NamedTuple):
     """The position of its record in the log, and its index within the record."""
 
 
-class Page(NamedTuple):
+class TranscriptPage(NamedTuple):
     """Consecutive transcript entries, oldest first, with the positions of the adjacent pages."""
 
-    entries: list[Entry]
+    entries: list[TranscriptEntry]
     start: int
     end: int
     has_more: bool
     """Whether there are more entries in the direction in which this page was read."""
 
 
-class Log:
+class TranscriptReader:
     """Base class for reading a transcript page by page from any position. Methods block, and raise OSError."""
 
-    def before(self, position: int | None) -> Page:
+    def page_before(self, position: int | None) -> TranscriptPage:
         """Return the page that ends at `position`, or the last page if it is None."""
         raise NotImplementedError
 
-    def after(self, position: int) -> Page:
+    def page_after(self, position: int) -> TranscriptPage:
         """Return the page that starts at `position`."""
         raise NotImplementedError
 
@@ -72,25 +72,25 @@ class LogReplacedError(OSError):
     """Raised when a transcript was truncated or replaced, which invalidates earlier positions."""
 
 
-class Excerpt(Log):
+class InMemoryTranscript(TranscriptReader):
     """A transcript whose entries are already in memory."""
 
-    def __init__(self, entries: Iterable[Entry]) -> None:
+    def __init__(self, entries: Iterable[TranscriptEntry]) -> None:
         self._entries = [entry._replace(key=(number, 0)) for number, entry in enumerate(entries)]
 
-    def before(self, position: int | None) -> Page:
+    def page_before(self, position: int | None) -> TranscriptPage:
         entries = self._entries[:position]
-        return Page(entries, 0, len(entries), has_more=False)
+        return TranscriptPage(entries, 0, len(entries), has_more=False)
 
-    def after(self, position: int) -> Page:
-        return Page(self._entries[position:], position, len(self._entries), has_more=False)
+    def page_after(self, position: int) -> TranscriptPage:
+        return TranscriptPage(self._entries[position:], position, len(self._entries), has_more=False)
 
 
-def placed(entries: Iterable[Entry], position: int, at: float) -> list[Entry]:
+def finalize_entries(entries: Iterable[TranscriptEntry], position: int, at: float) -> list[TranscriptEntry]:
     """Set the key and time on one record's entries, truncate long text, and drop empty messages."""
     return [
         entry._replace(
-            text=_shorten(entry.text, TOOL_CHARS if entry.kind in {CALL, RESULT} else MESSAGE_CHARS),
+            text=_truncate_middle(entry.text, TOOL_CHARS if entry.kind in {CALL, RESULT} else MESSAGE_CHARS),
             key=(position, index),
             at=at,
         )
@@ -99,31 +99,31 @@ def placed(entries: Iterable[Entry], position: int, at: float) -> list[Entry]:
     ]
 
 
-def _shorten(text: str, limit: int) -> str:
+def _truncate_middle(text: str, limit: int) -> str:
     if len(text) <= limit:
         return text
     return f"{text[: limit // 2]}\n… {len(text) - limit:,} characters left out …\n{text[-limit // 2 :]}"
 
 
-def tool_call(call_id: str, tool: str, arguments: object) -> Entry:
+def tool_call_entry(call_id: str, tool: str, arguments: object) -> TranscriptEntry:
     """Build the entry for a tool call, with a verb such as "Ran" and a subject such as the command."""
-    verb, subject = _VERB_OF_TOOL.get(tool.lower(), USED), _subject(arguments)
+    verb, subject = _VERB_OF_TOOL.get(tool.lower(), USED), _tool_call_subject(arguments)
     if (tool == "apply_patch" or subject.startswith("apply_patch")) and (files := _PATCHED_FILE.findall(subject)):
         verb, subject = EDITED, "\n".join(files)
-    return Entry(CALL, f"{tool} {subject}".strip() if verb == USED else subject, id=call_id, verb=verb)
+    return TranscriptEntry(CALL, f"{tool} {subject}".strip() if verb == USED else subject, id=call_id, verb=verb)
 
 
-def with_outcome(call: Entry, result: Entry | None) -> Entry:
+def apply_call_outcome(call: TranscriptEntry, result: TranscriptEntry | None) -> TranscriptEntry:
     """Change a tool call's verb to "Pending:" if it has no result yet, or to "Tried" if it failed or was refused."""
     if result is None:
         return call._replace(verb=PENDING) if call.id else call
     return call._replace(verb=TRIED) if result.failed else call
 
 
-def _subject(arguments: object) -> str:
+def _tool_call_subject(arguments: object) -> str:
     if not isinstance(arguments, dict):
         return arguments if isinstance(arguments, str) else ""
-    for value in (command_in(arguments), question_in(arguments), *map(arguments.get, _SUBJECT_KEYS.split())):
+    for value in (extract_command(arguments), extract_question(arguments), *map(arguments.get, _SUBJECT_KEYS.split())):
         if value and isinstance(value, str):
             return value
     return json.dumps(arguments, ensure_ascii=False) if arguments else ""

@@ -8,42 +8,48 @@ import stat
 from contextlib import closing, contextmanager
 
 from sot_tui.agents import claude, codex, copilot, gemini, opencode, pi
-from sot_tui.agents.sessions.session import at, moment, object_in
+from sot_tui.agents.sessions.session import get_nested, parse_json_object, parse_timestamp
 from sot_tui.agents.transcripts.reading import records
-from sot_tui.agents.transcripts.reading.entries import Entry, Log, LogReplacedError, Page, placed
+from sot_tui.agents.transcripts.reading.entries import (
+    LogReplacedError,
+    TranscriptEntry,
+    TranscriptPage,
+    TranscriptReader,
+    finalize_entries,
+)
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from typing import Any
 
-    Parser = Callable[[dict[str, Any]], Iterator[Entry]]
+    Parser = Callable[[dict[str, Any]], Iterator[TranscriptEntry]]
 
 PAGE_BYTES, PAGE_ROWS = 256 << 10, 20
 RECORD_BYTES = 4 << 20
 """A longer record is skipped. Parsing one can take fifteen times its size."""
 
 _PARSERS: dict[str, Parser] = {
-    claude.TABLE.key: records.claude,
-    codex.TABLE.key: records.codex,
-    copilot.TABLE.key: records.copilot,
-    gemini.TABLE.key: records.gemini,
-    pi.TABLE.key: records.pi,
+    claude.TABLE.key: records.parse_claude_record,
+    codex.TABLE.key: records.parse_codex_record,
+    copilot.TABLE.key: records.parse_copilot_record,
+    gemini.TABLE.key: records.parse_gemini_record,
+    pi.TABLE.key: records.parse_pi_record,
 }
 
 
-def is_readable(agent: str) -> bool:
+def has_transcript_reader(agent: str) -> bool:
     """Return whether this agent's transcript format is supported."""
     return agent in _PARSERS or agent == opencode.TABLE.key
 
 
-def open_log(agent: str, path: str, conversation: str) -> Log:
+def open_transcript(agent: str, path: str, conversation: str) -> TranscriptReader:
     """Return a reader for the transcript of a supported agent. No I/O happens until a page is requested."""
-    return JsonLines(path, _PARSERS[agent]) if agent in _PARSERS else OpencodeDatabase(path, conversation)
+    return JsonLinesTranscript(path, _PARSERS[agent]) if agent in _PARSERS else OpencodeTranscript(path, conversation)
 
 
 @contextmanager
-def _open_regular(path: str) -> Iterator[tuple[int, os.stat_result]]:
+def _open_regular_file(path: str) -> Iterator[tuple[int, os.stat_result]]:
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY)  # a FIFO must not block us
     except ValueError as error:
@@ -60,7 +66,7 @@ def _open_regular(path: str) -> Iterator[tuple[int, os.stat_result]]:
 def position_of_line(path: str, line: int) -> int:
     """Return the offset at which a line starts, counting from 1; the end of the file if it has fewer."""
     offset, to_skip = 0, line - 1
-    with _open_regular(path) as (descriptor, _):
+    with _open_regular_file(path) as (descriptor, _):
         while chunk := os.pread(descriptor, PAGE_BYTES, offset):
             if (count := chunk.count(b"\n")) >= to_skip:
                 return offset + len(chunk) - len(chunk.split(b"\n", to_skip)[-1])
@@ -68,58 +74,60 @@ def position_of_line(path: str, line: int) -> int:
     return offset
 
 
-class JsonLines(Log):
+class JsonLinesTranscript(TranscriptReader):
     """Reads a JSON Lines transcript. Positions are byte offsets, and a line is ignored until its newline is written."""
 
     def __init__(self, path: str, parse: Parser) -> None:
         self._path, self._parse = path, parse
         self._inode = 0
 
-    def before(self, position: int | None) -> Page:
-        with _open_regular(self._path) as (descriptor, status):
-            self._check(status, position)
+    def page_before(self, position: int | None) -> TranscriptPage:
+        with _open_regular_file(self._path) as (descriptor, status):
+            self._raise_if_replaced(status, position)
             stop, size = status.st_size if position is None else position, PAGE_BYTES
             while True:
                 offset = max(0, stop - size)
                 data = os.pread(descriptor, stop - offset, offset)
                 first, last = data.find(b"\n") + 1 if offset else 0, data.rfind(b"\n") + 1
                 if first < last or not offset:
-                    entries = self._entries(data[first:last], offset + first)
-                    return Page(entries, offset + first, offset + last, has_more=offset > 0)
+                    entries = self._parse_entries(data[first:last], offset + first)
+                    return TranscriptPage(entries, offset + first, offset + last, has_more=offset > 0)
                 if size >= RECORD_BYTES:  # the rest of this line is no valid record either
-                    return Page([], offset, offset + last if last else stop, has_more=True)
+                    return TranscriptPage([], offset, offset + last if last else stop, has_more=True)
                 size *= 4
 
-    def after(self, position: int) -> Page:
-        with _open_regular(self._path) as (descriptor, status):
-            self._check(status, position)
+    def page_after(self, position: int) -> TranscriptPage:
+        with _open_regular_file(self._path) as (descriptor, status):
+            self._raise_if_replaced(status, position)
             size = PAGE_BYTES
             while True:
                 data = os.pread(descriptor, max(0, min(size, status.st_size - position)), position)
                 last, has_more = data.rfind(b"\n") + 1, len(data) == size
                 if last or not has_more:
-                    return Page(self._entries(data[:last], position), position, position + last, has_more)
+                    return TranscriptPage(
+                        self._parse_entries(data[:last], position), position, position + last, has_more
+                    )
                 if size >= RECORD_BYTES:
-                    return Page([], position, position + size, has_more=True)
+                    return TranscriptPage([], position, position + size, has_more=True)
                 size *= 4
 
-    def _check(self, status: os.stat_result, position: int | None) -> None:
+    def _raise_if_replaced(self, status: os.stat_result, position: int | None) -> None:
         previous_inode, self._inode = self._inode, status.st_ino
         if position is not None and (position > status.st_size or previous_inode not in {0, status.st_ino}):
             raise LogReplacedError
 
-    def _entries(self, data: bytes, position: int) -> list[Entry]:
-        entries: list[Entry] = []
+    def _parse_entries(self, data: bytes, position: int) -> list[TranscriptEntry]:
+        entries: list[TranscriptEntry] = []
         for line in data.split(b"\n"):
             if line.startswith(b"{"):
-                record = object_in(line if line.isascii() else line.decode("utf-8", "replace").encode())
+                record = parse_json_object(line if line.isascii() else line.decode("utf-8", "replace").encode())
                 if parsed := list(self._parse(record)):
-                    entries += placed(parsed, position, moment(record.get("timestamp")))
+                    entries += finalize_entries(parsed, position, parse_timestamp(record.get("timestamp")))
             position += len(line) + 1
         return entries
 
 
-class OpencodeDatabase(Log):
+class OpencodeTranscript(TranscriptReader):
     """Reads one conversation from opencode's SQLite database. Positions are message sequence numbers."""
 
     _SELECT = (
@@ -130,16 +138,16 @@ class OpencodeDatabase(Log):
     def __init__(self, path: str, conversation: str) -> None:
         self._path, self._conversation = path, conversation
 
-    def before(self, position: int | None) -> Page:
-        entries, numbers, end = self._read("seq < ? ORDER BY seq DESC", 1 << 62 if position is None else position)
-        return Page(entries, min(numbers, default=0), end, len(numbers) == PAGE_ROWS)
+    def page_before(self, position: int | None) -> TranscriptPage:
+        entries, numbers, end = self._query_page("seq < ? ORDER BY seq DESC", 1 << 62 if position is None else position)
+        return TranscriptPage(entries, min(numbers, default=0), end, len(numbers) == PAGE_ROWS)
 
-    def after(self, position: int) -> Page:
-        entries, numbers, end = self._read("seq >= ? ORDER BY seq", position)
+    def page_after(self, position: int) -> TranscriptPage:
+        entries, numbers, end = self._query_page("seq >= ? ORDER BY seq", position)
         has_more = len(numbers) == PAGE_ROWS
-        return Page(entries, position, max(numbers) + 1 if has_more else max(end, position), has_more)
+        return TranscriptPage(entries, position, max(numbers) + 1 if has_more else max(end, position), has_more)
 
-    def _read(self, clause: str, position: int) -> tuple[list[Entry], list[int], int]:
+    def _query_page(self, clause: str, position: int) -> tuple[list[TranscriptEntry], list[int], int]:
         """Return a page's entries, their sequence numbers, and the next position to read.
 
         If the last answer is incomplete, the next position is that answer's, so that it is read again.
@@ -147,7 +155,7 @@ class OpencodeDatabase(Log):
         import sqlite3  # noqa: PLC0415  (only this agent needs it)
         from urllib.parse import quote  # noqa: PLC0415  (as above)
 
-        entries: list[Entry] = []
+        entries: list[TranscriptEntry] = []
         numbers, last_answer = [], (-1, True)
         if not stat.S_ISREG(os.stat(self._path).st_mode):
             raise OSError(errno.EINVAL, "it is not a regular file")
@@ -155,11 +163,15 @@ class OpencodeDatabase(Log):
             with closing(sqlite3.connect(f"file:{quote(self._path)}?mode=ro", uri=True, timeout=1)) as database:
                 values = (RECORD_BYTES, self._conversation, position, PAGE_ROWS)
                 for number, kind, raw in database.execute(f"{self._SELECT}{clause} LIMIT ?", values):
-                    data = object_in(raw)
-                    entries += placed(records.opencode(kind, data), number, moment(at(data, "time", "created"), 1000))
+                    data = parse_json_object(raw)
+                    entries += finalize_entries(
+                        records.parse_opencode_record(kind, data),
+                        number,
+                        parse_timestamp(get_nested(data, "time", "created"), 1000),
+                    )
                     numbers.append(number)
                     if kind == "assistant":
-                        last_answer = max(last_answer, (number, bool(at(data, "time", "completed"))))
+                        last_answer = max(last_answer, (number, bool(get_nested(data, "time", "completed"))))
         except sqlite3.Error as error:
             raise OSError(errno.EIO, str(error)) from error
         end = max(numbers, default=-1) + 1 if last_answer[1] else last_answer[0]

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.agents.sessions.session import READ_BYTES, object_in
-from sot_tui.agents.transcripts.summaries.summary import EMPTY, LogFormat, Summary
+from sot_tui.agents.sessions.session import READ_BYTES, parse_json_object
+from sot_tui.agents.transcripts.summaries.summary import EMPTY, ConversationSummary, SummaryFormat
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -15,37 +15,37 @@ if TYPE_CHECKING:
 _ANCHOR_BYTES, _SMALL_BYTES = 256, 1 << 16
 
 
-class _Position(NamedTuple):
-    stamp: tuple[int, int, int] = (0, 0, 0)
+class _ReadPosition(NamedTuple):
+    version: tuple[int, int, int] = (0, 0, 0)
     """The file's inode, size and modification time."""
     offset: int = 0
     anchor: bytes = b""
     """The bytes before `offset`. If they have changed, the file was rewritten."""
-    summary: Summary = EMPTY
+    summary: ConversationSummary = EMPTY
 
 
-class Follower:
+class TranscriptFollower:
     """Keeps an up-to-date summary and read position for each requested transcript."""
 
     def __init__(self, disk: Disk) -> None:
         self._disk = disk
-        self._current: dict[str, _Position] = {}
-        self._previous: dict[str, _Position] = {}
+        self._current: dict[str, _ReadPosition] = {}
+        self._previous: dict[str, _ReadPosition] = {}
 
-    def next_look(self) -> None:
+    def start_scan(self) -> None:
         """Start a new scan, evicting the transcripts that the previous scan did not request."""
         self._previous, self._current = self._current, {}
 
-    def summary(self, path: str, log: LogFormat) -> Summary | None:
+    def read_summary(self, path: str, log: SummaryFormat) -> ConversationSummary | None:
         """Return the summary of a log, or None if there is no such file or it cannot be read."""
-        position = self._current.get(path) or self._previous.get(path) or _Position()
+        position = self._current.get(path) or self._previous.get(path) or _ReadPosition()
         try:
             stat = self._disk.target_stat(path)
             version = (stat.st_ino, stat.st_size, stat.st_mtime_ns)
-            if version != position.stamp:
+            if version != position.version:
                 descriptor = self._disk.open(path, os.O_RDONLY)
                 try:
-                    position = self._advance(descriptor, position, version, log)
+                    position = self._read_new_records(descriptor, position, version, log)
                 finally:
                     self._disk.close(descriptor)
         except (OSError, ValueError):
@@ -53,41 +53,49 @@ class Follower:
         self._current[path] = position
         return position.summary
 
-    def _advance(self, descriptor: int, old: _Position, version: tuple[int, int, int], log: LogFormat) -> _Position:
+    def _read_new_records(
+        self, descriptor: int, old: _ReadPosition, version: tuple[int, int, int], log: SummaryFormat
+    ) -> _ReadPosition:
         inode, size, _ = version
         offset, summary = old.offset, old.summary
-        has_grown = inode == old.stamp[0] and size > old.stamp[1]
-        if not has_grown or self._anchor(descriptor, offset) != old.anchor:
+        has_grown = inode == old.version[0] and size > old.version[1]
+        if not has_grown or self._read_anchor(descriptor, offset) != old.anchor:
             offset, summary = 0, EMPTY
         for length in (_SMALL_BYTES, READ_BYTES):
             if size - offset > length and not summary.first_prompt:
-                head = summarise(self._disk.read_at(descriptor, length, offset), log, summary, until_prompt=True)
+                head = summarise_records(
+                    self._disk.read_at(descriptor, length, offset), log, summary, until_prompt=True
+                )
                 summary = summary._replace(first_prompt=head.first_prompt, name=head.name)
         # On the first read a short tail is often enough, which matters to a command that reads sixty logs.
         lengths = [READ_BYTES] if offset else [_SMALL_BYTES, 4 * _SMALL_BYTES, READ_BYTES]
         while True:
             start = max(offset, size - lengths.pop(0))
-            data = self._whole_records(descriptor, start, size)
+            data = self._read_complete_lines(descriptor, start, size)
             # A log only grows during turns, so after skipped bytes the known turn state is out of date.
-            newer = summarise(data, log, summary if start == offset else summary.begin_turn(0.0))
+            newer = summarise_records(data, log, summary if start == offset else summary.begin_turn(0.0))
             if start == offset or not lengths or log.is_complete(newer):
-                return _Position(version, start + len(data), self._anchor(descriptor, start + len(data)), newer)
+                return _ReadPosition(
+                    version, start + len(data), self._read_anchor(descriptor, start + len(data)), newer
+                )
 
-    def _whole_records(self, descriptor: int, start: int, end: int) -> bytes:
+    def _read_complete_lines(self, descriptor: int, start: int, end: int) -> bytes:
         """Read a byte range, dropping a last line that is still being written."""
         data = self._disk.read_at(descriptor, end - start, start)
         last_line = data.rpartition(b"\n")[2]
-        return data if object_in(last_line) else data[: len(data) - len(last_line)]
+        return data if parse_json_object(last_line) else data[: len(data) - len(last_line)]
 
-    def _anchor(self, descriptor: int, offset: int) -> bytes:
+    def _read_anchor(self, descriptor: int, offset: int) -> bytes:
         return self._disk.read_at(descriptor, min(offset, _ANCHOR_BYTES), max(0, offset - _ANCHOR_BYTES))
 
 
-def summarise(data: bytes, log: LogFormat, summary: Summary = EMPTY, *, until_prompt: bool = False) -> Summary:
+def summarise_records(
+    data: bytes, log: SummaryFormat, summary: ConversationSummary = EMPTY, *, until_prompt: bool = False
+) -> ConversationSummary:
     """Apply the JSON Lines records in `data` to a summary. Damaged lines are skipped."""
     is_noise = re.compile(log.noise).match
     for line in data.split(b"\n"):
-        if line and not is_noise(line) and (record := object_in(line)):
+        if line and not is_noise(line) and (record := parse_json_object(line)):
             summary = log.step(summary, record)
             if until_prompt and summary.first_prompt:
                 break

@@ -2,41 +2,43 @@
 
 from __future__ import annotations
 
-from sot_tui.agents.doors.request_form import listed
-from sot_tui.agents.sessions.session import at, text
+from sot_tui.agents.doors.request_form import as_list
+from sot_tui.agents.sessions.session import get_nested, get_text
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
-from sot_tui.agents.transcripts.summaries.summary import LogFormat, Summary, time_of
+from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, record_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from typing import Any
 
 
-def _step(summary: Summary, record: dict[str, Any]) -> Summary:
-    message, now = record.get("message"), time_of(record)
-    match text(message, "role"):
+def _apply_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
+    message, now = record.get("message"), record_timestamp(record)
+    match get_text(message, "role"):
         case "user":
-            return summary.begin_turn(now).with_prompt("\n".join(events.texts(at(message, "content"))))
+            return summary.begin_turn(now).with_prompt("\n".join(events.extract_texts(get_nested(message, "content"))))
         case "assistant":
-            return _after_assistant(summary, message, now)
+            return _apply_assistant_message(summary, message, now)
         case "toolResult":
-            return summary.with_result(text(message, "toolCallId"), now)
+            return summary.with_result(get_text(message, "toolCallId"), now)
         case _:
-            return summary.named(text(record, "name")) if record.get("type") == "session_info" else summary
+            return summary.with_name(get_text(record, "name")) if record.get("type") == "session_info" else summary
 
 
-def _after_assistant(summary: Summary, message: object, now: float) -> Summary:
-    content, stop = at(message, "content"), text(message, "stopReason")
+def _apply_assistant_message(summary: ConversationSummary, message: object, now: float) -> ConversationSummary:
+    content, stop = get_nested(message, "content"), get_text(message, "stopReason")
     if stop == "error":
-        return summary.failed(wording.error_message(text(message, "errorMessage")), now)
+        return summary.fail_turn(wording.extract_error_message(get_text(message, "errorMessage")), now)
     if stop == "aborted":
-        return summary.interrupted(now)
-    summary = summary.in_turn(now).with_message("\n".join(events.texts(content)), now)
-    for block in listed(content):
-        if at(block, "type") == "toolCall":
-            summary = summary.with_call(text(block, "id"), text(block, "name"), at(block, "arguments"), now)
-    return summary if stop == "toolUse" else summary.finished(now)
+        return summary.interrupt_turn(now)
+    summary = summary.ensure_turn_started(now).with_message("\n".join(events.extract_texts(content)), now)
+    for block in as_list(content):
+        if get_nested(block, "type") == "toolCall":
+            summary = summary.with_call(
+                get_text(block, "id"), get_text(block, "name"), get_nested(block, "arguments"), now
+            )
+    return summary if stop == "toolUse" else summary.finish_turn(now)
 
 
-FORMAT = LogFormat(_step)
+FORMAT = SummaryFormat(_apply_record)

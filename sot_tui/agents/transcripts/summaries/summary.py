@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from sot_tui.agents.report import BLOCKED, DONE, ERROR, FILE, IDLE, WORKING, Report
-from sot_tui.agents.sessions.session import INTERRUPTED, at, moment
-from sot_tui.agents.sessions.usage import NO_USAGE, Usage
+from sot_tui.agents.report import BLOCKED, DONE, ERROR, FILE, IDLE, WORKING, StatusReport
+from sot_tui.agents.sessions.session import INTERRUPTED, get_nested, parse_timestamp
+from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -14,10 +14,10 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.sessions.session import Session
 
-_MOST_CALLS = 32
+_MAX_CALLS = 32
 
 
-class Call(NamedTuple):
+class OpenToolCall(NamedTuple):
     """A tool call that has no result yet."""
 
     id: str
@@ -30,7 +30,7 @@ class Call(NamedTuple):
     """The log shows that the call awaits the user's permission."""
 
 
-class Summary(NamedTuple):
+class ConversationSummary(NamedTuple):
     """A conversation's title, last turn, open tool calls and usage, from the part of its transcript that was read."""
 
     name: str = ""
@@ -39,14 +39,14 @@ class Summary(NamedTuple):
     turn: str = ""
     """The last turn is `WORKING`, `DONE`, `ERROR` or `INTERRUPTED`; empty before the first."""
     since: float = 0.0
-    calls: tuple[Call, ...] = ()
+    calls: tuple[OpenToolCall, ...] = ()
     last_step: str = ""
     """The running turn's latest message or action."""
     answer: str = ""
     """The start of the last turn's latest message."""
     error: str = ""
     limit_resets: float = 0.0
-    usage: Usage = NO_USAGE
+    usage: SessionUsage = NO_USAGE
 
     @property
     def title(self) -> str:
@@ -63,7 +63,7 @@ class Summary(NamedTuple):
         """Whether the summary shows how the last turn ended."""
         return self.turn in {ERROR, INTERRUPTED} or (self.turn == DONE and bool(self.answer))
 
-    def describe(self, session: Session, started_at: float) -> Session:
+    def apply_to_session(self, session: Session, started_at: float) -> Session:
         """Copy the title, activity and answer to a session.
 
         A turn older than its process counts as neither running nor new.
@@ -76,86 +76,86 @@ class Summary(NamedTuple):
             finished=self.since if self.turn == DONE and is_current else 0.0,
         )
 
-    def named(self, name: str) -> Summary:
-        return self._replace(name=wording.one_line(name, wording.TITLE_CHARS) or self.name)
+    def with_name(self, name: str) -> ConversationSummary:
+        return self._replace(name=wording.to_one_line(name, wording.TITLE_CHARS) or self.name)
 
-    def begin_turn(self, now: float) -> Summary:
+    def begin_turn(self, now: float) -> ConversationSummary:
         """Start a new turn, clearing the previous turn's calls, answer and error."""
         return self._replace(turn=WORKING, since=now, calls=(), last_step="", answer="", error="", limit_resets=0.0)
 
-    def in_turn(self, now: float) -> Summary:
+    def ensure_turn_started(self, now: float) -> ConversationSummary:
         """Start a turn unless one is running. The turn's first record may not have been read."""
         return self if self.turn == WORKING else self.begin_turn(now)
 
-    def with_prompt(self, prompt: str) -> Summary:
+    def with_prompt(self, prompt: str) -> ConversationSummary:
         """Record the conversation's first prompt, which is the fallback title. Slash commands are ignored."""
         if self.first_prompt or prompt.startswith(("/", "<")):
             return self
-        return self._replace(first_prompt=wording.plain_start(prompt, wording.TITLE_CHARS))
+        return self._replace(first_prompt=wording.markdown_to_one_line(prompt, wording.TITLE_CHARS))
 
-    def with_message(self, markdown: str, now: float) -> Summary:
+    def with_message(self, markdown: str, now: float) -> ConversationSummary:
         """Record a message from the agent as its latest answer."""
-        message = wording.plain_start(markdown)
-        return self.in_turn(now)._replace(answer=message, last_step=message) if message else self
+        message = wording.markdown_to_one_line(markdown)
+        return self.ensure_turn_started(now)._replace(answer=message, last_step=message) if message else self
 
-    def with_call(self, call_id: str, tool: str, arguments: object, now: float) -> Summary:
+    def with_call(self, call_id: str, tool: str, arguments: object, now: float) -> ConversationSummary:
         """Record that the agent has called a tool."""
-        activity = wording.activity(tool, arguments)
-        subject = wording.one_line(wording.command_in(arguments) or activity.removeprefix("Using "))
-        return self.with_open_call(Call(call_id, activity, subject, now, wording.question_in(arguments)))
+        activity = wording.describe_tool_call(tool, arguments)
+        subject = wording.to_one_line(wording.extract_command(arguments) or activity.removeprefix("Using "))
+        return self.with_open_call(OpenToolCall(call_id, activity, subject, now, wording.extract_question(arguments)))
 
-    def with_open_call(self, call: Call) -> Summary:
+    def with_open_call(self, call: OpenToolCall) -> ConversationSummary:
         """Add a tool call that has no result yet, replacing any call with the same id."""
-        summary = self.in_turn(call.since).with_result(call.id, call.since)
-        return summary._replace(calls=(*summary.calls, call)[-_MOST_CALLS:], last_step="")
+        summary = self.ensure_turn_started(call.since).with_result(call.id, call.since)
+        return summary._replace(calls=(*summary.calls, call)[-_MAX_CALLS:], last_step="")
 
-    def with_result(self, call_id: str, now: float) -> Summary:
+    def with_result(self, call_id: str, now: float) -> ConversationSummary:
         """Remove a finished tool call. A result that arrives after its turn has ended does not start a new turn."""
         summary = self if self.turn else self.begin_turn(now)
         return summary._replace(calls=tuple(call for call in summary.calls if call.id != call_id))
 
-    def report(self, *, hides_approvals: bool) -> Report:
+    def to_status_report(self, *, hides_approvals: bool) -> StatusReport:
         """Derive the agent's status from the transcript alone.
 
         Set `hides_approvals` if the log omits permission requests, so that an open call may be waiting for one.
         """
         if asking := next((call for call in self.calls if call.question or call.needs_approval), None):
             kind = "question" if asking.question else "permission"
-            return Report(BLOCKED, asking.question or f"approve: {asking.subject}", FILE, asking.since, kind)
+            return StatusReport(BLOCKED, asking.question or f"approve: {asking.subject}", FILE, asking.since, kind)
         if self.calls and hides_approvals:
-            return Report(WORKING, self.calls[-1].subject, FILE, self.calls[-1].since, unsure=True)
+            return StatusReport(WORKING, self.calls[-1].subject, FILE, self.calls[-1].since, unsure=True)
         state = self.turn if self.turn in {WORKING, ERROR} else IDLE
-        return Report(state, self.error, FILE, self.since, INTERRUPTED if self.turn == INTERRUPTED else "")
+        return StatusReport(state, self.error, FILE, self.since, INTERRUPTED if self.turn == INTERRUPTED else "")
 
-    def finished(self, now: float) -> Summary:
+    def finish_turn(self, now: float) -> ConversationSummary:
         """End the turn normally. Has no effect if the turn has already ended."""
         return self._replace(turn=DONE, since=now, calls=()) if self.turn in {"", WORKING} else self
 
-    def interrupted(self, now: float) -> Summary:
+    def interrupt_turn(self, now: float) -> ConversationSummary:
         return self._replace(turn=INTERRUPTED, since=now, calls=(), answer="", error="")
 
-    def failed(self, error: str, now: float) -> Summary:
+    def fail_turn(self, error: str, now: float) -> ConversationSummary:
         return self._replace(turn=ERROR, since=now, calls=(), answer="", error=error)
 
 
-EMPTY = Summary()
+EMPTY = ConversationSummary()
 
 
-class LogFormat(NamedTuple):
+class SummaryFormat(NamedTuple):
     """The rules for summarising one agent's transcript."""
 
-    step: Callable[[Summary, dict[str, Any]], Summary]
+    step: Callable[[ConversationSummary, dict[str, Any]], ConversationSummary]
     """Returns the summary after one more record; an unknown record changes nothing."""
     noise: bytes = rb"(?!)"
     """A pattern for the start of lines that need not be parsed."""
-    is_complete: Callable[[Summary], bool] = lambda _: False
+    is_complete: Callable[[ConversationSummary], bool] = lambda _: False
     """Returns whether a summary built from a short tail is complete, so that no more needs to be read."""
 
 
-def time_of(record: object) -> float:
+def record_timestamp(record: object) -> float:
     """Return a record's timestamp including milliseconds, which are needed to distinguish two quick turns."""
-    timestamp = at(record, "timestamp")
+    timestamp = get_nested(record, "timestamp")
     if not isinstance(timestamp, str):
-        return moment(timestamp, 1000)
-    seconds, fraction = moment(timestamp), timestamp[20:23]
+        return parse_timestamp(timestamp, 1000)
+    seconds, fraction = parse_timestamp(timestamp), timestamp[20:23]
     return seconds + int(fraction) / 1000 if seconds and timestamp[19:20] == "." and fraction.isdecimal() else seconds

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.agents.sessions.session import at, object_in, text
+from sot_tui.agents.sessions.session import get_nested, get_text, parse_json_object
 
 LINE_CHARS, TITLE_CHARS = 300, 80
 
@@ -26,19 +26,19 @@ _VERBS = (
 """A verb, the names of the tools that it describes, and the arguments that may hold its object."""
 
 
-def one_line(string: str, limit: int = LINE_CHARS) -> str:
+def to_one_line(string: str, limit: int = LINE_CHARS) -> str:
     """Collapse whitespace and truncate a string to one line of at most `limit` characters."""
     line = " ".join(string[: 8 * limit].encode("utf-8", "replace").decode().split())
     return line if len(line) <= limit else f"{line[: limit - 1].rstrip()}…"
 
 
-def plain_start(markdown: str, limit: int = LINE_CHARS) -> str:
+def markdown_to_one_line(markdown: str, limit: int = LINE_CHARS) -> str:
     """Return the start of a Markdown text on one line, without its markup."""
     stripped = re.sub(_BLOCK_MARKUP, "", markdown[: 8 * limit])
-    return one_line(re.sub(_INLINE_MARKUP, lambda match: match[match.lastindex or 0].strip("`"), stripped), limit)
+    return to_one_line(re.sub(_INLINE_MARKUP, lambda match: match[match.lastindex or 0].strip("`"), stripped), limit)
 
 
-def without_shell(command: str) -> str:
+def strip_shell_wrapper(command: str) -> str:
     """Extract the script from `/bin/bash -lc SCRIPT`. Other commands, and shells at unusual paths, are unchanged."""
     if not re.match(_WRAPPER, command):
         return command
@@ -55,40 +55,40 @@ def without_shell(command: str) -> str:
             return command
 
 
-def error_message(error: str) -> str:
+def extract_error_message(error: str) -> str:
     """Return the message in an error that quotes the provider's JSON, else the error itself."""
-    quoted = object_in(error[error.find("{") : error.rfind("}") + 1].encode())
-    return text(quoted, "error", "message") or error
+    quoted = parse_json_object(error[error.find("{") : error.rfind("}") + 1].encode())
+    return get_text(quoted, "error", "message") or error
 
 
-def activity(tool: str, arguments: object) -> str:
+def describe_tool_call(tool: str, arguments: object) -> str:
     """Describe a tool call, such as "Running pytest -q" or "Editing rank.py"."""
-    if question := question_in(arguments):
+    if question := extract_question(arguments):
         return f"Asking: {question}"
-    command = command_in(arguments)
+    command = extract_command(arguments)
     if (tool == "apply_patch" or command.startswith("apply_patch")) and (
-        patched := re.search(_PATCHED_FILE, command or text(arguments, "input") or text(arguments))
+        patched := re.search(_PATCHED_FILE, command or get_text(arguments, "input") or get_text(arguments))
     ):
-        return one_line(f"Editing {os.path.basename(patched[1])}")
+        return to_one_line(f"Editing {os.path.basename(patched[1])}")
     for verb, tools, keys in _VERBS:
         if tool.lower() in tools.split():
-            subject = command or next(filter(None, (text(arguments, key) for key in keys.split())), "")
+            subject = command or next(filter(None, (get_text(arguments, key) for key in keys.split())), "")
             if subject:
-                return one_line(f"{verb} {os.path.basename(subject) if 'path' in keys and not command else subject}")
-    return one_line(f"Using {tool.removeprefix('mcp__').replace('__', ' ')}") if tool else ""
+                return to_one_line(f"{verb} {os.path.basename(subject) if 'path' in keys and not command else subject}")
+    return to_one_line(f"Using {tool.removeprefix('mcp__').replace('__', ' ')}") if tool else ""
 
 
-def command_in(arguments: object) -> str:
+def extract_command(arguments: object) -> str:
     """Return the shell command in a tool's arguments, if there is one."""
-    argv = at(arguments, "command")
+    argv = get_nested(arguments, "command")
     if isinstance(argv, list):
         import shlex  # noqa: PLC0415  (as above)
 
-        return without_shell(shlex.join(map(text, argv)))
-    return without_shell(text(arguments, "cmd") or text(argv))
+        return strip_shell_wrapper(shlex.join(map(get_text, argv)))
+    return strip_shell_wrapper(get_text(arguments, "cmd") or get_text(argv))
 
 
-def question_in(arguments: object) -> str:
+def extract_question(arguments: object) -> str:
     """Return the first question in the arguments of a tool that asks the user."""
-    questions = at(arguments, "questions")
-    return one_line(text(questions[0], "question")) if isinstance(questions, list) and questions else ""
+    questions = get_nested(arguments, "questions")
+    return to_one_line(get_text(questions[0], "question")) if isinstance(questions, list) and questions else ""

@@ -14,8 +14,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.base.disk import Disk
-    from sot_tui.engine.rows.agent_process import Child
-    from sot_tui.wake.terminal import Screen
+    from sot_tui.engine.rows.agent_process import AgentProcess
+    from sot_tui.wake.terminal import ScreenSnapshot
 
 CONTINUE_AFTER_SECS = (0.2, 0.5, 1.0, 2.0, 4.0, 8.0)
 """Delays after Ctrl+Z at which SIGCONT is sent. It is repeated, because we cannot tell when the agent has stopped."""
@@ -30,32 +30,32 @@ class SuspendGuard:
     A job started from a shell in the row is left alone, because `fg` works there.
     """
 
-    def __init__(self, child: Child) -> None:
+    def __init__(self, child: AgentProcess) -> None:
         self._child = child
-        self._moments: list[float] = []
+        self._signal_times: list[float] = []
 
     @property
     def due(self) -> float | None:
         """The monotonic time of the next SIGCONT, or None."""
-        return self._moments[0] if self._moments else None
+        return self._signal_times[0] if self._signal_times else None
 
-    def see_input(self, data: bytes, now: float) -> None:
+    def check_input(self, data: bytes, now: float) -> None:
         """Schedule SIGCONT if the input contains Ctrl+Z and the agent is in the foreground."""
         if _CTRL_Z.search(data):
             with suppress(OSError):
                 if os.tcgetpgrp(self._child.fd) == self._child.pid:
-                    self._moments = [now + secs for secs in CONTINUE_AFTER_SECS]
+                    self._signal_times = [now + secs for secs in CONTINUE_AFTER_SECS]
 
-    def turn(self, now: float) -> None:
+    def tick(self, now: float) -> None:
         """Send SIGCONT if it is due."""
-        if self._moments and now >= self._moments[0]:
-            del self._moments[0]
-            if self._child.ended is None:
+        if self._signal_times and now >= self._signal_times[0]:
+            del self._signal_times[0]
+            if self._child.exit_status is None:
                 with suppress(OSError):
                     os.killpg(self._child.pid, signal.SIGCONT)
 
 
-class ModeRecorder:
+class PermissionModeRecorder:
     """Saves the permission mode shown on the agent's screen whenever it changes."""
 
     def __init__(self, disk: Disk, row_folder: str) -> None:
@@ -63,9 +63,9 @@ class ModeRecorder:
         self._stored = ("", "")
         self._revision = -1
 
-    def look(self, program: str, screen: Callable[[], Screen]) -> None:
+    def record_from_screen(self, program: str, screen: Callable[[], ScreenSnapshot]) -> None:
         """Read the permission mode from the screen's footer, if `program` is an agent that shows one."""
-        table = catalog.running(program)
+        table = catalog.find_by_program(program)
         if table is None or not table.modes or (shown := screen()).revision == self._revision:
             return
         lines: list[str] = []
@@ -74,9 +74,9 @@ class ModeRecorder:
                 lines.insert(0, line)
             if len(lines) == permission_modes.FOOTER_LINES:
                 break
-        mode = permission_modes.on_screen(table, lines)
+        mode = permission_modes.read_mode_from_screen(table, lines)
         with suppress(OSError):  # retried at the next poll
             if mode and (table.key, mode) != self._stored:
-                permission_modes.note(self._disk, self._row_folder, table, mode)
+                permission_modes.store_mode(self._disk, self._row_folder, table, mode)
                 self._stored = (table.key, mode)
             self._revision = shown.revision

@@ -6,58 +6,64 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import conversations, permission_modes, unreported_conversations
-from sot_tui.base.errors import Unreadable
+from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.rows import last_screen, run_folder
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.agents.table import Table
-    from sot_tui.comm.home import Home
+    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.comm.home import CommHome
     from sot_tui.engine.rows.row import Row
 
 _UNFLUSHED_SECS = 60.0
 """How many seconds at the end of a recording a power failure may lose."""
 
 
-def own_conversation(home: Home, row: Row, table: Table, agent_env: dict[str, str], row_folder: str) -> str:
+def find_row_conversation(
+    home: CommHome, row: Row, table: AgentDefinition, agent_env: dict[str, str], row_folder: str
+) -> str:
     """Return the id of the row's newest conversation, or "" if it has none. Raises OSError.
 
     `agent_env` is modified to point at the folder that stores the conversation.
     """
-    folder = table.folder_in(agent_env)
-    stored_id = conversations.of_row(home, row_folder, row.agent)
-    moved_folder = conversations.folder_of_row(home, row_folder, row.agent) or folder
-    if table.farewell and (newest := _of_last_run(home, row, table, agent_env, row_folder)) is not None:
+    folder = table.config_folder(agent_env)
+    stored_id = conversations.read_conversation_id(home, row_folder, row.agent)
+    moved_folder = conversations.read_config_folder(home, row_folder, row.agent) or folder
+    if table.farewell and (newest := _conversation_of_last_run(home, row, table, agent_env, row_folder)) is not None:
         return newest if table.resume else ""
     if stored_id is None:
-        return conversations.of_older_row(table, folder, row.root, row.created)
+        return conversations.find_legacy_conversation(table, folder, row.root, row.created)
     if conversations.can_resume(table, folder, stored_id):
         return stored_id
     if not conversations.can_resume(table, moved_folder, stored_id):
         return ""
-    conversations.point_at(table, agent_env, moved_folder)
+    conversations.set_config_folder(table, agent_env, moved_folder)
     return stored_id
 
 
-def last_mode(home: Home, table: Table, agent_env: Mapping[str, str], conversation: str, row_folder: str) -> str | None:
+def last_permission_mode(
+    home: CommHome, table: AgentDefinition, agent_env: Mapping[str, str], conversation: str, row_folder: str
+) -> str | None:
     """Return a conversation's last permission mode. `row_folder` is empty if it did not run in this row."""
     if not table.modes:
         return None
-    transcripts = conversations.files_of(table, table.folder_in(agent_env), conversation)
-    return permission_modes.last(home.disk, table, transcripts, row_folder)
+    transcripts = conversations.find_transcript_files(table, table.config_folder(agent_env), conversation)
+    return permission_modes.find_last_mode(home.disk, table, transcripts, row_folder)
 
 
-def _of_last_run(home: Home, row: Row, table: Table, agent_env: Mapping[str, str], row_folder: str) -> str | None:
+def _conversation_of_last_run(
+    home: CommHome, row: Row, table: AgentDefinition, agent_env: Mapping[str, str], row_folder: str
+) -> str | None:
     record = screen = None
-    with suppress(Unreadable):  # fall back to the stored conversation id
-        if run := run_folder.pointer(home.disk, row_folder):
-            record = run_folder.record(home.disk, row_folder, run)
-            screen = last_screen.read(home.disk, run_folder.folder(row_folder, run))
+    with suppress(UnreadableError):  # fall back to the stored conversation id
+        if run := run_folder.read_current_run_id(home.disk, row_folder):
+            record = run_folder.read_record(home.disk, row_folder, run)
+            screen = last_screen.read(home.disk, run_folder.run_path(row_folder, run))
     if record is None:
         return None
     lines = ["".join(cell.data for cell in cells) for cells in screen.rows] if screen else []
     ended = record.ended or home.clock.now()
     with suppress(OSError):
         ended = min(ended, home.disk.stat(run_folder.cast_file(row_folder, record.run)).st_mtime + _UNFLUSHED_SECS)
-    return unreported_conversations.last_of_run(table, agent_env, row.cwd, (record.began, ended), lines)
+    return unreported_conversations.find_last_conversation(table, agent_env, row.cwd, (record.began, ended), lines)

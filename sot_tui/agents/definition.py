@@ -1,0 +1,198 @@
+"""The schema of an agent definition. Each built-in agent is one `AgentDefinition`; see docs/guide/agents.md."""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.paths import home_folder
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+HOOK, NOTIFY = "hook", "notify"
+"""The two verbs that hooks run. One tracks the session's state, and the other notifies a user who is away."""
+
+DAY_S = 86400
+"""How long a hook may wait for the user."""
+
+Argv = tuple[str, ...]
+Pairs = tuple[tuple[str, str], ...]
+
+
+class HookSpec(NamedTuple):
+    """A hook to install in an agent's settings."""
+
+    event: str
+    """The agent's name for the event."""
+    words: str
+    """The arguments after the verb."""
+    matcher: str = ""
+    """The tools that trigger the hook; empty for all tools, or for an event without one."""
+    timeout_s: int = 15
+    """Seconds after which the agent kills the hook: its longest wait, plus a margin."""
+    verb: str = HOOK
+    """The `sot-tui` subcommand to run."""
+    wakes: bool = False
+    """The hook runs in the background, and starts a turn by exiting with code 2."""
+
+
+class CliOptions(NamedTuple):
+    """Classifies an agent's command-line options. Each string is a space-separated list of names."""
+
+    switches: str = ""
+    """Options without a value."""
+    lists: str = ""
+    """Options with any number of values."""
+    prompts: str = "--prompt"
+    """Options whose value is a prompt."""
+    selectors: str = "--continue --resume"
+    """Options and subcommands that pick a conversation."""
+    once: str = ""
+    """Other options that must not be repeated on resume."""
+    modes: str = ""
+    """Options that set the permission mode. The first takes a mode from `AgentDefinition.modes`."""
+    unchecked: str = ""
+    """The mode options that disable all permission checks."""
+    batch: str = ""
+    """Options and subcommands that make the agent non-interactive."""
+    local: str = ""
+    """Options that do not work with a row's private server."""
+    long_short_options: bool = False
+    """Whether `-nt` is one option, and not `-n` with the value `t`."""
+    takes_prompt: bool = True
+    """Whether a positional argument is a prompt."""
+
+
+class AgentDefinition(NamedTuple):
+    """Describes how to start one kind of agent, read its state and install its hooks.
+
+    In arguments, `{id}` is replaced by a conversation id and `{path}` by the row's PATH. Patterns are regexes.
+    """
+
+    key: str
+    """The identifier used by `--agent` and in a row's file."""
+    name: str
+    """The display name."""
+    program: str = ""
+    """Empty means the user's shell."""
+    search: Argv = ("~/.local/bin",)
+    """Folders to search for the program after PATH."""
+    start: Argv = ()
+    """Arguments for every start. They are followed by `new`, `resume` or `fork`, and then by the first prompt."""
+    new: Argv = ()
+    """Arguments that start a conversation with an id that we choose."""
+    resume: Argv = ()
+    fork: Argv = ()
+    first_prompt: str = ""
+    environment: Pairs = ()
+    folder: str = ""
+    """The config folder, which holds settings and conversations."""
+    folder_variable: str = ""
+    """The environment variable that overrides the config folder."""
+    conversation: str = ""
+    """A glob, relative to that folder, for the transcript of a non-empty conversation. `{short}` is the id's prefix."""
+    titles: Pairs = ()
+    """States, each with a pattern for the window titles that indicate it."""
+    progress: Pairs = ()
+    """Like `titles`, for the state in a progress report (OSC 9;4)."""
+    screen: Pairs = ()
+    """Like `titles`, for the last lines of the screen. The first match wins."""
+
+    # The user's definition files cannot set the remaining fields.
+    app: str = ""
+    """The `app` name in the agent's status reports (OSC 7501)."""
+    format_1_prompt: str = ""
+    """The first prompt sent by rows in stored format 1, which identifies their conversations."""
+    turn_over: str = ""
+    """Matches the text of a `working` report when only background commands are still running."""
+    command_part: str = ""
+    """Matches the ids of background tasks that are commands rather than sub-agents."""
+    vague: str = ""
+    """The text that the agent reports for a dialog without a description."""
+    generic: Argv = ()
+    """Messages reported for any dialog. They are dropped so that the text on screen is shown instead."""
+    headings: Pairs = ()
+    """Dialog kinds, each with a pattern for its opening lines."""
+    phrases: Pairs = ()
+    """Like `headings`, but matched anywhere in the dialog."""
+    package: str = ""
+    """The npm package name."""
+    older_packages: Argv = ()
+    """The names under which earlier versions were published."""
+    options: CliOptions = CliOptions()
+    modes: Pairs = ()
+    """If we must restore the permission mode: the modes, strictest first, each with a pattern for its footer."""
+    mode_key: str = ""
+    """The key under which the transcript records the permission mode."""
+    allow_unchecked: str = ""
+    """The option that makes the least strict mode available without entering it."""
+    farewell: str = ""
+    """For agents that never report their conversation: a pattern that captures the id printed on exit."""
+    private_server: str = ""
+    """The option that keeps the agent's work inside the row. Passed only if `--help` lists it."""
+    marks: Argv = ()
+    """Environment variables that the agent sets for its children. Rows must not inherit them."""
+    telltales: Argv = ()
+    """Variables that, like `session_variable`, show that a process was started by the agent rather than the user."""
+    session_variable: str = ""
+    """The environment variable that holds the conversation id."""
+    joins_as: str = ""
+    """If set, the agent is joined before it starts, by default as `<repo>-<this>-<host>`. Otherwise a hook may join it.
+    """
+    accounts: str = ""
+    """The folder with one subfolder per additional account."""
+    status_line: str = ""
+    """The option for per-run settings, if the agent passes usage figures to a status line command."""
+    hooks_file: str = ""
+    hooks: tuple[HookSpec, ...] = ()
+    push_hooks: tuple[HookSpec, ...] = ()
+    """Extra hooks, installed if the user enables push notifications."""
+    optional_hooks: tuple[str, ...] = ()
+    """The arguments of hooks that are installed, but not required for an earlier install to count as complete."""
+    newer_hooks: Pairs = ()
+    """The arguments of hooks added after stored format 1, each with the arguments of the hook it replaces, if any."""
+    settings: Argv = ()
+    """Files in the config folder that can disable hooks."""
+    project_settings: Argv = ()
+    """Like `settings`, relative to a project."""
+    managed_settings: Argv = ()
+    """Globs for administrator-managed settings files."""
+    hooks_off: tuple[tuple[str, object], ...] = ()
+    """Dotted keys, each with the value that switches hooks off."""
+    managed_hooks_off: tuple[tuple[str, object], ...] = ()
+    """Like `hooks_off`, but only effective in managed settings."""
+    after_install: str = ""
+    """Instructions shown to the user after hooks are installed."""
+    timeouts_per_second: int = 1
+    extension: str = ""
+    """The install path, in the config folder, of a script from `files/` that watches the mail signal file."""
+    sandbox_rules: str = ""
+    """The install path of the rules that let mail commands leave the sandbox. Requires the user's consent."""
+    hook_hides_dialog: bool = False
+    """The agent shows no dialog while a hook waits, so the hook may only wait in away mode."""
+    server: Argv = ()
+    """Arguments that start a row's private server at `{socket}`."""
+    client: Argv = ()
+    """Arguments that connect the terminal client to that server, in the folder `{root}`."""
+    serverless: Argv = ()
+    """Arguments used instead of `client` if the server does not start. The user's `start` may also contain them."""
+    doors: str = "can be answered if started from sot-tui; is not notified of messages"
+    """How the agent can be answered and messaged once hooks are installed, as shown by `doctor`."""
+    closed_doors: str = "can be answered if started from sot-tui; is not notified of messages"
+    """Like `channels_summary`, without hooks."""
+    trial: Argv = ()
+    """Arguments that `doctor --try` uses to trigger a permission request."""
+    prompts_by: str = "keys"
+    """How prompts are delivered: by our `plugin`, by the agent's `server`, or as `keys` in one of our terminals."""
+    woken: bool = False
+    """The protocol lets the daemon type the wake line into this agent, and has it record the agent's dialogs."""
+    reports_done: bool = False
+    """The agent's status reports distinguish a finished turn from an idle prompt."""
+
+    def config_folder(self, environ: Mapping[str, str]) -> str:
+        """Return the agent's config folder for a process with this environment."""
+        return environ.get(self.folder_variable) or expand_home(self.folder, environ)
+
+
+def expand_home(path: str, environ: Mapping[str, str]) -> str:
+    """Expand a leading `~` to the home folder given by `environ`."""
+    return home_folder(environ) + path[1:] if path == "~" or path.startswith("~/") else path

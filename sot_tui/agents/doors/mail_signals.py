@@ -1,0 +1,88 @@
+"""A session's mail signal file, an empty file that its agent watches, and the flag files that hooks put next to it.
+
+The file carries no data: touching it makes the session's hook check for mail. It is created when the hook requests the
+watch, so its existence also proves that the session can be notified this way.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.agents.conversations import is_valid_id
+from sot_tui.base import paths
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping
+
+    from sot_tui.comm.home import CommHome
+
+TURN = "turn"
+"""Flags an unfinished turn. No hook runs on Esc, so the flag then stays until the next turn ends."""
+RETENTION_SECS = 30 * 86400.0
+
+
+def signal_folder(environ: Mapping[str, str]) -> str:
+    return f"{paths.tui_state_folder(environ)}/bells"
+
+
+class MailSignalFile(NamedTuple):
+    """The file that is touched to notify one session of new mail. It may not exist yet."""
+
+    home: CommHome
+    path: str
+
+    @property
+    def exists(self) -> bool:
+        """Whether the file exists, which means that the session watches it."""
+        return os.path.exists(self.path)
+
+    def create(self, agent_pid: int) -> str:
+        """Create the signal file, and return the previous session id of the agent's process, if any. Raises OSError."""
+        (directory, session), disk, previous = os.path.split(self.path), self.home.disk, b""
+        paths.make_folder(disk, directory)
+        self._touch(self.path)
+        with suppress(FileNotFoundError):
+            previous = disk.read_up_to(f"{directory}/.of-{agent_pid}", 1024)
+        disk.replace(f"{directory}/.new-{self.home.procs.pid()}", f"{directory}/.of-{agent_pid}", session.encode())
+        return previous.decode("ascii", "replace")
+
+    def notify(self) -> None:
+        """Notify the session by updating the file's modification time. Raises OSError."""
+        os.utime(self.path)
+
+    def has_flag(self, mark: str) -> bool:
+        return os.path.exists(f"{self.path}.{mark}")
+
+    def set_flag(self, mark: str) -> None:
+        """Create a flag file, but only if the signal file exists."""
+        if self.exists:
+            with suppress(OSError):
+                self._touch(f"{self.path}.{mark}")
+
+    def clear_flag(self, mark: str) -> None:
+        if self.path:
+            with suppress(OSError):
+                self.home.disk.unlink(f"{self.path}.{mark}")
+
+    def _touch(self, path: str) -> None:
+        self.home.disk.close(self.home.disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC))
+
+
+def get_signal_file(home: CommHome, environ: Mapping[str, str], session: str) -> MailSignalFile:
+    """Return a session's mail signal file. Its path is empty if the session id is invalid."""
+    return MailSignalFile(home, f"{signal_folder(environ)}/{session}" if is_valid_id(session) else "")
+
+
+def remove_stale_files(
+    home: CommHome, environ: Mapping[str, str], open_sessions: Collection[str], directory: str = ""
+) -> None:
+    """Delete old files of ended sessions from the given folder, by default the folder of mail signal files."""
+    directory = directory or signal_folder(environ)
+    with suppress(OSError):
+        for name in home.disk.listdir(directory):
+            path = f"{directory}/{name}"
+            is_old = home.clock.now() - home.disk.stat(path).st_mtime > RETENTION_SECS
+            if is_old and name.partition(".")[0] not in open_sessions:
+                home.disk.unlink(path)

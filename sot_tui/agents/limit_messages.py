@@ -1,0 +1,57 @@
+"""Recognises agents' usage limit messages, and parses the reset time in them."""
+
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+
+DIALOG = "limit"
+"""The kind of the dialog that offers to wait for the reset."""
+
+_LIMIT_PATTERN = (
+    r"(?i)You.ve (?:hit|reached) your [^.?·]{0,40}limit|You.re out of (?:extra )?usage"
+    r"|(?:Claude (?:AI )?)?(?:usage|5-hour|session|weekly) limit reached"
+    r"|(?:API Error: (?:Request rejected \()?|exceeded retry limit, last status: )(?:429\b|rate.limit)|rate_limit$"
+)
+_MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
+_RESET = (
+    r"(?i)(?:resets?|try again) (?:at |on )?(?:([a-z]{3}) (\d\d?)(?:st|nd|rd|th)?,? (?:\d{4},? )?(?:at )?)?"
+    r"(\d\d?)(?=:|\s?[ap]m)(?::(\d\d))?\s?([ap]m)?(?: \(([\w/+-]{1,40})\))?"
+)
+_JUST_PAST_SECS = 120
+"""Messages omit seconds, so a reset time this far in the past means today rather than tomorrow."""
+_HALF_YEAR_SECS = 183 * 86400
+
+
+def is_limit_message(message: str) -> bool:
+    """Return whether a message reports a usage limit.
+
+    A message with a question never counts, because an automatic `continue` must not answer it.
+    """
+    return re.match(_LIMIT_PATTERN, message) is not None and not re.search(r"\?(?!\w)", message)
+
+
+@lru_cache(256)
+def parse_reset_time(message: str, sent_at: float) -> float:
+    """Parse the reset time in `resets 7pm (Europe/Berlin)` or `try again at Dec 28th, 2026 7:05 PM`; 0 on failure."""
+    from datetime import datetime, timedelta  # noqa: PLC0415  (only needed once a limit is hit)
+    from zoneinfo import ZoneInfo  # noqa: PLC0415
+
+    match = re.search(_RESET, message)
+    if not match or not sent_at:
+        return 0.0
+    month, day, hour, minute, am_pm, zone = match.groups("")
+    try:
+        reset = datetime.fromtimestamp(sent_at, ZoneInfo(zone) if zone else None).replace(
+            hour=int(hour) % 12 + 12 * (am_pm.lower() == "pm") if am_pm else int(hour),
+            minute=int(minute or 0),
+            second=0,
+            microsecond=0,
+        )
+        if month:
+            reset = reset.replace(month=_MONTHS.index(month.lower()) + 1, day=int(day))
+        if reset.timestamp() < sent_at - (_HALF_YEAR_SECS if month else _JUST_PAST_SECS):
+            reset = reset.replace(year=reset.year + 1) if month else reset + timedelta(days=1)
+        return reset.timestamp()
+    except (ValueError, LookupError, OSError, OverflowError):
+        return 0.0

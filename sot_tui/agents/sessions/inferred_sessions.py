@@ -1,0 +1,263 @@
+"""Infers the sessions of Gemini CLI, pi and opencode, which write no file that links a conversation to a process.
+
+A conversation belongs to the process that runs in its folder. If there are several, it belongs to the one with its id
+on the command line, or to the only one running when it was written or created. If that is ambiguous, no session is
+reported.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import time
+from contextlib import closing, suppress
+
+from sot_tui.agents import arguments, conversations, gemini, opencode, pi
+from sot_tui.agents.report import DONE, WORKING
+from sot_tui.agents.sessions.session import Session, get_text, parse_json_object, parse_timestamp
+from sot_tui.agents.transcripts.summaries import gemini_log, opencode_log, pi_log
+from sot_tui.base import paths, processes
+from sot_tui.base.disk import read_head
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.agents.sessions.session import CachedFileReader
+    from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
+    from sot_tui.agents.transcripts.summaries.summary import ConversationSummary
+    from sot_tui.comm.home import CommHome
+
+TABLES = {table.key: table for table in (gemini.TABLE, pi.TABLE, opencode.TABLE)}
+
+_VARIABLES = ("HOME", "XDG_DATA_HOME", "OPENCODE_DB", "PI_CODING_AGENT_DIR", "PI_CODING_AGENT_SESSION_DIR")
+_START_SECS = 60.0
+"""A conversation created this soon after a process started is taken to be that process's first."""
+_GEMINI_CALLS_SECS = 1.0
+"""Gemini CLI logs a message's tool calls shortly after the message, which looks like a final answer until then."""
+_SESSIONS = """SELECT id, time_created, max(time_updated, ifnull(time_busy, 0), ifnull(time_idle, 0)) AS written, title
+FROM session_v2 WHERE directory = ? AND parent_id IS NULL ORDER BY written DESC LIMIT 16"""
+
+
+class InteractiveAgentProcess(NamedTuple):
+    """A running interactive Gemini CLI, pi or opencode process."""
+
+    pid: int
+    agent: str
+    folder: str
+    store: str
+    """The agent's log folder, the config folder that leads to it, or its database."""
+    started_at: float
+    argv: tuple[str, ...]
+
+
+class StoredConversation(NamedTuple):
+    """A conversation found on disk, not yet matched to a process."""
+
+    id: str
+    created: float
+    written: float
+    log: str = ""
+    """The path of the log file or database."""
+    summary: ConversationSummary | None = None
+
+
+def inspect_process(
+    home: CommHome, environ: Mapping[str, str], table: AgentDefinition, pid: int
+) -> InteractiveAgentProcess | None:
+    """Inspect an agent's process. Returns None if it has another HOME, is headless, or is a child of the same agent."""
+    argv, variables = processes.read_cmdline(pid), processes.read_env_vars(pid, _VARIABLES)
+    ticks, parent = home.procs.start_time(pid) or "", next(processes.iter_ancestors(pid), 0)
+    if (
+        variables.get("HOME") != paths.home_folder(environ)
+        or not processes.read_stdin_terminal(pid)
+        or not ticks.isdecimal()
+    ):
+        return None
+    programs = [index for index, arg in enumerate(argv) if os.path.basename(arg).split(".")[0] == table.program]
+    if not programs or arguments.has_any_option(table, argv[programs[0] + 1 :], table.options.batch):
+        return None
+    if argv[programs[0]] in processes.read_cmdline(parent)[:3]:  # the agent relaunched itself with more memory
+        return None
+    folder = processes.read_cwd(pid)
+    age = time.clock_gettime(time.CLOCK_BOOTTIME) - int(ticks) / os.sysconf("SC_CLK_TCK")
+    return InteractiveAgentProcess(
+        pid, table.key, folder, _storage_path(table, variables, folder), home.clock.now() - age, tuple(argv)
+    )
+
+
+def _storage_path(table: AgentDefinition, variables: Mapping[str, str], folder: str) -> str:
+    if table is opencode.TABLE:
+        data = variables.get("XDG_DATA_HOME") or f"{variables['HOME']}/.local/share"
+        return os.path.join(data, "opencode", variables.get("OPENCODE_DB", "opencode.db"))
+    if table is pi.TABLE:
+        name = re.sub(r"[/\\:]", "-", folder.removeprefix("/"))
+        return variables.get("PI_CODING_AGENT_SESSION_DIR") or f"{table.config_folder(variables)}/sessions/--{name}--"
+    return table.config_folder(variables)
+
+
+def match_conversations(
+    running: Sequence[InteractiveAgentProcess], stored: Iterable[StoredConversation]
+) -> dict[InteractiveAgentProcess, StoredConversation]:
+    """Match the processes in one folder to their current conversations, omitting ambiguous cases."""
+    owned: dict[InteractiveAgentProcess, StoredConversation] = {}
+    for conversation in sorted(stored, key=lambda conversation: conversation.written):
+        alive = [agent_process for agent_process in running if agent_process.started_at <= conversation.written]
+        named = [agent_process for agent_process in alive if conversation.id in agent_process.argv]
+        just_started = [
+            agent_process
+            for agent_process in alive
+            if 0 <= conversation.created - agent_process.started_at < _START_SECS
+        ]
+        candidates = named or (
+            alive
+            if len(alive) == 1
+            else [agent_process for agent_process in just_started if agent_process not in owned]
+        )
+        if len(candidates) == 1:
+            owned[candidates[0]] = conversation
+        else:  # any of these processes may have switched to it
+            owned = {
+                agent_process: owned_conversation
+                for agent_process, owned_conversation in owned.items()
+                if agent_process not in alive
+            }
+    return owned
+
+
+class InferredSessionReader:
+    """Builds sessions for Gemini CLI, pi and opencode processes from their logs and databases."""
+
+    def __init__(self, home: CommHome, files: CachedFileReader, logs: TranscriptFollower) -> None:
+        self._home, self._files, self._logs = home, files, logs
+        self._headers: dict[str, tuple[str, float, str]] = {}
+        self._databases: dict[tuple[str, str], tuple[object, list[StoredConversation]]] = {}
+
+    def read_sessions(self, running: Iterable[InteractiveAgentProcess]) -> Iterator[Session]:
+        """Yield a session for each process that can be matched to a non-empty conversation."""
+        groups: dict[tuple[str, str, str], list[InteractiveAgentProcess]] = {}
+        for agent_process in running:
+            if os.path.exists(f"/proc/{agent_process.pid}"):
+                groups.setdefault((agent_process.agent, agent_process.store, agent_process.folder), []).append(
+                    agent_process
+                )
+        if not groups:
+            self._headers, self._databases = {}, {}
+        for (agent, store, folder), group in groups.items():
+            began = min(agent_process.started_at for agent_process in group)
+            if agent == opencode.TABLE.key:
+                stored = self._read_database_conversations(store, folder)
+            else:
+                stored = []
+                with suppress(OSError):
+                    stored = list(self._read_log_conversations(self._log_folder(agent, store, folder), folder, began))
+            if agent == gemini.TABLE.key:
+                stored = [
+                    conversation
+                    for conversation in stored
+                    if not self._is_modified_but_not_resumed(conversation, group)
+                ]
+            for agent_process, conversation in match_conversations(group, stored).items():
+                if session := self._build_session(agent_process, conversation):
+                    yield session
+
+    def _is_modified_but_not_resumed(
+        self, conversation: StoredConversation, running: Sequence[InteractiveAgentProcess]
+    ) -> bool:
+        """Return whether an old log was modified but not resumed. Gemini CLI adds notes to old logs at startup."""
+        began = min(agent_process.started_at for agent_process in running)
+        if conversation.created >= began or any(
+            {conversation.id, "--resume", "-r"} & {*agent_process.argv} for agent_process in running
+        ):
+            return False
+        summary = self._logs.read_summary(conversation.log, gemini_log.FORMAT)
+        return summary is None or summary.since < began
+
+    def _build_session(
+        self, agent_process: InteractiveAgentProcess, conversation: StoredConversation
+    ) -> Session | None:
+        is_gemini = agent_process.agent == gemini.TABLE.key
+        log_format = gemini_log.FORMAT if is_gemini else pi_log.FORMAT
+        summary = conversation.summary or self._logs.read_summary(conversation.log, log_format)
+        if summary is None or not summary.turn or not conversations.is_valid_id(conversation.id):
+            return None
+        if is_gemini and summary.turn == DONE and self._home.clock.now() - summary.since < _GEMINI_CALLS_SECS:
+            summary = summary._replace(turn=WORKING)
+        if (
+            summary.turn != DONE and 0 < summary.since < agent_process.started_at
+        ):  # the state was left by an earlier process
+            summary = summary.interrupt_turn(agent_process.started_at)
+        report = summary.to_status_report(
+            hides_approvals=agent_process.agent != pi.TABLE.key
+        )  # pi asks for no permissions
+        session = Session(
+            agent_process.agent,
+            conversation.id,
+            agent_process.folder,
+            "",
+            report,
+            agent_process.pid,
+            transcript=conversation.log,
+        )
+        return summary.apply_to_session(session, agent_process.started_at)
+
+    def _log_folder(self, agent: str, store: str, folder: str) -> str:
+        if agent != gemini.TABLE.key:
+            return store
+        project = get_text(self._files.read(f"{store}/projects.json", parse_json_object), "projects", folder)
+        return os.path.join(store, "tmp", project, "chats") if project else ""
+
+    def _read_log_conversations(self, logs: str, folder: str, began: float) -> Iterator[StoredConversation]:
+        for path in (f"{logs}/{name}" for name in self._files.list_folder(logs) if name.endswith(".jsonl")):
+            with suppress(OSError):
+                written = self._home.disk.target_stat(path).st_mtime
+                if written < began:
+                    continue
+                if not self._headers.get(path, ("",))[0]:
+                    self._headers[path] = _parse_log_header(read_head(self._home.disk, path, 1 << 14))
+                name, created, log_cwd = self._headers[path]
+                if name and log_cwd in {"", folder}:
+                    yield StoredConversation(name, created, written, path)
+
+    def _read_database_conversations(self, path: str, folder: str) -> list[StoredConversation]:
+        version = [(stat.st_size, stat.st_mtime_ns) for stat in map(_stat_or_none, (path, f"{path}-wal")) if stat]
+        cached_version, cached = self._databases.get((path, folder), ([], []))
+        if version == cached_version:
+            return cached
+        import sqlite3  # noqa: PLC0415  (only this agent needs it)
+        from urllib.parse import quote  # noqa: PLC0415  (as above)
+
+        try:
+            with closing(sqlite3.connect(f"file:{quote(path)}?mode=ro", 0.2, uri=True)) as database:
+                cached = [
+                    StoredConversation(
+                        str(name),
+                        parse_timestamp(created, 1000),
+                        parse_timestamp(written, 1000),
+                        path,
+                        opencode_log.summarise_session(database, name, get_text(title)),
+                    )
+                    for name, created, written, title in database.execute(_SESSIONS, (folder,)).fetchall()
+                ]
+        except sqlite3.Error:  # busy, or the tables of opencode 1
+            return cached
+        self._databases[path, folder] = (version, cached)
+        return cached
+
+
+def _parse_log_header(data: bytes) -> tuple[str, float, str]:
+    """Return the id, creation time and folder from a log's first line. The id is empty for a sub-agent."""
+    header = parse_json_object(data.partition(b"\n")[0])
+    name = get_text(header, "sessionId") or get_text(header, "id")
+    created = (
+        parse_timestamp(header.get("startTime") or header.get("timestamp")) + 1
+    )  # round up, as the milliseconds were dropped
+    return name if get_text(header, "kind") in {"main", ""} else "", created, get_text(header, "cwd")
+
+
+def _stat_or_none(path: str) -> os.stat_result | None:
+    try:
+        return os.stat(path)
+    except OSError:
+        return None

@@ -1,0 +1,109 @@
+"""Collects a program's title, progress and status escape sequences, and interprets them for its agent. No I/O.
+
+A row's capsule only collects the raw values, because it keeps running across upgrades and does not read the user's
+agent definitions.
+"""
+
+from __future__ import annotations
+
+import re
+
+from sot_tui.agents import catalog, report
+from sot_tui.agents.report import DONE, NO_REPORT, PROGRESS, SCREEN, TITLE, WORKING, StatusReport
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Any
+
+    from sot_tui.agents.definition import AgentDefinition, Pairs
+
+LAST_LINES = 8
+"""The number of non-empty lines at the bottom of the screen that are searched for status hints."""
+
+ANY_AGENT = catalog.SHELL._replace(titles=tuple(pair for agent in catalog.BUILT_IN.values() for pair in agent.titles))
+"""The definition for an unknown program, which may be ssh or a wrapper around any agent."""
+
+
+class TerminalStatus(NamedTuple):
+    """The window title, progress and status that a terminal's foreground program has reported."""
+
+    report: StatusReport = NO_REPORT
+    title: str = ""
+    """Empty while there is a status report, because titles contain spinners and every change is sent to the engine."""
+    progress: str = ""
+    since: float = 0.0
+    """When the title, the progress or the program changed."""
+    program: str = ""
+    """The program's name; empty if unknown."""
+    at_prompt: bool = False
+    """The program is a shell waiting for a command."""
+    viewed: bool = False
+    """The user has viewed the terminal since the main turn's last report."""
+
+
+NO_TERMINAL_STATUS = TerminalStatus()
+
+
+def update_terminal_status(previous: TerminalStatus, source: str, text: str, now: float) -> TerminalStatus:
+    """Return the terminal's status updated with a new title, progress value or status report."""
+    if source == report.REPORT:
+        status = report.apply_status_report(previous.report, text, now)
+        viewed = previous.viewed and (status.state, status.says) == (previous.report.state, previous.report.says)
+        return (
+            previous._replace(report=status, title="", progress="", viewed=viewed)
+            if status != previous.report
+            else previous
+        )
+    if previous.report.state:
+        return previous
+    text = text[: report.NAME_LIMIT]
+    signs = previous._replace(title=text) if source == TITLE else previous._replace(progress=text)
+    return previous if signs == previous else signs._replace(since=now, viewed=False)
+
+
+def terminal_status_from_json(data: Any) -> TerminalStatus:
+    """Decode a terminal status that a capsule sent as a JSON list. Raises TypeError or LookupError if malformed."""
+    return TerminalStatus(report.report_from_json(data[0]), *data[1 : len(TerminalStatus._fields)])
+
+
+def interpret_terminal_status(signs: TerminalStatus, table: AgentDefinition = ANY_AGENT) -> StatusReport:
+    """Derive the agent's state from its status report, or else its window title, or else its progress value."""
+    status = _normalize_report(signs.report) if signs.report.source else NO_REPORT
+    if not status.state and (state := _match_state(table.titles, [signs.title])):
+        status = status._replace(state=state, source=TITLE, since=signs.since)
+    if not status.state and (state := _match_state(table.progress, [signs.progress])):
+        status = status._replace(state=state, source=PROGRESS, since=signs.since)
+    return status._replace(state=report.IDLE) if status.state == DONE and signs.viewed else status
+
+
+def terminal_status_from_screen(status: str, title: str = "") -> TerminalStatus:
+    """Build a terminal status from a screen's status string and title.
+
+    The result has no background tasks or times, and counts as viewed.
+    """
+    return TerminalStatus(report.apply_status_report(NO_REPORT, status, 0.0), title, viewed=True)
+
+
+def read_state_from_screen(lines: Sequence[str], table: AgentDefinition, now: float) -> StatusReport:
+    """Derive a state from hints on the screen, for an agent that sends no status reports."""
+    state = _match_state(table.screen, [line for line in lines if line][-LAST_LINES:])
+    return StatusReport(state, "", SCREEN, now) if state else NO_REPORT
+
+
+def _normalize_report(status: StatusReport) -> StatusReport:
+    """Apply agent-specific rules to a report: flag background commands, and end the turn if only they still run."""
+    table = catalog.find_by_app_name(status.app) or catalog.SHELL
+    parts = tuple(part._replace(command=_matches_pattern(table.command_part, part.id)) for part in status.parts)
+    parts = tuple(part._replace(says="") if part.says in table.generic else part for part in parts)
+    status = status._replace(says="") if status.says in table.generic else status
+    is_turn_over = status.state == WORKING and bool(parts) and _matches_pattern(table.turn_over, status.says)
+    return status._replace(state=DONE if is_turn_over else status.state, parts=parts, vague=status.says == table.vague)
+
+
+def _match_state(patterns: Pairs, texts: Sequence[str]) -> str:
+    return next((state for state, pattern in patterns if any(_matches_pattern(pattern, text) for text in texts)), "")
+
+
+def _matches_pattern(pattern: str, text: str) -> bool:
+    return bool(pattern and text and re.search(pattern, text))

@@ -1,0 +1,110 @@
+"""Leniently parses values that the user types: booleans, handles, paths and commands (decision 0043).
+
+Verbs, forms, settings and environment variables all use this. A spelling is accepted only if it is unambiguous, and an
+exact match always wins. Nothing is executed: the only shell syntax supported is quotes, backslashes, `~` and variables.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+
+from sot_tui.base.errors import UsageError
+from sot_tui.base.light_typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+_BOOLEANS = dict.fromkeys(("true", "yes", "y", "on", "1"), True) | dict.fromkeys(
+    ("false", "no", "n", "off", "0"), False
+)
+_VARIABLE = r"\$(?:\{\w+\}|\w+)"
+_QUOTED = r"""'[^']*'|"(?:\\.|[^"\\])*"|\\."""
+_TILDE = r"^~[\w.-]*(?=/|\Z)"
+
+
+def strip_pasted_value(text: str) -> str:
+    """Strip what copy and paste leaves around a value: whitespace, a byte-order mark and a pair of quotes."""
+    text = text.strip().strip("\ufeff\u200b").strip()
+    return text[1:-1].strip() if text[:1] + text[1:][-1:] in {'""', "''", "“”"} else text
+
+
+def parse_bool(value: object) -> bool | None:
+    """Parse true, yes, on, 1 and their opposites, ignoring case; None for anything else."""
+    if isinstance(value, int):
+        return {0: False, 1: True}.get(value)
+    return _BOOLEANS.get(strip_pasted_value(value).lower()) if isinstance(value, str) else None
+
+
+def is_truthy(text: str) -> bool:
+    """Return whether an environment variable's value is non-empty and does not mean false."""
+    return bool(strip_pasted_value(text)) and parse_bool(text) is not False
+
+
+def parse_handle(text: str, known: Iterable[str] = ()) -> str:
+    """Strip the `@` from a handle and match its case to `known`. Raises UsageError if the match is ambiguous."""
+    name = text.strip().removeprefix("@")
+    matches = sorted({candidate for candidate in known if candidate.lower() == name.lower()})
+    if name in matches or not matches:
+        return name
+    if len(matches) > 1:
+        raise UsageError(f"@{name} could be @{' or @'.join(matches)}; type it with the exact capitals")
+    return matches[0]
+
+
+def split_command(text: str, environ: Mapping[str, str]) -> list[str]:
+    """Split a command into arguments as a shell would. Unset variables are left as written. Raises ValueError."""
+    tokens = re.finditer(rf"""(?s)((?:{_QUOTED}|[^ \t\r\n'"\\])+)|['"\\]""", text)
+    argv = []
+    for token in tokens:
+        if not token[1]:
+            raise ValueError("No escaped character" if token[0] == "\\" else "No closing quotation")
+        argv.append(_unquote_and_expand(token[0], environ))
+    return argv
+
+
+def parse_path(text: str, environ: Mapping[str, str], cwd: str = "") -> str:
+    """Resolve a path that the user typed, relative to `cwd` if given. Spaces need no quoting.
+
+    An existing file whose name literally contains a quote, `$` or backslash takes precedence.
+    """
+    stripped = text.strip()
+    if not stripped:
+        return ""
+    quote = (
+        stripped[0] if stripped[0] in "'\"" and stripped.count(stripped[0]) == 1 else ""
+    )  # the closing quote is not typed yet
+    variants = (
+        text,
+        _expand_variables(stripped, environ),
+        _expand_variables(strip_pasted_value(stripped), environ),
+        _unquote_and_expand(stripped + quote, environ),
+    )
+    paths = list(dict.fromkeys(os.path.join(cwd, candidate) for candidate in variants))
+    if len(paths) == 1:
+        return paths[0]
+    existing = next(filter(os.path.lexists, paths), "")
+    return existing or next(
+        (candidate for candidate in paths[:0:-1] if os.path.isdir(os.path.dirname(candidate) or ".")), paths[-1]
+    )
+
+
+def _expand_variables(text: str, environ: Mapping[str, str]) -> str:
+    return re.sub(f"{_TILDE}|{_VARIABLE}", lambda match: _expand_token(match[0], environ), text)
+
+
+def _unquote_and_expand(text: str, environ: Mapping[str, str]) -> str:
+    return re.sub(f"(?s){_TILDE}|{_VARIABLE}|{_QUOTED}", lambda match: _expand_token(match[0], environ), text)
+
+
+def _expand_token(fragment: str, environ: Mapping[str, str]) -> str:
+    match fragment[0]:
+        case "~":
+            return (environ.get("HOME") if fragment == "~" else "") or os.path.expanduser(fragment)
+        case "$":
+            return environ.get(fragment.strip("${}"), fragment)
+        case '"':
+            return re.sub(rf'\\[$"`\\]|{_VARIABLE}', lambda match: _expand_token(match[0], environ), fragment[1:-1])
+        case "'":
+            return fragment[1:-1]
+    return fragment[1:]

@@ -1,0 +1,129 @@
+"""Read-only inspection of the registry lock and its reclaim markers."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.process_proof import ProcessRecord, check_liveness, is_current_process
+from sot_tui.comm.lock_files import (
+    MARKER_PREFIX,
+    LockFileState,
+    lock_age,
+    marker_path,
+    own_lock_identity,
+    read_lock_file,
+)
+from sot_tui.comm.lock_messages import (
+    LockFailure,
+    LockFailureKind,
+    describe_invalid_marker,
+    format_lock_failure,
+    invalid_lock_failure,
+    recovery_advice,
+)
+from sot_tui.comm.registry_lock import is_in_use_by_this_process
+
+if TYPE_CHECKING:
+    from sot_tui.comm.home import CommHome
+
+
+class LockSnapshot(NamedTuple):
+    """A snapshot of the registry lock. It is taken without locking, so it may already be out of date."""
+
+    state: LockFileState
+    record: ProcessRecord | None = None
+    """The holder, if the lock file names one."""
+    age_s: float = 0.0
+    """Seconds since the lock was acquired, from the file's mtime. Never negative."""
+    verdict: str = ""
+    """A description of whether the holder is alive. Empty if the lock is free."""
+    provable: bool = False
+    """Whether this machine can prove the holder dead, so that `registry_lock.clear_stale_lock` may remove the lock."""
+    recovery: str = ""
+    """What the user can do: the last sentence of the FAILED line."""
+    message: str = ""
+    """The complete FAILED line, without a prefix."""
+
+
+class ReclaimMarker(NamedTuple):
+    """A reclaim marker: a file by which a process claims the right to remove a dead process's lock."""
+
+    path: str
+    of: ProcessRecord
+    """The dead process."""
+    state: LockFileState
+    by: ProcessRecord | None = None
+    """The process that created the marker, if the file names one."""
+    verdict: str = ""
+    """A description of whether the marker's creator is alive."""
+
+
+class ReclaimMarkers(NamedTuple):
+    """The reclaim markers of a comm home."""
+
+    chain: tuple[ReclaimMarker, ...] = ()
+    """The current lock's markers: the one for its holder, the one for that marker's creator, and so on."""
+    others: int | None = 0
+    """The number of other markers, which are kept forever (RCL-06). None if the folder could not be listed."""
+
+
+def inspect_lock(home: CommHome) -> LockSnapshot:
+    """Return the registry lock's holder and age, and whether this machine can prove the holder dead."""
+    content = read_lock_file(home, home.lock)
+    age = None if content.state is LockFileState.FREE else lock_age(home)
+    if age is None:
+        return LockSnapshot(LockFileState.FREE)
+    if content.record is None:
+        blocked = invalid_lock_failure(content)
+        verdict = {
+            LockFileState.OLDER_VERSION: "cannot be proved anywhere: an older version's lock names no holder",
+            LockFileState.UNPARSABLE: "cannot be proved anywhere: the record names no holder",
+        }.get(content.state, "cannot be proved: the record could not be read")
+        return LockSnapshot(
+            content.state,
+            None,
+            age,
+            verdict,
+            False,
+            recovery_advice(home, blocked),
+            format_lock_failure(home, blocked, age),
+        )
+    own_record = own_lock_identity(home).record
+    judgement = check_liveness(content.record, own_record, home.procs.start_time)
+    blocked = LockFailure(LockFailureKind.HELD, judgement.reason, content.record, content.record, judgement.liveness)
+    leaked = is_current_process(content.record, own_record) and not is_in_use_by_this_process()
+    return LockSnapshot(
+        LockFileState.HELD,
+        content.record,
+        age,
+        "left by a thread of this process" if leaked else judgement.explanation,
+        judgement.dead or leaked,
+        recovery_advice(home, blocked),
+        format_lock_failure(home, blocked, age),
+    )
+
+
+def inspect_markers(home: CommHome, holder: ProcessRecord | None) -> ReclaimMarkers:
+    """Return the chain of reclaim markers that a process must follow to reclaim the lock of `holder`."""
+    own_record = own_lock_identity(home).record
+    visited, chain = [], []
+    while holder is not None and holder not in visited:
+        visited.append(holder)
+        path = marker_path(home, holder)
+        content = read_lock_file(home, path)
+        if content.state is LockFileState.FREE:
+            break
+        verdict = (
+            check_liveness(content.record, own_record, home.procs.start_time).explanation
+            if content.record
+            else describe_invalid_marker(content)
+        )
+        chain.append(ReclaimMarker(path, holder, content.state, content.record, verdict))
+        holder = content.record
+    try:
+        marker_names = [name for name in home.disk.listdir(home.path) if name.startswith(MARKER_PREFIX)]
+    except OSError:
+        return ReclaimMarkers(tuple(chain), None)
+    known = {os.path.basename(marker.path) for marker in chain}
+    return ReclaimMarkers(tuple(chain), len([name for name in marker_names if name not in known]))

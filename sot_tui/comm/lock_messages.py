@@ -1,0 +1,124 @@
+"""Error messages and recovery advice for the registry lock. FLD-01 to FLD-11 fix their wording."""
+
+from __future__ import annotations
+
+from enum import Enum
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.process_proof import ProcessLiveness, ProcessRecord
+from sot_tui.comm.lock_files import LockFileContent, LockFileState
+
+if TYPE_CHECKING:
+    from sot_tui.comm.home import CommHome
+
+RELEASED = "it was released just then"
+
+
+class LockFailureKind(Enum):
+    """The way in which an attempt to acquire the registry lock failed. It selects the FAILED message."""
+
+    HELD = "is held by"
+    UNPASSABLE = "still held"
+    NOT_TAKEN = "was not taken by the deadline"
+    FAULT = "was not taken"
+
+
+class LockFailure(NamedTuple):
+    """The details of a failed attempt to acquire the registry lock."""
+
+    kind: LockFailureKind
+    why: str
+    holder: ProcessRecord | None = None
+    blocker: ProcessRecord | None = None
+    """The process that must die before the lock can be reclaimed: the holder, or another reclaimer."""
+    proof: ProcessLiveness | None = None
+    """Whether this machine can prove the blocker dead. None if that was not checked."""
+
+
+def advice_after_failed_clear(home: CommHome, blocked: LockFailure) -> str:
+    """Return advice for the user after `lock-clear` has failed."""
+    if blocked.kind is LockFailureKind.UNPASSABLE:
+        return "No reclaim can clear it: if its holder is dead, remove the lock by hand."
+    return recovery_advice(home, blocked)
+
+
+def format_lock_failure(home: CommHome, blocked: LockFailure, age: float | None) -> str:
+    """Return the FAILED line for a failed lock attempt, without a prefix. `age` is None if the lock is now gone."""
+    holder, lock = blocked.holder, f"registry lock {home.lock}"
+    if blocked.kind is LockFailureKind.HELD and holder is not None:
+        who = f"{holder.name} pid {holder.pid} start {holder.start}"
+        if age is None:
+            return f"{lock} was held by {who} when last read ({blocked.why}); it may have been released since. Retry."
+        return f"{lock} is held by {who} ({format_seconds(age)} old): {blocked.why}. {recovery_advice(home, blocked)}"
+    if blocked.kind is LockFailureKind.UNPASSABLE and age is not None:
+        return f"{lock} still held ({format_seconds(age)} old): {blocked.why}. {recovery_advice(home, blocked)}"
+    why = RELEASED if blocked.kind is LockFailureKind.UNPASSABLE else blocked.why
+    return f"{lock} was not taken by the deadline: {why}. Retry."
+
+
+def recovery_advice(home: CommHome, blocked: LockFailure) -> str:
+    """Return the recovery advice that ends the lock's FAILED line (FLD-02 to FLD-06)."""
+    blocker = blocked.blocker or blocked.holder
+    if blocked.kind is LockFailureKind.UNPASSABLE:
+        return f"If its holder is dead, remove {home.lock} by hand and retry."
+    if blocked.kind is not LockFailureKind.HELD or blocker is None:
+        return "Retry."
+    host = blocker.name
+    if blocker.has_no_proof_fields:
+        return (
+            f"No box can prove {host} pid {blocker.pid} dead (its record has no proof fields): "
+            f"if it is, remove {home.lock} by hand."
+        )
+    if blocked.proof is ProcessLiveness.NAMESPACE:
+        where, ended = f"{host} in its pid namespace", "nothing will run there again"
+    elif blocked.proof in {ProcessLiveness.ELSEWHERE, ProcessLiveness.UNABLE}:
+        where, ended = host, f"{host} will not run again"
+    else:
+        return f"If it is dead, run any comm command on {host}."
+    return (
+        f"If it is dead: run any comm command on {where}, or, if {ended} or a comm command there says it cannot "
+        f"prove a death, remove {home.lock} by hand."
+    )
+
+
+def describe_invalid_marker(content: LockFileContent) -> str:
+    """Describe a reclaim marker that has no readable record."""
+    if content.state is LockFileState.UNREADABLE:
+        return f"cannot be proved: the marker could not be read ({content.text})"
+    return "cannot be proved anywhere: the marker names nobody, so no reclaim can pass it"
+
+
+def invalid_marker_failure(
+    content: LockFileContent, marker: str, holder: ProcessRecord, stale_reason: str
+) -> LockFailure:
+    """Return the failure for a reclaim that reached a marker with no readable record."""
+    if content.state is LockFileState.FREE:
+        return LockFailure(
+            LockFailureKind.HELD, f"{stale_reason}, and its reclaim marker was removed just then", holder
+        )
+    if content.state is LockFileState.UNREADABLE:
+        return LockFailure(
+            LockFailureKind.HELD,
+            f"{stale_reason}, but its reclaim marker {marker} could not be read ({content.text})",
+            holder,
+        )
+    problem = "is a folder" if content.state is LockFileState.OLDER_VERSION else f"names no holder ({content.text})"
+    return LockFailure(
+        LockFailureKind.UNPASSABLE, f"its reclaim marker {marker} {problem}, so no reclaim can pass it", holder
+    )
+
+
+def invalid_lock_failure(content: LockFileContent) -> LockFailure:
+    """Return the failure for a lock file that has no readable record."""
+    if content.state is LockFileState.FREE:
+        return LockFailure(LockFailureKind.NOT_TAKEN, RELEASED)
+    if content.state is LockFileState.UNREADABLE:
+        return LockFailure(LockFailureKind.NOT_TAKEN, f"its record could not be read ({content.text})")
+    if content.state is LockFileState.OLDER_VERSION:
+        return LockFailure(LockFailureKind.UNPASSABLE, "held by an older version that records no holder")
+    return LockFailure(LockFailureKind.UNPASSABLE, f"its record names no holder ({content.text})")
+
+
+def format_seconds(age: float) -> str:
+    """Format an age in seconds, rounded up, so that a lock that outlasted a 10 s wait shows as more than 10 s."""
+    return f"{-int(-age // 1)}s"

@@ -1,0 +1,41 @@
+"""Away mode. Stored as the marker file `tui/away`, so it survives a restart."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from sot_tui.base import paths
+from sot_tui.engine.client import CommandOutcome
+
+if TYPE_CHECKING:
+    from sot_tui.engine.core import EngineCore
+
+AWAY_MESSAGE = "you are away: agents that can ask in only one place now ask in the list, not in their terminals"
+BACK_MESSAGE = "you are back: every agent shows its dialogs in its terminal"
+
+
+async def load(core: EngineCore) -> None:
+    """Load the stored away mode into the fleet."""
+    core.update(away=await core.run_in_thread("desk", lambda: os.path.exists(paths.away_file(core.environ))))
+
+
+async def set_away(core: EngineCore, *, away: bool) -> CommandOutcome:
+    """Turn away mode on or off, on disk and in the fleet."""
+
+    def write() -> None:
+        paths.make_tui_state_folder(core.home.disk, core.environ)
+        with suppress(FileNotFoundError):
+            core.home.disk.unlink(paths.away_file(core.environ))
+        if away:
+            core.home.disk.write_new_file(paths.away_file(core.environ), b"")
+
+    try:
+        await core.run_in_thread("desk", write)
+    except OSError as error:
+        return CommandOutcome(
+            good=False, sentence=f"{paths.away_file(core.environ)} could not be written: {error.strerror}"
+        )
+    core.update(away=away)
+    return CommandOutcome(good=True, sentence=AWAY_MESSAGE if away else BACK_MESSAGE)

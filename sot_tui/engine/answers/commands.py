@@ -1,0 +1,127 @@
+"""Handlers of the commands that answer a need, mark it as seen or snooze it, and of away mode."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.sessions import seen_turns
+from sot_tui.comm import registry
+from sot_tui.engine.answers import away, mail_questions, screen_dialogs
+from sot_tui.engine.client import CommandOutcome, EventTopic
+from sot_tui.engine.command_types import needs
+from sot_tui.engine.commands import CommandContext, handles
+from sot_tui.fleet import snoozes, state as rules
+from sot_tui.fleet.values import MailCountStatus
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.values import Fleet
+
+
+@handles(needs.AnswerNeed, log=EventTopic.ANSWER)
+async def _answer_need(context: CommandContext, command: needs.AnswerNeed) -> CommandOutcome:
+    """Answer a need by id. Look among pending requests first, then mailed questions, then on-screen dialogs."""
+    core = context.core
+    return (
+        await context.running.requests.answer(command)
+        or await mail_questions.answer_mail_question(core, context.mailroom, command)
+        or await screen_dialogs.answer_with_keys(
+            context.dialogs, context.require_rows(), core.fleet, core.home.clock.now(), command
+        )
+    )
+
+
+@handles(needs.AnswerDialog, log=EventTopic.ROW)
+async def _answer_dialog(context: CommandContext, command: needs.AnswerDialog) -> CommandOutcome:
+    return await context.dialogs.answer(context.require_rows(), command)
+
+
+@handles(needs.ReadDialog, rescan=False)
+async def _read_dialog(context: CommandContext, command: needs.ReadDialog) -> needs.RowDialog:
+    return await context.dialogs.read(context.require_rows(), command.row, enlarge=False)
+
+
+@handles(needs.ReadWholeDialog)
+async def _read_whole_dialog(context: CommandContext, command: needs.ReadWholeDialog) -> needs.RowDialog:
+    return await context.dialogs.read(context.require_rows(), command.row, enlarge=True)
+
+
+@handles(needs.ReadKeyOnlyDialogs)
+async def _read_screens(context: CommandContext, _command: needs.ReadKeyOnlyDialogs) -> needs.KeyOnlyDialogs:
+    if (rows := context.running.rows()) is None:
+        return needs.KeyOnlyDialogs()
+    requests = await screen_dialogs.read_screen_requests(
+        context.dialogs, rows, context.core.fleet, context.home.clock.now()
+    )
+    return needs.KeyOnlyDialogs(tuple(requests.items()))
+
+
+@handles(needs.SetAway, log=EventTopic.OPERATOR)
+async def _set_away(context: CommandContext, command: needs.SetAway) -> CommandOutcome:
+    return await away.set_away(context.core, away=command.away)
+
+
+@handles(needs.MarkTurnSeen, log=EventTopic.DONE)
+async def _mark_seen(context: CommandContext, command: needs.MarkTurnSeen) -> CommandOutcome:
+    """Clear a finished turn wherever it is recorded: another machine, our marks, a row's terminal or the registry."""
+    core, key = context.core, command.handle
+    fleet, rows = core.fleet, context.running.rows()
+    if rules.is_done_on_other_machine(fleet, key):
+        return await context.remote.mark_turn_seen(fleet, key)
+    agent = rules.find_agent(fleet, key)
+    row, session = (rules.find_row(fleet, agent), rules.find_session(fleet, agent)) if agent else (None, None)
+    is_in_registry = agent is None or agent.done or not rules.has_unseen_result(fleet, agent, core.home.clock.now())
+    if session and session.unseen:
+        try:
+            await core.run_in_thread("sessions", lambda: seen_turns.mark_seen(core.home, core.environ, [session]))
+        except OSError as error:
+            if not is_in_registry:
+                return CommandOutcome.failure(f"it could not be marked as seen: {error.strerror}")
+        sessions = {
+            line: other._replace(unseen=False)
+            if (other.id, other.finished) == (session.id, session.finished)
+            else other
+            for line, other in core.fleet.sessions.items()
+        }
+        core.update(sessions=sessions)
+    if agent is None or is_in_registry:
+        written = await core.write_registry(
+            "our own write (clear done)", lambda: registry.clear_done(core.home, key, fleet.host)
+        )
+        if isinstance(written, registry.RegistryWriteFailed):
+            return CommandOutcome.failure(written.message)
+        return CommandOutcome(good=True, sentence=f"marked @{key} as seen" if written is not None else "")
+    if rows and row:
+        await rows.mark_viewed(row.id)
+    return CommandOutcome(good=True, sentence=f"marked {row.label if row else rules.label_or_handle(agent)} as seen")
+
+
+@handles(needs.SnoozeNeed, log=EventTopic.ASIDE, rescan=False)
+async def _snooze(context: CommandContext, command: needs.SnoozeNeed) -> CommandOutcome:
+    core, fleet, handle = context.core, context.core.fleet, command.handle
+    agent = rules.find_agent(fleet, handle)
+    if agent is None or (command.aside and rules.get_need(fleet, agent, core.home.clock.now()) is None):
+        return CommandOutcome.failure(f"@{handle} does not need you")
+    name, marks = (
+        rules.format_agent_name(agent),
+        {key: mark for key, mark in fleet.aside.items() if _may_be_snoozed(fleet, key)},
+    )
+    if command.aside:
+        marks[handle] = rules.make_snooze(fleet, agent)
+    else:
+        marks.pop(handle, None)
+    if error := await core.run_in_thread("desk", lambda: snoozes.write(core.home, core.environ, marks)):
+        return CommandOutcome.failure(f"{name} was not snoozed: {error}")
+    core.update(aside=marks)
+    return CommandOutcome(
+        True, f"set {name} aside until something changes" if command.aside else f"{name} needs you again"
+    )
+
+
+def _may_be_snoozed(fleet: Fleet, handle: str) -> bool:
+    """Return whether a snooze mark may still apply. That is unknown until the agent's mail has been counted."""
+    agent = rules.find_agent(fleet, handle)
+    if agent is None:
+        return False
+    return rules.is_snoozed(fleet, agent) or (
+        not agent.label and fleet.get_mail(handle).trust is not MailCountStatus.COUNTED
+    )

@@ -1,0 +1,68 @@
+"""Reads the numbered options of a Claude Code dialog from our terminal or from tmux, without typing."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.doors import claude_choices
+from sot_tui.agents.sessions import tmux_panes
+from sot_tui.engine.rows.capsule_client import CapsuleUnreachable
+from sot_tui.fleet.needs import dialog_mentions
+from sot_tui.wake import choices
+from sot_tui.wake.terminal import TerminalEmulator
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.wake.terminal import ScreenSnapshot
+
+MAX_READS, PAUSE_SECS = 12, 0.08
+"""The hook may fire a few frames before the dialog is drawn."""
+
+
+class DialogLabelReader:
+    """Reads the option labels of a permission dialog from a session's screen."""
+
+    def __init__(
+        self, environ: Mapping[str, str], rows: Callable[[], RowManager | None], in_thread: ThreadRunner
+    ) -> None:
+        self._environ, self._rows, self._in_thread = environ, rows, in_thread
+
+    async def read(self, session: Session, subject: str) -> tuple[str, ...]:
+        """Return the option labels of the dialog about `subject`, a command or file name.
+
+        The result is empty if the dialog does not appear or its options are not numbered.
+        """
+        for _ in range(MAX_READS):
+            if (screen := await self._capture_screen(session)) is None:
+                break
+            offer = choices.parse_dialog(screen)
+            if offer and dialog_mentions(offer.body, subject):
+                if not offer.numbered:
+                    break
+                if claude_choices.ends_with_refusal(offer.labels):
+                    return offer.labels
+            await asyncio.sleep(PAUSE_SECS)
+        return ()
+
+    async def _capture_screen(self, session: Session) -> ScreenSnapshot | None:
+        if session.tmux_socket and session.pane:
+            return await self._in_thread(lambda: self._capture_tmux_pane(session))
+        rows = self._rows()
+        if capsule := rows.capsule_client(session.row) if rows and session.row else None:
+            with suppress(CapsuleUnreachable):
+                return (await capsule.snapshot()).screen
+        return None
+
+    def _capture_tmux_pane(self, session: Session) -> ScreenSnapshot | None:
+        columns, lines = tmux_panes.capture_lines(session.tmux_socket, session.pane, self._environ)
+        if not lines:
+            return None
+        terminal = TerminalEmulator(columns, len(lines), history=0)
+        terminal.feed("\r\n".join(lines).encode(errors="replace"), 0.0)
+        return terminal.snapshot(0.0)

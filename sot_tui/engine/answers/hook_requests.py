@@ -1,0 +1,278 @@
+"""Tracks a hook's request: answerable while the hook waits, and listed until its dialog closes.
+
+Claude Code shows an MCP form, or a background sub-agent's dialog, only after the hook has exited. Such a hook is
+released at once, and its request stays listed without answer options.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections import Counter
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import catalog, claude
+from sot_tui.agents.doors import claude_choices, file_edits, hook_forms, mail_signals
+from sot_tui.agents.doors.request_form import PERMISSION
+from sot_tui.agents.sessions import claude_files, claude_subagents
+from sot_tui.agents.sessions.session import CachedFileReader, get_text, parse_timestamp
+from sot_tui.base import processes
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.answers.dialog_labels import DialogLabelReader
+from sot_tui.engine.answers.requests import NOT_CONFIRMED, TOO_LATE, PendingRequest
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.fleet import needs
+from sot_tui.hooks import plugin
+from sot_tui.wire import hook_to_engine
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.agents.doors.request_form import FormReply, RequestForm
+    from sot_tui.agents.report import StatusReport
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.engine.answers.requests import PendingRequests
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.session_watch import SessionWatcher
+    from sot_tui.hooks.hook_input import HookInput
+
+CONFIRM_SECS = 10.0
+"""How long a hook has to confirm that it printed the answer."""
+APPEAR_SECS = 10.0
+"""How long a dialog may take to appear after its hook was released. Another hook may have answered instead."""
+DIALOG_POLL_SECS, FILE_POLL_SECS = 0.25, 2.0
+MAX_REQUESTS_PER_AGENT = 32
+"""Further requests from the same agent process must be answered in its terminal."""
+THREADS = 4
+
+FILE_CHANGED = "the file has changed since that diff was shown, so nothing was approved; the request is now {id}"
+
+
+class HookRequestHandler:
+    """Turns incoming hook messages into pending requests that the user can answer."""
+
+    def __init__(
+        self,
+        core: EngineCore,
+        requests: PendingRequests,
+        sessions: SessionWatcher,
+        rows: Callable[[], RowManager | None],
+    ) -> None:
+        self._core, self._requests, self._sessions = core, requests, sessions
+        self._pool = GrowingThreadPool("requests", THREADS)
+        self._labels = DialogLabelReader(core.environ, rows, self._pool.run)
+        self._open_counts = Counter[int]()
+
+    def close(self) -> None:
+        """Shut down the worker threads."""
+        self._pool.close()
+
+    async def serve(
+        self, message: HookInput, pid: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
+        """Keep the request from the hook process `pid` listed until it is resolved."""
+        agent, event = catalog.get_definition(message.get_str("agent")).key, message.get_object("event")
+        form = hook_forms.build_hook_form(agent, event.fields)
+        is_claude, is_hidden = agent == claude.TABLE.key, message.is_true("hidden")
+        if form is None or (is_hidden and not is_claude and not self._core.fleet.away):
+            return
+        session = await self._find_ancestor_session(pid, agent, event.session)
+        if session is None or self._open_counts[session.pid] >= MAX_REQUESTS_PER_AGENT:
+            return
+        is_on_screen = not is_hidden and not self._open_counts[session.pid]
+        self._open_counts += Counter([session.pid])
+        try:
+            dialog = claude_choices.DialogContext()
+            if is_claude and form.kind == PERMISSION:
+                subject = needs.request_subject(form.command, form.paths)
+                labels = await self._labels.read(session, subject) if is_on_screen else ()
+                dialog = await self._pool.run(partial(self._build_dialog, session, labels))
+            request = _HookRequest(self._core, self._requests, self._pool.run, message, session)
+            await request.prepare(pid, dialog)
+            if is_on_screen and session.row and form.kind == PERMISSION and not request.has_answers:
+                await request.list_until_settled(writer)  # our terminal's dialog can be answered by keys
+                return
+            was_settled = await request.wait_for_answer(reader, writer)
+            if is_claude and not was_settled and (is_hidden or (request.asker and not is_on_screen)):
+                await request.list_until_settled(writer)
+        finally:
+            self._open_counts -= Counter([session.pid])
+
+    def _build_dialog(self, session: Session, labels: tuple[str, ...]) -> claude_choices.DialogContext:
+        home, environ = self._core.home, self._core.environ
+        folder = session.account or claude.TABLE.config_folder(environ)
+        environ = {**environ, claude.TABLE.folder_variable: folder}
+        managed_in, _ = plugin.managed_setting(home, claude.TABLE, environ, "allowManagedPermissionRulesOnly")
+        return claude_choices.DialogContext(labels, folder, bool(managed_in))
+
+    async def _find_ancestor_session(self, pid: int, agent: str, session_id: str) -> Session | None:
+        """Return the session if its agent is an ancestor of process `pid`. Rescans once, as it may be new."""
+        ancestors = await self._pool.run(lambda: set(processes.iter_ancestors(pid)))
+
+        def find() -> Session | None:
+            known = self._core.fleet.sessions.values()
+            return next(
+                (
+                    session
+                    for session in known
+                    if (session.agent, session.id) == (agent, session_id) and session.pid in ancestors
+                ),
+                None,
+            )
+
+        if find() is None:
+            await self._sessions.rescan_and_wait()
+        return find()
+
+
+class _HookRequest:
+    """One hook's request. Its id is a hash of everything shown, so an answer cannot apply to a changed request."""
+
+    _pending: PendingRequest
+
+    def __init__(
+        self, core: EngineCore, requests: PendingRequests, in_thread: ThreadRunner, message: HookInput, session: Session
+    ) -> None:
+        self._core, self._requests, self._in_thread = core, requests, in_thread
+        self._message, self._event, self._session = message, message.get_object("event").fields, session
+        self._since = min(parse_timestamp(message.fields.get("since")), core.home.clock.now())
+        self._path = hook_forms.edited_path(session.agent, self._event)
+        self._file: file_edits.FileSnapshot | None = None
+        self._files = CachedFileReader(core.home.disk)
+        self._finished, self._confirmed = asyncio.Event(), False
+        self.asker = get_text(self._event, "agent_id") and (get_text(self._event, "agent_type") or "a sub-agent")
+
+    @property
+    def has_answers(self) -> bool:
+        return self._pending.shown_form.has_answers
+
+    async def prepare(self, hook_pid: int, dialog: claude_choices.DialogContext) -> None:
+        self._hook_pid, self._dialog = hook_pid, dialog
+        self._file = await self._in_thread(self._read_file) if self._path else None
+        request_id, form = await self._in_thread(partial(self._build_form, self._file))
+        session = self._session
+        self._pending = PendingRequest(
+            request_id, session.id, self.asker, needs.HOOK, self._since, form, _refuse_answer, pid=session.pid
+        )
+
+    async def wait_for_answer(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
+        """Accept an answer for as long as the hook waits. Return whether the request is known to be resolved."""
+        core, waiting = self._core, self._pending
+
+        def should_release() -> bool:
+            """A hook that hides the dialog may wait only while the user is away and can answer from here."""
+            return self._message.is_true("hidden") and not (core.fleet.away and self.has_answers)
+
+        if should_release() or waiting.id in core.fleet.requests:
+            return not should_release()
+        waiting.send = partial(self._send_reply, writer)
+        listening = asyncio.create_task(self._wait_for_confirmation(reader))
+        stop_listening = core.listen(
+            lambda: self._finished.set() if should_release() and not waiting.answered else None
+        )
+        self._requests.add(waiting)
+        try:
+            while not await wait_for_event(self._finished, self._poll_secs()):
+                if await self._is_settled():
+                    return True
+                await self._refresh_diff()
+            return self._confirmed
+        finally:
+            self._finished.set()
+            stop_listening()
+            self._requests.remove(waiting)
+            await cancel_and_wait(listening)
+
+    async def list_until_settled(self, writer: asyncio.StreamWriter) -> None:
+        """Release the hook, and list the request without answers while its dialog is open in the terminal."""
+        writer.write(b"\n")
+        clock, offered = self._core.home.clock, self._pending
+        deadline = clock.monotonic() + APPEAR_SECS
+        report = await self._in_thread(self._read_session_state)
+        while report and not report.is_blocked and clock.monotonic() < deadline:
+            await asyncio.sleep(DIALOG_POLL_SECS)
+            report = await self._in_thread(self._read_session_state)
+        if not (report and report.is_blocked):
+            return
+        form = offered.form.without_answers()
+        request_id = needs.make_need_id(offered.id, needs.TERMINAL)
+        waiting = PendingRequest(
+            request_id, offered.session, self.asker, needs.TERMINAL, self._since, form, _refuse_answer, pid=offered.pid
+        )
+        self._requests.add(waiting)
+        try:
+            previous = report
+            # A new timestamp with the same kind of dialog means that the session has worked in between.
+            while report and report.is_blocked and (report.since == previous.since or report.kind != previous.kind):
+                await asyncio.sleep(DIALOG_POLL_SECS)
+                previous, report = report, await self._in_thread(self._read_session_state)
+        finally:
+            self._requests.remove(waiting)
+
+    async def _is_settled(self) -> bool:
+        return await self._in_thread(self._has_subagent_result) if self.asker else False
+
+    def _poll_secs(self) -> float | None:
+        return DIALOG_POLL_SECS if self.asker and not self._path else FILE_POLL_SECS if self._path else None
+
+    async def _wait_for_confirmation(self, reader: asyncio.StreamReader) -> None:
+        with suppress(OSError):
+            self._confirmed = await reader.read(len(hook_to_engine.ANSWER_CONFIRMED)) == hook_to_engine.ANSWER_CONFIRMED
+        self._finished.set()
+
+    async def _send_reply(self, writer: asyncio.StreamWriter, reply: FormReply) -> str:
+        shown_id = self._pending.id
+        if hook_forms.reply_allows_tool(reply):
+            await self._refresh_diff(is_answering=True)
+        if self._finished.is_set() or await self._is_settled():
+            return TOO_LATE
+        if self._pending.id != shown_id:
+            raise RefusedError(FILE_CHANGED.format(id=self._pending.id))
+        writer.write(json.dumps(reply.data).encode() + b"\n")
+        if not await wait_for_event(self._finished, CONFIRM_SECS):
+            return NOT_CONFIRMED
+        return "" if self._confirmed else TOO_LATE
+
+    async def _refresh_diff(self, *, is_answering: bool = False) -> None:
+        """Show a new diff under a new id if the edited file has changed."""
+        if not self._path or (file := await self._in_thread(self._read_file)) == self._file:
+            return
+        request_id, form = await self._in_thread(partial(self._build_form, file))
+        if is_answering or not self._pending.answered:
+            self._file = file
+            self._requests.replace(self._pending, request_id, form, FILE_CHANGED.format(id=request_id))
+
+    # The methods below block, and run in a thread.
+
+    def _read_file(self) -> file_edits.FileSnapshot:
+        return file_edits.read_snapshot(self._core.home.disk, self._path, get_text(self._event, "cwd"))
+
+    def _build_form(self, file: file_edits.FileSnapshot | None) -> tuple[str, RequestForm]:
+        form = hook_forms.build_hook_form(self._session.agent, self._event, self._dialog, file)
+        if form is None:
+            raise ValueError("the hook's input is no request")
+        return needs.make_need_id(self._hook_pid, self._message.fields, form.options, file), form
+
+    def _has_subagent_result(self) -> bool:
+        self._files.start_scan()
+        return claude_subagents.is_request_resolved(self._files, self._event, self._since)
+
+    def _read_session_state(self) -> StatusReport | None:
+        """Return the session's state, or None once the request's tool call or its agent has ended."""
+        home, environ, session = self._core.home, self._core.environ, self._session
+        mark = self._message.get_str("mark")
+        has_run = mark.isalnum() and not mail_signals.get_signal_file(home, environ, session.id).has_flag(mark)
+        if has_run or home.procs.start_time(session.pid) is None or (self.asker and self._has_subagent_result()):
+            return None
+        return claude_files.read_status(
+            CachedFileReader(home.disk), session.account or claude.TABLE.config_folder(environ), session.pid
+        )
+
+
+async def _refuse_answer(_reply: FormReply) -> str:
+    raise RefusedError("this request can only be answered in its terminal")

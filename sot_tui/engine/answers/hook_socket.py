@@ -1,0 +1,89 @@
+"""The socket on which hooks wait for answers and Claude Code's plugin waits for prompts.
+
+A request is accepted only from a descendant of the agent whose session it names, and is answered only on its own
+connection. Clients of this socket cannot answer requests or send prompts.
+
+See docs/internals/agent-integration.md.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from sot_tui.base import jsonline, paths, peers, processes
+from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.engine.control import listener as listeners
+from sot_tui.engine.service_supervisor import cancel_and_wait
+from sot_tui.hooks.hook_input import HookInput
+from sot_tui.wire import endpoints, hook_to_engine
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.engine.answers.hook_requests import HookRequestHandler
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.prompts.plugin_route import PluginConnections
+
+REQUEST_TIMEOUT_SECS = 10.0
+SOCKET_CHECK_SECS = 10.0
+
+
+class HookSocketServer:
+    """Accepts connections from agent hooks and from the Claude Code plugin."""
+
+    def __init__(self, core: EngineCore, requests: HookRequestHandler, plugins: PluginConnections) -> None:
+        self._core, self._requests, self._plugins = core, requests, plugins
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        """Serve until cancelled. Raises Unreadable if the socket file is removed or replaced."""
+        home = self._core.home
+        listener = await listeners.wait_for_listener(home, self._core.run_in_thread("desk", self._open_socket))
+        try:
+            server = await asyncio.start_unix_server(
+                self._on_connection, sock=listener.socket, limit=hook_to_engine.LINE_BYTES, start_serving=False
+            )
+            try:
+                await server.start_serving()
+                while await self._core.run_in_thread("desk", lambda: listeners.owns_socket_file(home, listener)):
+                    mark_healthy()
+                    await asyncio.sleep(SOCKET_CHECK_SECS)
+            finally:
+                server.close()
+            raise UnreadableError(f"{listener.path} is not this engine's socket any more")
+        finally:
+            listeners.close(home, listener)
+            await cancel_and_wait(*self._tasks)
+            self._requests.close()
+
+    def _open_socket(self) -> listeners.ControlSocketListener:
+        home, path = self._core.home, paths.answer_socket_path(paths.tui_state_folder(self._core.environ))
+        paths.make_folder(home.disk, os.path.dirname(path))
+        shared_dir = os.path.dirname(paths.short_socket_folder())
+        if path.startswith(f"{shared_dir}/") and not endpoints.is_private_dir(home, shared_dir):
+            raise RefusedError(f"{shared_dir} is not private, so no socket is opened there")
+        return listeners.listen(home, path)
+
+    def _on_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        task = asyncio.create_task(self._serve_connection(reader, writer), name="sot-hook")
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(lambda _: writer.close())
+
+    async def _serve_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with suppress(OSError, ValueError, RecursionError, jsonline.StrictJsonError):
+            if peers.is_same_user(writer.get_extra_info("socket")):
+                async with asyncio.timeout(REQUEST_TIMEOUT_SECS):
+                    line = await reader.readline()
+                if line == hook_to_engine.PROMPT_CHANNEL:
+                    pid = peers.get_peer_pid(writer.get_extra_info("socket"))
+                    parent = await self._core.run_in_thread("desk", lambda: next(processes.iter_ancestors(pid), 0))
+                    await self._plugins.serve(parent, reader, writer)
+                    return
+                pid = peers.get_peer_pid(writer.get_extra_info("socket"))
+                await self._requests.serve(HookInput(jsonline.decode_object(line)), pid, reader, writer)
+                if not reader.at_eof():
+                    writer.write(b"\n")  # means "no answer"; after a plain disconnect the hook would try again

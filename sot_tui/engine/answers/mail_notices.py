@@ -1,0 +1,195 @@
+"""Notifies idle sessions of new mail, following `fleet.notice_policy`.
+
+For a session with a mail signal file, the engine only signals. The session's hook claims the batch of mail, and until
+it does the signal is repeated with backoff. For Codex the engine claims the batch itself, and releases the claim if the
+notice was not accepted.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import codex
+from sot_tui.agents.definition import DAY_S
+from sot_tui.agents.doors import mail_signals
+from sot_tui.agents.sessions.claude_files import usage_folder
+from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE
+from sot_tui.base import processes, runner
+from sot_tui.comm import inbox
+from sot_tui.engine.client import EventTopic
+from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.fleet import notice_policy
+from sot_tui.session import announced_mail
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.session_watch import SessionWatcher
+
+PAUSE_SECS, TICK_SECS = 0.1, 1.0
+"""The minimum interval between checks, and the maximum while some mail is unread."""
+FIRST_RETRY_SECS, MAX_RETRY_SECS = 3.0, 300.0
+QUEUE_SECS = 20.0
+
+
+@dataclass(slots=True)
+class _UnreadMailBatch:
+    """One session's unread mail, and the attempts to notify it."""
+
+    session: str
+    total: int = -1
+    count: inbox.UnreadCount | None = None
+    idle_since: float | None = None
+    """When the session was first seen idle with unannounced mail."""
+    tries: int = 0
+    not_before: float = 0.0
+
+
+class MailNoticeService:
+    """The background service that notifies idle sessions of unread mail."""
+
+    def __init__(self, core: EngineCore, sessions: SessionWatcher, blocking: ThreadRunner) -> None:
+        self._core, self._home, self._sessions, self._blocking = core, core.home, sessions, blocking
+        self._batches: dict[str, _UnreadMailBatch] = {}
+        self._tasks: dict[str, asyncio.Task[None]] = {}
+
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        """Run until cancelled. Each session has its own task, so a slow one does not delay the others."""
+        core, changed = self._core, asyncio.Event()
+        unsubscribe = core.listen(changed.set)
+        try:
+            await self._sessions.rescan_and_wait()
+            sweep_at = 0.0
+            while True:
+                if self._home.clock.now() >= sweep_at:
+                    sweep_at, known = self._home.clock.now() + DAY_S, {item.id for item in core.fleet.sessions.values()}
+                    for folder in (mail_signals.signal_folder(core.environ), usage_folder(core.environ)):
+                        await self._blocking(
+                            partial(mail_signals.remove_stale_files, self._home, core.environ, known, folder)
+                        )
+                changed.clear()
+                for handle in [handle for handle, task in self._tasks.items() if task.done()]:
+                    self._tasks.pop(handle).result()
+                due = {
+                    name: item
+                    for name, item in notice_policy.notifiable_sessions(core.fleet).items()
+                    if core.fleet.get_mail(name).unread
+                }
+                self._batches = {
+                    name: item for name, item in self._batches.items() if name in due and due[name].id == item.session
+                }
+                for handle in due.keys() - self._tasks.keys():
+                    self._tasks[handle] = asyncio.create_task(
+                        self._notify_if_due(handle, due[handle]), name="sot-notice"
+                    )
+                mark_healthy()
+                await asyncio.sleep(PAUSE_SECS)
+                await wait_for_event(changed, TICK_SECS if due else None)
+        finally:
+            unsubscribe()
+            await cancel_and_wait(*self._tasks.values())
+
+    async def _notify_if_due(self, handle: str, session: Session) -> None:
+        fleet, batch = self._core.fleet, self._batches.setdefault(handle, _UnreadMailBatch(session.id))
+        count = await self._blocking(
+            partial(self._count_unannounced_mail, handle, session, batch, fleet.get_mail(handle).total)
+        )
+        if count is None or handle not in fleet.agents:
+            batch.idle_since, batch.tries, batch.not_before = None, 0, 0.0
+            return
+        now = self._home.clock.monotonic()
+        batch.idle_since = batch.idle_since or now
+        is_typed = notice_policy.uses_typed_wake(fleet, fleet.agents[handle])
+        if now < batch.not_before or (is_typed and now - batch.idle_since < notice_policy.FALLBACK_AFTER_SECS):
+            return
+        if session.door != BY_SIGNAL_FILE:  # no hook checks again, and the last scan may be seconds old
+            await self._sessions.rescan_and_wait()
+            if session not in self._core.fleet.sessions.values():
+                return
+        batch.not_before, batch.tries = (
+            now + min(MAX_RETRY_SECS, FIRST_RETRY_SECS * 2 ** min(batch.tries, 9)),
+            batch.tries + 1,
+        )
+        try:
+            description, succeeded = await self._send_notice(session, count), True
+        except OSError as error:
+            description, succeeded = f"not told of its mail by its {session.door}: {error.strerror or error}", False
+        if description and batch.tries == 1:
+            self._core.apply_event(
+                LogEvent(EventTopic.WAKE, f"@{handle}: {description}, {count.unread} unread", succeeded)
+            )
+
+    def _count_unannounced_mail(
+        self, handle: str, session: Session, batch: _UnreadMailBatch, total: int
+    ) -> inbox.UnreadCount | None:
+        """Return a session's unread count if it is idle and has mail that it was not notified of, otherwise None."""
+        signal_files = mail_signals.get_signal_file(self._home, self._core.environ, session.id)
+        if not notice_policy.can_start_turn(session, in_turn=signal_files.has_flag(mail_signals.TURN)):
+            return None
+        if (
+            batch.total == total
+            and batch.count
+            and not announced_mail.has_unannounced_mail(self._home, session.id, batch.count)
+        ):
+            return None  # avoid recounting the same unread mail every second
+        count = inbox.count_unread(self._home, handle)
+        if not isinstance(count, inbox.UnreadCount):
+            return None
+        if batch.count and not announced_mail.has_unannounced_mail(self._home, session.id, batch.count):
+            batch.tries, batch.not_before = 0, 0.0
+        batch.total, batch.count = total, count
+        return count if announced_mail.has_unannounced_mail(self._home, session.id, count) else None
+
+    async def _send_notice(self, session: Session, count: inbox.UnreadCount) -> str:
+        """Notify a session through its mail channel and return a description for the log. Raises OSError."""
+        if session.door == BY_SIGNAL_FILE:
+            await self._blocking(mail_signals.get_signal_file(self._home, self._core.environ, session.id).notify)
+            return "told it through its hook"
+        by_server = session.door == BY_SERVER
+
+        def queue() -> str:
+            if not announced_mail.claim_notice(self._home, session.id, count):
+                return ""
+            try:
+                if not (
+                    self._queue_via_server(session)
+                    if by_server
+                    else queue_via_codex_cli(session, announced_mail.NOTICE)
+                ):
+                    raise ConnectionError("Codex did not take the notice")
+            except TimeoutError:
+                return "queued a notice that Codex has not confirmed yet"
+            except OSError:
+                announced_mail.release_notice(self._home, session.id)
+                raise
+            return "told it by its server" if by_server else "told it by codex queue"
+
+        return await (self._sessions.run_in_server_thread if by_server else self._blocking)(queue)
+
+    def _queue_via_server(self, session: Session) -> bool:
+        servers = self._sessions.list_servers()
+        return any(
+            server.has_thread(session.id) and server.queue_message(session.id, announced_mail.NOTICE)
+            for server in servers
+        )
+
+
+def queue_via_codex_cli(session: Session, message: str) -> bool:
+    """Queue a message with `codex queue`, using the session's own executable and config folder.
+
+    Return whether it succeeded.
+    """
+    program = os.readlink(f"/proc/{session.pid}/exe")
+    if os.path.basename(program) != codex.TABLE.program:
+        return False
+    environ = processes.read_env_vars(session.pid, ("HOME", codex.TABLE.folder_variable))
+    argv = [program, "queue", "--thread", session.id, "--message", message]
+    return runner.run(argv, QUEUE_SECS, env=environ, cwd="/").code == 0

@@ -1,0 +1,66 @@
+"""Answers questions that agents sent to the user as mail, either by id or by a reply that quotes them."""
+
+from __future__ import annotations
+
+import os
+import re
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.doors.effects import NO_NUMBER
+from sot_tui.agents.doors.request_form import DECLINED
+from sot_tui.base.errors import SotError
+from sot_tui.comm import questions
+from sot_tui.engine.answers.requests import parse_choices
+from sot_tui.engine.client import AnswerNeed, CommandOutcome
+from sot_tui.engine.fleet_events import MailCounted
+from sot_tui.fleet import open_questions
+from sot_tui.session import replying
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import SendMessage
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.mail.mail_service import MailService
+    from sot_tui.fleet.values import Fleet
+
+
+async def answer_mail_question(core: EngineCore, mailroom: MailService, command: AnswerNeed) -> CommandOutcome | None:
+    """Send the answer to a mailed question. Return None if no question has the command's id."""
+    home, operator = core.home, core.fleet.operator
+
+    def send() -> CommandOutcome | None:
+        question = None
+        try:
+            if not (question := questions.read_questions(home, operator).get(command.id)):
+                return None
+            if command.text or len(command.numbers) != 1:  # a single number that is not an option is a free-text answer
+                parse_choices(open_questions.question_to_request(question), command)
+            text_reply = questions.QuestionReply(questions.ANSWER, command.text)
+            reply = question.parse_answer(str(command.numbers[0])) if command.numbers else text_reply
+            if tuple(command.numbers) == (NO_NUMBER,):
+                reply = questions.QuestionReply(questions.ANSWER, DECLINED)
+            return CommandOutcome(
+                True, replying.send_reply(home, core.environ, os.path.basename(home.path), question, reply)
+            )
+        except SotError as error:
+            return CommandOutcome(good=False, sentence=error.message) if question else None
+
+    outcome = await core.run_in_thread("send", send) if operator else None
+    if outcome:  # recount first, so the need is gone when the answer is confirmed
+        handles = core.fleet.agents
+        core.apply_event(
+            MailCounted(
+                await core.run_in_thread("count", lambda: mailroom.count_changed_inboxes(handles, (), operator))
+            )
+        )
+    return outcome
+
+
+def parse_quoted_answer(fleet: Fleet, message: SendMessage) -> AnswerNeed | None:
+    """Convert an outgoing message into an answer if it quotes an open question from its recipient."""
+    quote = re.search(rf"(?m)^(?:@\S+ wrote.*:\n)?> \[question ({questions.ID_PATTERN}).*(?:\n>.*)*", message.text)
+    reply_text = message.text.replace(quote[0], "", 1).strip() if quote else ""
+    for question in fleet.get_mail(fleet.operator).questions:
+        if quote and reply_text and (question.id, question.session) == (quote[1], message.to):
+            numbers = (int(reply_text),) if re.fullmatch("[1-9]", reply_text) else ()
+            return AnswerNeed(question.id, numbers, "" if numbers else reply_text)
+    return None

@@ -1,0 +1,376 @@
+"""Pushes requests to the user's phone with answer buttons, and turns taps into answers.
+
+Pushing and answering run concurrently, so a slow push server does not delay a tap. A tap becomes an ordinary
+`AnswerNeed` command: the answer channel checks again that the same request is pending, and a screen is read again
+before any key is typed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
+
+from sot_tui.base import config, paths
+from sot_tui.base.json_file import DamagedFileError, JsonFile
+from sot_tui.base.text import sanitize
+from sot_tui.engine.client import AnswerNeed, Command, EventTopic, ReadKeyOnlyDialogs
+from sot_tui.engine.core import SHUTDOWN_SECS
+from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.labels import build_label
+from sot_tui.fleet.needs import KEYS
+from sot_tui.fleet.user_marks import MarksFile
+from sot_tui.fleet.values import MAIL, Agent, Request
+from sot_tui.notify import engine_pushes, unhooked_needs
+from sot_tui.notify.decide import BLOCKED, INFO, WARNING, PushNotification
+from sot_tui.notify.phone import buttons, risk, switch
+from sot_tui.notify.phone.envelope import PushEnvelope
+from sot_tui.notify.phone.listener import TapListener
+from sot_tui.notify.phone.offers import CHANGED, ButtonOffer, ButtonOfferLedger
+from sot_tui.notify.phone.project_paths import ProjectPathChecker
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine
+
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.pushing import PushService
+
+T = TypeVar("T")
+
+REAPPEAR_SECS = 20.0
+"""How long after startup a request pushed by the previous engine may still reappear."""
+SETTLE_SECS = 1.5
+"""In away mode, how long to wait for an on-screen dialog to get an answer channel, or to close once answered."""
+REMOVE_RETRY_SECS = 10.0
+LOG_PREFIX = "by a push button"
+TEST_TAP_MESSAGE = "Your tap arrived. Buttons work."
+
+
+class EngineCommandRunner(Protocol):
+    """A callable that runs an engine command and returns its result."""
+
+    async def __call__(self, command: Command[T]) -> T:
+        """Run the command."""
+
+
+class AgentRequest(NamedTuple):
+    """A pending request and the agent that made it."""
+
+    request: Request
+    agent: Agent
+
+
+class PhoneButtonService:
+    """The service that pushes requests with buttons and handles taps. It restarts when the phone setup changes."""
+
+    def __init__(
+        self, core: EngineCore, run_command: EngineCommandRunner, pusher: PushService, setup: switch.PhoneAnswerSettings
+    ) -> None:
+        self._core, self._home, self._run_command, self._pusher, self._setup = (
+            core,
+            core.home,
+            run_command,
+            pusher,
+            setup,
+        )
+        self._target, self._offers = pusher.sender.target, ButtonOfferLedger({})
+        self._path = f"{paths.tui_state_folder(core.environ)}/buttons.json"
+        self._changed, self._tapped = asyncio.Event(), asyncio.Event()
+        self._taps: dict[str, str] = {}
+        self._dialogs: dict[tuple[object, ...], float | AgentRequest] = {}
+        """For each dialog without an answer channel: when it appeared, and later the request read from it."""
+        self._missed: set[str] = set()
+        """Needs that the previous engine pushed and this one has not seen yet."""
+        self._started_at, self._retry_at, self._failures = core.home.clock.monotonic(), 0.0, 0
+        self._remove_at = 0.0
+
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        """Push requests and listen for taps until the phone setup changes."""
+        with suppress(FileNotFoundError, DamagedFileError):
+            saved = await self._core.run_in_thread("desk", lambda: JsonFile(self._home.disk, self._path).read(dict))
+            self._offers = ButtonOfferLedger(saved if saved.get("switch") == self._setup.trial else {})
+        self._missed = {offer.need for offer in self._offers.all if not offer.used} | self._offers.needs_to_confirm()
+        if not self._offers.all:
+            self._offers.all.append(ButtonOffer("", f"sot-tui · {self._pusher.host}", 0.0, {self._setup.trial: 0}))
+        await self._save_offers()
+        call_soon: Callable[..., object] = asyncio.get_running_loop().call_soon_threadsafe
+        listener = TapListener(
+            self._setup.answer_topic(self._target),
+            partial(call_soon, self._queue_tap),
+            partial(call_soon, self._log_listener_status),
+        )
+        unsubscribe = self._core.listen(self._changed.set)
+        jobs = (self._push_loop(mark_healthy), self._answer_loop(), self._pusher.switched.wait())
+        tasks = [asyncio.create_task(job) for job in jobs]
+        listener.start()
+        try:
+            for task in (await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED))[0]:
+                task.result()
+        finally:
+            listener.stop()
+            unsubscribe()
+            await cancel_and_wait(*tasks)
+
+    async def _save_offers(self) -> None:
+        fields = {**self._offers.to_json(), "switch": self._setup.trial}
+        await self._core.run_in_thread("desk", partial(JsonFile(self._home.disk, self._path).write, fields))
+
+    # Pending requests
+
+    def _collect_pending_needs(self) -> dict[str, AgentRequest]:
+        fleet = self._core.fleet
+        agents = rules.list_agents(fleet) if fleet.requests else ()
+        needs = [AgentRequest(request, agent) for agent in agents for request in rules.pending_requests(fleet, agent)]
+        needs += [need for need in self._dialogs.values() if isinstance(need, AgentRequest)]
+        for request in fleet.get_mail(fleet.operator).questions:
+            needs.append(AgentRequest(request, fleet.agents.get(request.session, Agent(request.session))))
+        waiting = {
+            switch.hash_secret((pending.id, pending.session, pending.lines, pending.options)): AgentRequest(
+                pending, agent
+            )
+            for pending, agent in needs
+        }
+        is_early = self._home.clock.monotonic() < self._started_at + REAPPEAR_SECS
+        self._missed = self._missed - waiting.keys() if is_early else set()
+        return waiting
+
+    async def _read_screens(self) -> None:
+        """Read each dialog that has no answer channel, once and only after a delay: reading may resize its terminal."""
+        fleet, now = self._core.fleet, self._home.clock.monotonic()
+        shown: dict[tuple[object, ...], AgentRequest] = {}
+        for row in fleet.rows.values():
+            agent = rules.find_agent(fleet, rules.row_key(row.id))
+            if agent and unhooked_needs.shows_dialog(fleet, agent) and not rules.pending_requests(fleet, agent):
+                verdict = rules.get_verdict(fleet, agent, self._home.clock.now())
+                unread = Request(f"{verdict.since}", row.id, KEYS, 0.0, "", verdict.summary, (verdict.summary,), ())
+                shown[row.id, verdict.since, verdict.summary, row.screen.says] = AgentRequest(unread, agent)
+        self._dialogs = {key: self._dialogs.get(key, now) for key in shown}
+        cutoff = now - (SETTLE_SECS if fleet.away and not self._missed else unhooked_needs.DIALOG_DELAY_SECS)
+        if due := [
+            key for key, since in self._dialogs.items() if not isinstance(since, AgentRequest) and since <= cutoff
+        ]:
+            by_session = {
+                request.session: request for _, request in (await self._run_command(ReadKeyOnlyDialogs())).requests
+            }
+            for key in due:
+                request, agent = shown[key]
+                self._dialogs[key] = AgentRequest(by_session.get(request.session, request), agent)
+
+    def _seconds_until_push(self, need: AgentRequest, tapped: bool) -> float | None:
+        """Return the seconds until a need should be pushed, or None if it should not be."""
+        (request, agent), fleet, now = need, self._core.fleet, self._home.clock.now()
+        if rules.is_snoozed(fleet, agent):
+            return None
+        if request.door == MAIL:
+            # A recent question from an offline agent is still pushed, but gets new buttons only once they work.
+            is_recent = now - request.since < engine_pushes.MAX_AGE_SECS and not (agent.host and tapped)
+            return 0.0 if is_recent or rules.is_live(fleet, agent, now) else None
+        return (
+            0.0
+            if fleet.away or request.door == KEYS
+            else max(0.0, request.since + unhooked_needs.DIALOG_DELAY_SECS - now)
+        )
+
+    # -- pushing -----------------------------------------------------------------------------------------------------
+
+    async def _push_loop(self, mark_healthy: Callable[[], None]) -> None:
+        while True:
+            self._changed.clear()
+            await self._read_screens()
+            waiting, pushed = self._collect_pending_needs(), self._offers.pushed_needs()
+            tries, tapped = (
+                Counter(offer.need for offer in self._offers.all),
+                {offer.need for offer in self._offers.all if offer.used},
+            )
+            due = {
+                key: self._seconds_until_push(need, key in tapped) for key, need in waiting.items() if key not in pushed
+            }
+            # The user has just asked for a confirming push, so neither quiet hours nor a snooze hold it back.
+            confirming = next((key for key in self._offers.needs_to_confirm() if key in due), "")
+            # The least tried goes first, so that a push which the server refuses holds up no other.
+            first = min((key for key, seconds in due.items() if seconds == 0), key=tries.__getitem__, default="")
+            if first:
+                first = "" if await self._core.run_in_thread("desk", self._pusher.is_quiet_for_needs) else first
+            first = confirming or first
+            has_work = bool(first or self._offers.notes)
+            budget, may_try = self._pusher.budget, self._home.clock.monotonic() >= self._retry_at
+            if has_work and may_try and await self._core.run_in_thread("desk", partial(budget.try_acquire, need=True)):
+                self._offers.prune(waiting)
+                await (self._push_tap_feedback() if self._offers.notes else self._push_request(first, waiting[first]))
+                continue
+            budget.needs_wait = has_work
+            mark_healthy()
+            # A dialog that has not been read yet may have been pushed already.
+            has_unread_dialogs = not all(isinstance(dialog, AgentRequest) for dialog in self._dialogs.values())
+            outdated = self._offers.outdated_offers(self._collect_pending_needs().keys() | self._missed)
+            if outdated and not (has_work or has_unread_dialogs) and self._home.clock.monotonic() >= self._remove_at:
+                await self._remove_push(outdated[0])
+                continue
+            should_poll = has_work or outdated or self._missed or 0 in due.values()  # 0 means held by quiet hours
+            await wait_for_event(
+                self._changed, 0.5 if has_unread_dialogs or any(due.values()) else 2 if should_poll else None
+            )
+
+    async def _remove_push(self, offer: ButtonOffer) -> None:
+        if offer.stands:
+            offer.stands = False  # if its request comes back, it is pushed again
+            await self._save_offers()
+        if await self._pusher.remove_notification(offer.sequence):
+            offer.sequence = ""
+            await self._save_offers()
+        else:
+            self._remove_at = self._home.clock.monotonic() + REMOVE_RETRY_SECS
+
+    def _compose_push(self, need: AgentRequest, envelope: PushEnvelope, *, confirming: bool) -> buttons.PushContent:
+        """Build a push's text and buttons from the current files and settings. Blocks on disk reads."""
+        environ = self._core.environ
+        user_allow_list = config.load_config(environ, self._home.disk).get_lines("phone_allow")
+        assessment = risk.assess_risk(need.request, ProjectPathChecker(need.agent.root, environ), user_allow_list)
+        return buttons.build_push_content(need.request, assessment, envelope, confirming=confirming)
+
+    def _make_envelope(self, title: str, tag: int) -> PushEnvelope:
+        return PushEnvelope(title, self._setup.button_topic(self._target), f"#{tag}" if tag else "")
+
+    async def _push_request(self, key: str, need: AgentRequest) -> None:
+        request, agent = need
+        marks = await self._core.run_in_thread("desk", MarksFile(self._home, self._core.environ).read)
+        label = build_label(self._core.fleet, agent, marks)
+        name = label._replace(name=label.name + (f" ({request.asker})" if request.asker else "")).heading
+        title = f"{sanitize(name, 64)} · {self._pusher.host}"
+        tag, confirming = (
+            self._offers.next_tag(key, self._collect_pending_needs().keys() | self._missed),
+            key in self._offers.needs_to_confirm(),
+        )
+        envelope = self._make_envelope(title, tag)
+        body, labels = await self._core.run_in_thread(
+            "desk", partial(self._compose_push, need, envelope, confirming=confirming)
+        )
+        offer, codes = self._offers.add(key, title, labels, self._home.clock.now())
+        offer.tag, offer.confirms = tag, confirming
+        await self._save_offers()
+        notice, actions = (
+            PushNotification(envelope.heading, body, BLOCKED),
+            envelope.actions_header(zip(labels.values(), codes, strict=True)),
+        )
+        await self._send_push(
+            engine_pushes.ASKED, notice, partial(self._offers.mark_delivered, offer), actions, offer.sequence
+        )
+
+    async def _push_tap_feedback(self) -> None:
+        notes = self._offers.notes
+        notice = PushNotification(*notes[0], INFO if TEST_TAP_MESSAGE in notes[0] else WARNING)
+        await self._send_push(engine_pushes.TAPPED, notice, lambda: notes.pop(0))
+
+    async def _send_push(
+        self,
+        about: str,
+        notice: PushNotification,
+        on_delivered: Callable[[], object],
+        actions: str = "",
+        sequence: str = "",
+    ) -> None:
+        async def send() -> None:
+            if await self._pusher.send_now(about, notice, actions, sequence):
+                self._failures = 0
+                on_delivered()
+                await self._save_offers()
+            else:
+                self._retry_at = self._home.clock.monotonic() + engine_pushes.retry_delay(self._failures) / 10
+                self._failures += 1
+
+        await _run_with_shutdown_grace(send())
+
+    # -- answering ---------------------------------------------------------------------------------------------------
+
+    def _log_listener_status(self, error: str) -> None:
+        message = f"push buttons cannot be heard ({error}); trying again" if error else "push buttons are heard again"
+        self._core.apply_event(LogEvent(EventTopic.PUSH, message, not error))
+
+    def _queue_tap(self, message_id: str, code: str) -> None:
+        if self._offers.find_tapped_offer(message_id, code):
+            self._taps[message_id] = code
+            self._tapped.set()
+
+    async def _answer_loop(self) -> None:
+        while True:
+            await wait_for_event(self._tapped, 0.2 if self._taps else None)
+            self._tapped.clear()
+            self._collect_pending_needs()
+            missed = self._missed  # fixed for the whole round, so that taps stay in order
+            for message_id, code in list(self._taps.items()):
+                offer = self._offers.find_tapped_offer(message_id, code)
+                if offer is None or offer.need not in missed:
+                    del self._taps[message_id]
+                    if offer:
+                        await _run_with_shutdown_grace(
+                            self._handle_tap(offer, message_id, offer.answers[switch.hash_secret(code)])
+                        )
+
+    async def _handle_tap(self, offer: ButtonOffer, message_id: str, number: int) -> None:
+        core = self._core
+        if (
+            await core.run_in_thread("desk", partial(switch.read, self._home, core.environ, self._target))
+            != self._setup
+        ):
+            return
+        waiting = self._collect_pending_needs()
+        if not offer.need:
+            offer.taps.append(message_id)
+            self._offers.finish_tap(offer, TEST_TAP_MESSAGE)
+        elif reason := self._offers.accept_tap(offer, message_id, waiting, self._home.clock.now()):
+            core.apply_event(LogEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {reason}", good=False))
+        elif not await self._is_button_still_valid(waiting[offer.need], offer, number):
+            self._offers.finish_tap(offer, CHANGED)
+            core.apply_event(LogEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {CHANGED}", good=False))
+        elif number < 0:
+            offer.awaits_confirmation = True
+            self._offers.finish_tap(offer, "")
+        else:
+            await self._save_offers()
+            need = waiting[offer.need]
+            outcome = await self._run_command(AnswerNeed(need.request.id, (number,)))
+            self._dialogs = {key: dialog for key, dialog in self._dialogs.items() if dialog != need}
+            self._offers.finish_tap(
+                offer, "" if outcome.good else f"Too late or refused: {sanitize(outcome.sentence, 400)}"
+            )
+        await self._save_offers()
+        self._changed.set()
+
+    async def _is_button_still_valid(self, need: AgentRequest, offer: ButtonOffer, number: int) -> bool:
+        """Return whether a new push would still have this button: a symlink or the allow-list may have changed."""
+        compose = partial(
+            self._compose_push, need, self._make_envelope(offer.title, offer.tag), confirming=offer.confirms
+        )
+        return number in (await self._core.run_in_thread("desk", compose)).labels
+
+
+async def run_phone_buttons(
+    core: EngineCore, run_command: EngineCommandRunner, pusher: PushService, mark_healthy: Callable[[], None]
+) -> None:
+    """Run the phone button service until its setup changes. If it fails, plain pushes take over."""
+
+    def on_healthy() -> None:
+        pusher.buttons_fail = False
+        mark_healthy()
+
+    try:
+        if pusher.switch:
+            await PhoneButtonService(core, run_command, pusher, pusher.switch).run(on_healthy)
+    except Exception:
+        pusher.buttons_fail = True
+        raise
+
+
+async def _run_with_shutdown_grace(work: Coroutine[None, None, None]) -> None:
+    """Await `work`, giving it a short grace period on shutdown so that its result is saved for the next engine."""
+    task = asyncio.create_task(work)
+    try:
+        await asyncio.shield(task)
+    except asyncio.CancelledError:
+        await asyncio.wait({task}, timeout=SHUTDOWN_SECS)
+        await cancel_and_wait(task)
+        raise

@@ -1,0 +1,101 @@
+"""Lists Codex's "Implement this plan?" prompt as a request, together with the plan.
+
+In one of our terminals, the options are read from the on-screen menu and the answer is typed. In any other terminal the
+user has to answer there.
+"""
+
+from __future__ import annotations
+
+import re
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import codex
+from sot_tui.agents.doors.effects import NO_NUMBER
+from sot_tui.agents.doors.request_form import FormReply, RequestForm
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.answers.requests import TOO_LATE, PendingRequest
+from sot_tui.engine.client import AnswerDialog
+from sot_tui.fleet import needs
+from sot_tui.wake.choices import ParsedDialog
+from sot_tui.wake.dialog import DialogKind
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from sot_tui.agents.sessions.codex_plans import ProposedPlan
+    from sot_tui.engine.answers.requests import PendingRequests
+    from sot_tui.engine.rows.dialogs import TerminalDialogs
+    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.fleet.values import Fleet
+
+
+class CodexPlanRequests:
+    """Keeps one pending request for each Codex plan that awaits approval."""
+
+    def __init__(
+        self, requests: PendingRequests, dialogs: TerminalDialogs, rows: Callable[[], RowManager | None]
+    ) -> None:
+        self._requests, self._dialogs, self._rows = requests, dialogs, rows
+        self._pending: dict[ProposedPlan, PendingRequest] = {}
+
+    async def update(self, plans: Sequence[ProposedPlan], fleet: Fleet) -> None:
+        """Add and remove requests, so that they match the plans whose menu is open."""
+        with_menu = {row.id for row in fleet.rows.values() if row.screen.kind == DialogKind.PLAN.value}
+        waiting = [plan for plan in plans if not plan.row or plan.row in with_menu]
+        for settled in self._pending.keys() - waiting:
+            self._requests.remove(self._pending.pop(settled))
+        for plan in waiting:
+            if plan in self._pending:
+                continue
+            menu = await self._read_menu(plan.row) if plan.row else None
+            if menu or not plan.row:
+                request_id, send = (
+                    needs.make_need_id(plan.session, plan.since),
+                    partial(self._type_answer, plan.row, menu),
+                )
+                request = PendingRequest(
+                    request_id, plan.session, "", needs.KEYS, plan.since, _build_plan_form(plan, menu), send
+                )
+                self._pending[plan] = request
+                self._requests.add(request)
+
+    async def _read_menu(self, row: str) -> ParsedDialog | None:
+        rows = self._rows()
+        menu = await self._dialogs.read_options(rows, row, enlarge=False) if rows else None
+        return (
+            menu
+            if isinstance(menu, ParsedDialog) and menu.kind == DialogKind.PLAN.value and not menu.is_truncated
+            else None
+        )
+
+    async def _type_answer(self, row: str, shown: ParsedDialog | None, reply: FormReply) -> str:
+        """Type the answer. The menu is read again, because its selection may have moved since it was shown."""
+        rows, menu = self._rows(), await self._read_menu(row)
+        if rows is None or menu is None or shown is None or _short_labels(menu) != _short_labels(shown):
+            return TOO_LATE
+        outcome = await self._dialogs.answer(rows, AnswerDialog(row, str(reply.data["key"]), menu.lines))
+        if not outcome.good:
+            raise RefusedError(outcome.sentence)
+        return ""
+
+
+def _short_labels(menu: ParsedDialog) -> list[str]:
+    """Return the labels without their descriptions, which depend on the terminal's width."""
+    return [label.partition("  ")[0] for label in menu.labels]
+
+
+def _build_plan_form(plan: ProposedPlan, menu: ParsedDialog | None) -> RequestForm:
+    lines = (codex.PLAN_QUESTION, *plan.markdown.strip("\n").split("\n"))
+    return RequestForm(
+        DialogKind.PLAN.value,
+        codex.PLAN_QUESTION,
+        lines,
+        tuple(re.sub(" {2,}", ": ", label) for label in menu.labels) if menu else (),
+        "",
+        lambda chosen, _: FormReply({"key": chosen[0] + 1}),
+        effects=menu.effects if menu else (),
+        body_format="markdown",
+        body_start=1,
+        refusal=FormReply({"key": NO_NUMBER}) if menu else None,
+    )

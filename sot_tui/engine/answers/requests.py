@@ -1,0 +1,184 @@
+"""The pending requests of all answer channels. Each accepts one answer, sent back over its own channel."""
+
+from __future__ import annotations
+
+import os
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+from unicodedata import category
+
+from sot_tui.agents.doors.effects import NO_NUMBER
+from sot_tui.agents.doors.request_form import NO, PERMISSION, FormReply, RequestForm, as_text
+from sot_tui.agents.report import NAME_LIMIT, TEXT_LIMIT
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.client import CommandOutcome
+from sot_tui.fleet import needs, state as rules
+from sot_tui.fleet.values import Request
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from sot_tui.engine.client import AnswerNeed
+    from sot_tui.engine.core import EngineCore
+
+TOO_LATE = "too late: it was answered at its terminal first, or has ended; your answer was not used"
+ALREADY_ANSWERED = "too late: it was already answered; your answer was not used"
+MAX_RETIRED_IDS = 1000
+NOT_CONFIRMED = "its agent did not confirm the answer; look at its terminal"
+MAX_ANSWER_CHARS = 20_000
+REFUSAL = [NO_NUMBER - 1]
+"""The result of `parse_choices` for the answer 0."""
+
+
+@dataclass(slots=True)
+class PendingRequest:
+    """An agent's request that awaits an answer. In a multi-question request, `form` is the current question."""
+
+    id: str
+    session: str
+    asker: str
+    door: str
+    since: float
+    form: RequestForm
+    send: Callable[[FormReply], Awaitable[str]]
+    """Sends a reply and returns an error message, or "" on success. Raises Refused if the request is still open."""
+    answered: bool = False
+    pid: int = 0
+    """The agent's process id, for a conversation that is open in several processes."""
+    former_ids: tuple[str, ...] = ()
+
+    @property
+    def shown_form(self) -> RequestForm:
+        """The form to display. It has no answer options if it cannot be shown in full."""
+        return self.form if self.form.fits_limits else self.form.without_answers()
+
+    @property
+    def request(self) -> Request:
+        """This request as the immutable value that is published in the fleet."""
+        form = self.shown_form
+        return Request(
+            self.id, self.session, self.door, self.since, form.kind,
+            title=" ".join(form.title[:TEXT_LIMIT].split()),
+            lines=tuple(map(_reveal_invisible, form.lines)),
+            options=tuple(map(_reveal_invisible, form.options)),
+            words=form.words, several=form.several, asker=self.asker[:NAME_LIMIT], pid=self.pid,
+            effects=form.effects, body_format=form.body_format, body_start=form.body_start,
+            action=form.action, command=form.command, paths=form.paths, folder=form.folder, escalates=form.escalates,
+        )  # fmt: skip
+
+
+def _reveal_invisible(text: str) -> str:
+    """Replace zero-width characters with visible codes, since they can disguise one command as another."""
+    return (
+        text if text.isascii() else "".join(f"<U+{ord(char):04X}>" if category(char) == "Cf" else char for char in text)
+    )
+
+
+class PendingRequests:
+    """The engine's pending requests. Publishes them in the fleet and routes answers to them."""
+
+    def __init__(self, core: EngineCore) -> None:
+        self._core = core
+        self._pending: list[PendingRequest] = []
+        self._retired: dict[str, str] = {}
+        """For each recently removed id, the reason why it can no longer be answered."""
+
+    def add(self, pending: PendingRequest) -> None:
+        self._pending.append(pending)
+        self._publish_to_fleet()
+
+    def remove(self, pending: PendingRequest) -> None:
+        """Remove a request, and remember its ids so that a late answer gets an explanation."""
+        self._pending.remove(pending)
+        for old_id in (*pending.former_ids, pending.id):
+            self._retire_id(old_id, ALREADY_ANSWERED if pending.answered else TOO_LATE)
+        self._publish_to_fleet()
+
+    def replace(self, pending: PendingRequest, new_id: str, form: RequestForm, reason: str) -> None:
+        """Give a request a new id and form. An answer to the old id is refused with `reason`."""
+        self._retire_id(pending.id, reason)
+        pending.former_ids = (*pending.former_ids, pending.id)[-MAX_RETIRED_IDS:]
+        pending.id, pending.form = new_id, form
+        self._publish_to_fleet()
+
+    async def answer(self, command: AnswerNeed) -> CommandOutcome | None:
+        """Answer a request. Return None if the id is unknown; raise Refused if the answer is invalid for it."""
+        pending = next((pending for pending in self._unanswered_requests() if pending.id == command.id), None)
+        if pending is None:
+            is_being_answered = any(other.id == command.id for other in self._pending)
+            reason = ALREADY_ANSWERED if is_being_answered else self._retired.get(command.id)
+            return CommandOutcome.failure(f"{command.id}: {reason}") if reason else None
+        request, fleet = pending.request, self._core.fleet
+        if any(
+            item.id == pending.id for item in fleet.get_mail(fleet.operator).questions
+        ):  # senders choose question ids
+            pending.id = os.urandom(4).hex()
+            self._publish_to_fleet()
+            raise RefusedError(f"a question had the same id as a dialog, which is now {pending.id}; nothing was sent")
+        name = next(
+            (
+                rules.format_agent_name(item)
+                for item in rules.list_agents(fleet)
+                if request in rules.pending_requests(fleet, item)
+            ),
+            "a session",
+        )
+        numbers = parse_choices(request, command)
+        labels = [NO] if numbers == REFUSAL else [request.options[number] for number in numbers]
+        choice = ", ".join(f"“{label[:NAME_LIMIT]}”" for label in labels)
+        choice = choice or ("a no with your words" if request.kind == PERMISSION else "your words")
+        next_step = pending.form.refusal if numbers == REFUSAL else pending.form.submit(numbers, as_text(command.text))
+        if next_step is None:
+            raise RefusedError(f"{pending.id} takes no answer from here; answer it in its terminal")
+        if isinstance(next_step, RequestForm):
+            self.replace(pending, needs.make_need_id(pending.id), next_step, ALREADY_ANSWERED)
+            return CommandOutcome(good=True, sentence=f"noted {choice}; {name} has another question ({pending.id})")
+        pending.answered = True
+        try:
+            reason = await pending.send(next_step)
+        except RefusedError:
+            pending.answered = False
+            raise
+        finally:
+            self._publish_to_fleet()
+        subject = request.title.removeprefix("approve ")[:NAME_LIMIT]
+        return CommandOutcome(not reason, f"{name}: {reason}" if reason else f"sent {choice} to {name} ({subject})")
+
+    def _unanswered_requests(self) -> list[PendingRequest]:
+        unanswered = (pending for pending in self._pending if not pending.answered)
+        return sorted(unanswered, key=lambda pending: pending.since)
+
+    def _retire_id(self, old_id: str, reason: str) -> None:
+        self._retired[old_id] = reason
+        if len(self._retired) > MAX_RETIRED_IDS:
+            del self._retired[next(iter(self._retired))]
+
+    def _publish_to_fleet(self) -> None:
+        self._core.update(requests={pending.id: pending.request for pending in self._unanswered_requests()})
+
+
+def parse_choices(request: Request, command: AnswerNeed) -> list[int]:
+    """Validate an answer and return the chosen options as zero-based indexes.
+
+    The result is empty for a text answer, and `REFUSAL` for the answer 0. Raises Refused if the answer is invalid.
+    """
+    numbers = sorted(set(command.numbers))
+    if bool(numbers) == bool(command.text.strip()):
+        raise RefusedError("an answer is either a number or some words")
+    if NO_NUMBER in numbers:
+        if len(numbers) > 1:
+            raise RefusedError(f"{NO_NUMBER} refuses the request, so it cannot be combined with other answers")
+        return REFUSAL
+    if not request.options and not request.words:
+        raise RefusedError(f"{request.id} takes no answer from here; answer it in its terminal")
+    if not numbers and not request.words:
+        raise RefusedError(f"{request.id} is answered by keys, so it takes a number and no words")
+    if len(command.text) > MAX_ANSWER_CHARS:
+        raise RefusedError(f"an answer has up to {MAX_ANSWER_CHARS:,} characters")
+    if len(numbers) > 1 and not request.several:
+        raise RefusedError(f"{request.id} takes only one answer")
+    hint = ", and takes words" if request.words else ""
+    for number in numbers:
+        if not 1 <= number <= len(request.options):
+            raise RefusedError(f"{request.id} has no answer {number}; it has {len(request.options)}{hint}")
+    return [number - 1 for number in numbers]

@@ -1,0 +1,72 @@
+"""The fallback answer channel: reads a dialog from a row's screen and answers it with keystrokes."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.answers.requests import parse_choices
+from sot_tui.engine.client import AnswerDialog, CommandOutcome
+from sot_tui.fleet import needs, state as rules
+from sot_tui.fleet.values import Request, State
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import AnswerNeed
+    from sot_tui.engine.rows.dialogs import TerminalDialogs
+    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.fleet.values import Agent, Fleet
+
+
+async def read_screen_requests(
+    dialogs: TerminalDialogs, rows: RowManager, fleet: Fleet, now: float
+) -> dict[str, Request]:
+    """Return a request for each on-screen dialog that can be read in full, keyed by handle.
+
+    The id depends on the dialog's exact text and on when it opened.
+    """
+
+    async def read_dialog(agent: Agent) -> Request | None:
+        row, verdict = rules.find_row(fleet, agent), rules.get_verdict(fleet, agent, now)
+        if row is None or verdict.state is not State.BLOCKED or rules.answerable_requests(fleet, agent, now):
+            return None
+        dialog = await dialogs.read_options(rows, row.id, enlarge=True)
+        if isinstance(dialog, str):
+            return None
+        request_id, kind = (
+            needs.make_need_id(row.id, verdict.since, dialog.lines),
+            row.screen.kind or row.report.kind or "dialog",
+        )
+        labels = dialog.labels[: len(dialog.keys)]
+        since = verdict.since or 0.0
+        return Request(
+            request_id, row.id, needs.KEYS, since, kind, verdict.summary, dialog.lines, labels, effects=dialog.effects
+        )
+
+    agents = rules.list_agents(fleet)
+    return {
+        agent.handle: request
+        for agent, request in zip(agents, await asyncio.gather(*map(read_dialog, agents)), strict=True)
+        if request
+    }
+
+
+async def answer_with_keys(
+    dialogs: TerminalDialogs, rows: RowManager, fleet: Fleet, now: float, command: AnswerNeed
+) -> CommandOutcome:
+    """Answer the on-screen dialog with the command's id, or explain why it cannot be answered.
+
+    Raises Refused if the answer is invalid for the dialog.
+    """
+    for request in (await read_screen_requests(dialogs, rows, fleet, now)).values():
+        if request.id == command.id:
+            return await dialogs.answer(
+                rows, AnswerDialog(request.session, str(parse_choices(request, command)[0] + 1), request.lines)
+            )
+    for need in needs.list_needs(fleet, {}, now):
+        if need["id"] == command.id:
+            hint = f"; answer it where it runs: {need['where']}" if need["where"] else "; see it in the dashboard"
+            return CommandOutcome(good=False, sentence=f"{command.id} takes no answer from here{hint}")
+    return CommandOutcome(
+        good=False,
+        sentence=f"nothing waits under the id {command.id[:40]}; it was answered, or is none of sot-tui needs",
+    )

@@ -1,0 +1,69 @@
+"""Mirrors the open requests of Codex's servers into the engine's pending requests."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.answers.requests import NOT_CONFIRMED, TOO_LATE, PendingRequest
+from sot_tui.fleet import needs
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.agents.doors.request_form import FormReply
+    from sot_tui.agents.sessions.codex_server import CodexClient, CodexRequest
+    from sot_tui.engine.answers.requests import PendingRequests
+    from sot_tui.engine.answers.subagent_dialogs import SubagentDialogCloser
+    from sot_tui.engine.executors import ThreadRunner
+
+
+class CodexServerRequests:
+    """Lists and answers the requests of Codex's servers.
+
+    The connections belong to the thread that scans sessions, and `in_scan_thread` runs a function there.
+    """
+
+    def __init__(
+        self, requests: PendingRequests, in_scan_thread: ThreadRunner, subagent_dialogs: SubagentDialogCloser
+    ) -> None:
+        self._requests, self._in_scan_thread, self._subagent_dialogs = requests, in_scan_thread, subagent_dialogs
+        self._pending: dict[int, PendingRequest] = {}
+        """Keyed by `id()` of the unhashable `Asked`. Each entry's `send` keeps that object alive."""
+
+    def update(self, open_requests: Sequence[tuple[CodexClient, CodexRequest]]) -> None:
+        """Add and remove pending requests to match the result of a scan."""
+        for settled in self._pending.keys() - {id(server_request) for _, server_request in open_requests}:
+            self._requests.remove(self._pending.pop(settled))
+        for server, server_request in open_requests:
+            if id(server_request) not in self._pending:
+                request_id = needs.make_need_id(
+                    server_request.thread, server_request.turn, server_request.item, server_request.number
+                )
+                send = partial(self._send_reply, server, server_request)
+                request = PendingRequest(
+                    request_id,
+                    server_request.session,
+                    server_request.asker,
+                    needs.SERVER,
+                    server_request.since,
+                    server_request.form,
+                    send,
+                )
+                self._pending[id(server_request)] = request
+                self._requests.add(request)
+
+    async def _send_reply(self, server: CodexClient, server_request: CodexRequest, reply: FormReply) -> str:
+        leftover = (
+            await self._subagent_dialogs.find(server_request.session, server_request.asker)
+            if server_request.asker
+            else None
+        )
+        try:
+            if not await self._in_scan_thread(partial(server.answer_request, server_request, reply)):
+                return TOO_LATE
+        except OSError:
+            return NOT_CONFIRMED
+        if leftover:
+            await self._subagent_dialogs.close(leftover)
+        return ""

@@ -1,0 +1,46 @@
+"""Closes the dialog of a Codex sub-agent in one of our terminals after its request was answered through the server.
+
+Codex leaves it open, so it would be listed as a need again. The server ignores the No with which it is closed.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.doors.effects import DENY
+from sot_tui.engine.client import AnswerDialog
+from sot_tui.wake.choices import ParsedDialog
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.rows.dialogs import TerminalDialogs
+    from sot_tui.engine.rows.row_manager import RowManager
+
+
+class SubagentDialogCloser:
+    """Closes a Codex sub-agent's leftover dialog.
+
+    Call `find` before sending the answer, so that the sub-agent's next request is not mistaken for this one.
+    """
+
+    def __init__(self, core: EngineCore, dialogs: TerminalDialogs, rows: Callable[[], RowManager | None]) -> None:
+        self._core, self._dialogs, self._rows = core, dialogs, rows
+
+    async def find(self, session: str, subagent: str) -> AnswerDialog | None:
+        """Return the keypress that closes the dialog, if the screen shows the only request of this sub-agent."""
+        fleet, rows = self._core.fleet, self._rows()
+        row = next((line.row for line in fleet.sessions.values() if line.id == session and line.row), None)
+        count = sum((request.session, request.asker) == (session, subagent) for request in fleet.requests.values())
+        offer = await self._dialogs.read_options(rows, row, enlarge=True) if rows and row and count == 1 else None
+        if row is None or not isinstance(offer, ParsedDialog) or offer.effects[-1] != DENY:
+            return None
+        details = [line.split() for line in offer.lines[1:] if line.strip()]
+        is_its_dialog = bool(details) and details[0][:2] == ["Thread:", subagent]
+        return AnswerDialog(row, offer.keys[-1], offer.lines) if is_its_dialog else None
+
+    async def close(self, keypress: AnswerDialog) -> None:
+        """Press the key if the same dialog is still open."""
+        if rows := self._rows():
+            await self._dialogs.answer(rows, keypress)

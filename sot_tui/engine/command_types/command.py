@@ -1,0 +1,132 @@
+"""The command table: every command's wire name, access level and result type.
+
+A command enters the table when its class is defined. Handlers are registered separately (`engine/commands.py`), so a
+window that is only a client does not load them.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import Any, ClassVar, Generic, NamedTuple, Self, TypeVar, get_args, get_origin
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+
+T = TypeVar("T")
+
+
+class AccessLevel(Enum):
+    """Which callers may run a command, and whether it needs the engine that hosts."""
+
+    READS = "reads"
+    """Changes nothing, so it also runs in a read-only dashboard."""
+    WRITES = "writes"
+    """Runs only in the engine that holds the daemon lock."""
+    USER_ONLY = "user only"
+    """Writes, and acts in the user's name: the caller must also pass the check in `session.user_check`."""
+
+
+READS, WRITES, USER_ONLY = AccessLevel.READS, AccessLevel.WRITES, AccessLevel.USER_ONLY
+
+
+class CommandSpec(NamedTuple):
+    """A command's wire name, access level, result type and refusal text."""
+
+    name: str
+    """The name on the wire. It never changes after a release."""
+    access: AccessLevel
+    result: Any
+    if_refused: str
+    """The text that follows the reason in a refusal, such as "nothing was sent"."""
+
+
+COMMANDS: dict[str, type[Command[Any]]] = {}
+"""Every command by its wire name. Importing `engine.client` fills it."""
+
+
+class Command(Generic[T]):
+    """A request to the engine; the type parameter is its result."""
+
+    __slots__ = ()
+    spec: ClassVar[CommandSpec]
+
+    def __init_subclass__(cls, *, name: str, access: AccessLevel = USER_ONLY, if_refused: str | None = None) -> None:
+        super().__init_subclass__()
+        if not name or name in COMMANDS:
+            raise TypeError(f"{cls.__name__} needs a wire name of its own, not {name!r}")
+        (result,) = next(get_args(base) for base in vars(cls)["__orig_bases__"] if get_origin(base) is Command)
+        if if_refused is None:
+            if_refused = "" if access is READS else "nothing was written"
+        cls.spec, COMMANDS[name] = CommandSpec(name, access, result, if_refused), cls
+
+    def needs_write_access(self) -> bool:
+        """Return whether a read-only engine must refuse this command. An unknown access level counts as writing."""
+        return self.spec.access is not READS
+
+    def is_user_only(self) -> bool:
+        """Return whether only the user may send this command. An unknown access level counts as user-only."""
+        return self.spec.access not in (READS, WRITES)
+
+    def failed(self, reason: str) -> T:
+        """Return a failure result. Unlike `refused`, it does not claim that nothing was done."""
+        result: T = self.spec.result.failure(reason)
+        return result
+
+    def refused(self, reason: str) -> T:
+        """Return a failure result that says the command was not run at all."""
+        return self.failed(f"{reason}; {self.spec.if_refused}" if self.spec.if_refused else reason)
+
+
+class CommandResult:
+    """Base class of all command results."""
+
+    @classmethod
+    def failure(cls, reason: str) -> Self:
+        """Build a failure result. Raises Refused if the result type has no field for an error."""
+        raise RefusedError(reason)
+
+
+@frozen
+class CommandOutcome(CommandResult):
+    """Success or failure, with a message for the user. An empty message is not shown."""
+
+    good: bool
+    sentence: str = ""
+
+    @classmethod
+    def failure(cls, reason: str) -> Self:
+        return cls(good=False, sentence=reason)
+
+
+class ResultWithError(CommandResult):
+    """A result that carries its error message in the field `fault`."""
+
+    @classmethod
+    def failure(cls, reason: str) -> Self:
+        return cls(fault=reason)  # type: ignore[call-arg]  # each subclass declares the field
+
+
+class CommandChannel(Enum):
+    """The channel through which a command reached the engine."""
+
+    HOST = "host"
+    """A call inside the engine's process: the dashboard that hosts it, or one of its services."""
+    WINDOW = "window"
+    """Another dashboard, through the control socket."""
+    SOCKET = "socket"
+    """Any other client of the control socket, such as `sot-tui answer`."""
+    PHONE = "phone"
+    """A button on a phone notification."""
+
+
+class CommandOrigin(NamedTuple):
+    """Who sent a command. The engine determines it; it is never read from the command's fields."""
+
+    via: CommandChannel = CommandChannel.HOST
+    pid: int = 0
+    """The process at the other end of the socket, as the kernel reports it; 0 if there is none or it is hidden."""
+    terminal: str = ""
+    """That process's controlling terminal, such as `pts/3`; empty if it has none or that is unknown."""
+
+
+IN_PROCESS = CommandOrigin()

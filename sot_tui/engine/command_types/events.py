@@ -1,0 +1,73 @@
+"""The event log, and the command that reads it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum
+
+from sot_tui.engine.command_types.command import READS, Command, CommandResult
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+
+
+class EventTopic(Enum):
+    """The topic of an event log line. The value is the word that appears in the log file."""
+
+    ENGINE = "engine"
+    """The engine started, took over, became read-only, or began to accept push requests from hooks."""
+    OPERATOR = "operator"
+    """The user's own handle joined, or its `last_seen` could not be updated."""
+    REGISTRY = "registry"
+    """The registry became unreadable or readable again, or an entry was removed."""
+    LOCK = "lock"
+    """A lock was stuck, became free or was reclaimed."""
+    MAIL = "mail"
+    """A message was sent from this machine, or sending failed."""
+    DONE = "done"
+    """A finished turn was marked as seen, or that failed."""
+    ASIDE = "aside"
+    """A need was snoozed, or its snooze ended."""
+    ROW = "row"
+    """A row was created, adopted, resumed, abandoned or ended, or its `last_seen` could not be updated."""
+    ANSWER = "answer"
+    """An agent's request was answered."""
+    WAKE = "wake"
+    """A row was woken, could not be woken for a minute, or had its dialog recorded in the registry."""
+    WIRE = "wire"
+    """The control socket: a client's message could not be filed, or a client was refused or dropped."""
+    PUSH = "push"
+    """A push notification, from a hook or from the engine, was sent, delayed or not delivered."""
+    UNPUSHED = "unpushed"
+    """A hook's event needed no push notification."""
+    NOTICE = "notice"
+    """A notice for every window, which is not mail (`relay send --all`)."""
+    DUTY = "duty"
+    """A service failed, restarted or recovered, or the file watcher restarted."""
+
+
+@dataclass(frozen=True, slots=True)
+class EventLogEntry:
+    """One line of the event log. Its text may quote untrusted text."""
+
+    number: int
+    """The line's position in this engine's log, starting at 1."""
+    at: float
+    what: EventTopic
+    text: str
+    good: bool = True
+    """False when something failed or was refused."""
+
+
+@frozen
+class EventLogPage(CommandResult):
+    """A part of the event log, oldest first."""
+
+    lines: tuple[EventLogEntry, ...]
+    file: str = ""
+    """The path of the log file; empty if this engine writes none."""
+
+
+@frozen
+class ReadEvents(Command[EventLogPage], name="read_events", access=READS):
+    """Return the event log lines after the given line number that are still in memory; 0 returns all."""
+
+    after: int = 0

@@ -1,0 +1,45 @@
+"""A frozen dataclass decorator that adds little import time.
+
+Python compiles six methods for each frozen dataclass at import, and about sixty commands are defined before the first
+frame is drawn. This decorator compiles nothing: all classes share the same methods.
+"""
+
+from __future__ import annotations
+
+from dataclasses import MISSING, Field, FrozenInstanceError, dataclass, field
+from typing import ClassVar, TypeVar, dataclass_transform
+
+T = TypeVar("T")
+
+
+class _SharedDataclassMethods:
+    __dataclass_fields__: ClassVar[dict[str, Field[object]]]
+    __match_args__: ClassVar[tuple[str, ...]] = ()
+
+    def __init__(self, /, *args: object, **kwargs: object) -> None:
+        passed = dict(zip(self.__match_args__, args, strict=False)) | kwargs
+        values = {name: passed.get(name, spec.default) for name, spec in self.__dataclass_fields__.items()}
+        missing = [name for name, value in values.items() if value is MISSING]
+        if missing or len(passed.keys() & values.keys()) != len(args) + len(kwargs):
+            raise TypeError(f"{type(self).__name__} takes each of these once: {', '.join(values)}")
+        vars(self).update(values)
+
+    def __eq__(self, other: object) -> bool:
+        return vars(self) == vars(other) if type(self) is type(other) else NotImplemented
+
+    def __hash__(self) -> int:
+        return hash(tuple(vars(self).values()))
+
+    def __repr__(self) -> str:
+        return f"{type(self).__name__}({', '.join(f'{name}={value!r}' for name, value in vars(self).items())})"
+
+    def __setattr__(self, name: str, value: object) -> None:
+        raise FrozenInstanceError(f"cannot assign to field {name!r}")
+
+
+@dataclass_transform(frozen_default=True, field_specifiers=(field,))
+def frozen(cls: type[T]) -> type[T]:
+    """Make a class a frozen dataclass. For values created by the thousand, the standard `dataclass` is faster."""
+    for name in ("__init__", "__eq__", "__hash__", "__repr__", "__setattr__"):
+        setattr(cls, name, vars(_SharedDataclassMethods)[name])
+    return dataclass(init=False, repr=False, eq=False)(cls)

@@ -1,0 +1,37 @@
+"""Commands for agents that were stopped by a usage limit, a reboot or a kill."""
+
+from __future__ import annotations
+
+from sot_tui.engine.command_types.command import USER_ONLY, Command, CommandOutcome
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.engine.command_types.rows import UsesCallerEnvironment
+
+
+@frozen
+class ContinueStoppedAgents(
+    UsesCallerEnvironment,
+    Command[CommandOutcome],
+    name="continue_limited",
+    access=USER_ONLY,
+    if_refused="nothing was changed",
+):
+    """Prompt every interrupted or rate-limited agent on this machine to continue, unless its limit still applies."""
+
+    early: bool = False
+    """Also prompt agents whose limit still applies."""
+    only: str = ""
+    """The key of the only list entry to continue; empty for all."""
+
+
+@frozen
+class ChangeAccount(
+    UsesCallerEnvironment,
+    Command[CommandOutcome],
+    name="change_account",
+    access=USER_ONLY,
+    if_refused="nothing was changed",
+):
+    """Restart a row under another account, in the same conversation."""
+
+    row: str
+    account: str

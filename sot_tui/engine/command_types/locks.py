@@ -1,0 +1,87 @@
+"""Commands that inspect the locks, and clear a lock whose holder has died."""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import TYPE_CHECKING, Self
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, CommandResult
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.fleet.values import LockState
+
+if TYPE_CHECKING:
+    from sot_tui.comm.lock_inspection import ReclaimMarkers
+    from sot_tui.fleet.proc_locks import InboxLocks
+
+
+@frozen
+class InspectRegistryLock(Command[LockState], name="look_at_lock", access=READS):
+    """Inspect the registry lock without taking it."""
+
+    def failed(self, reason: str) -> LockState:
+        """Raise Refused, because `LockState` has no field for an error."""
+        raise RefusedError(reason)
+
+
+@frozen
+class AllLockStates(CommandResult):
+    """The state of every lock in the comm home."""
+
+    registry: LockState
+    markers: ReclaimMarkers
+    inboxes: InboxLocks
+
+
+@frozen
+class InspectAllLocks(Command[AllLockStates], name="look_at_locks", access=READS):
+    """Inspect the registry lock, its reclaim markers and the inbox locks without taking any."""
+
+
+@frozen
+class PauseRegistryWrites(Command[CommandOutcome], name="rest_writes", access=WRITES):
+    """Pause the engine's own registry writes while a lock recovery dialog is open, or resume them.
+
+    Every writer reclaims a dead holder's lock. That includes the engine's `last_seen` update, which must not race the
+    user.
+    """
+
+    rest: bool
+
+    def refused(self, reason: str) -> CommandOutcome:  # noqa: ARG002
+        """Report success, because screens send this command automatically and the user should see no error."""
+        return CommandOutcome(good=True)
+
+
+ANOTHER_WRITER = "another writer cleared it"
+"""Shown when the lock no longer names the holder that the user saw."""
+
+
+class LockRecoveryStatus(Enum):
+    """The possible results of `RecoverLock`."""
+
+    CLEARED = "cleared"
+    ANOTHER = ANOTHER_WRITER
+    """The lock had another holder, or none, by the time the key was pressed or the settle delay was over."""
+    REFUSED = "refused"
+    """The holder was not proved dead, or the lock could not be cleared. The message says what to do."""
+
+
+@frozen
+class LockRecoveryResult(CommandResult):
+    """The result of `RecoverLock`, with a one-line message."""
+
+    what: LockRecoveryStatus
+    sentence: str
+
+    @classmethod
+    def failure(cls, reason: str) -> Self:
+        return cls(LockRecoveryStatus.REFUSED, reason)
+
+
+@frozen
+class RecoverLock(Command[LockRecoveryResult], name="recover", access=WRITES, if_refused="the lock was left as it is"):
+    """Verify again that the registry lock's holder is dead, then reclaim the lock (FLD-12)."""
+
+    record: str
+    """The holder record that the dialog shows. A lock with any other record is left alone."""

@@ -1,0 +1,304 @@
+"""Commands for messages and drafts."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from enum import Enum
+from typing import Self
+
+from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, CommandResult, ResultWithError
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+
+
+@frozen
+class SendMessage(Command[CommandOutcome], name="send", access=WRITES, if_refused="nothing was sent"):
+    """Send a message as the operator. The outcome's text is the protocol's result line."""
+
+    to: str
+    text: str
+
+    def is_user_only(self) -> bool:
+        """Return whether the text could count as the answer to a question, which only the user may give."""
+        return bool(re.search(r"\[(question|answer) [0-9a-f]{8}", self.text))
+
+    def failed(self, reason: str) -> CommandOutcome:
+        """Return the protocol's FAILED line."""
+        return CommandOutcome.failure(f"FAILED -> @{self.to}: {reason}")
+
+
+class MessageKind(Enum):
+    """How an inbox line relates to the inbox's handle (FRM-11, FRM-12)."""
+
+    DIRECTED = "to you"
+    BROADCAST = "to all"
+    OTHER = "not counted"
+    """Addressed to another handle or to nobody, or sent by the handle itself. Shown, but never counted."""
+    UNPARSED = "no message"
+    """A line that is not a strict JSON object."""
+
+
+class YesNoUnknown(Enum):
+    """A fact about a message that may be unknown. Unknown is never shown as "no"."""
+
+    YES = "yes"
+    NO = "no"
+    UNKNOWN = "not known"
+
+
+@dataclass(frozen=True, slots=True)
+class InboxMessage:
+    """One complete line of an inbox. All of its text is untrusted."""
+
+    line: int
+    """The line number in the inbox, starting at 1."""
+    kind: MessageKind
+    sender: str
+    to: str
+    repo: str
+    text: str
+    """The first `HEAD_CHARS` characters; `ReadMessage` returns more."""
+    at: str
+    """The timestamp that the sender wrote."""
+    read: bool
+    """Whether the reader's cursor had passed this message when the page was read."""
+    inbox: str = ""
+    """The handle whose inbox contains the message."""
+    mark: str = ""
+    """`<crc>-<len>` of the line. Needed because a new or truncated inbox reuses line numbers."""
+    chars: int = 0
+    """The length of the whole text."""
+    opened: bool = False
+    """Whether the user has opened the message. Only the dashboard tracks this; sessions do not see it."""
+    rung: YesNoUnknown = YesNoUnknown.UNKNOWN
+    """Whether the wake line was typed into the recipient's terminal for this message."""
+
+    @property
+    def is_complete(self) -> bool:
+        """Return whether `text` is the whole message."""
+        return self.chars <= len(self.text)
+
+
+HEAD_CHARS = 4000
+"""How many characters of each message an inbox page includes; most messages are shorter."""
+BODY_CHARS = 100_000
+"""The most characters of a message that a screen shows. An editor gets the full text."""
+
+
+@frozen
+class MessagePage(CommandResult):
+    """Some lines of one inbox, oldest first."""
+
+    handle: str
+    letters: tuple[InboxMessage, ...] = ()
+    total: int = 0
+    """The number of complete lines in the inbox."""
+    batch: int = 0
+    """Identifies the batch that a poll read, for `AdvanceCursor`; 0 after a peek or if nothing was new."""
+    notes: tuple[str, ...] = ()
+    """Warnings for the reader, such as a cursor that was moved back or a lock error."""
+    busy: bool = False
+    """The inbox is being written: try again, nothing was skipped."""
+    fault: str = ""
+    """Why the inbox could not be read; empty on success."""
+    waiting: tuple[int, ...] = ()
+    """Line numbers of messages to the user that an earlier poll listed and that are still unopened, oldest first."""
+
+
+@frozen
+class ReadInbox(Command[MessagePage], name="open_mail", access=READS):
+    """Read an inbox. A peek moves no cursor. A poll, only of the operator's own inbox, also identifies its batch."""
+
+    handle: str
+    newest: int = 500
+    poll: bool = False
+    before: int = 0
+    """Peek at the lines before this one, instead of the newest."""
+
+    def failed(self, reason: str) -> MessagePage:
+        return MessagePage(self.handle, fault=reason)
+
+
+@frozen
+class MessageBody(ResultWithError):
+    """The text of one message, or the error that prevented reading it."""
+
+    text: str = ""
+    """At most `BODY_CHARS` characters."""
+    chars: int = 0
+    """The length of the whole text."""
+    fault: str = ""
+    """The error message; empty on success."""
+
+
+@frozen
+class ReadMessage(Command[MessageBody], name="read_letter", access=READS):
+    """Return the text of a message that was truncated in its inbox page."""
+
+    letter: InboxMessage
+
+
+@frozen
+class MarkMessageOpened(Command[CommandOutcome], name="mark_opened", access=WRITES):
+    """Record under the state root that the user has opened this message."""
+
+    letter: InboxMessage
+
+    def refused(self, reason: str) -> CommandOutcome:  # noqa: ARG002
+        """Report success, because screens send this command automatically and the user should see no error."""
+        return CommandOutcome(good=True)
+
+
+@frozen
+class MailSearchPosition:
+    """The position of a search: the remaining inboxes, and an offset in the first of them."""
+
+    left: tuple[str, ...]
+    end: int | None = None
+    """The byte offset at which the next read of the first inbox ends; None is the end of the file."""
+    seen: int = 0
+    """How many inboxes have been searched."""
+    hits: int = 0
+    """Messages found in the first inbox so far."""
+
+
+@frozen
+class MailSearchResult(CommandResult):
+    """The hits of one step of a search, newest first within an inbox."""
+
+    letters: tuple[InboxMessage, ...] = ()
+    next: MailSearchPosition | None = None
+    """Where the search continues; None when it is complete."""
+    notes: tuple[str, ...] = ()
+    """Inboxes that could not be read, or that hold more than is shown."""
+
+    @classmethod
+    def failure(cls, reason: str) -> Self:
+        return cls(notes=(reason,))
+
+
+@frozen
+class SearchMail(Command[MailSearchResult], name="search", access=READS):
+    """Run one step of a search through all inboxes; continue from `MailSearchResult.next`. No cursor moves."""
+
+    words: tuple[str, ...] = ()
+    """Each must occur in the message, its sender, recipient or project, in any case."""
+    sender: str = ""
+    """Only messages from this sender."""
+    owner: str = ""
+    """Only messages in this handle's inbox, or sent by it."""
+    spot: MailSearchPosition | None = None
+
+
+@frozen
+class BroadcastResult(CommandResult):
+    good: bool
+    sentence: str
+    """How many handles the broadcast reached, or why it was not attempted."""
+    failed: tuple[str, ...] = ()
+    """The FAILED line for each handle that did not get a copy."""
+    left: tuple[str, ...] = ()
+    """The handles that did not get a copy, in the same order, for a retry."""
+    reached: int = 0
+    """How many handles have a copy now."""
+
+
+@frozen
+class SendBroadcast(Command[BroadcastResult], name="broadcast", access=WRITES, if_refused="nothing was sent"):
+    """Send a copy of a message to every other handle, as the operator."""
+
+    text: str
+    only: tuple[str, ...] = ()
+    """The handles that an earlier attempt did not reach; empty means all."""
+
+    def failed(self, reason: str) -> BroadcastResult:
+        """Return the protocol's FAILED line, and keep the recipients for a retry."""
+        return BroadcastResult(good=False, sentence=f"FAILED -> --broadcast: {reason}", left=self.only)
+
+
+@frozen
+class SavedDraft:
+    """An unsent message, as stored under the state root."""
+
+    slot: str
+    """Identifies the draft; a slot holds at most one."""
+    to: str
+    text: str
+    about: str = ""
+    """A one-line summary of the message being replied to; empty if the draft is not a reply."""
+    refused: str = ""
+    """The result of the last attempt to send; empty if there was none."""
+    to_all: bool = False
+    """Whether the draft is a broadcast."""
+    left: tuple[str, ...] = ()
+    """The handles that a broadcast has not reached; empty before the first attempt."""
+    at: str = ""
+    """The timestamp of the last change."""
+
+
+@frozen
+class SavedDraftList(CommandResult):
+    """All saved drafts, oldest first."""
+
+    drafts: tuple[SavedDraft, ...] = ()
+    faults: tuple[str, ...] = ()
+    """Errors that occurred while reading the drafts."""
+
+    @classmethod
+    def failure(cls, reason: str) -> Self:
+        return cls(faults=(reason,))
+
+
+@frozen
+class LoadDrafts(Command[SavedDraftList], name="load_drafts", access=READS):
+    """Return the saved drafts."""
+
+
+@frozen
+class SaveDraft(Command[CommandOutcome], name="keep_draft", access=WRITES):
+    """Save a draft, replacing the one in its slot."""
+
+    draft: SavedDraft
+
+
+@frozen
+class DeleteDraft(Command[CommandOutcome], name="drop_draft", access=WRITES):
+    slot: str
+
+
+@frozen
+class EditorFile(ResultWithError):
+    """A private file to open in an editor."""
+
+    path: str = ""
+    fault: str = ""
+    """The error message; empty on success."""
+
+
+@frozen
+class CreateEditorFile(Command[EditorFile], name="lay_out", access=WRITES, if_refused="no file was made"):
+    """Write a string, or a message's full text, to a private file for an editor."""
+
+    text: str = ""
+    letter: InboxMessage | None = None
+
+
+@frozen
+class CollectEditorFile(Command[MessageBody], name="take_up", access=WRITES, if_refused=""):
+    """Read the file that an editor has saved, and remove it."""
+
+    sheet: EditorFile
+
+
+@frozen
+class AdvanceCursor(Command[CommandOutcome], name="listed", access=WRITES):
+    """Move the inbox cursor past a polled batch, once all of the batch is on screen.
+
+    The new cursor is computed from the batch's own bytes.
+    """
+
+    batch: int
+
+    def refused(self, reason: str) -> CommandOutcome:  # noqa: ARG002
+        """Report success, because screens send this command automatically and the user should see no error."""
+        return CommandOutcome(good=True)

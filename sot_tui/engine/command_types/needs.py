@@ -1,0 +1,110 @@
+"""Commands that answer, clear or snooze needs: the things that agents are waiting on the user for."""
+
+from __future__ import annotations
+
+from sot_tui.engine.command_types.command import (
+    READS,
+    USER_ONLY,
+    WRITES,
+    Command,
+    CommandOutcome,
+    CommandResult,
+    ResultWithError,
+)
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.fleet.values import Request  # noqa: TC001  (the wire reads field types at run time)
+
+
+@frozen
+class MarkTurnSeen(Command[CommandOutcome], name="clear_done", access=WRITES):
+    """Mark an agent's finished turn as seen (WRK-18)."""
+
+    handle: str
+
+
+@frozen
+class SnoozeNeed(Command[CommandOutcome], name="set_aside", access=WRITES):
+    """Snooze an agent's need until something about it changes, or end the snooze."""
+
+    handle: str
+    aside: bool = True
+
+
+@frozen
+class RemoveStaleHandle(Command[CommandOutcome], name="leave", access=WRITES):
+    """Remove the registry entry of a stale handle. The result message is the same as the `leave` verb's."""
+
+    handle: str
+
+
+@frozen
+class RowDialog(ResultWithError):
+    """The dialog that a row's agent shows."""
+
+    lines: tuple[str, ...] = ()
+    """The dialog's text, without its border; empty if no dialog was recognised."""
+    keys: tuple[str, ...] = ()
+    """The number keys of its options."""
+    fault: str = ""
+    """Why no dialog was recognised; empty if one was."""
+    labels: tuple[str, ...] = ()
+    """The label of each key, for dialogs that do not number their options."""
+    cut: bool = False
+    """Whether the row's terminal is too small to show the whole dialog."""
+    effects: tuple[str, ...] = ()
+    """The effect of each key (`agents/doors/effects.py`); empty from an older engine."""
+
+
+@frozen
+class ReadWholeDialog(Command[RowDialog], name="read_whole_dialog", access=READS):
+    """Return the full text of a truncated dialog, by briefly making the row's terminal taller."""
+
+    row: str
+
+
+@frozen
+class ReadDialog(Command[RowDialog], name="read_dialog", access=READS):
+    """Return the dialog on a row's screen."""
+
+    row: str
+
+
+@frozen
+class AnswerDialog(Command[CommandOutcome], name="answer_dialog", access=USER_ONLY, if_refused="nothing was changed"):
+    """Answer a row's dialog, provided that its screen still shows exactly what the user saw."""
+
+    row: str
+    key: str
+    """`1` to `9`, or `0` to refuse."""
+    seen: tuple[str, ...]
+    """`RowDialog.lines` as the user saw them."""
+
+
+@frozen
+class AnswerNeed(Command[CommandOutcome], name="answer_need", access=USER_ONLY, if_refused="nothing was answered"):
+    """Answer the agent's request with this id, by option numbers or with free text."""
+
+    id: str
+    numbers: tuple[int, ...] = ()
+    text: str = ""
+    way: str = "in the list"
+    """Ignored: the engine determines the origin itself. Older windows send it."""
+
+
+@frozen
+class KeyOnlyDialogs(CommandResult):
+    """The dialogs that can only be answered by typing keys, each with the key of its list entry."""
+
+    requests: tuple[tuple[str, Request], ...] = ()
+
+
+@frozen
+class ReadKeyOnlyDialogs(Command[KeyOnlyDialogs], name="read_screens", access=READS):
+    """Read the dialogs of blocked rows that have no request open through a hook or a server."""
+
+
+@frozen
+class SetAway(Command[CommandOutcome], name="set_away", access=USER_ONLY):
+    """Turn away mode on or off."""
+
+    away: bool

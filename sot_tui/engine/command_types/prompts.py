@@ -1,0 +1,77 @@
+"""Commands that give an agent a prompt from the user, and manage its queue."""
+
+from __future__ import annotations
+
+from typing import Self
+
+from sot_tui.engine.command_types.command import USER_ONLY, Command, CommandOutcome, CommandResult
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+
+PROMPT_CHARS = 100_000
+"""The longest prompt that is accepted."""
+
+UNSENT_PROMPT = "unsent-prompt:"
+"""Slot prefix of the drafts that the engine makes from the queue of an agent that is gone."""
+
+
+@frozen
+class PromptOutcome(CommandResult):
+    """The result of `SendPrompt`. On success, the prompt was delivered or safely queued."""
+
+    good: bool
+    sentence: str = ""
+    id: str = ""
+    delivered: bool = False
+
+    @classmethod
+    def failure(cls, reason: str) -> Self:
+        return cls(good=False, sentence=reason)
+
+
+@frozen
+class SendPrompt(Command[PromptOutcome], name="send_prompt", access=USER_ONLY):
+    """Add a prompt to an agent's queue. An idle agent gets it at once."""
+
+    to: str
+    """The key of the agent's list entry, or `row:<id>`."""
+    text: str
+    id: str = ""
+    """Chosen by the sender, so that repeating a command whose reply was lost does not send the prompt twice."""
+    first_task: bool = False
+    """If the new agent turns out to have only an inbox, send the prompt as mail; if that fails too, save it as a draft.
+    """
+
+    def refused(self, reason: str) -> PromptOutcome:
+        return self.failed(f"Not sent: {reason}")
+
+
+@frozen
+class EditPrompt(Command[CommandOutcome], name="edit_prompt", access=USER_ONLY):
+    """Replace the text of a queued prompt. Refused once delivery has begun."""
+
+    id: str
+    text: str
+
+
+@frozen
+class MovePrompt(Command[CommandOutcome], name="move_prompt", access=USER_ONLY):
+    """Move a queued prompt within its queue."""
+
+    id: str
+    position: int
+    """The new index in the queue, starting at 0."""
+
+
+@frozen
+class RemovePrompt(Command[CommandOutcome], name="remove_prompt", access=USER_ONLY):
+    """Delete a queued prompt. Refused once delivery has begun."""
+
+    id: str
+
+
+@frozen
+class PauseQueue(Command[CommandOutcome], name="pause_queue", access=USER_ONLY):
+    """Pause an agent's prompt queue, or resume it regardless of why it was paused."""
+
+    to: str
+    paused: bool = True

@@ -1,0 +1,169 @@
+"""Commands that start, end and inspect rows."""
+
+from __future__ import annotations
+
+from dataclasses import field
+from typing import Self
+
+from sot_tui.agents import catalog
+from sot_tui.agents.conversations import PastConversation  # noqa: TC001  (the socket reads a command by its types)
+from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, CommandResult, ResultWithError
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+
+
+@frozen
+class StartRowResult(CommandResult):
+    good: bool
+    sentence: str
+    row: str = ""
+    """The id of the new row."""
+    code: str = ""
+    """The protocol's error code for a refusal (docs/reference/socket.md)."""
+    worktree: str = ""
+    """The folder inside the new worktree. The worktree is kept even if the row was refused."""
+
+    @classmethod
+    def failure(cls, reason: str) -> Self:
+        return cls(good=False, sentence=reason)
+
+
+@frozen
+class UsesCallerEnvironment:
+    """Mixin for commands whose result depends on the environment of the dashboard that sends them."""
+
+    asker: int = field(default=0, kw_only=True)
+    """That dashboard's pid, filled in by the control socket; 0 if it hosts the engine itself."""
+
+
+@frozen
+class CreateRow(
+    UsesCallerEnvironment, Command[StartRowResult], name="create_row", access=WRITES, if_refused="nothing was started"
+):
+    """Create a row for the project in a folder, and start its agent."""
+
+    label: str
+    """Defaults to the repository's name if empty."""
+    root: str
+    agent: str = catalog.DEFAULT.key
+    """The key of an agent, or `none` to run a shell or `command`."""
+    agent_name: str = ""
+    """The row's handle. If empty, an agent gets a derived handle, and other programs get none."""
+    task: str = ""
+    account: str = ""
+    command: tuple[str, ...] = ()
+    size: tuple[int, int] | None = None
+    """The terminal's initial columns and lines."""
+    worktree: str = ""
+    """The short name of a worktree to create first and start in."""
+    past: PastConversation | None = None
+    """A conversation to resume or to fork."""
+    instead_of: str = ""
+    """With `past`: the folder's existing row, which is ended and restarted in that conversation."""
+    arguments: tuple[str, ...] = ()
+    """Extra arguments for the agent. They are remembered for the project."""
+
+    def is_user_only(self) -> bool:
+        """Return whether the command includes a first task. That is a prompt, which only the user may send."""
+        return bool(self.task.strip())
+
+
+@frozen
+class OpenShell(
+    UsesCallerEnvironment, Command[StartRowResult], name="open_shell", access=WRITES, if_refused="nothing was started"
+):
+    """Start a shell in an agent's folder, or return the shell that is already open there."""
+
+    beside: str
+    """The id of the agent's row; for a session without a row, its absolute folder."""
+    size: tuple[int, int] | None = None
+
+
+@frozen
+class EndRow(Command[CommandOutcome], name="end_row", access=WRITES, if_refused="nothing was changed"):
+    """Stop a row's process, and keep the row or remove it."""
+
+    row: str
+    remove: bool
+
+
+@frozen
+class ResumeRow(
+    UsesCallerEnvironment, Command[CommandOutcome], name="resume_row", access=WRITES, if_refused="nothing was changed"
+):
+    """Restart the agent of an ended row, in the same conversation."""
+
+    row: str
+    size: tuple[int, int] | None = None
+
+
+@frozen
+class ResumeCommandLine(CommandResult):
+    """A command line to show to the user."""
+
+    text: str
+    fault: str = ""
+    """Why the command cannot be run; empty if it can."""
+
+    @classmethod
+    def failure(cls, reason: str) -> Self:
+        return cls("", reason)
+
+
+@frozen
+class GetResumeCommand(UsesCallerEnvironment, Command[ResumeCommandLine], name="resume_line", access=READS):
+    """Return the command line that `ResumeRow` would run."""
+
+    row: str
+
+
+@frozen
+class FolderSuggestions(ResultWithError):
+    """Suggestions for the form that starts an agent."""
+
+    names: tuple[str, ...] = ()
+    """Absolute paths that begin with the typed prefix, sorted; at most `FOLDERS_LIMIT`."""
+    recent: tuple[str, ...] = ()
+    """This machine's projects that sessions have joined from, newest first, except those that have a row."""
+    accounts: tuple[str, ...] = ()
+    """The accounts that a row may use, `default` first."""
+    fault: str = ""
+    """Why the folders could not be listed; empty on success."""
+    agents: tuple[tuple[str, str], ...] = ()
+    """Key and name of each agent that is installed here or defined by the user."""
+    project: str = ""
+    """The project root, if the typed prefix is a folder."""
+    in_git: bool = False
+    last_agent: str = ""
+    """The agent that the user last started in that project."""
+    arguments: tuple[tuple[str, tuple[str, ...]], ...] = ()
+    """The extra arguments that are remembered for that project, by agent."""
+
+
+@frozen
+class ListFolders(UsesCallerEnvironment, Command[FolderSuggestions], name="list_folders", access=READS):
+    """Return the folders whose path begins with a prefix, and the accounts. `~` is the user's home."""
+
+    prefix: str
+
+
+FOLDERS_LIMIT = 50
+"""The most folders in one result; the user types more to narrow them down."""
+
+
+@frozen
+class RemoteScreen(ResultWithError):
+    """The screen of a row on another machine, as that machine's daemon reports it."""
+
+    lines: tuple[str, ...] = ()
+    """Untrusted text."""
+    fault: str = ""
+    """The error message; empty on success."""
+
+
+@frozen
+class ReadRemoteScreen(Command[RemoteScreen], name="look_elsewhere", access=READS):
+    """Fetch the screen of a handle's row from another machine."""
+
+    handle: str
+    viewed: bool
+    """Whether the user opened the row deliberately, which marks its finished turn as seen."""

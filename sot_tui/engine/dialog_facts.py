@@ -1,0 +1,105 @@
+"""Writes the `dialog` and `resumed` facts to the registry for sessions whose hooks do not.
+
+The local list does not need these facts, but other machines and clients have no other source. A dialog in a working
+Claude Code row is recorded, as the contract requires. The end of a dialog is recorded for every session where it is
+detected, because no hook runs after "No" or Esc. Each change must persist briefly first, because a hook fires before
+its dialog is drawn.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import catalog
+from sot_tui.base.clock import parse_timestamp
+from sot_tui.base.text import MAX_LINE_CHARS
+from sot_tui.comm import facts, registry
+from sot_tui.comm.facts import StatusVerb
+from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.engine.client import EventTopic
+from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.fleet import registry_entry, state as rules
+from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.session import entry_updates
+from sot_tui.session.entry_updates import StatusUpdate
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
+
+    from sot_tui.base.clock import Timestamp
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.values import Agent, Fleet
+
+DEBOUNCE_SECS = 0.7
+"""How long a change must persist before it is written."""
+
+RETRY_SECS = 5.0
+
+
+def find_missing_facts(fleet: Fleet, waited: set[str]) -> dict[Agent, StatusUpdate]:
+    """Return the `dialog` and `resumed` facts that registry entries are missing.
+
+    `waited` is updated in place: it holds the handles whose agents were seen waiting at the recorded dialog.
+    """
+    missing: dict[Agent, StatusUpdate] = {}
+    waited &= {handle for handle in waited if handle in fleet.agents and fleet.agents[handle].fact == "dialog"}
+    if fleet.registry.reading is not RegistryReadStatus.PRESENT or not (fleet.rows or fleet.sessions or fleet.links):
+        return missing
+    for agent in fleet.agents.values():
+        if agent.fact not in {"floor", "dialog"}:
+            continue
+        evidence, row = rules.collect_evidence(fleet, agent), rules.find_row(fleet, agent)
+        report, is_screen_read = evidence.best_report, row is not None and catalog.get_definition(row.agent).woken
+        if report.is_blocked or evidence.screen.is_blocked:
+            waited.add(agent.handle)
+            if is_screen_read and agent.fact == "floor" and not evidence.ended:
+                missing[agent] = StatusUpdate(StatusVerb.DIALOG, (evidence.screen.says or report.says)[:MAX_LINE_CHARS])
+        elif agent.fact == "dialog":
+            newer = agent.handle in waited or report.since >= (parse_timestamp(agent.status_at) or 0.0)
+            has_stopped = bool(report.state) and not report.unsure and newer
+            if has_stopped or evidence.ended or evidence.link.gone or (is_screen_read and evidence.screen.source):
+                missing[agent] = StatusUpdate(StatusVerb.RESUMED)
+    return missing
+
+
+async def record_dialog_facts(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+    """Write missing dialog facts to the registry whenever the fleet changes, until cancelled."""
+    changed, waited = asyncio.Event(), set[str]()
+    unsubscribe = core.listen(changed.set)
+    try:
+        while True:
+            changed.clear()
+            before = find_missing_facts(core.fleet, waited)
+            await asyncio.sleep(DEBOUNCE_SECS)
+            for agent, fact in find_missing_facts(core.fleet, waited).items() if before else ():
+                if before.get(agent) == fact:
+                    await _write_fact(core, agent, fact)
+            mark_healthy()
+            if not before:
+                await changed.wait()
+    finally:
+        unsubscribe()
+
+
+async def _write_fact(core: EngineCore, agent: Agent, fact: StatusUpdate) -> None:
+    def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any] | None:
+        is_unchanged = (
+            registry_entry.parse_agent(agent.handle, entry) == agent
+        )  # otherwise a hook has updated the entry since
+        return facts.apply_status(entry, fact.verb, fact.text, "", now) if is_unchanged else None
+
+    await core.may_write.wait()
+    write = partial(entry_updates.edit_entry, core.home, agent.handle, None, edit, RegistryTimeout.TOUCH)
+    result = await core.write_registry("our own write (a dialog)", write)
+    core.rescan_requested.set()
+    if isinstance(result, registry.RegistryWriteFailed):
+        core.apply_event(
+            LogEvent(EventTopic.WAKE, f"@{agent.handle}: its dialog was not stamped: {result.message}", good=False)
+        )
+        await asyncio.sleep(RETRY_SECS)
+    else:
+        message = "its dialog is gone" if fact.text is None else f"a dialog waits on you: {fact.text}"
+        core.apply_event(LogEvent(EventTopic.WAKE, f"@{agent.handle}: {message}"))

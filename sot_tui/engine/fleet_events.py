@@ -1,0 +1,190 @@
+"""Fleet events, and the pure function that applies one.
+
+Most changes only replace fields: call `core.update(away=True)`. An event class exists where a change needs logic or a
+line in the event log. The revision rises only with a visible change, and listeners are called only then. An unreadable
+registry never empties the fleet: the last good agents stay, with the time at which they were read (WRI-11).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from types import MappingProxyType
+from typing import TYPE_CHECKING, Any, TypeAlias, assert_never
+
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.fleet.values import (
+    Agent,
+    EngineRole,
+    Fleet,
+    LockCleared,
+    LockPhase,
+    LockState,
+    Mail,
+    MailCountStatus,
+    RegistryReadStatus,
+    RegistryState,
+    ServiceFailure,
+    merge_lock_inspection,
+)
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import EventTopic
+
+
+@frozen
+class FleetFieldsUpdated:
+    """New values for fields of the fleet, by name."""
+
+    fields: Mapping[str, Any]
+
+
+@frozen
+class RegistryLoaded:
+    """The registry was read and parsed."""
+
+    agents: Mapping[str, Agent]
+    version: object
+    at: float
+
+
+@frozen
+class RegistryLoadFailed:
+    missing: bool
+    reason: str
+    no_home: bool = False
+
+
+@frozen
+class MailCounted:
+    """New unread counts for some inboxes; the others have not changed."""
+
+    mail: Mapping[str, Mail]
+
+
+@frozen
+class LockInspected:
+    """The registry lock was inspected. `reduce_fleet` fills in `seen.looks` and `seen.first_mono`."""
+
+    seen: LockState
+    mono: float
+    cleared: LockCleared | None = None
+
+
+@frozen
+class ServiceFailed:
+    service: str
+    message: str
+    at: float
+
+
+@frozen
+class ServiceRecovered:
+    service: str
+
+
+@frozen
+class LogEvent:
+    """A line for the event log; the fleet does not change."""
+
+    topic: EventTopic
+    text: str
+    good: bool = True
+    at: float | None = None
+    """Seconds since the epoch; None means now."""
+
+
+@frozen
+class EngineRoleDecided:
+    """The engine became the host, or is read-only for the given reason. A change is logged."""
+
+    role: EngineRole
+    reason: str = ""
+
+
+FleetEvent: TypeAlias = (
+    FleetFieldsUpdated
+    | RegistryLoaded
+    | RegistryLoadFailed
+    | MailCounted
+    | LockInspected
+    | ServiceFailed
+    | ServiceRecovered
+    | LogEvent
+    | EngineRoleDecided
+)
+
+
+def reduce_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
+    """Return the fleet after an event, with the next revision if the change is visible."""
+    match event:
+        case FleetFieldsUpdated(fields):
+            after = fleet._replace(**{name: _freeze_mapping(value) for name, value in fields.items()})
+        case RegistryLoaded():
+            after = _apply_registry(fleet, event)
+        case RegistryLoadFailed(missing, reason, no_home):
+            state = fleet.registry._replace(
+                reading=RegistryReadStatus.UNREADABLE, missing=missing, why=reason, no_home=no_home
+            )
+            after = fleet._replace(registry=state)
+        case MailCounted(mail):
+            after = _apply_mail_counts(fleet, mail)
+        case LockInspected(seen, mono, cleared):
+            after = fleet._replace(
+                lock=merge_lock_inspection(fleet.lock, seen, mono), lock_cleared=cleared or fleet.lock_cleared
+            )
+        case ServiceFailed(service, message, at):
+            after = _apply_service_failure(fleet, service, message, at)
+        case ServiceRecovered(service):
+            after = fleet._replace(faults=tuple(failure for failure in fleet.faults if failure.duty != service))
+        case EngineRoleDecided(role, reason):
+            after = fleet._replace(stance=role, stance_why=reason)
+        case LogEvent():
+            return fleet
+        case _:
+            assert_never(event)
+    return (
+        after._replace(revision=fleet.revision + 1)
+        if _strip_volatile_fields(fleet) != _strip_volatile_fields(after)
+        else after
+    )
+
+
+def _strip_volatile_fields(fleet: Fleet) -> tuple[Fleet, bool]:
+    """Blank out the fields that change with every poll. Any other difference repaints the screens."""
+    lock = _FREE if fleet.lock.looks == 1 else fleet.lock  # a lock seen only once is probably a write in progress
+    untimed_lock = lock._replace(age_s=0.0, looks=0, first_mono=0.0, looked_at=0.0)
+    return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=untimed_lock), lock.is_stuck
+
+
+_FREE = LockState(LockPhase.FREE)
+
+
+def _freeze_mapping(value: Any) -> Any:
+    return MappingProxyType(dict(value)) if isinstance(value, Mapping) else value
+
+
+def _apply_registry(fleet: Fleet, event: RegistryLoaded) -> Fleet:
+    state = RegistryState(RegistryReadStatus.PRESENT, event.at, version=event.version)
+    if event.agents == fleet.agents:
+        return fleet._replace(registry=state)
+    agents = MappingProxyType({handle: event.agents[handle] for handle in sorted(event.agents)})
+    mail = MappingProxyType({handle: mail for handle, mail in fleet.mail.items() if handle in agents})
+    return fleet._replace(agents=agents, mail=mail, registry=state)
+
+
+def _apply_mail_counts(fleet: Fleet, counts: Mapping[str, Mail]) -> Fleet:
+    mail = dict(fleet.mail)
+    for handle, new in counts.items():
+        if handle not in fleet.agents:
+            continue
+        old = fleet.get_mail(handle)
+        # A failed count is not 0: the last good numbers stay, and `trust` marks them as stale.
+        good = new.trust is MailCountStatus.COUNTED
+        mail[handle] = new if good else new._replace(unread=old.unread, oldest=old.oldest, total=old.total)
+    return fleet._replace(mail=MappingProxyType(mail))
+
+
+def _apply_service_failure(fleet: Fleet, service: str, message: str, at: float) -> Fleet:
+    since = next((failure.since for failure in fleet.faults if failure.duty == service), at)
+    others = (failure for failure in fleet.faults if failure.duty != service)
+    return fleet._replace(faults=(*others, ServiceFailure(service, message, since)))

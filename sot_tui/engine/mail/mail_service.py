@@ -1,0 +1,253 @@
+"""The dashboard's mail operations: counting unread messages, reading inboxes and sending as the user.
+
+The protocol rules are in `comm`; this module combines them for the screens. Every method blocks, so callers use named
+threads. Polls and sends act as the operator, whose identity is verified each time like any other sender's.
+"""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+from sot_tui.comm import cursor, inbox, inbox_pages, names, registry
+from sot_tui.engine import operator
+from sot_tui.engine.client import (
+    BODY_CHARS,
+    BroadcastResult,
+    CommandOutcome,
+    EditorFile,
+    MessageBody,
+    MessagePage,
+    ReadInbox,
+)
+from sot_tui.engine.mail.messages import format_for_editor, message_text, parse_message
+from sot_tui.fleet import scan, unopened_mail
+from sot_tui.fleet.values import Mail, MailCountStatus
+from sot_tui.session import identity, routes
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping, Sequence
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.client import InboxMessage, SendBroadcast
+    from sot_tui.engine.window_state_store import WindowStateStore
+    from sot_tui.fleet.unopened_mail import UnopenedMessage
+    from sot_tui.session.identity import SessionIdentity
+
+BROADCAST_TARGET = "--broadcast"
+"""The recipient shown in the FAILED line of a broadcast."""
+
+
+class MailService:
+    """Counts, reads and sends messages in one comm home on behalf of the user."""
+
+    def __init__(self, home: CommHome, environ: Mapping[str, str], store: WindowStateStore) -> None:
+        self._home = home
+        self._environ = environ
+        self._store = store
+        self.user: operator.OperatorIdentity | None = None
+        """The operator, once joined."""
+        self.read_only = False
+        """If set, no file may be created, not even a lock file."""
+        self._fingerprints: dict[str, tuple[object, ...]] = {}
+        self._unopened: dict[str, tuple[UnopenedMessage, ...]] = {}
+        self._batches: dict[int, tuple[str, inbox.UnreadBatch]] = {}
+        # Start at a random number, so that a batch id from a window's previous engine cannot move a cursor here.
+        self._last_batch = int.from_bytes(os.urandom(5))
+
+    def count_changed_inboxes(
+        self, handles: Collection[str], due: Collection[str], user_handle: str = ""
+    ) -> dict[str, Mail]:
+        """Return the mail counts of the handles whose inbox or cursor has changed since the last call.
+
+        Only some handles are checked: the user's, those in `due`, those without a reliable count yet, and those with
+        unopened messages.
+        """
+        from sot_tui.fleet import open_questions  # noqa: PLC0415  (keeps it out of startup time)
+
+        counts: dict[str, Mail] = {}
+        everyone, previous_unopened, self._unopened = set(handles), self._unopened, self._store.get_all_unopened()
+        wanted = everyone.difference(self._fingerprints).union(due, previous_unopened, self._unopened, [user_handle])
+        for handle in filter(names.is_file_safe, sorted(wanted & everyone)):
+            # Take the fingerprint before counting, so that a line arriving in between is noticed next time.
+            unopened = self._unopened.get(handle, ())
+            fingerprint = (*inbox.mailbox_fingerprint(self._home, handle), unopened)
+            if handle == user_handle:
+                fingerprint += (open_questions.answers_revision(self._home, user_handle), everyone)
+            if self._fingerprints.get(handle) == fingerprint:
+                continue
+            counts[handle] = unopened_mail.add_unopened_count(
+                scan.count_mail(self._home, handle, locked=not self.read_only), unopened
+            )
+            if handle == user_handle:
+                counts[handle] = open_questions.add_open_questions(
+                    self._home, user_handle, counts[handle], unopened, handles
+                )
+            self._fingerprints.pop(handle, None)
+            if counts[handle].trust is MailCountStatus.COUNTED:
+                self._fingerprints[handle] = fingerprint
+        for gone in self._fingerprints.keys() - everyone:
+            del self._fingerprints[gone]
+        return counts
+
+    def send(self, to: str, text: str) -> CommandOutcome:
+        """Send a message as the operator. The outcome's text is the protocol's result line."""
+        if not names.is_file_safe(to):
+            return CommandOutcome(good=False, sentence=f"FAILED -> @{to}: {names.format_invalid_handle(to)}")
+        sender = self._verify_sender(f"@{to}")
+        if isinstance(sender, str):
+            return CommandOutcome(good=False, sentence=sender)
+        outcome = routes.send(self._home, sender.name, sender.project.repo, to, text, environ=self._environ)
+        return CommandOutcome(good=isinstance(outcome, routes.SendSuccess), sentence=outcome.message)
+
+    def broadcast(self, command: SendBroadcast) -> BroadcastResult:
+        """Send a copy to every other handle as the operator, or only to those that an earlier attempt missed."""
+        sender = self._verify_sender(BROADCAST_TARGET)
+        if isinstance(sender, str) or isinstance(sender.registry_snapshot, registry.RegistryReadFailed):
+            return BroadcastResult(good=False, sentence=str(sender), left=command.only)
+        recipients = command.only or tuple(
+            sorted(handle for handle in sender.registry_snapshot.agents if handle != sender.name)
+        )
+        failed: dict[str, str] = {}
+        for handle in recipients:
+            if not names.is_file_safe(handle):
+                failed[handle] = f"FAILED -> @{handle}: {names.format_invalid_handle(handle)}"
+                continue
+            outcome = routes.send(
+                self._home,
+                sender.name,
+                sender.project.repo,
+                handle,
+                command.text,
+                broadcast=True,
+                environ=self._environ,
+            )
+            if isinstance(outcome, routes.SendFailure):
+                failed[handle] = outcome.message
+        reached = len(recipients) - len(failed)
+        count = f"{reached} of {len(recipients)}" if failed else f"{reached}"
+        summary = f"Broadcast to {count} agent(s)."
+        return BroadcastResult(not failed, summary, tuple(failed.values()), tuple(failed), reached)
+
+    def _verify_sender(self, target: str) -> SessionIdentity | str:
+        """Verify the operator's identity and return it, or return a FAILED line with the reason."""
+        if self.user is None:
+            return f"FAILED -> {target}: you are not joined; nothing was sent"
+        sender = operator.verify_operator(self._home, self._environ, self.user)
+        error = identity.send_refusal_reason(sender)
+        return f"FAILED -> {target}: {error}" if error else sender
+
+    def open_inbox(self, command: ReadInbox) -> MessagePage:
+        """Return a page of an inbox, either by polling it or by a peek that leaves its cursor alone."""
+        return self._poll_inbox(command) if command.poll else self._peek_inbox(command)
+
+    def _peek_inbox(self, command: ReadInbox) -> MessagePage:
+        if not names.is_file_safe(command.handle):
+            return MessagePage(command.handle, fault=names.format_invalid_handle(command.handle))
+        peeked = inbox_pages.peek_inbox(self._home, command.handle, command.newest, command.before)
+        if isinstance(peeked, inbox.InboxReadFailed):
+            return MessagePage(command.handle, fault=f"the inbox of @{command.handle} could not be read: {peeked.why}")
+        messages = self._parse_messages(command.handle, peeked)
+        return MessagePage(command.handle, messages, peeked.total, waiting=self._unopened_line_numbers(command.handle))
+
+    def _unopened_line_numbers(self, handle: str) -> tuple[int, ...]:
+        return tuple(entry.line for entry in self._store.get_unopened(handle))
+
+    def _parse_messages(self, handle: str, peeked: inbox_pages.InboxPage) -> tuple[InboxMessage, ...]:
+        return tuple(
+            parse_message(self._store, handle, line.number, line.line, read=line.read) for line in peeked.lines
+        )
+
+    def _poll_inbox(self, command: ReadInbox) -> MessagePage:
+        """Read the operator's own inbox: the new batch of messages, preceded by already read ones."""
+        handle = command.handle
+        error = self._check_poll_allowed(handle)
+        if error:
+            return MessagePage(handle, fault=error)
+        batch = inbox.read_batch(self._home, handle)
+        if isinstance(batch, inbox.InboxBusy):
+            return MessagePage(handle, busy=True, notes=(batch.message,))
+        if isinstance(batch, inbox.InboxReadFailed):
+            return MessagePage(handle, fault=f"your inbox could not be read: {batch.why}")
+        newest = batch.lines[max(0, len(batch.lines) - command.newest) :]
+        first = batch.start + len(batch.lines) - len(newest) + 1
+        fresh = [
+            parse_message(self._store, handle, line_number, line, read=False)
+            for line_number, line in enumerate(newest, first)
+        ]
+        old: tuple[InboxMessage, ...] = ()
+        if batch.start and len(newest) < command.newest:
+            before = inbox_pages.peek_inbox(self._home, handle, command.newest - len(newest), batch.start + 1)
+            old = () if isinstance(before, inbox.InboxReadFailed) else self._parse_messages(handle, before)
+        number = 0
+        if batch.lines:
+            number = self._last_batch = self._last_batch + 1
+            self._batches = {number: (handle, batch)}
+        notes = tuple(note for note in (batch.warning, batch.note) if note)
+        stale = _stale_unopened_entries(self._store.get_unopened(handle), (*old, *fresh), batch.total)
+        if stale:
+            self._store.remove_unopened(handle, stale)
+        return MessagePage(
+            handle, (*old, *fresh), batch.total, number, notes, waiting=self._unopened_line_numbers(handle)
+        )
+
+    def _check_poll_allowed(self, handle: str) -> str:
+        if self.user is None:
+            return "you are not joined, so you have no inbox; nothing was read"
+        sender = operator.verify_operator(self._home, self._environ, self.user)
+        if sender.refusal:
+            return sender.refusal
+        if isinstance(sender.registry_snapshot, registry.RegistryReadFailed):
+            return "FAILED: the registry could not be read; nothing was read"
+        return "" if sender.name == handle else f"@{handle} is not yours here; nothing was read"
+
+    def advance_cursor(self, batch: int) -> CommandOutcome:
+        """Advance the inbox cursor past a batch that is now on screen. Each batch moves it only once.
+
+        Messages addressed to the user are first stored as unopened, so they are not lost when the cursor passes them.
+        """
+        handle, read = self._batches.pop(batch, ("", inbox.UnreadBatch([])))
+        before = self._store.get_unopened(handle)
+        numbered = enumerate(read.lines, read.start + 1)
+        error = self._store.add_unopened(
+            handle, [parse_message(self._store, handle, line_number, line, read=True) for line_number, line in numbered]
+        )
+        moved = inbox.write_cursor(self._home, handle, read)
+        if isinstance(moved, inbox.CursorNotSaved):
+            # The messages are still unread, so they must not also count as unopened.
+            self._store.remove_unopened(
+                handle, [entry for entry in self._store.get_unopened(handle) if entry not in before]
+            )
+            return CommandOutcome(good=False, sentence=moved.message)
+        return CommandOutcome(not error, error)
+
+    def read_body(self, message: InboxMessage) -> MessageBody:
+        """Return a message's text, truncated to the length that a screen shows."""
+        text = self._read_full_text(message)
+        return MessageBody(text[:BODY_CHARS], len(text)) if isinstance(text, str) else text
+
+    def write_editor_file(self, message: InboxMessage) -> EditorFile:
+        """Write the full message to a file for the user's editor."""
+        text = self._read_full_text(message)
+        if isinstance(text, MessageBody):
+            return EditorFile(fault=text.fault)
+        return self._store.create_editor_file(format_for_editor(message, text).encode("utf-8", "replace"))
+
+    def _read_full_text(self, message: InboxMessage) -> str | MessageBody:
+        """Return a message's full text, or a `MessageBody` with the error if it cannot be read."""
+        peeked = inbox_pages.peek_inbox(self._home, message.inbox, 1, message.line + 1)
+        if isinstance(peeked, inbox.InboxReadFailed):
+            return MessageBody(fault=f"the inbox of @{message.inbox} could not be read: {peeked.why}")
+        if not peeked.lines or cursor.line_hash(peeked.lines[0].line) != message.mark:
+            return MessageBody(
+                fault=f"it is no longer there: the inbox of @{message.inbox} was cut back, or is another one"
+            )
+        return message_text(peeked.lines[0].line)
+
+
+def _stale_unopened_entries(
+    waits: Sequence[UnopenedMessage], messages: Sequence[InboxMessage], total: int
+) -> list[UnopenedMessage]:
+    """Return the unopened-message entries that are stale, because the inbox was truncated or their line has changed."""
+    marks = {message.line: message.mark for message in messages}
+    return [entry for entry in waits if entry.line > total or marks.get(entry.line, entry.mark) != entry.mark]

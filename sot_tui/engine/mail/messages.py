@@ -1,0 +1,64 @@
+"""Converts inbox lines into messages for display.
+
+A line is directed mail if its `to` is the inbox's handle, and a broadcast copy if `to` is "" (FRM-11). Any other line,
+even a malformed one, is displayed but is never unread (FRM-12). Only the beginning of a long text is included.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.base.text import sanitize_lines
+from sot_tui.comm import cursor, frames
+from sot_tui.engine.client import HEAD_CHARS, InboxMessage, MessageKind
+
+if TYPE_CHECKING:
+    from sot_tui.comm.frames import MessageFrame
+    from sot_tui.engine.window_state_store import WindowStateStore
+
+
+def parse_message(store: WindowStateStore, inbox: str, number: int, line: bytes, *, read: bool) -> InboxMessage:
+    """Parse line `number` of an inbox into a message for display."""
+    frame = frames.parse_line(line)
+    line_hash = cursor.line_hash(line)
+    opened = store.is_opened(inbox, number, line_hash)
+    if frame is None:
+        text = line.decode("utf-8", "replace")
+        kind, sender, to, repo, timestamp = MessageKind.UNPARSED, "", "", "", ""
+    else:
+        text = frame.msg
+        kind, sender, to, repo, timestamp = (
+            classify_message(frame, inbox),
+            frame.sender,
+            frame.to or "",
+            frame.repo,
+            frame.ts,
+        )
+    return InboxMessage(
+        number, kind, sender, to, repo, text[:HEAD_CHARS], timestamp, read, inbox, line_hash, len(text), opened=opened
+    )
+
+
+def classify_message(frame: MessageFrame, inbox: str) -> MessageKind:
+    """Classify a message as a broadcast, as directed to the inbox's handle, or as neither."""
+    if frame.to == "":
+        return MessageKind.BROADCAST
+    return MessageKind.DIRECTED if frame.to == inbox and frame.sender != inbox else MessageKind.OTHER
+
+
+def message_text(line: bytes) -> str:
+    """Return the full message text of an inbox line, or the raw line if it cannot be parsed."""
+    frame = frames.parse_line(line)
+    return line.decode("utf-8", "replace") if frame is None else frame.msg
+
+
+def format_for_editor(message: InboxMessage, text: str) -> str:
+    """Format a message as a text file. Control characters are escaped, because an editor may pass them on."""
+    headers = [
+        ("from", f"{message.sender} ({message.repo})" if message.repo else message.sender),
+        ("to", message.to or ("all" if message.kind is MessageKind.BROADCAST else "not said")),
+        ("sent", message.at),
+        ("inbox", f"{message.inbox}, line {message.line}"),
+    ]
+    head = "\n".join(f"{label + ':':7}{sanitize_lines(value)}" for label, value in headers)
+    return f"{head}\n\n{sanitize_lines(text, 4 * len(text) + 1)}\n"

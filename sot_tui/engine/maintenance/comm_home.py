@@ -1,0 +1,91 @@
+"""Creates the comm home's missing files, and recovers state that was left behind when it moved."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import UnreadableError
+from sot_tui.comm import mounts
+from sot_tui.comm.home import ensure_home
+from sot_tui.engine.fleet_events import FleetFieldsUpdated, ServiceFailed
+from sot_tui.fleet import former_names, snoozes
+from sot_tui.wire import topology
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.window_state_store import WindowStateStore
+
+
+class CommHomeInitializer:
+    """Keeps the comm home initialized. Sets the `initialized` event after the first attempt, even a failed one."""
+
+    def __init__(self, core: EngineCore, store: WindowStateStore, initialized: asyncio.Event, tick_s: float) -> None:
+        self._core, self._home, self._environ = core, core.home, core.environ
+        self._store, self._initialized, self._tick_s = store, initialized, tick_s
+
+    def recover_after_move(self) -> list[FleetFieldsUpdated | ServiceFailed]:
+        """Adopt the drafts and marks that belong to this comm home after a move, and warn about other leftovers."""
+        home, environ, now = self._home, self._environ, self._home.clock.now()
+        events: list[FleetFieldsUpdated | ServiceFailed] = []
+        try:
+            for number, leftover in enumerate(former_names.find_orphaned_data(home, environ, self._core.fleet.host), 1):
+                events.append(
+                    ServiceFailed(
+                        f"{former_names.FINDING_LABEL} {number} (see sot-tui doctor)", ": ".join(leftover), now
+                    )
+                )
+            self._store.migrate_from_old_paths()
+            if former_names.migrate_marks(home, environ):
+                events.append(FleetFieldsUpdated({"aside": snoozes.read(home, environ).by_handle}))
+        except OSError as error:
+            events.append(
+                ServiceFailed(former_names.FINDING_LABEL, f"earlier drafts and marks stay where they are: {error}", now)
+            )
+        return events
+
+    async def keep_initialized(self, mark_healthy: Callable[[], None]) -> None:
+        """Initialize the comm home and record its inbox lock manager, and repeat that whenever the folder is replaced.
+
+        A deleted comm home is not recreated here. When a session recreates it, it lacks the lock record that filing
+        requires, so it is initialized again.
+        """
+        while True:
+            try:
+                error = await self._core.run_in_thread("registry", self._initialize_home)
+            finally:
+                self._initialized.set()  # the comm home can be scanned even if this failed
+                self._core.rescan_requested.set()
+            if error:
+                raise UnreadableError(error)
+            mark_healthy()
+            initial = current = await self._core.run_in_thread("look", self._folder_fingerprint)
+            while current is None or current == initial:
+                await asyncio.sleep(self._tick_s)
+                current = await self._core.run_in_thread("look", self._folder_fingerprint)
+
+    def _folder_fingerprint(self) -> tuple[int, int, bool] | None:
+        """Return the comm home's device and inode and whether it has the lock record, or None if it does not exist.
+
+        A new folder may reuse the old inode number, so the inode alone cannot detect a replacement.
+        """
+        disk = self._home.disk
+        try:
+            info = disk.target_stat(self._home.path)
+        except OSError:
+            return None
+        try:
+            disk.stat(self._home.lock_manager)
+        except OSError:
+            return (info.st_dev, info.st_ino, False)
+        return (info.st_dev, info.st_ino, True)
+
+    def _initialize_home(self) -> str:
+        try:
+            ensure_home(self._home)
+        except OSError as error:
+            raise UnreadableError(f"the comm home {self._home.path} cannot be used: {error.strerror}") from error
+        named_hub = topology.is_hub(self._environ, self._core.fleet.host)
+        return mounts.record_lock_manager(self._home, named_hub=named_hub).error

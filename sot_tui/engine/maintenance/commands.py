@@ -1,0 +1,58 @@
+"""Handlers of the commands for locks, stale registry entries and the event log."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from sot_tui.base import paths
+from sot_tui.engine import operator
+from sot_tui.engine.client import CommandOutcome, EventLogPage, EventTopic, ReadEvents, RemoveStaleHandle
+from sot_tui.engine.command_types import locks
+from sot_tui.engine.commands import CommandContext, handles
+from sot_tui.engine.fleet_events import LockInspected
+from sot_tui.fleet.values import EngineRole
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.values import LockState
+
+
+@handles(locks.InspectRegistryLock)
+async def _inspect_registry_lock(context: CommandContext, _command: locks.InspectRegistryLock) -> LockState:
+    context.core.apply_event(await context.core.run_in_thread("look", context.observer.inspect_registry_lock))
+    return context.core.fleet.lock
+
+
+@handles(locks.InspectAllLocks)
+async def _inspect_locks(context: CommandContext, _command: locks.InspectAllLocks) -> locks.AllLockStates:
+    state = await context.core.run_in_thread("look", context.observer.inspect_all_locks)
+    context.core.apply_event(LockInspected(state.registry, context.home.clock.monotonic()))
+    return replace(state, registry=context.core.fleet.lock)
+
+
+@handles(locks.PauseRegistryWrites)
+async def _pause_writes(context: CommandContext, command: locks.PauseRegistryWrites) -> CommandOutcome:
+    context.core.set_writes_paused(paused=command.rest)
+    return CommandOutcome(good=True)
+
+
+@handles(locks.RecoverLock, log=EventTopic.LOCK)
+async def _recover_lock(context: CommandContext, command: locks.RecoverLock) -> locks.LockRecoveryResult:
+    return await context.core.run_in_thread("registry", lambda: context.observer.recover_lock(command.record))
+
+
+@handles(RemoveStaleHandle, log=EventTopic.REGISTRY)
+async def _remove_stale_entry(context: CommandContext, command: RemoveStaleHandle) -> CommandOutcome:
+    await context.core.wait_for_join()
+    if (user := context.mailroom.user) is None:
+        return CommandOutcome.failure("you are not joined; nothing was removed")
+    return await context.core.write_registry(
+        "our own write (leave)",
+        lambda: operator.remove_stale_handle(context.home, context.environ, user, command.handle),
+    )
+
+
+@handles(ReadEvents, rescan=False)
+async def _read_events(context: CommandContext, command: ReadEvents) -> EventLogPage:
+    file = paths.events_log(context.environ) if context.core.fleet.stance is EngineRole.HOST else ""
+    return EventLogPage(context.core.event_buffer.get_lines_after(command.after), file)

@@ -1,0 +1,39 @@
+"""Tracks the conversation of each row that runs in a container, where our hooks do not run, for later resuming."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import conversations
+from sot_tui.base import paths
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.engine.core import EngineCore
+
+
+async def track_conversations(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+    """Record conversation changes (as by `/clear`) until cancelled. A first match may be a guess and is skipped."""
+    changed = asyncio.Event()
+    stop_listening = core.listen(changed.set)
+    last_ids: dict[str, str] = {}
+    try:
+        while True:
+            changed.clear()
+            rows = core.fleet.rows
+            last_ids = {row: conversation for row, conversation in last_ids.items() if row in rows}
+            for session in core.fleet.sessions.values():
+                row = rows.get(session.row)
+                if session.elsewhere and row and row.is_agent and last_ids.setdefault(row.id, session.id) != session.id:
+                    last_ids[row.id], folder = session.id, paths.row_folder(core.environ, row.id)
+                    await core.run_in_thread(
+                        "sessions",
+                        partial(conversations.record_reported_conversation, core.home, folder, row.agent, session.id),
+                    )
+            mark_healthy()
+            await changed.wait()
+    finally:
+        stop_listening()

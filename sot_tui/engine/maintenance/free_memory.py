@@ -1,0 +1,23 @@
+"""Returns freed memory to the operating system. By itself, glibc does that only for the top of a heap."""
+
+from __future__ import annotations
+
+import asyncio
+import ctypes
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+INTERVAL_SECS = 60.0
+
+
+async def trim_heaps_periodically(mark_healthy: Callable[[], None]) -> None:
+    """Call `malloc_trim` until cancelled. Otherwise each thread's heap would stay at its peak size."""
+    libc = ctypes.CDLL(None)
+    while True:
+        await asyncio.sleep(INTERVAL_SECS)
+        with suppress(AttributeError):  # not glibc
+            libc.malloc_trim(0)
+        mark_healthy()

@@ -1,0 +1,159 @@
+"""Registry heartbeats that keep the user's handle and the running agents live (LIV-04).
+
+Heartbeats pause while a lock recovery dialog is open, because every registry write reclaims a dead holder's lock. For
+the same reason, they leave a dead lock alone for a while when a dashboard window is open (decision 0047).
+"""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.comm import registry
+from sot_tui.engine import liveness, operator
+from sot_tui.engine.client import EventTopic
+from sot_tui.engine.fleet_events import LogEvent, ServiceFailed
+from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.fleet import from_registry, notice_policy, scan
+from sot_tui.fleet.values import RegistryReadStatus
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.base.config import Config
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.mail.mail_service import MailService
+    from sot_tui.engine.rows.row_manager import RowManager
+
+DEAD_LOCK_SECS = 300.0
+"""How long a dead holder's lock is left for the user to recover."""
+_READ_SECS = 2.0
+"""How long to wait for a readable registry before reporting that the user is not joined."""
+
+
+class RegistryHeartbeats:
+    """The two heartbeat services: one for the user's handle and one for the agents."""
+
+    def __init__(
+        self, core: EngineCore, settings: Config, mailroom: MailService, home_initialized: asyncio.Event, stamp_s: float
+    ) -> None:
+        self._core, self._home, self._environ = core, core.home, core.environ
+        self._config, self._mailroom, self._home_initialized, self._interval_s = (
+            settings,
+            mailroom,
+            home_initialized,
+            stamp_s,
+        )
+        self._window = self._phone = False
+        self._reachable = asyncio.Event()
+        self._readable, self._unlisted = asyncio.Event(), asyncio.Event()
+
+    def set_window_open(self, is_open: bool) -> None:
+        self._window = is_open
+        self.set_phone_enabled(self._phone)
+
+    def set_phone_enabled(self, enabled: bool) -> None:
+        """Record whether the user can answer from their phone, which also keeps their handle live (decision 0051)."""
+        self._phone = enabled
+        (self._reachable.set if self._window or enabled else self._reachable.clear)()
+
+    def publish_absent_user(self) -> None:
+        """Publish the user's configured handle without joining, for when the user is absent."""
+        self._core.update(
+            operator=from_registry.operator_handle(self._core.fleet.host, self._config) if self._core.fleet.host else ""
+        )
+
+    def on_registry_scanned(self) -> None:
+        """After a registry scan, record whether it is readable, and trigger a rejoin if the user's entry is gone."""
+        if self._core.fleet.registry.reading is not RegistryReadStatus.PRESENT:
+            self._readable.clear()
+            return
+        self._readable.set()
+        if self._core.fleet.operator and self._core.fleet.operator not in self._core.fleet.agents:
+            self._unlisted.set()
+
+    async def keep_user_live(self, mark_healthy: Callable[[], None]) -> None:
+        """Join as the user's handle and refresh its timestamp each minute. Rejoin if the entry is removed."""
+        await self._home_initialized.wait()
+        await _wait_while_healthy(self._reachable, mark_healthy)
+        user = operator.get_operator(self._home, self._environ, self._config.get_str("operator"))
+        while True:
+            await _wait_while_healthy(self._reachable, mark_healthy)
+            await self._wait_for_registry()
+            await self._core.may_write.wait()
+            join = partial(operator.join_as_operator, self._home, self._environ, user)
+            async with self._core.joining:
+                handle = await self._core.write_registry("our own write (join)", join)
+                self._mailroom.user = user
+            self._unlisted.clear()
+            self._core.update(operator=handle)
+            self._core.apply_event(LogEvent(EventTopic.OPERATOR, f"joined as @{handle}"))
+            self._core.rescan_requested.set()
+            mark_healthy()
+            while not await wait_for_event(self._unlisted, self._interval_s):
+                if not self._reachable.is_set():
+                    self._mailroom.user = None
+                    self.publish_absent_user()
+                    break
+                if await self._should_skip_for_dead_lock((user.handle,), self._interval_s):
+                    continue
+                await self._core.may_write.wait()
+                touch = partial(registry.update_last_seen, self._home, user.handle)
+                result = await self._core.write_registry("our own write (your stamp)", touch)
+                if isinstance(result, registry.RegistryWriteFailed):
+                    self._core.apply_event(
+                        LogEvent(EventTopic.OPERATOR, f"your stamp was missed: {result.message}", good=False)
+                    )
+                mark_healthy()
+
+    async def keep_agents_live(self, rows: RowManager, mark_healthy: Callable[[], None]) -> None:
+        """Refresh the timestamps of running rows and reachable sessions, except while a recovery dialog is open."""
+        passes = liveness.LastSeenSchedule(self._home.clock)
+        while True:
+            outside = (
+                name for name, target in notice_policy.notifiable_sessions(self._core.fleet).items() if not target.row
+            )
+            handles = (*await rows.live_handles(), *outside, *liveness.find_sessions_awaiting_answer(self._core.fleet))
+            if passes.is_due(handles) and not await self._should_skip_for_dead_lock(handles, liveness.TICK_SECS):
+                await self._core.may_write.wait()
+                host = self._core.fleet.host
+                write_heartbeats = partial(liveness.update_last_seen, self._home, handles, host)
+                warning = await self._core.write_registry("our own write (the stamps of the rows)", write_heartbeats)
+                passes.record_pass(handles)
+                if warning:
+                    self._core.apply_event(LogEvent(EventTopic.ROW, warning, good=False))
+            mark_healthy()
+            await asyncio.sleep(liveness.TICK_SECS)
+
+    async def _should_skip_for_dead_lock(self, handles: tuple[str, ...], next_s: float) -> bool:
+        """Return whether to skip a heartbeat because it would clear a dead lock. The next one is due in `next_s`."""
+        if not self._window or self._config.get_str("clear_dead_locks") == "auto":
+            return False
+        current_lock = await self._core.run_in_thread("look", partial(scan.read_registry_lock, self._home))
+        clock, known_lock = self._home.clock, self._core.fleet.lock
+        waited = clock.monotonic() - known_lock.first_mono if known_lock.record == current_lock.record else 0.0
+        if not current_lock.dead or waited + next_s > DEAD_LOCK_SECS:
+            return False
+        # Skipping must never let a handle go stale, as it could after a suspend: messages to it would be refused.
+        current_registry = await self._core.run_in_thread("look", partial(registry.read, self._home))
+        entries = (
+            ()
+            if isinstance(current_registry, registry.RegistryReadFailed)
+            else filter(None, map(current_registry.entry, handles))
+        )
+        return all(registry.is_live(entry, clock.now() + next_s + liveness.PASS_SECS) for entry in entries)
+
+    async def _wait_for_registry(self) -> None:
+        """Wait until the registry is readable. An unreadable registry is never written to or replaced."""
+        if not await wait_for_event(self._readable, _READ_SECS):
+            message = "you are not joined while the registry cannot be read"
+            self._core.apply_event(ServiceFailed("operator", message, self._home.clock.now()))
+            await self._readable.wait()
+
+
+async def _wait_while_healthy(event: asyncio.Event, mark_healthy: Callable[[], None]) -> None:
+    """Wait for an event, marking the service as healthy while it is idle."""
+    if not event.is_set():
+        mark_healthy()
+    await event.wait()

@@ -1,0 +1,120 @@
+"""`sotd moved`: updates the stored paths after a folder has moved (decision 0046).
+
+Rows, registry entries, self files and handle ownership files all store a project's absolute path. Only this machine's
+are changed. Each file is replaced atomically, so an interrupted run can simply be repeated.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from sot_tui.base import paths
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.jsonline import get_str
+from sot_tui.comm import names, registry
+from sot_tui.comm.registry_lock import RegistryTimeout
+from sot_tui.engine.rows.store import RowStore
+from sot_tui.fleet import former_names
+from sot_tui.session import identity, self_files
+from sot_tui.wire import daemon_lock
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.comm.registry_json import Registry
+
+
+def apply_folder_move(home: CommHome, environ: Mapping[str, str], old: str, new: str = "") -> str:
+    """Rewrite stored paths from `old` to `new` (default: the home folder), and return a message for the user.
+
+    Raises Refused and OSError.
+    """
+    old, new = os.path.abspath(old), os.path.realpath(new or paths.home_folder(environ))
+    if not os.path.isdir(new):
+        raise RefusedError(f"{new} is not a folder; nothing was changed")
+    if old == new or (os.path.exists(old) and os.path.realpath(old) != new):
+        raise RefusedError(f"{old} still exists, so it has not moved; nothing was changed")
+    held = daemon_lock.try_acquire(home, environ)
+    if isinstance(held, daemon_lock.DaemonLockUnavailable):
+        raise RefusedError(held.reason)
+    if isinstance(held, daemon_lock.DaemonLockHolder):
+        first = "run `sotd stop`" if held.process_kind == "daemon" else "close the dashboard (q)"
+        raise RefusedError(f"{first} first, then run this again; agents keep running")
+    try:
+        move = _FolderMove(home, environ, old, new)
+        move.update_registry()
+        move.update_identity_files()
+        move.update_rows()
+        move.link_old_drafts()
+    finally:
+        daemon_lock.release(home, held)
+    if not move.found:
+        return f"no project is recorded in {old}"
+    return f"the projects from {old} are now in {new}; restart any agent that was running during the move"
+
+
+class _FolderMove:
+    """Rewrites the paths under a moved folder, with one method per kind of file."""
+
+    def __init__(self, home: CommHome, environ: Mapping[str, str], old: str, new: str) -> None:
+        self._home, self._environ, self._old, self._new = home, environ, old, new
+        self._host = names.declared_host(environ, home.procs)
+        self.found = False
+
+    def _new_path(self, path: str) -> str:
+        """Return a path's new location, or "" if it is not under the moved folder."""
+        if not f"{path}/".startswith(f"{self._old}/"):
+            return ""
+        self.found = True
+        return self._new + path.removeprefix(self._old)
+
+    def _list_files(self, folder: str, suffix: str) -> list[str]:
+        with suppress(FileNotFoundError):
+            return [name for name in self._home.disk.listdir(folder) if name.endswith(suffix)]
+        return []
+
+    def update_registry(self) -> None:
+        def change(current: Registry) -> bool:
+            for handle in current.agents:
+                entry = current.entry(handle) or {}
+                if registry.belongs_to_host(entry, self._host) and (root := self._new_path(get_str(entry, "root"))):
+                    current.agents[handle] = {**entry, "root": root}
+            return self.found
+
+        if self._home.disk.exists(self._home.registry):
+            written = registry.update(self._home, change, RegistryTimeout.RULED)
+            if isinstance(written, registry.RegistryWriteFailed):
+                raise RefusedError(written.message)
+
+    def update_identity_files(self) -> None:
+        home, state = self._home, paths.tui_state_folder(self._environ)
+        for folder, start in ((home.self_folder, f"{self._host}__"), (f"{state}/threads", "")):
+            for path in (f"{folder}/{name}" for name in self._list_files(folder, ".txt") if name.startswith(start)):
+                claim = self_files.parse_self_file(home.disk.read_up_to(path, self_files.MAX_SELF_FILE_BYTES))
+                if root := self._new_path(claim.root):
+                    identity.write_self_file(home, path, claim.handle, identity.make_project(root))
+        for handle in (name.removesuffix(".root") for name in self._list_files(f"{state}/owners", ".root")):
+            if root := self._new_path(self_files.read_recorded_owner(home, self._environ, handle)):
+                self_files.record_owner(home, self._environ, handle, root)
+
+    def update_rows(self) -> None:
+        store = RowStore(self._home, self._environ, self._host)
+        for row in store.load()[0]:
+            if root := self._new_path(row.root):
+                store.save(replace(row, root=root))
+
+    def link_old_drafts(self) -> None:
+        """If the comm home moved too, create the symlink through which the next engine finds its drafts and marks."""
+        comm = self._home.disk.real_path(self._home.path)
+        if f"{comm}/".startswith(f"{self._new}/"):
+            link = former_names.moved_link_path(
+                paths.tui_state_folder(self._environ), self._old + comm.removeprefix(self._new)
+            )
+            paths.make_tui_state_folder(self._home.disk, self._environ)
+            with suppress(FileNotFoundError):
+                self._home.disk.unlink(link)
+            os.symlink(comm, link)

@@ -1,0 +1,134 @@
+"""The engine's notification services: push hook and engine events, receive phone answers, and log each decision."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.client import EventTopic
+from sot_tui.engine.core import SHUTDOWN_SECS
+from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.service_supervisor import wait_for_event
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.engine.answers.phone import EngineCommandRunner
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.pushing import PushService
+
+SENDER_SECS = 30.0
+"""Interval between checks for a usable push sender while there is none. Its secret file may appear later."""
+DECISIONS_SECS = 2.0
+"""Interval between reads of the notifier's decision log."""
+
+
+class NotificationServices:
+    """The push notification services. They wait for the first scan, so that they do not delay the first frame."""
+
+    def __init__(
+        self,
+        core: EngineCore,
+        first_scan_done: asyncio.Event,
+        do: EngineCommandRunner,
+        set_phone_enabled: Callable[[bool], None],
+        *,
+        window: bool,
+    ) -> None:
+        self._do, self._set_phone_enabled = do, set_phone_enabled
+        self._core, self._home, self._environ = core, core.home, core.environ
+        self._first_scan_done, self._window = first_scan_done, window
+        self._pusher: PushService | None = None
+        self._pusher_ready = asyncio.Event()
+        self._decided = asyncio.Event()
+        """Set on each logged decision, which suggests that a push topic may now be configured."""
+        self.following_decisions = asyncio.Event()
+        """Set once the decision log is being followed. Decisions from then on appear in the event log."""
+
+    async def close(self) -> None:
+        """Wait briefly for a push in progress to finish."""
+        if self._pusher is not None:
+            await self._pusher.close(SHUTDOWN_SECS)
+
+    async def _wait_for_pusher(self) -> PushService:
+        """Return this engine's pusher, waiting until the first scan is done and a push target is configured."""
+        await self._first_scan_done.wait()
+        from sot_tui.notify import running_senders  # noqa: PLC0415  (keeps it out of startup time)
+
+        engine_kind = "dashboard" if self._window else "daemon"
+        target = partial(running_senders.resolve_engine_target, self._home, self._environ, engine_kind)
+        while (push_target := await self._core.run_in_thread("desk", target)) is None:
+            await wait_for_event(self._decided, SENDER_SECS)
+            self._decided.clear()
+        from sot_tui.engine.pushing import PushService  # noqa: PLC0415  (most users have no push notifications)
+
+        if self._pusher is None:
+            self._pusher = PushService(
+                self._home,
+                self._environ,
+                push_target,
+                what=engine_kind,
+                fleet=lambda: self._core.fleet,
+                log_push=lambda message, good: self._core.apply_event(LogEvent(EventTopic.PUSH, message, good)),
+                log_status=lambda message: self._core.apply_event(LogEvent(EventTopic.ENGINE, message)),
+            )
+        self._pusher_ready.set()
+        return self._pusher
+
+    async def follow_decisions(self, mark_healthy: Callable[[], None]) -> None:
+        """Copy new notifier decisions to the event log, whether made by this engine, a `notifyd` or a hook.
+
+        All of them write to one log file on this machine. Every engine follows it, even a read-only one, because the
+        user reads whichever window is open.
+        """
+        await self._first_scan_done.wait()
+        from sot_tui.notify import decision_feed, settings  # noqa: PLC0415  (keeps it out of startup time)
+
+        feed = decision_feed.DecisionLogFollower(self._home, settings.notify_state_dir(self._environ))
+        try:
+            while True:
+                for decision in await self._core.run_in_thread("log", feed.read_new_entries):
+                    self._decided.set()
+                    # Keep the decision's own timestamp, so that it can be matched in another engine's log.
+                    now = self._home.clock.now()
+                    at = None if decision.at is None or decision.at > now else decision.at
+                    self._core.apply_event(
+                        LogEvent(
+                            EventTopic.PUSH if decision.pushed else EventTopic.UNPUSHED,
+                            decision.message,
+                            decision.good,
+                            at,
+                        )
+                    )
+                self.following_decisions.set()
+                mark_healthy()
+                await asyncio.sleep(DECISIONS_SECS)
+        finally:
+            feed.close()
+
+    async def serve_hook_events(self, mark_healthy: Callable[[], None]) -> None:
+        """Receive events from hooks, if a sender is configured and no other process receives them."""
+        await (await self._wait_for_pusher()).serve_hooks(mark_healthy)
+
+    async def receive_phone_answers(self, mark_healthy: Callable[[], None]) -> None:
+        """Receive answers from the user's phone while that feature is enabled."""
+        await self._pusher_ready.wait()
+        while pusher := self._pusher:
+            pusher.switched.clear()
+            self._set_phone_enabled(bool(pusher.switch))
+            if pusher.switch:
+                from sot_tui.engine.answers import phone  # noqa: PLC0415  (off for most users)
+
+                await phone.run_phone_buttons(self._core, self._do, pusher, mark_healthy)
+            mark_healthy()
+            await pusher.switched.wait()
+
+    async def push_engine_events(self, mark_healthy: Callable[[], None]) -> None:
+        """Push the events that concern the user and that no hook reports."""
+        pusher, changed = await self._wait_for_pusher(), asyncio.Event()
+        stop_listening = self._core.listen(changed.set)
+        try:
+            await pusher.push_engine_events(changed, mark_healthy)
+        finally:
+            stop_listening()

@@ -1,0 +1,131 @@
+"""Runs the user's commands (`on_blocked`, `on_done`, ...) for the state changes that `fleet.state_changes` finds.
+
+Details of a change are untrusted, so they are passed in the environment and never in the command line. Commands are not
+retried, and are killed at their timeout or when the engine stops.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import subprocess
+import threading
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.base import paths
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.text import sanitize
+from sot_tui.engine.client import EventTopic
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.fleet import labels, state as rules, state_changes
+from sot_tui.fleet.evidence import SESSION_ENDED
+from sot_tui.fleet.user_marks import MarksFile
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection
+
+    from sot_tui.base.config import Config
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.user_marks import UserMarks
+    from sot_tui.fleet.values import Fleet
+
+MAX_CONCURRENT, MAX_WAITING, MAX_VALUE_CHARS = 4, 200, 1000
+PAUSE_SECS = 0.05
+
+
+async def run_change_commands(
+    core: EngineCore, settings: Config, rows: Collection[str], mark_healthy: Callable[[], None]
+) -> None:
+    """Run the configured command for each state change until cancelled. `rows` are those that predate this engine."""
+    clock, changed, stopping = core.home.clock, asyncio.Event(), threading.Event()
+    changes, pool = (
+        state_changes.StateChangeTracker(core.fleet, clock.now(), rows),
+        GrowingThreadPool("on-change", MAX_CONCURRENT),
+    )
+    running: set[asyncio.Task[None]] = set()
+
+    async def run(key: str, variables: dict[str, str], *, has_room: bool) -> None:
+        work = partial(
+            _run_command, core, settings.get_str(key), variables, settings.get_seconds("command_secs"), stopping
+        )
+        error = await pool.run(work) if has_room else f"was skipped: {MAX_WAITING} commands are waiting"
+        core.apply_event(LogEvent(EventTopic.DUTY, f"{key} for {variables['SOT_NAME']} {error or 'ran'}", not error))
+
+    stop_listening = core.listen(changed.set)
+    try:
+        while True:
+            changed.clear()
+            fleet = core.fleet
+            for change in changes.detect_changes(fleet, clock.now()):
+                if settings.values.get(key := f"on_{change.state.value}"):
+                    marks = await core.run_in_thread("desk", MarksFile(core.home, core.environ).read)
+                    variables = _build_variables(change.fleet or fleet, marks, change, clock.now())
+                    running.add(task := asyncio.create_task(run(key, variables, has_room=len(running) < MAX_WAITING)))
+                    task.add_done_callback(running.discard)
+            mark_healthy()
+            await asyncio.sleep(PAUSE_SECS)
+            await wait_for_event(changed, state_changes.SETTLE_SECS)
+    finally:
+        stop_listening()
+        stopping.set()
+        await asyncio.gather(*running, return_exceptions=True)
+        pool.close()
+
+
+def _build_variables(fleet: Fleet, marks: UserMarks, change: state_changes.StateChange, now: float) -> dict[str, str]:
+    agent = change.agent
+    row, session, verdict = (
+        rules.find_row(fleet, agent),
+        rules.find_session(fleet, agent),
+        rules.get_verdict(fleet, agent, now),
+    )
+    label = labels.build_label(fleet, agent, marks)
+    variables = {
+        "STATE": change.state.value,
+        "PREVIOUS_STATE": change.previous.value if change.previous else "",
+        "SUMMARY": SESSION_ENDED if change.fleet else rules.display_status(fleet, agent, now).summary,
+        "SINCE": format_timestamp(now if change.fleet else verdict.since or now),
+        "UNTIL": format_timestamp(verdict.until) if verdict.until else "",
+        "NAME": label.name,
+        "TITLE": label.title,
+        "HANDLE": "" if agent.label else agent.handle,
+        "AGENT": session.agent if session else rules.program_name(row),
+        "FOLDER": session.folder if session else agent.root,
+        "ROW": row.id if row else "",
+        "SESSION_ID": session.id if session else "",
+        "CRASHED": "1" if row and row.crashed else "",
+    }
+    return {f"SOT_{name}": sanitize(value, MAX_VALUE_CHARS) for name, value in variables.items()}
+
+
+def _run_command(
+    core: EngineCore, command: str, variables: dict[str, str], secs: float, stopping: threading.Event
+) -> str:
+    """Run a shell command with a timeout. Return "" on success, or a phrase such as "failed (exit 1)"."""
+    if stopping.is_set():
+        return "was skipped: the engine is ending"
+    try:
+        process = subprocess.Popen(
+            ["/bin/sh", "-c", command],
+            env={**core.environ, **variables},
+            cwd=paths.home_folder(core.environ),
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+        )
+    except (OSError, ValueError) as error:
+        return f"could not start: {error}"
+    deadline = core.home.clock.monotonic() + secs
+    while core.home.clock.monotonic() < deadline and not stopping.is_set():
+        with suppress(subprocess.TimeoutExpired):
+            return f"failed (exit {code})" if (code := process.wait(0.5)) else ""
+    with suppress(OSError, subprocess.TimeoutExpired):
+        os.killpg(process.pid, signal.SIGKILL)
+        process.wait(1)
+    return "was stopped: the engine is ending" if stopping.is_set() else f"was stopped after {secs:g} s"

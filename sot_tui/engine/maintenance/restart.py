@@ -1,0 +1,256 @@
+"""Starts, stops and replaces the daemon. Rows keep running throughout, and the next engine adopts them.
+
+A process is signalled only while the kernel shows that it holds the engine's lock. A dashboard is never signalled, and
+a daemon that runs as a service is restarted by its service manager, so that it stays supervised (decision 0067).
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import signal
+import subprocess
+import sys
+from contextlib import contextmanager, suppress
+from typing import TYPE_CHECKING
+
+from sot_tui.base import about, paths, peers, processes, runner
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.comm import names
+from sot_tui.fleet import scan
+from sot_tui.session import ancestry, user_check
+from sot_tui.setup import services
+from sot_tui.wire import client as wire, daemon_lock, endpoints, versions
+from sot_tui.wire.local_engine import LocalEngineClient
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Mapping, Sequence
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.wire.daemon_lock import DaemonLockHolder
+
+EXIT_TIMEOUT_SECS = 15.0
+"""How long a daemon gets to exit; it drains for ten seconds at most."""
+_START_SECS, _QUERY_SECS, _POLL_SECS = 60.0, 2.0, 0.05
+_RECONNECT_SECS = 1.5
+"""Hooks and prompt channels look for a new engine at least once a second."""
+_REQUESTS_SECS = 8.0
+
+
+def start(
+    home: CommHome, environ: Mapping[str, str], command: str, args: Sequence[str], folder: str = "/"
+) -> subprocess.Popen[bytes]:
+    """Start a detached daemon that writes its errors to its log; raises OSError."""
+    paths.make_state_root(home.disk, environ)
+    log = home.disk.open(paths.daemon_log(environ), os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+    try:
+        return subprocess.Popen(
+            [command, "run", *args],
+            env=dict(environ),
+            cwd=folder,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            stderr=log,
+            start_new_session=True,
+        )
+    finally:
+        home.disk.close(log)
+
+
+def stop(home: CommHome, environ: Mapping[str, str]) -> str:
+    """Stop the daemon and return a message for the user. Raises Refused if there is none, or it does not exit."""
+    pid, held = _listener_pid(home, environ), daemon_lock.find_current_holder(home, environ)
+    if pid is None:
+        raise RefusedError("no daemon is running")
+    if held.pid != str(pid):
+        path = endpoints.local_socket_path(home, environ)
+        raise RefusedError(f"the process that listens at {path} is not this sot-tui's daemon; nothing was stopped")
+    if held.process_kind != "daemon":
+        raise RefusedError(f"there is no daemon to stop: the dashboard (pid {pid}) runs your agents. Close it with q")
+    rows = scan.fetch_rows(home, environ, names.declared_host(environ, home.procs))
+    os.kill(pid, signal.SIGTERM)
+    if not _wait_until(home, lambda: daemon_lock.find_current_holder(home, environ).pid != held.pid, EXIT_TIMEOUT_SECS):
+        raise RefusedError(f"the daemon has not exited within {EXIT_TIMEOUT_SECS:g} s; to force it: kill -KILL {pid}")
+    if rows is None:
+        return "Daemon stopped. Any agents are still running"
+    count = sum(row.phase in {"starting", "ready", "unreachable"} for row in rows)
+    return "Daemon stopped" + (f". {count} {'agents are' if count > 1 else 'agent is'} still running" if count else "")
+
+
+def restart(home: CommHome, environ: Mapping[str, str]) -> str:
+    """Replace any running daemon with one in this environment, and return a message. Raises SotError and OSError."""
+    command, old = _find_daemon_command(), daemon_lock.find_current_holder(home, environ)
+    if old.pid and os.path.isdir(old.home) and os.path.realpath(old.home) != os.path.realpath(home.path):
+        raise RefusedError(f"the daemon serves {old.home}: set SOT_COMM_HOME to that, or run `sotd stop` first")
+    if manager_command := _service_restart_command(old):
+        _run_checked(manager_command)
+        return "The daemon's service was restarted. Your agents keep running"
+    args = _daemon_options(home, environ, old)
+    if old.pid:
+        stop(home, environ)
+    new = _await_engine(home, environ, old, start(home, {**environ, "SOT_COMM_HOME": home.path}, command, args))
+    if new.process_kind == "dashboard":
+        return f"The open dashboard (pid {new.pid}) has taken over; if you opened it before an upgrade, reopen it"
+    return f"Daemon started (pid {new.pid}). Your agents keep running"
+
+
+def upgrade(home: CommHome, environ: Mapping[str, str]) -> str | None:
+    """Replace an older daemon, if the user started this process. Return a line for the user, or None."""
+    if not versions.is_upgrade_due(home, environ) or user_check.user_refusal_reason(home, environ, os.getpid()):
+        return None
+    try:
+        with _upgrade_lock(home, environ):
+            old = daemon_lock.find_current_holder(home, environ)
+            is_ours = versions.is_older(old) and os.path.realpath(old.home) == os.path.realpath(home.path)
+            # The daemon's own children, such as `on_done` commands, are not the user.
+            if (
+                not is_ours
+                or int(old.pid) in processes.iter_ancestors(os.getpid())
+                or _listener_pid(home, environ) != int(old.pid)
+            ):
+                return None
+            new = old if old.process_kind == "dashboard" else _replace_daemon(home, environ, old)
+    except (SotError, OSError) as error:
+        return f"The daemon was not upgraded: {error.message if isinstance(error, SotError) else describe_error(error)}"
+    if not versions.is_older(new):
+        return f"Upgraded the background daemon to {about.version()}. Your agents keep running"
+    return f"An older version is still running: {versions.upgrade_advice(home, environ)}"
+
+
+def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockHolder) -> DaemonLockHolder:
+    """Replace an older daemon, keeping its environment, folder and options. Returns the engine that runs afterwards."""
+    command, pid, daemon = _find_daemon_command(), int(old.pid), None
+    lineage = [process.args for process in ancestry.read_full_lineage(home, pid).chain]
+    if pid == 1 or (len(lineage) == 2 and services.NAME in map(os.path.basename, lineage[1])):
+        raise RefusedError(
+            "it is this container's main process, so your agents would end with it; restart the container"
+        )
+    requests = _count_open_requests(home, environ)
+    if manager_command := _service_restart_command(old):
+        service = services.build_service_file(environ, command)
+        text = services.inspect_service_file(home.disk, service).text
+        is_this_install = lineage and os.path.realpath(command) in map(os.path.realpath, lineage[0][:3])
+        if not is_this_install or (text and services.find_missing_settings(home.disk, service, text)):
+            raise RefusedError(f"its service needs an update: run `sot-tui service install`, then `{versions.RESTART}`")
+        _run_checked(manager_command)
+    else:
+        # PYTHONPATH and similar variables decide which code runs, so they come from this process.
+        inherited = {
+            name: value for name, value in processes.read_environment(pid).items() if not name.startswith("PYTHON")
+        }
+        overrides = {name: value for name, value in environ.items() if name.startswith("PYTHON") or not inherited}
+        folder = processes.read_cwd(pid)
+        args = [*_daemon_options(home, environ, old), "--replace"]
+        daemon = start(home, inherited | overrides, command, args, folder if os.path.isdir(folder) else "/")
+    new = _await_engine(home, environ, old, daemon)
+    # The user's command may concern a pending request, and those reappear only once their hooks have reconnected.
+    home.clock.sleep(_RECONNECT_SECS)
+    _wait_until(home, lambda: _count_open_requests(home, environ) >= requests, _REQUESTS_SECS)
+    return new
+
+
+def _count_open_requests(home: CommHome, environ: Mapping[str, str]) -> int:
+    """Count the requests waiting at a hook or a server. Return 0 if the daemon cannot be queried."""
+    with suppress(SotError, KeyError):
+        return sum(
+            need["door"] in {"hook", "server"}
+            for need in LocalEngineClient(home, environ, _QUERY_SECS).fetch_needs()["needs"]
+        )
+    return 0
+
+
+def _await_engine(
+    home: CommHome, environ: Mapping[str, str], old: DaemonLockHolder, daemon: subprocess.Popen[bytes] | None
+) -> DaemonLockHolder:
+    """Wait until an engine other than `old` listens, and return it. An open dashboard may get there before `daemon`."""
+
+    def has_changed() -> bool:
+        pid = daemon_lock.find_current_holder(home, environ).pid
+        return pid != old.pid and pid == str(_listener_pid(home, environ))
+
+    _wait_until(home, lambda: has_changed() or bool(daemon and daemon.poll() is not None), _START_SECS)
+    new = daemon_lock.find_current_holder(home, environ)
+    if daemon and new.pid == str(daemon.pid):
+        daemon.returncode = 0  # it outlives this process, so nobody waits for it
+    elif daemon:
+        daemon.terminate()
+        daemon.wait()
+    if not has_changed():
+        raise RefusedError(f"the new daemon did not start; see {paths.daemon_log(environ)}")
+    return new
+
+
+def _find_daemon_command() -> str:
+    if command := services.find_daemon_command():
+        return command
+    raise RefusedError("there is no `sotd` beside this program or on the search path; nothing was stopped")
+
+
+def _daemon_options(home: CommHome, environ: Mapping[str, str], old: DaemonLockHolder) -> list[str]:
+    chain = ancestry.read_full_lineage(home, int(old.pid)).chain if old.pid else ()
+    return [
+        "--socket",
+        endpoints.local_socket_path(home, environ),
+        *{"--while-rows"}.intersection(chain and chain[0].args),
+    ]
+
+
+def _service_restart_command(old: DaemonLockHolder) -> tuple[str, ...]:
+    """Return the command that restarts the daemon through its service manager; empty if it has none."""
+    if old.process_kind != "daemon":
+        return ()
+    if sys.platform == "darwin":
+        job = f"gui/{os.getuid()}/{services.LAUNCHD_LABEL}"
+        with suppress(RefusedError, OSError):
+            if f"\tpid = {old.pid}\n" in _run_checked(("launchctl", "print", job)):
+                return ("launchctl", "kickstart", "-k", job)
+    variables = processes.read_env_vars(int(old.pid), ["SYSTEMD_EXEC_PID", "WATCHDOG_PID"])
+    return ("systemctl", "--user", "restart", "sotd.service") if old.pid in variables.values() else ()
+
+
+def _run_checked(command: Sequence[str]) -> str:
+    result = runner.run(command, _START_SECS)
+    if result.code:
+        raise RefusedError(f"`{' '.join(command)}` failed: {' '.join(os.fsdecode(result.stderr).split())}")
+    return os.fsdecode(result.stdout)
+
+
+def _listener_pid(home: CommHome, environ: Mapping[str, str]) -> int | None:
+    """Return the pid of the process listening on the daemon's socket, according to the kernel."""
+    connection = wire.connect_unix_socket(
+        home.clock, endpoints.local_socket_path(home, environ), home.clock.monotonic() + _QUERY_SECS
+    )
+    if isinstance(connection, str):
+        return None
+    try:
+        return peers.get_peer_pid(connection)
+    finally:
+        connection.close()
+
+
+@contextmanager
+def _upgrade_lock(home: CommHome, environ: Mapping[str, str]) -> Iterator[None]:
+    """Hold the upgrade marker's lock. Other commands see the marker, and wait here until the new daemon is ready."""
+    path = paths.upgrade_marker(environ)
+
+    def has_lock() -> bool:
+        with suppress(BlockingIOError):
+            fcntl.flock(marker, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return True
+        return False
+
+    with open(os.open(path, os.O_RDWR | os.O_CREAT, 0o600), "rb") as marker:
+        if not _wait_until(home, has_lock, _START_SECS):
+            raise RefusedError("another command is still upgrading it")
+        try:
+            yield
+        finally:
+            with suppress(FileNotFoundError):
+                os.unlink(path)
+
+
+def _wait_until(home: CommHome, condition: Callable[[], bool], seconds: float) -> bool:
+    deadline = home.clock.monotonic() + seconds
+    while not (is_met := condition()) and home.clock.monotonic() < deadline:
+        home.clock.sleep(_POLL_SECS)
+    return is_met

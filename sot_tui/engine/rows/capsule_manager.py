@@ -1,0 +1,375 @@
+"""Starts, adopts, monitors, restarts and stops the capsule process of each row (docs/reference/socket.md).
+
+Capsules outlive the engine, so each is polled over its socket every two seconds, and immediately when the socket
+closes. A run has ended when its record on disk says so. A capsule that disappears without that record has crashed, and
+is restarted with backoff up to a limit. A live capsule that does not respond is marked unreachable and never replaced.
+A run started by another implementation is marked foreign and left alone.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+import signal
+from collections import deque
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import catalog
+from sot_tui.base import paths
+from sot_tui.base.clock import format_age
+from sot_tui.base.errors import UnreadableError
+from sot_tui.engine.rows import capsule_start, environment_origin, launch, orphans, run_folder
+from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
+from sot_tui.engine.rows.row import FINAL_PHASES, Row, RowPhase, RowRefusal, new_run_id
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.rows.capsule_client import CapsuleStatus
+
+RESPONSE_TIMEOUT_SECS = 2.0
+"""Timeout for a capsule's response."""
+CRASH_WINDOW_SECS = 60.0
+"""The period over which crashes are counted against the restart limit."""
+STOP_TIMEOUT_SECS = 20.0
+"""Timeout for a stopped run's exit to be on disk: the capsule's signal escalation plus a margin."""
+_LONG_AGO_SECS = 60.0
+"""An exit noticed later than this (for example because no engine was running) is logged with its age."""
+EXIT_POLL_SECS = 0.2
+"""Poll interval after a capsule's socket has closed. The capsule writes the run's exit to disk before it quits."""
+
+_PHASES = {"starting": RowPhase.STARTING, "ready": RowPhase.READY, "ending": RowPhase.ENDING, "ended": RowPhase.ENDING}
+
+
+@dataclass(slots=True)
+class ManagedRow:
+    """A row and the engine's runtime state for its capsule."""
+
+    row: Row
+    lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+    client: CapsuleClient | None = None
+    status: CapsuleStatus | None = None
+    failures: int = 0
+    crashes: deque[float] = field(default_factory=deque)
+    poll_now: asyncio.Event = field(default_factory=asyncio.Event)
+    monitor_task: asyncio.Task[None] | None = None
+    environ: Mapping[str, str] = field(default_factory=dict, repr=False)
+    """The environment of the last start, reused for a restart after a crash."""
+    size: tuple[int, int] | None = None
+
+
+class CapsuleManager:
+    """Base class of `RowManager` that manages capsule processes. It never adds, saves or removes a row."""
+
+    def __init__(
+        self,
+        home: CommHome,
+        environ: Mapping[str, str],
+        engine_info: launch.EnginePaths,
+        *,
+        blocking: ThreadRunner,
+        starting: ThreadRunner,
+        log: Callable[[str, bool], None],
+        crash_pauses: tuple[float, ...],
+    ) -> None:
+        """`blocking` runs disk work in a thread, and `starting` runs capsule starts in a thread."""
+        self._crash_pauses = crash_pauses
+        self.end_secs = STOP_TIMEOUT_SECS
+        """Timeout for stopping a run."""
+        self.on_connected: Callable[[str, CapsuleClient], None] = lambda _row, _lane: None
+        """Called with the row id and the client whenever a capsule connection is opened."""
+        self._home = home
+        self._environ = dict(environ)
+        self.engine_info = replace(engine_info, path=environ.get("PATH", ""))
+        self._blocking, self._starting, self._log = blocking, starting, log
+        self._rows: dict[str, ManagedRow] = {}
+        self._listeners: list[Callable[[str, Row], None]] = []
+
+    # -- starting ------------------------------------------------------------------------------------------------------
+
+    async def _resolve_environment(self, caller_pid: int) -> Mapping[str, str]:
+        return await self._starting(
+            lambda: environment_origin.resolve_environment(self._home, self._environ, caller_pid)
+        )
+
+    async def _start_capsule(self, managed: ManagedRow, *, resumes: bool) -> RowRefusal | None:
+        """Start a row's capsule, and return the refusal if that fails. The caller holds the row's lock."""
+        row = managed.row
+        self._update_row(managed, phase=RowPhase.STARTING, activation_error="")
+        run = new_run_id(self._home.clock.now(), secrets.token_bytes(10))
+        columns, lines = capsule_start.initial_terminal_size(managed.size)
+        managed.environ = managed.environ or await self._resolve_environment(0)
+        try:
+            prepared = await self._blocking(
+                partial(launch.prepare_launch, self._home, row, managed.environ, self.engine_info, resumes=resumes)
+            )
+            request = capsule_start.CapsuleStartRequest(
+                folder=paths.row_folder(self._environ, row.id),
+                run=run,
+                root=row.cwd,
+                argv=prepared.argv,
+                environ=prepared.environ,
+                columns=columns,
+                lines=lines,
+                resumes=resumes,
+            )
+            started = await self._starting(lambda: capsule_start.start(self._home.disk, request))
+        except launch.AgentUnavailable as unavailable:
+            started = capsule_start.CapsuleStartFailure(str(unavailable))
+        except OSError as error:
+            started = capsule_start.CapsuleStartFailure(
+                f"{error.filename or paths.state_root(self._environ)} cannot be used: {error.strerror}"
+            )
+        if isinstance(started, capsule_start.CapsuleStartFailure):
+            phase = RowPhase.UNREACHABLE if started.row_locked else RowPhase.TERMINAL
+            self._update_row(managed, phase=phase, activation_error=started.reason)
+            return RowRefusal("capsule_spawn_failed", f"capsule workspace could not be started: {started.reason}")
+        self._update_row(managed, run=run, ended="", ended_at=0.0, crashed=False, past=None)
+        managed.failures = 0
+        await self._refresh_status(managed)
+        managed.poll_now.set()
+        return None
+
+    # -- monitoring ----------------------------------------------------------------------------------------------------
+
+    async def _adopt_or_resume(self, managed: ManagedRow) -> None:
+        """At engine startup, reconnect to a row's capsule or resume its interrupted run. Ended rows stay ended."""
+        async with managed.lock:
+            folder = self._row_folder(managed)
+            if self._rows.get(managed.row.id) is not managed:
+                return  # the row was removed in the meantime
+            try:
+                run = await self._blocking(lambda: run_folder.read_current_run_id(self._home.disk, folder))
+            except UnreadableError as error:
+                self._update_row(managed, phase=RowPhase.UNREACHABLE)
+                self._report_error(managed, error.message)
+                return
+            if not run:
+                return
+            self._update_row(managed, run=run)
+            if await self._ensure_connected(managed):
+                if await self._refresh_status(managed) and managed.status:
+                    managed.environ = await self._blocking(
+                        partial(
+                            environment_origin.read_capsule_environment, self._home, self._environ, managed.status.pid
+                        )
+                    )
+                return
+            if await self._apply_run_record(managed):
+                return
+            if managed.client is None and managed.row.phase is not RowPhase.FOREIGN:
+                self._log(f"agent '{managed.row.slug}' stopped responding and was resumed", True)
+                await self._start_capsule(managed, resumes=True)
+
+    def _report_error(self, managed: ManagedRow, message: str) -> None:
+        """Store an error on the row and log it, unless it repeats the previous error."""
+        if managed.row.activation_error != message:
+            self._update_row(managed, activation_error=message)
+            self._log(f"agent '{managed.row.slug}': {message}", False)
+
+    async def _check_capsule(self, managed: ManagedRow) -> float | None:
+        """Check a capsule once. If it has crashed, return the delay before its restart, otherwise None."""
+        async with managed.lock:
+            if not managed.row.run or (managed.row.phase in FINAL_PHASES and managed.client is None):
+                return None
+            if await self._ensure_connected(managed) and await self._refresh_status(managed):
+                return None
+            if await self._apply_run_record(managed):
+                return None
+            managed.failures += 1
+            if managed.failures < 2:
+                managed.poll_now.set()
+                await asyncio.sleep(EXIT_POLL_SECS)
+                return None
+            folder = self._row_folder(managed)
+            if await self._blocking(lambda: capsule_start.is_row_locked(self._home.disk, folder)):
+                self._update_row(managed, phase=RowPhase.UNREACHABLE)
+                return None
+            return await self._handle_crash(managed)
+
+    async def _handle_crash(self, managed: ManagedRow) -> float | None:
+        now = self._home.clock.monotonic()
+        while managed.crashes and now - managed.crashes[0] > CRASH_WINDOW_SECS:
+            managed.crashes.popleft()
+        if len(managed.crashes) >= len(self._crash_pauses):
+            # A row that is no longer restarted releases its handle, so its agent must be gone first.
+            home, folder = self._home, self._row_folder(managed)
+            orphan_error = await self._starting(lambda: orphans.stop_orphan(home.disk, home.clock, home.procs, folder))
+            if orphan_error:
+                self._update_row(managed, phase=RowPhase.UNREACHABLE)
+                self._report_error(managed, orphan_error)
+                return None
+            reason = f"its capsule crashed {len(managed.crashes)} times within {CRASH_WINDOW_SECS:g} s"
+            self._update_row(
+                managed, phase=RowPhase.TERMINAL, activation_error=reason, ended_at=self._home.clock.now(), crashed=True
+            )
+            self._log(f"agent '{managed.row.slug}' will not be restarted: {reason}", False)
+            return None
+        pause = self._crash_pauses[len(managed.crashes)]
+        managed.crashes.append(now)
+        self._update_row(managed, phase=RowPhase.UNREACHABLE)
+        self._log(f"agent '{managed.row.slug}': its terminal process is gone; restarting in {pause:g} s", False)
+        return pause
+
+    async def _restart_capsule(self, managed: ManagedRow) -> None:
+        async with managed.lock:
+            if (
+                managed.row.phase is RowPhase.UNREACHABLE
+                and managed.row.id in self._rows
+                and not await self._apply_run_record(managed)
+            ):
+                await self._start_capsule(managed, resumes=True)
+
+    async def _ensure_connected(self, managed: ManagedRow) -> bool:
+        """Connect to the capsule if needed, and return whether connected. A version mismatch marks the row foreign."""
+        if managed.client is not None and not managed.client.closed.is_set():
+            return True
+        await self._disconnect(managed)
+        try:
+            client = await CapsuleClient.open(
+                paths.capsule_socket_path(self._row_folder(managed)), RESPONSE_TIMEOUT_SECS
+            )
+        except CapsuleVersionMismatch:
+            self._update_row(managed, phase=RowPhase.FOREIGN)
+            return False
+        except CapsuleUnreachable:
+            return False
+        managed.client = client
+        client.on_closed(managed.poll_now.set)
+        self.on_connected(managed.row.id, client)
+        return True
+
+    async def _refresh_status(self, managed: ManagedRow) -> bool:
+        """Fetch the capsule's status and update the row's phase. Return whether the capsule responded."""
+        if not await self._ensure_connected(managed) or managed.client is None:
+            return False
+        try:
+            status = await managed.client.status()
+        except CapsuleUnreachable:
+            await self._disconnect(managed)
+            return False
+        managed.status, managed.failures = status, 0
+        self._update_row(managed, phase=_PHASES.get(status.phase, RowPhase.UNREACHABLE), run=status.run)
+        return True
+
+    async def _apply_run_record(self, managed: ManagedRow) -> bool:
+        """Update the row from its run record. Return whether it must not be restarted (ended, foreign, unreadable)."""
+        row = managed.row
+        folder = paths.row_folder(self._environ, row.id)
+        try:
+            record = await self._blocking(lambda: run_folder.read_record(self._home.disk, folder, row.run))
+        except UnreadableError as error:  # the run may or may not have ended: start and stop nothing on a guess
+            self._update_row(managed, phase=RowPhase.UNREACHABLE)
+            self._report_error(managed, error.message)
+            return True
+        if record is None:
+            self._update_row(managed, phase=RowPhase.FOREIGN)
+            return True
+        if record.ended is None:
+            return row.phase is RowPhase.FOREIGN
+        description, ended = record.exit_description, record
+        if row.phase is not RowPhase.ENDED and await self._blocking(
+            lambda: run_folder.mark_end_reported(self._home.disk, folder, ended)
+        ):
+            ago = self._home.clock.now() - record.ended
+            when = f", {format_age(ago)} ago" if ago >= _LONG_AGO_SECS else ""
+            self._log(f"agent '{row.slug}' has ended: {description}{when}", True)
+        # A shell exits with the status of its last command, so a non-zero status is not a crash.
+        failed = record.signal or (record.exit and (row.agent != catalog.SHELL.key or row.command))
+        crashed = bool(failed) and not record.reason and signal.SIGINT not in {record.signal, (record.exit or 0) - 128}
+        self._update_row(
+            managed,
+            phase=RowPhase.ENDED,
+            ended=description,
+            activation_error="",
+            ended_at=record.ended,
+            crashed=crashed,
+        )
+        managed.status = None
+        return True
+
+    # -- stopping ------------------------------------------------------------------------------------------------------
+
+    async def _stop_run(self, managed: ManagedRow, reason: str) -> str:
+        """Stop a row's run and verify that it has ended. Return an error message, or "" on success.
+
+        The caller holds the row's lock.
+        """
+        if not managed.row.run:  # not polled yet, or never started
+            try:
+                run = await self._blocking(
+                    lambda: run_folder.read_current_run_id(self._home.disk, self._row_folder(managed))
+                )
+            except UnreadableError as unreadable:
+                return unreadable.message
+            if not run and managed.row.phase is RowPhase.STOPPED:
+                return ""
+            self._update_row(managed, run=run)
+        if managed.row.phase is RowPhase.FOREIGN:
+            return "its run belongs to another implementation"
+        clock = self._home.clock
+        deadline = clock.monotonic() + self.end_secs
+        if await self._ensure_connected(managed) and managed.client is not None:
+            self._update_row(managed, phase=RowPhase.ENDING)
+            with suppress(CapsuleUnreachable, TimeoutError):
+                await managed.client.end(reason)
+                async with asyncio.timeout(self.end_secs):
+                    await managed.client.closed.wait()
+        try:
+            while not (has_exited := await self._has_capsule_exited(managed)) and clock.monotonic() < deadline:  # noqa: ASYNC110  (polls a lock file)
+                await asyncio.sleep(EXIT_POLL_SECS)
+        except OSError as error:
+            return f"whether its capsule lives cannot be told: {error.strerror}"
+        if not has_exited:
+            managed.poll_now.set()
+            capsule_error = (
+                managed.status.fault if await self._refresh_status(managed) and managed.status is not None else ""
+            )
+            return f"its capsule is there, and does not end{f': {capsule_error}' if capsule_error else ''}"
+        await self._disconnect(managed)
+        if managed.row.phase is not RowPhase.ENDED:
+            # The capsule was killed before recording an exit, so the agent may have outlived it.
+            home, folder = self._home, self._row_folder(managed)
+            orphan_error = await self._starting(
+                lambda: orphans.stop_orphan_and_record_exit(home.disk, home.clock, home.procs, folder, reason)
+            )
+            if orphan_error:
+                managed.poll_now.set()
+                return orphan_error
+            self._update_row(managed, phase=RowPhase.ENDED, ended=reason)
+        return ""
+
+    async def _has_capsule_exited(self, managed: ManagedRow) -> bool:
+        """Return whether the capsule has exited, judged by the row's lock file, which it holds while it lives."""
+        folder = self._row_folder(managed)
+        if await self._blocking(lambda: capsule_start.is_row_locked(self._home.disk, folder)):
+            return False
+        await self._apply_run_record(managed)
+        return True
+
+    async def _disconnect(self, managed: ManagedRow) -> None:
+        client, managed.client, managed.status = managed.client, None, None
+        if client is not None:
+            await client.close()
+
+    # -- row state -----------------------------------------------------------------------------------------------------
+
+    def _row_folder(self, managed: ManagedRow) -> str:
+        return paths.row_folder(self._environ, managed.row.id)
+
+    def _update_row(self, managed: ManagedRow, **changes: object) -> None:
+        """Change fields of a row in memory, and notify the listeners if anything changed."""
+        updated = replace(managed.row, **changes)  # type: ignore[arg-type]  # the names are those of a row
+        if updated != managed.row:
+            managed.row = updated
+            if self._rows.get(updated.id) is managed:
+                self._notify_listeners("run_changed", updated)
+
+    def _notify_listeners(self, action: str, row: Row) -> None:
+        for listener in tuple(self._listeners):
+            listener(action, row)

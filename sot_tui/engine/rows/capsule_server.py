@@ -1,0 +1,325 @@
+"""The capsule's socket server: accepts clients of the same user and buffers their requests and responses.
+
+As on the control socket (docs/reference/socket.md), a connection from another user is closed unread, and a client that
+stops reading is dropped after ten seconds. A client's next request is not read until its previous response has been
+sent, so each client buffers at most one response and none can block the agent's output. Requests are handled in
+`capsule_requests`.
+"""
+
+from __future__ import annotations
+
+import os
+import selectors
+import socket
+import stat
+from contextlib import suppress
+from typing import TYPE_CHECKING, NamedTuple
+
+from sot_tui.base import paths, peers, processes
+from sot_tui.engine.rows import capsule_protocol
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from sot_tui.agents.terminal_status import TerminalStatus
+    from sot_tui.base.disk import Disk
+
+VIEWERS_LIMIT = 32
+"""Maximum number of clients. A further one is refused, unless another process holds too many connections."""
+STALL_SECS = 10.0
+"""A client that reads nothing for this long is dropped (docs/reference/socket.md)."""
+SHUTDOWN_SECS = 1.0
+"""Timeout for sending the final event at shutdown."""
+
+STATUS_INTERVAL_SECS = 0.02
+"""Minimum interval between status events. The first is sent immediately, and bursts are throttled."""
+
+_BACKLOG = 128
+_BATCH_LINES = 64
+"""Maximum requests handled per client in one loop iteration."""
+_READ_BYTES = 1 << 16
+_FULL_PAUSE_SECS = 1.0
+"""How long to stop accepting connections after running out of file descriptors."""
+_UMASK = 0o177
+
+
+class CapsuleListenFailure(NamedTuple):
+    """The capsule's socket could not be created."""
+
+    reason: str
+
+
+def listen(disk: Disk, row: str) -> tuple[socket.socket, str] | CapsuleListenFailure:
+    """Create a row's listening socket, and return it with its path. The caller holds the row's lock.
+
+    An existing socket file is replaced: the lock was free, so its capsule is gone.
+    """
+    path = paths.capsule_socket_path(row)
+    folder = os.path.dirname(path)
+    try:
+        if folder == paths.short_socket_folder():
+            paths.make_folder(disk, folder)
+            for path_part in (os.path.dirname(folder), folder):
+                info = disk.stat(path_part)
+                if not stat.S_ISDIR(info.st_mode) or info.st_uid != os.geteuid() or info.st_mode & 0o077:
+                    return CapsuleListenFailure(f"{path_part} is not private, so no socket is opened there")
+        with suppress(FileNotFoundError):
+            if not stat.S_ISSOCK(disk.stat(path).st_mode):
+                return CapsuleListenFailure(f"{path} is there, and is no socket")
+            disk.unlink(path)
+        listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        old_umask = os.umask(_UMASK)
+        try:
+            listener.bind(path)
+        finally:
+            os.umask(old_umask)
+        listener.setblocking(False)
+        listener.listen(_BACKLOG)
+    except OSError as error:
+        return CapsuleListenFailure(f"{path}: {error.strerror or error}")
+    return listener, path
+
+
+class CapsuleViewer:
+    """The server-side state of one client connection."""
+
+    __slots__ = (
+        "connection",
+        "greeted",
+        "incoming",
+        "may_act",
+        "outgoing",
+        "pid",
+        "seen",
+        "signs",
+        "stalled_at",
+        "waits",
+        "wants_copies",
+        "watches",
+    )
+
+    def __init__(self, connection: socket.socket, pid: int = 0) -> None:
+        self.connection, self.pid = connection, pid
+        self.may_act = False
+        """Whether the client is allowed to send input."""
+        self.incoming = bytearray()
+        self.outgoing = bytearray()
+        self.greeted = False
+        """Whether the client has sent a hello with this protocol version."""
+        self.watches = False
+        """Whether the client has subscribed to screen changes."""
+        self.waits = False
+        """Whether the client has subscribed or requested a snapshot since its last `changed` event."""
+        self.wants_copies = False
+        self.seen = -1
+        """The revision of the client's last snapshot."""
+        self.signs: TerminalStatus | None = None
+        """The last status sent to the client; None if it has not subscribed."""
+        self.stalled_at: float | None = None
+        """The monotonic time at which the client is dropped unless it reads."""
+
+
+class CapsuleServer:
+    """The listening socket and its clients, registered in the caller's selector."""
+
+    def __init__(
+        self,
+        selector: selectors.BaseSelector,
+        listener: socket.socket,
+        handle_line: Callable[[CapsuleViewer, bytes], Iterable[bytes] | None],
+        monotonic: Callable[[], float],
+    ) -> None:
+        """`handle_line` returns the response lines for a request, or None to drop the client."""
+        self._selector = selector
+        self._listener = listener
+        self._handle_line = handle_line
+        self._monotonic = monotonic
+        self._viewers: dict[int, CapsuleViewer] = {}
+        self._accepts_at: float | None = None
+        self._signs_at: float | None = None
+        self._is_open = False
+        self._start_accepting()
+
+    @property
+    def has_waiting_viewers(self) -> bool:
+        """Whether any client is waiting for a screen change."""
+        return any(viewer.waits for viewer in self._viewers.values())
+
+    @property
+    def has_pending_requests(self) -> bool:
+        """Whether any buffered request can be handled now."""
+        return any(not viewer.outgoing and b"\n" in viewer.incoming for viewer in self._viewers.values())
+
+    def next_deadline(self) -> float | None:
+        """Return the monotonic time at which `tick` next has work, or None."""
+        stalls = [viewer.stalled_at for viewer in self._viewers.values() if viewer.stalled_at is not None]
+        return min([*stalls, *(at for at in (self._accepts_at, self._signs_at) if at is not None)], default=None)
+
+    def tick(self, now: float) -> None:
+        """Resume accepting if that is due, drop stalled clients and handle buffered requests."""
+        if self._accepts_at is not None and now >= self._accepts_at:
+            self._start_accepting()
+        for viewer in list(self._viewers.values()):
+            if viewer.stalled_at is not None and now >= viewer.stalled_at:
+                self._disconnect(viewer)
+            elif not viewer.outgoing and b"\n" in viewer.incoming:
+                self._handle_requests(viewer)
+
+    def broadcast_screen_change(self, revision: int) -> None:
+        """Send a `changed` event to waiting clients. Each gets only one until it requests a snapshot."""
+        event = capsule_protocol.encode_line({"event": "changed", "revision": revision})
+        for viewer in list(self._viewers.values()):
+            if viewer.waits and viewer.seen != revision:
+                viewer.waits = False
+                self._send(viewer, [event])
+
+    def broadcast_status(self, signs: TerminalStatus) -> None:
+        """Send the foreground program's status to subscribed clients that have no unsent output."""
+        if self._signs_at is not None and self._monotonic() < self._signs_at:
+            return
+        self._signs_at = None
+        for viewer in list(self._viewers.values()):
+            if viewer.signs is not None and viewer.signs != signs and not viewer.outgoing:
+                viewer.signs, self._signs_at = signs, self._monotonic() + STATUS_INTERVAL_SECS
+                self._send(viewer, [capsule_protocol.encode_line({"event": "signs", "signs": signs})])
+
+    def broadcast_clipboard(self, payload: str) -> None:
+        """Forward a clipboard copy to subscribed clients that keep up with reading. It is not stored for later ones."""
+        for viewer in list(self._viewers.values()):
+            if viewer.wants_copies and len(viewer.outgoing) < capsule_protocol.LINE_LIMIT:
+                self._send(viewer, [capsule_protocol.encode_line({"event": "copied", "data_b64": payload})])
+
+    def shut_down(self, event: dict[str, object]) -> None:
+        """Send a final event to all clients, wait briefly for them to read it, and close all sockets."""
+        self._stop_accepting()
+        self._listener.close()
+        for viewer in list(self._viewers.values()):
+            self._send(viewer, [capsule_protocol.encode_line(event)])
+            if not viewer.outgoing:
+                self._disconnect(viewer)
+        deadline = self._monotonic() + SHUTDOWN_SECS
+        while self._viewers and (remaining := deadline - self._monotonic()) > 0:
+            for key, _ in self._selector.select(remaining):
+                waiting = self._viewers.get(key.fd)
+                if waiting is None:
+                    self._selector.unregister(key.fileobj)  # registered by the caller; irrelevant during shutdown
+                    continue
+                self._flush(waiting)
+                if not waiting.outgoing:
+                    self._disconnect(waiting)
+        for viewer in list(self._viewers.values()):
+            self._disconnect(viewer)
+
+    # -- connections ---------------------------------------------------------------------------------------------------
+
+    def _start_accepting(self) -> None:
+        self._accepts_at = None
+        self._selector.register(self._listener, selectors.EVENT_READ, self._accept)
+        self._is_open = True
+
+    def _stop_accepting(self) -> None:
+        if self._is_open:
+            self._selector.unregister(self._listener)
+            self._is_open = False
+
+    def _accept(self, _events: int) -> None:
+        try:
+            connection, _ = self._listener.accept()
+        except (BlockingIOError, ConnectionError):
+            return
+        except OSError:  # out of descriptors or memory: pause, or the pending connection would busy-loop
+            self._stop_accepting()
+            self._accepts_at = self._monotonic() + _FULL_PAUSE_SECS
+            return
+        try:
+            is_own, pid = peers.is_same_user(connection), peers.get_peer_pid(connection)
+        except OSError:
+            is_own, pid = False, 0
+        if not is_own or not self._free_viewer_slot(pid):
+            connection.close()
+            return
+        connection.setblocking(False)
+        viewer = self._viewers[connection.fileno()] = CapsuleViewer(connection, pid)
+        self._selector.register(connection, selectors.EVENT_READ, lambda events: self._on_socket_ready(viewer, events))
+
+    def _free_viewer_slot(self, pid: int) -> bool:
+        viewers = list(self._viewers.values())
+        if (
+            len(viewers) >= VIEWERS_LIMIT
+            and (index := processes.choose_connection_to_evict([viewer.pid for viewer in viewers], pid)) is not None
+        ):
+            self._disconnect(viewers[index])
+        return len(self._viewers) < VIEWERS_LIMIT
+
+    def _on_socket_ready(self, viewer: CapsuleViewer, events: int) -> None:
+        if events & selectors.EVENT_WRITE:
+            self._flush(viewer)
+        if events & selectors.EVENT_READ and viewer.connection.fileno() in self._viewers:
+            self._read(viewer)
+
+    def _read(self, viewer: CapsuleViewer) -> None:
+        try:
+            data = viewer.connection.recv(_READ_BYTES)
+        except BlockingIOError:
+            return
+        except OSError:
+            data = b""
+        if not data:
+            self._disconnect(viewer)
+            return
+        viewer.incoming += data
+        self._handle_requests(viewer)
+
+    def _handle_requests(self, viewer: CapsuleViewer) -> None:
+        """Handle a client's buffered requests, until sending would block or the batch limit is reached."""
+        for _ in range(_BATCH_LINES):
+            end = viewer.incoming.find(b"\n", 0, capsule_protocol.LINE_LIMIT + 1)
+            if end < 0:
+                if len(viewer.incoming) > capsule_protocol.LINE_LIMIT:
+                    self._disconnect(viewer)
+                break
+            line = bytes(viewer.incoming[:end])
+            del viewer.incoming[: end + 1]
+            responses = self._handle_line(viewer, line)
+            if responses is None:
+                self._disconnect(viewer)
+                return
+            self._send(viewer, responses)
+            if viewer.outgoing:
+                break
+
+    def _send(self, viewer: CapsuleViewer, lines: Iterable[bytes]) -> None:
+        for line in lines:
+            viewer.outgoing += line
+        self._flush(viewer)
+
+    def _flush(self, viewer: CapsuleViewer) -> None:
+        """Send as much buffered output as possible, then wait for the socket to become writable or readable."""
+        size_before = len(viewer.outgoing)
+        try:
+            while viewer.outgoing:
+                del viewer.outgoing[: viewer.connection.send(viewer.outgoing)]
+        except BlockingIOError:
+            pass
+        except OSError:
+            self._disconnect(viewer)
+            return
+        if viewer.outgoing:
+            if viewer.stalled_at is None or len(viewer.outgoing) < size_before:
+                viewer.stalled_at = self._monotonic() + STALL_SECS
+            self._set_selector_events(viewer, selectors.EVENT_WRITE)
+        else:
+            viewer.stalled_at = None
+            self._set_selector_events(viewer, selectors.EVENT_READ)
+
+    def _set_selector_events(self, viewer: CapsuleViewer, events: int) -> None:
+        with suppress(KeyError):  # the client was dropped in the meantime
+            key = self._selector.get_key(viewer.connection)
+            if key.events != events:
+                self._selector.modify(viewer.connection, events, key.data)
+
+    def _disconnect(self, viewer: CapsuleViewer) -> None:
+        descriptor = viewer.connection.fileno()
+        if self._viewers.pop(descriptor, None) is not None:
+            self._selector.unregister(viewer.connection)
+            viewer.connection.close()

@@ -1,0 +1,91 @@
+"""Removes environment variables that belong to another project: direnv, virtualenv, conda, npm and git.
+
+Users start agents for many projects from one terminal. Variables of the row's own project are kept.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import os
+import zlib
+from typing import TYPE_CHECKING
+
+from sot_tui.work import git
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+_PYTHON_ENV_VARIABLES = {
+    "VIRTUAL_ENV": ("VIRTUAL_ENV_PROMPT", "_OLD_VIRTUAL_", "POETRY_ACTIVE", "PIPENV_ACTIVE", "PYENV_VERSION", "PS1"),
+    "CONDA_PREFIX": ("CONDA_PREFIX_", "CONDA_DEFAULT_ENV", "CONDA_PROMPT_MODIFIER", "CONDA_SHLVL", "PIXI_PROJECT_"),
+}
+"""For each variable that marks an active Python environment, the prefixes of its related variables."""
+_DIRENV = ("DIRENV_DIR", "DIRENV_FILE", "DIRENV_DIFF", "DIRENV_WATCHES")
+_PER_COMMAND_PREFIXES = (
+    "npm_package_",
+    "npm_lifecycle_",
+    "npm_config_local_prefix",
+    "INIT_CWD",
+    "OLDPWD",
+    "CLAUDE_PROJECT_DIR",
+)
+
+
+def strip_other_projects(environ: Mapping[str, str], root: str) -> dict[str, str]:
+    """Return a copy of the environment without the variables of projects other than the one at `root`."""
+    cleaned = {
+        name: value
+        for name, value in environ.items()
+        if name not in git.REPOSITORY_VARIABLES and not name.startswith(_PER_COMMAND_PREFIXES)
+    }
+    loaded = cleaned.get("DIRENV_DIR", "").removeprefix("-")
+    if loaded and not _is_inside(root, loaded) and not _is_inside(loaded, root):
+        before = _revert_direnv(cleaned)
+        cleaned = _remove_variables(cleaned, loaded, _DIRENV) if before is None else before
+    for variable, companions in _PYTHON_ENV_VARIABLES.items():
+        folder = cleaned.get(variable, "")
+        is_base = variable == "CONDA_PREFIX" and cleaned.get("CONDA_DEFAULT_ENV") == "base"
+        if folder and not is_base and not _belongs_to_project(folder, root, cleaned.get("PWD", "")):
+            cleaned = _remove_variables(cleaned, folder, companions)
+            cleaned.pop(variable, None)
+    for folder in cleaned.get("PATH", "").split(":"):
+        if folder.endswith("/node_modules/.bin") and "/global/" not in folder:
+            project = folder.removesuffix("node_modules/.bin")
+            cleaned = (
+                cleaned
+                if _is_inside(root, project) or _is_inside(project, root)
+                else _remove_variables(cleaned, folder, ())
+            )
+    return cleaned
+
+
+def _belongs_to_project(python: str, root: str, cwd: str) -> bool:
+    """Return whether a Python environment belongs to a project. A centrally stored one is judged by the user's cwd."""
+    is_central = os.path.dirname(python).endswith("envs") and "/.pixi/" not in python
+    return _is_inside(cwd if is_central and not _is_inside(python, root) else python, root)
+
+
+def _remove_variables(environ: Mapping[str, str], folder: str, prefixes: tuple[str, ...]) -> dict[str, str]:
+    """Remove variables by prefix, and remove all paths inside `folder` unless it contains the home directory."""
+    cleaned, too_wide = {}, _is_inside(environ.get("HOME", ""), folder)
+    for name, value in environ.items():
+        parts = [part for part in value.split(":") if too_wide or not f"{part}/".startswith(f"{folder.rstrip('/')}/")]
+        if parts and not name.startswith(prefixes):
+            cleaned[name] = ":".join(parts)
+    return cleaned
+
+
+def _revert_direnv(environ: Mapping[str, str]) -> dict[str, str] | None:
+    """Revert the changes recorded in DIRENV_DIFF. Return None if it cannot be decoded."""
+    try:
+        record = json.loads(zlib.decompress(base64.urlsafe_b64decode(environ["DIRENV_DIFF"])))
+        previous, added = dict(record["p"] or {}), {*(record["n"] or ()), *_DIRENV}
+    except (KeyError, TypeError, ValueError, zlib.error):
+        return None
+    cleaned = {name: value for name, value in environ.items() if name not in added}
+    return cleaned | {name: value for name, value in previous.items() if isinstance(value, str) and name not in _DIRENV}
+
+
+def _is_inside(path: str, folder: str) -> bool:
+    return path.startswith("/") and f"{os.path.realpath(path)}/".startswith(f"{os.path.realpath(folder).rstrip('/')}/")

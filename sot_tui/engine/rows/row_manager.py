@@ -1,0 +1,503 @@
+"""Creates, finds, types into, resumes, stops and removes this machine's rows (docs/reference/socket.md).
+
+`capsule_manager` handles each row's process. Every change to a row is made under that row's lock. The registry lock is
+only taken inside a row's lock, never the other way round.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from sot_tui.base import paths
+from sot_tui.base.errors import SotError
+from sot_tui.comm import names, registry
+from sot_tui.engine.client import ResumeCommandLine
+from sot_tui.engine.rows import capsule_start, environment_origin, launch, row_handles, start_checks
+from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, wait_for_stable_screen
+from sot_tui.engine.rows.capsule_manager import CapsuleManager, ManagedRow
+from sot_tui.engine.rows.row import (
+    FINAL_PHASES,
+    RUNNING_PHASES,
+    STARTUP_CONCURRENCY,
+    Row,
+    RowPhase,
+    RowRefusal,
+    RowSpec,
+)
+from sot_tui.engine.rows.store import RowStore, resolve_duplicate_handles
+from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.session.rows import SIDE_SHELL_HAS_NO_HANDLE
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.rows.capsule_client import CapsuleStatus
+    from sot_tui.engine.rows.terminal_values import TerminalSnapshot
+
+POLL_SECS = 2.0
+"""Interval between polls of a row's capsule (docs/reference/socket.md)."""
+HEALTHY_POLL_SECS = 6.0
+"""The longer poll interval for a healthy, connected capsule. An exit or crash closes the socket immediately."""
+CRASH_PAUSES = (1.0, 3.0, 7.0, 15.0, 30.0)
+"""Seconds before each successive restart of a crashed capsule (docs/reference/socket.md)."""
+
+
+@dataclass(frozen=True, slots=True)
+class RowInputResult:
+    """The result of typing into a row: the number of bytes, and whether Enter was sent."""
+
+    count: int
+    enter: str
+    """`sent`, `not_sent` or `unknown` (docs/reference/socket.md)."""
+
+
+@dataclass(frozen=True, slots=True)
+class RowRemoved:
+    """The result of removing a row."""
+
+    row: Row
+
+
+class RowManager(CapsuleManager):
+    """Manages all rows on this machine. Usable between `begin` and `close`."""
+
+    def __init__(
+        self,
+        home: CommHome,
+        environ: Mapping[str, str],
+        engine_info: launch.EnginePaths,
+        *,
+        blocking: ThreadRunner,
+        starting: ThreadRunner,
+        log: Callable[[str, bool], None],
+        crash_pauses: tuple[float, ...] = CRASH_PAUSES,
+    ) -> None:
+        super().__init__(
+            home, environ, engine_info, blocking=blocking, starting=starting, log=log, crash_pauses=crash_pauses
+        )
+        self._store = RowStore(home, environ, engine_info.host)
+        self._self_file_handles: dict[str, str] = {}
+        self._create_lock = asyncio.Lock()
+        self._loaded = False
+        self.has_started = False
+        """Whether every row has been polled once. Until then, the phase `stopped` may just mean "not polled yet"."""
+
+    # -- lifecycle -----------------------------------------------------------------------------------------------------
+
+    async def load(self) -> None:
+        """Load the saved rows. They hold their handles from now on, although their runs have not been polled yet."""
+        rows, errors = await self._blocking(self._store.load)
+        for error in errors:
+            self._log(error, False)
+        registered = await self._blocking(
+            lambda: row_handles.read_registered_row_ids(self._home, self.engine_info.host, rows)
+        )
+        for row in resolve_duplicate_handles(rows, registered):
+            self._rows[row.id] = ManagedRow(row)
+        await self._read_self_files()
+        self._loaded = True
+
+    async def begin(self) -> None:
+        """Adopt or resume the capsule of every row, a few at a time."""
+        if not self._loaded:
+            await self.load()
+        semaphore = asyncio.Semaphore(STARTUP_CONCURRENCY)
+
+        async def boot(managed: ManagedRow) -> None:
+            async with semaphore:
+                await self._adopt_or_resume(managed)
+
+        await asyncio.gather(*(boot(managed) for managed in self._rows.values()))
+        for managed in self._rows.values():
+            self._start_monitoring(managed)
+        self.has_started = True
+
+    async def close(self) -> None:
+        """Stop monitoring and disconnect from all capsules. They keep running."""
+        await cancel_and_wait(*(managed.monitor_task for managed in self._rows.values() if managed.monitor_task))
+        for managed in self._rows.values():
+            await self._disconnect(managed)
+
+    def listen(self, callback: Callable[[str, Row], None]) -> Callable[[], None]:
+        """Register a callback that gets each row action and its row. Return an unsubscribe function.
+
+        See docs/reference/socket.md.
+        """
+        self._listeners.append(callback)
+        return lambda: self._listeners.remove(callback)
+
+    # -- queries -------------------------------------------------------------------------------------------------------
+
+    def list_rows(self) -> tuple[Row, ...]:
+        """Return all rows, sorted by slug."""
+        return tuple(sorted((managed.row for managed in self._rows.values()), key=lambda row: row.slug))
+
+    def find(self, key: str) -> Row | None:
+        """Return the row with this id or slug."""
+        managed = self._find_managed_row(key)
+        return managed.row if managed else None
+
+    def status(self, key: str) -> CapsuleStatus | None:
+        """Return the last status of a row's capsule, or None if it did not respond."""
+        managed = self._find_managed_row(key)
+        return managed.status if managed else None
+
+    def capsule_client(self, key: str) -> CapsuleClient | None:
+        managed = self._find_managed_row(key)
+        return managed.client if managed else None
+
+    def row_handle(self, row: Row) -> str:
+        """Return a row's handle: the declared one, else the one in its self file, else the one assigned at creation."""
+        if row.agent_handle:
+            return row.agent_handle
+        name = self._self_file_handles.get(row.id, "") or row.agent_name
+        others = (managed.row for managed in self._rows.values() if managed.row.id != row.id)
+        return "" if any(other.agent_handle == name for other in others) else name
+
+    def find_handle_holder(self, handle: str) -> str:
+        """Return the id of the row that holds a handle, or "" (docs/reference/socket.md).
+
+        A loaded row that has not been polled yet counts as a holder, because its session may still be running.
+        """
+        for managed in self._rows.values():
+            if managed.row.phase not in FINAL_PHASES and handle and self.row_handle(managed.row) == handle:
+                return managed.row.id
+        return ""
+
+    async def live_handles(self) -> tuple[str, ...]:
+        """Return the handles of the running rows, after rereading their self files (docs/reference/socket.md)."""
+        await self._read_self_files()
+        running = [managed.row for managed in self._rows.values() if managed.row.phase in RUNNING_PHASES]
+        return tuple(sorted({handle for row in running if (handle := self.row_handle(row))}))
+
+    # -- creating and stopping -----------------------------------------------------------------------------------------
+
+    async def create(self, spec: RowSpec) -> Row | RowRefusal:
+        """Create a row and start its agent. A refusal changes nothing (docs/reference/socket.md)."""
+        environ = await self._resolve_environment(spec.asker)
+        async with self._create_lock:
+            present = self.list_rows()
+            checked = await self._blocking(
+                lambda: start_checks.validate_new_row(self._home, environ, self.engine_info, present, spec)
+            )
+            if isinstance(checked, RowRefusal):
+                return checked
+            ended = await self._blocking(lambda: start_checks.find_ended_row(present, spec.root))
+            if spec.replaces_ended and ended and (refused := await self._remove_ended_row(ended)):
+                return refused
+            before = self._rows.get(checked.id)
+            managed = before or ManagedRow(checked)
+            async with managed.lock:
+                previous = managed.row
+                managed.row, managed.environ, managed.size = checked, environ, spec.size
+                self._rows[checked.id] = managed
+                refused = await self._save_and_start(managed)
+                if refused is not None:
+                    await self._roll_back(managed, previous if before else None)
+                    return refused
+        self._start_monitoring(managed)
+        self._notify_listeners("created", managed.row)
+        for shell in self.list_rows():
+            if spec.replaces_ended and ended and shell.beside == ended.cwd:
+                await self.reconfigure(shell.id, beside=checked.id)
+        return managed.row
+
+    async def _remove_ended_row(self, old: Row) -> RowRefusal | None:
+        """Remove an ended row. Its side shell may hold unsaved work, so that is kept and attached to the folder."""
+        for shell in self.list_rows():
+            if shell.beside == old.id and (refused := await self.reconfigure(shell.id, beside=old.cwd)):
+                return refused
+        result = await self.destroy(old.id, only_if_ended=True)
+        return result if isinstance(result, RowRefusal) else None
+
+    async def destroy(self, key: str, *, only_if_ended: bool = False) -> RowRemoved | RowRefusal:
+        """Stop a row's run, verify that it has ended, and remove the row (docs/reference/socket.md)."""
+        if (managed := self._find_managed_row(key)) is None:
+            return _unknown_row_refusal(key)
+        async with managed.lock:
+            row = managed.row
+            if row.id not in self._rows:  # removed while this call waited for the lock
+                return RowRemoved(row)
+            if only_if_ended and row.phase not in FINAL_PHASES:
+                return RowRefusal("duplicate_root", f"agent '{row.slug}' has just been started again")
+            stop_error = await self._stop_run(managed, f"workspace '{row.slug}' deleted")
+            if stop_error:
+                return RowRefusal(
+                    "capsule_end_not_reached", f"capsule workspace could not be safely deleted: {stop_error}"
+                )
+            registry_error = (
+                ""
+                if row.beside
+                else await self._blocking(
+                    lambda: row_handles.remove_registry_entries(self._home, self.engine_info.host, row)
+                )
+            )
+            if registry_error:
+                self._log(f"row {row.id}: its registry entry stays: {registry_error}", False)
+            try:
+                await self._blocking(lambda: self._store.remove(row))
+            except OSError as error:
+                return RowRefusal(
+                    "persist_failed", f"the file of agent '{row.slug}' could not be removed: {error.strerror}"
+                )
+            self._rows.pop(row.id, None)
+            self._self_file_handles.pop(row.id, None)
+        if managed.monitor_task:
+            managed.monitor_task.cancel()
+        self._notify_listeners("destroyed", row)
+        await self._close_side_shells(row.id)
+        return RowRemoved(row)
+
+    async def end(self, key: str, reason: str) -> Row | RowRefusal:
+        """Stop a row's run but keep the row."""
+        if (managed := self._find_managed_row(key)) is None:
+            return _unknown_row_refusal(key)
+        async with managed.lock:
+            stop_error = await self._stop_run(managed, reason)
+            if stop_error:
+                return RowRefusal("capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}")
+        await self._close_side_shells(managed.row.id)
+        return managed.row
+
+    async def _close_side_shells(self, beside: str) -> None:
+        for shell in self.list_rows():
+            if shell.beside == beside:
+                await self.destroy(shell.id)
+
+    async def resume(self, key: str, caller_pid: int = 0, size: tuple[int, int] | None = None) -> Row | RowRefusal:
+        """Restart a row's agent in its previous conversation, with the environment of process `caller_pid`."""
+        if (managed := self._find_managed_row(key)) is None:
+            return _unknown_row_refusal(key)
+        async with managed.lock:
+            phase = managed.row.phase
+            if phase not in FINAL_PHASES and phase is not RowPhase.STOPPED:
+                return RowRefusal(
+                    "capsule_not_ready", f"agent '{managed.row.slug}' has not ended (phase: {phase.value})"
+                )
+            managed.crashes.clear()
+            managed.environ, managed.size = await self._resolve_environment(caller_pid), size or managed.size
+            refused = await self._start_capsule(managed, resumes=bool(managed.row.run))
+        return refused or managed.row
+
+    async def change_account(
+        self, key: str, account: str, caller_pid: int, copy_conversation: Callable[[Mapping[str, str]], None]
+    ) -> RowRefusal | None:
+        """Stop a row, copy its conversation to another account, and resume it there.
+
+        If copying or saving fails, the row is resumed under its old account.
+        """
+        managed, refused = self._find_managed_row(key), None
+        if managed is None:
+            return _unknown_row_refusal(key)
+        async with managed.lock:
+            if managed.row.id not in self._rows:
+                return _unknown_row_refusal(key)
+            if stop_error := await self._stop_run(managed, "moved to another account"):
+                return RowRefusal("capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}")
+            managed.environ = await self._resolve_environment(caller_pid)
+            try:
+                await self._blocking(partial(copy_conversation, managed.environ))
+                await self._blocking(partial(self._store.save, replace(managed.row, account=account)))
+                managed.row = replace(managed.row, account=account)
+            except OSError as error:
+                refused = RowRefusal(
+                    "persist_failed", f"{managed.row.label} keeps its account: {error.strerror or error}"
+                )
+            return await self._start_capsule(managed, resumes=True) or refused
+
+    async def reconfigure(self, key: str, **changes: Any) -> RowRefusal | None:
+        """Change and save the settings that a row uses at its next start."""
+        if (managed := self._find_managed_row(key)) is None:
+            return _unknown_row_refusal(key)
+        async with managed.lock:
+            try:
+                await self._save_changes(managed, **changes)
+            except OSError as error:
+                return RowRefusal("persist_failed", f"agent '{managed.row.slug}' could not be saved: {error.strerror}")
+        return None
+
+    def resume_command(self, key: str, caller_pid: int = 0) -> ResumeCommandLine:
+        """Return the command that resuming a row would run, for display, or an error message."""
+        if (managed := self._find_managed_row(key)) is None:
+            return ResumeCommandLine("", _unknown_row_refusal(key).sentence)
+        try:
+            environ = environment_origin.resolve_environment(self._home, self._environ, caller_pid)
+            planned = launch.plan_launch(
+                self._home, managed.row, environ, self.engine_info, resumes=bool(managed.row.run)
+            )
+        except launch.AgentUnavailable as error:
+            return ResumeCommandLine("", str(error))
+        return ResumeCommandLine(planned.display_command)
+
+    # -- requests from sessions and screens ----------------------------------------------------------------------------
+
+    async def declare_handle(self, row_id: str, handle: str) -> RowRefusal | None:
+        """Assign a handle to a row, and remove it from any other row (docs/reference/socket.md)."""
+        if not names.is_file_safe(handle):
+            return RowRefusal("bad_handle", f'invalid handle: "{handle}"')
+        managed = self._rows.get(row_id)
+        if managed is None:
+            return RowRefusal("unknown_workspace", f'unknown workspace: "{row_id}"')
+        if managed.row.beside:
+            return RowRefusal("bad_handle", SIDE_SHELL_HAS_NO_HANDLE)
+        async with managed.lock:
+            if managed.row.agent_handle == handle:
+                return None
+            try:
+                await self._save_changes(managed, agent_handle=handle)
+                for other in list(self._rows.values()):
+                    # The handle's previous row gets no notice (DEL-07); only its file is updated.
+                    if other is not managed and other.row.agent_handle == handle:
+                        await self._save_changes(other, agent_handle="")
+            except OSError as error:
+                return RowRefusal("persist_failed", error.strerror or "the row could not be saved")
+        self._notify_listeners("agent_joined", managed.row)
+        return None
+
+    async def mark_viewed(self, key: str) -> str:
+        """Clear the `done` state of a row that the user is viewing. Return its id, or "" if unknown.
+
+        See docs/reference/socket.md.
+        """
+        if (managed := self._find_managed_row(key)) is None:
+            return ""
+        handle, host = self.row_handle(managed.row), self.engine_info.host
+        if handle:
+            await self._blocking(lambda: registry.clear_done(self._home, handle, host))
+        if managed.client is not None:
+            with suppress(CapsuleUnreachable):
+                await managed.client.mark_viewed()
+        return managed.row.id
+
+    async def type(self, key: str, data: bytes, *, enter: bool) -> RowInputResult | RowRefusal:
+        """Type bytes into a row. With `enter`, press Enter once the screen has stopped changing.
+
+        See docs/reference/socket.md.
+        """
+        if (managed := self._find_managed_row(key)) is None:
+            return _unknown_row_refusal(key)
+        if managed.row.phase is not RowPhase.READY or managed.client is None:
+            return _not_ready_refusal(managed.row)
+        client = managed.client
+        try:
+            if data and (refused := await client.type(data)):
+                return RowRefusal("capsule_input_failed", refused)
+        except CapsuleUnreachable as error:
+            phase = (("phase", managed.row.phase.value), ("submitted", False))
+            return RowRefusal("capsule_input_unknown", error.message, phase)
+        if not enter:
+            return RowInputResult(len(data), "not_sent")
+        try:
+            await wait_for_stable_screen(client, self._home.clock)
+            refused = await client.type(b"\r")
+        except CapsuleUnreachable:
+            return RowInputResult(len(data), "unknown")
+        return RowInputResult(len(data), "not_sent" if refused else "sent")
+
+    async def screen(self, key: str) -> TerminalSnapshot | RowRefusal:
+        if (managed := self._find_managed_row(key)) is None:
+            return _unknown_row_refusal(key)
+        if managed.client is None:
+            return _not_ready_refusal(managed.row)
+        try:
+            return await managed.client.snapshot()
+        except CapsuleUnreachable as error:
+            return RowRefusal("capsule_screen_failed", error.message)
+
+    async def type_if_unchanged(self, key: str, data: bytes, snapshot: TerminalSnapshot) -> str | None:
+        """Type bytes into a row only if its screen still matches a snapshot.
+
+        Returns "" on success, an error message on refusal, or None if the capsule did not respond and the outcome is
+        unknown.
+        """
+        managed = self._find_managed_row(key)
+        if managed is None or managed.row.phase is not RowPhase.READY or managed.client is None:
+            return "the row is not ready"
+        try:
+            return await managed.client.type_if_unchanged(data, snapshot)
+        except CapsuleUnreachable:
+            return None
+
+    # -- starting ------------------------------------------------------------------------------------------------------
+
+    async def _save_and_start(self, managed: ManagedRow) -> RowRefusal | None:
+        row = managed.row
+        try:
+            await self._blocking(lambda: self._store.save(row))
+        except OSError as error:
+            return RowRefusal("persist_failed", f"agent '{row.slug}' could not be saved: {error.strerror}")
+        return await self._start_capsule(managed, resumes=False)
+
+    async def _roll_back(self, managed: ManagedRow, previous: Row | None) -> None:
+        row = managed.row
+        with suppress(OSError):
+            if previous is None:
+                self._rows.pop(row.id, None)
+                await self._blocking(lambda: self._store.remove(row))
+                await self._blocking(
+                    lambda: capsule_start.remove_unused_row_folder(
+                        self._home.disk, paths.row_folder(self._environ, row.id)
+                    )
+                )
+            else:
+                managed.row = previous
+                await self._blocking(lambda: self._store.save(previous))
+
+    # -- monitoring ----------------------------------------------------------------------------------------------------
+
+    def _start_monitoring(self, managed: ManagedRow) -> None:
+        if managed.monitor_task is None or managed.monitor_task.done():
+            managed.monitor_task = asyncio.create_task(self._monitor_row(managed), name=f"sot-row-{managed.row.slug}")
+
+    async def _monitor_row(self, managed: ManagedRow) -> None:
+        """Poll a row's capsule for as long as the row exists. Errors are reported and polling continues."""
+        while True:
+            steady = managed.client is not None and managed.row.phase is RowPhase.READY
+            await wait_for_event(managed.poll_now, HEALTHY_POLL_SECS if steady else POLL_SECS)
+            managed.poll_now.clear()
+            try:
+                pause = await self._check_capsule(managed)
+                if managed.row.is_obsolete_side_shell(self._rows):
+                    await self.destroy(managed.row.id)
+                elif pause is not None:
+                    await asyncio.sleep(pause)
+                    await self._restart_capsule(managed)
+            except SotError as error:
+                self._report_error(managed, error.message)
+            except Exception as error:  # noqa: BLE001  (top level of the row's task: report any error to the user)
+                message = (error.strerror if isinstance(error, OSError) else "") or f"{type(error).__name__}: {error}"
+                self._report_error(managed, message)
+
+    # -- row state -----------------------------------------------------------------------------------------------------
+
+    def _find_managed_row(self, key: str) -> ManagedRow | None:
+        return self._rows.get(key) or next(
+            (managed for managed in self._rows.values() if managed.row.slug == key), None
+        )
+
+    async def _save_changes(self, managed: ManagedRow, **changes: Any) -> None:
+        """Save a row with these changes, and apply them in memory only if that succeeds."""
+        updated = replace(managed.row, **changes)
+        await self._blocking(lambda: self._store.save(updated))
+        managed.row = replace(managed.row, **changes)
+
+    async def _read_self_files(self) -> None:
+        ids = tuple(self._rows)
+        self._self_file_handles = await self._blocking(
+            lambda: row_handles.read_self_file_handles(self._home, self.engine_info, ids)
+        )
+
+
+def _unknown_row_refusal(key: str) -> RowRefusal:
+    return RowRefusal("unknown_workspace", f"unknown workspace: {key}")
+
+
+def _not_ready_refusal(row: Row) -> RowRefusal:
+    phase = row.phase.value
+    return RowRefusal("capsule_not_ready", f"capsule row not ready (phase: {phase})", (("phase", phase),))

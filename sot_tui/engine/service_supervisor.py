@@ -1,0 +1,92 @@
+"""Runs the engine's background services, and provides small asyncio helpers.
+
+All services are named tasks in one task group. A service that raises or returns is restarted with exponential backoff,
+and its error stays in the fleet until it recovers. No task fails silently, and none takes the dashboard down.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import SotError, describe_error
+from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from sot_tui.base.clock import Clock
+    from sot_tui.engine.fleet_events import FleetEvent
+
+FIRST_BACKOFF_SECS = 0.5
+"""Seconds before the first restart of a service. Each consecutive failure doubles the delay."""
+MAX_BACKOFF_SECS = 30.0
+
+
+class ServiceSupervisor:
+    """Starts an engine's services and restarts those that fail. The engine owns the task group."""
+
+    def __init__(self, group: asyncio.TaskGroup, clock: Clock, apply_event: Callable[[FleetEvent], None]) -> None:
+        self._group = group
+        self._clock = clock
+        self._apply_event = apply_event
+        self._tasks: list[asyncio.Task[None]] = []
+
+    def start(self, name: str, service: Callable[[Callable[[], None]], Awaitable[None]]) -> None:
+        """Run a service until stopped. The service receives a `mark_healthy` callback to call after each good round."""
+        self._tasks.append(self._group.create_task(self._run_with_restarts(name, service), name=f"sot-{name}"))
+
+    def stop_all(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+
+    async def _run_with_restarts(self, name: str, service: Callable[[Callable[[], None]], Awaitable[None]]) -> None:
+        pause = FIRST_BACKOFF_SECS
+
+        def mark_healthy() -> None:
+            nonlocal pause
+            pause = FIRST_BACKOFF_SECS
+            self._apply_event(ServiceRecovered(name))
+
+        while True:
+            try:
+                await service(mark_healthy)
+                message = "it ended"
+            except SotError as error:
+                message = error.message
+            except Exception as error:  # noqa: BLE001  (any error is shown to the user)
+                message = _format_error(error)
+            self._apply_event(ServiceFailed(name, f"{message}; next try in {pause:g} s", self._clock.now()))
+            await asyncio.sleep(pause)
+            pause = min(MAX_BACKOFF_SECS, pause * 2)
+
+
+def _format_error(error: Exception) -> str:
+    """Return an exception's message, using the operating system's wording for an OSError."""
+    is_os_error = isinstance(error, OSError) and error.strerror
+    return describe_error(error) if is_os_error else f"{type(error).__name__}: {error}"
+
+
+async def wait_for_event(event: asyncio.Event, seconds: float | None) -> bool:
+    """Wait for an event for at most `seconds`. Return whether it was set."""
+    try:
+        async with asyncio.timeout(seconds):
+            return await event.wait()
+    except TimeoutError:
+        return False
+
+
+async def wait_for_any_event(*events: asyncio.Event) -> None:
+    waits = [asyncio.create_task(event.wait()) for event in events]
+    try:
+        await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        for wait in waits:
+            wait.cancel()
+
+
+async def cancel_and_wait(*tasks: asyncio.Task[object]) -> None:
+    """Cancel tasks and wait for them to finish, ignoring their results and exceptions."""
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)

@@ -1,0 +1,373 @@
+"""Stores the user's window state: which messages were opened, drafts, and temporary editor files.
+
+Everything is private to sot-tui and is stored under the state root, in `tui/`, with one folder per comm home. Nothing
+is written to a comm home. Folders are 0700, files 0600. Each draft is one file, replaced atomically, so that two
+dashboards do not overwrite each other's drafts. An opened mark identifies a message by line number and hash, so a new
+or truncated inbox never shows a different message as opened. A lost mark only makes a message look new again.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import threading
+from contextlib import suppress
+from dataclasses import asdict, replace
+from typing import TYPE_CHECKING, Any
+
+from sot_tui.base import stored_format
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.json_file import JsonFile, expect_type
+from sot_tui.engine.client import EditorFile, MessageBody, MessageKind, SavedDraft, SavedDraftList
+from sot_tui.fleet import former_names, unopened_mail
+from sot_tui.fleet.unopened_mail import UnopenedMessage
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.client import InboxMessage
+
+MARKS_LIMIT = 20_000
+"""How many of the newest opened marks are kept; about a mebibyte."""
+DRAFT_CHARS = 1_000_000
+"""The longest draft that can be saved. Longer text belongs in a file that a session can read."""
+DRAFTS_LIMIT = 500
+"""The most drafts that are loaded; a user normally has a few."""
+EDITOR_FILE_BYTES = 1 << 22
+"""The largest file that is read back from an editor."""
+_FILE_BYTES = 1 << 23
+"""The most bytes read from a state file. One character of a draft can take six bytes."""
+_EDITOR_FILE_NAME = "message.txt"
+
+
+class WindowStateStore:
+    """The stored window state for one comm home. Methods block, and may be called from any thread."""
+
+    def __init__(self, home: CommHome, own_state: str) -> None:
+        self._home = home
+        self._disk = home.disk
+        self._base = own_state
+        self.folder = f"{own_state}/{_hash_home_path(home)}"
+        self._lock = threading.Lock()
+        self._marks: dict[tuple[str, int, str], None] | None = None
+        self._unopened: dict[str, dict[tuple[int, str], UnopenedMessage]] | None = None
+        self._unopened_signature: tuple[int, ...] = ()
+        self._swept = False
+        self.read_only = False
+        """If set, nothing is written, not even for cleanup."""
+
+    def migrate_from_old_paths(self) -> None:
+        """Move in the drafts and opened marks stored under this comm home's earlier paths.
+
+        Raises OSError, in which case the remaining files stay where they are.
+        """
+        for folder, old in former_names.find_window_state_folders(self._home, self._base).items():
+            if folder == self.folder or not former_names.resolves_to_current_home(self._home, self._base, old):
+                continue
+            self._make_folder(f"{self.folder}/drafts")
+            for name in self._disk.listdir(f"{folder}/drafts") if self._disk.exists(f"{folder}/drafts") else ():
+                if isinstance(draft := self._read_draft(f"{folder}/drafts/{name}"), SavedDraft):
+                    while self._disk.exists(self._draft_path(draft.slot)):  # keep both drafts, as with two windows
+                        draft = replace(draft, slot=f"{draft.slot}#")
+                    self._write_draft(draft)
+                    self._disk.flush_folder(f"{self.folder}/drafts")
+                    self._disk.unlink(f"{folder}/drafts/{name}")
+            if marks := self._read_or_empty(f"{folder}/opened"):
+                with self._lock:
+                    self._append_to_file(f"{self.folder}/opened", f"\n{marks.decode('utf-8', 'replace')}\n")
+                    self._marks = None
+                self._disk.unlink(f"{folder}/opened")
+
+    # -- opened messages -----------------------------------------------------------------------------------------------
+
+    def is_opened(self, inbox: str, line: int, mark: str) -> bool:
+        with self._lock:
+            return (inbox, line, mark) in self._load_opened_marks()
+
+    def mark_opened(self, message: InboxMessage) -> str:
+        """Mark a message as opened; return the error, if any. The mark is kept in memory even if saving fails."""
+        key = (message.inbox, message.line, message.mark)
+        with self._lock:
+            marks = self._load_opened_marks()
+            if key in marks:
+                return ""
+            marks[key] = None
+            self._update_unopened(message.inbox, (), (UnopenedMessage(message.line, message.mark, message.at),))
+            try:
+                self._make_folder(self.folder)
+                self._append_to_file(f"{self.folder}/opened", _format_mark_line(key))
+                if len(marks) > 2 * MARKS_LIMIT:
+                    self._write_opened_marks(marks)
+            except OSError as error:
+                return f"that this message was opened could not be kept: {error.strerror}"
+        return ""
+
+    # -- messages to the user that were listed but not opened ----------------------------------------------------------
+
+    def get_unopened(self, handle: str) -> tuple[UnopenedMessage, ...]:
+        """Return the messages to a handle that were listed but not opened, in inbox order."""
+        with self._lock:
+            return tuple(self._load_unopened().get(handle, {}).values())
+
+    def get_all_unopened(self) -> dict[str, tuple[UnopenedMessage, ...]]:
+        """Return the listed but unopened messages of every handle that has any."""
+        with self._lock:
+            return {handle: tuple(messages.values()) for handle, messages in self._load_unopened().items()}
+
+    def add_unopened(self, handle: str, messages: Iterable[InboxMessage]) -> str:
+        """Record the listed messages that are addressed to the user and not yet opened. Return the error, if any."""
+        with self._lock:
+            marks = self._load_opened_marks()
+            added = [
+                UnopenedMessage(message.line, message.mark, message.at)
+                for message in messages
+                if message.kind is MessageKind.DIRECTED and (message.inbox, message.line, message.mark) not in marks
+            ]
+            return self._update_unopened(handle, added, ())
+
+    def remove_unopened(self, handle: str, removed: Iterable[UnopenedMessage]) -> str:
+        """Forget unopened messages that have left the inbox, or that the cursor has not passed after all."""
+        with self._lock:
+            return self._update_unopened(handle, (), removed)
+
+    def _update_unopened(
+        self, handle: str, added: Iterable[UnopenedMessage], removed: Iterable[UnopenedMessage]
+    ) -> str:
+        """Update and save a handle's unopened messages. The change is kept in memory even if saving fails."""
+        by_handle = self._load_unopened()
+        previous = by_handle.get(handle, {})
+        updated = previous | {(message.line, message.mark): message for message in added}
+        for message in removed:
+            updated.pop((message.line, message.mark), None)
+        if updated.keys() == previous.keys():
+            return ""
+        by_handle[handle] = dict(sorted(updated.items()))
+        try:
+            unopened_mail.write(
+                self._home, self._base, {name: list(messages.values()) for name, messages in by_handle.items()}
+            )
+        except UnreadableError as error:
+            return f"which messages you have not opened could not be kept: {error.message}"
+        finally:
+            self._unopened_signature = self._get_file_signature(f"{self._base}/{unopened_mail.FILE}")
+        return ""
+
+    def _load_unopened(self) -> dict[str, dict[tuple[int, str], UnopenedMessage]]:
+        """Return the unopened messages, reloading the file if another dashboard has changed it."""
+        signature = self._get_file_signature(f"{self._base}/{unopened_mail.FILE}")
+        if self._unopened is None or signature != self._unopened_signature:
+            stored = unopened_mail.read(self._home, self._base)
+            self._unopened = {name: {(row.line, row.mark): row for row in rows} for name, rows in stored.items()}
+            self._unopened_signature = signature
+        return self._unopened
+
+    def _get_file_signature(self, path: str) -> tuple[int, ...]:
+        try:
+            file_stat = self._disk.stat(path)
+        except OSError:
+            return ()
+        return (file_stat.st_ino, file_stat.st_size, file_stat.st_mtime_ns)
+
+    def _load_opened_marks(self) -> dict[tuple[str, int, str], None]:
+        if self._marks is None:
+            data = self._read_or_empty(f"{self.folder}/opened")
+            keys = [key for line in data.decode("utf-8", "replace").split("\n") if (key := _parse_mark_line(line))]
+            self._marks = dict.fromkeys(keys)
+            needs_rewrite = len(keys) > MARKS_LIMIT or (data and not data.endswith(b"\n"))
+            if needs_rewrite and not self.read_only:
+                with suppress(OSError):  # too many marks, or an incomplete last line: retried at the next start
+                    self._write_opened_marks(self._marks)
+        return self._marks
+
+    def _write_opened_marks(self, marks: dict[tuple[str, int, str], None]) -> None:
+        for old in list(marks)[: max(0, len(marks) - MARKS_LIMIT)]:
+            del marks[old]
+        self._replace_file(f"{self.folder}/opened", "".join(_format_mark_line(key) for key in marks).encode())
+
+    # -- drafts --------------------------------------------------------------------------------------------------------
+
+    def load_drafts(self) -> SavedDraftList:
+        """Return all saved drafts, oldest first. A file that is not a valid draft is reported and left alone."""
+        folder = f"{self.folder}/drafts"
+        try:
+            names = sorted(name for name in self._disk.listdir(folder) if name.endswith(".json"))
+        except FileNotFoundError:
+            return SavedDraftList()
+        except OSError as error:
+            return SavedDraftList(faults=(f"the drafts in {folder} could not be read: {error.strerror}",))
+        loaded: list[SavedDraft] = []
+        errors: list[str] = []
+        for name in names[:DRAFTS_LIMIT]:
+            draft = self._read_draft(f"{folder}/{name}")
+            if isinstance(draft, str):
+                errors.append(draft)
+            else:
+                loaded.append(draft)
+        if len(names) > DRAFTS_LIMIT:
+            errors.append(f"{folder} holds {len(names)} drafts; {DRAFTS_LIMIT} of them are shown")
+        return SavedDraftList(tuple(sorted(loaded, key=lambda draft: (draft.at, draft.slot))), tuple(errors))
+
+    def save_draft(self, draft: SavedDraft) -> str:
+        """Save a draft, replacing the one in its slot. Return the error, if any."""
+        if len(draft.text) > DRAFT_CHARS:
+            return f"this draft is not kept: it is longer than {DRAFT_CHARS} characters"
+        try:
+            self._make_folder(f"{self.folder}/drafts")
+            self._write_draft(replace(draft, at=format_timestamp(self._home.clock.now())))
+        except OSError as error:
+            return f"this draft could not be kept ({error.strerror}); it is lost when the dashboard closes"
+        return ""
+
+    def delete_draft(self, slot: str) -> str:
+        """Delete the draft in a slot. Return the error, if any."""
+        try:
+            JsonFile(self._disk, self._draft_path(slot)).refuse_if_newer()
+            self._disk.unlink(self._draft_path(slot))
+        except FileNotFoundError:
+            return ""
+        except OSError as error:
+            return f"the draft could not be removed ({error.strerror}); it will be there at the next start"
+        return ""
+
+    def _read_draft(self, path: str) -> SavedDraft | str:
+        """Return the draft in a file, or an error message."""
+        try:
+            return JsonFile(self._disk, path, _FILE_BYTES).read(_parse_draft)
+        except stored_format.NewerFormatError as error:
+            return f"{path} is left alone: {error.strerror}"
+        except OSError:
+            return f"{path} holds no draft that could be read; it is left alone"
+
+    def _write_draft(self, draft: SavedDraft) -> None:
+        path = self._draft_path(draft.slot)
+        JsonFile(self._disk, path).refuse_if_newer()
+        self._replace_file(path, json.dumps(stored_format.with_format_number(asdict(draft))).encode("ascii"))
+
+    def _draft_path(self, slot: str) -> str:
+        return f"{self.folder}/drafts/{_short_hash(slot)}.json"
+
+    # -- editor files --------------------------------------------------------------------------------------------------
+
+    def create_editor_file(self, data: bytes) -> EditorFile:
+        """Write a private file for an editor.
+
+        It gets its own folder, so that swap and backup files are removed with it.
+        """
+        editor_folder = f"{self.folder}/sheets"
+        try:
+            self._make_folder(editor_folder)
+            self._remove_orphaned_editor_files(editor_folder)
+            folder = f"{editor_folder}/{self._home.procs.pid()}-{self._home.procs.next_serial()}"
+            self._disk.mkdir(folder)
+            self._disk.write_new_file(f"{folder}/{_EDITOR_FILE_NAME}", data)
+        except OSError as error:
+            return EditorFile(fault=f"there is no file to open an editor with: {error.strerror}")
+        return EditorFile(f"{folder}/{_EDITOR_FILE_NAME}")
+
+    def collect_editor_file(self, editor_file: EditorFile) -> MessageBody:
+        """Return the text that an editor saved, and remove the file. A file that cannot be read back is kept."""
+        path = os.path.normpath(editor_file.path)
+        if path != editor_file.path or os.path.dirname(os.path.dirname(path)) != os.path.normpath(
+            f"{self.folder}/sheets"
+        ):
+            # The path may come from another process, and its folder is about to be removed.
+            return MessageBody(fault=f"this is no sheet of this engine: {editor_file.path}")
+        try:
+            data = self._read_first_bytes(editor_file.path, EDITOR_FILE_BYTES + 1)
+        except OSError as error:
+            return MessageBody(fault=f"what the editor wrote could not be read ({error.strerror}): {editor_file.path}")
+        if len(data) > EDITOR_FILE_BYTES:
+            return MessageBody(
+                fault=f"what the editor wrote is longer than {EDITOR_FILE_BYTES} bytes; it stays in {editor_file.path}"
+            )
+        self._remove_folder(os.path.dirname(editor_file.path))
+        text = data.decode("utf-8", "replace").replace("\r\n", "\n").removesuffix("\n")
+        return MessageBody(text, len(text))
+
+    def _remove_orphaned_editor_files(self, editor_folder: str) -> None:
+        """Remove the editor files of dashboards that have exited. Runs only once."""
+        if self._swept:
+            return
+        self._swept = True
+        for name in self._disk.listdir(editor_folder):
+            pid = name.partition("-")[0]
+            if pid.isdecimal() and self._home.procs.start_time(int(pid)) is None:
+                self._remove_folder(f"{editor_folder}/{name}")
+
+    def _remove_folder(self, folder: str) -> None:
+        with suppress(OSError):  # if the editor created a subfolder, the folder stays, still private
+            for name in self._disk.listdir(folder):
+                self._disk.unlink(f"{folder}/{name}")
+            self._disk.rmdir(folder)
+
+    # -- files ---------------------------------------------------------------------------------------------------------
+
+    def _make_folder(self, path: str) -> None:
+        """Create a folder and its parents, each with mode 0700."""
+        try:
+            self._disk.mkdir(path)
+        except FileExistsError:
+            return
+        except FileNotFoundError:
+            self._make_folder(os.path.dirname(path))
+            with suppress(FileExistsError):  # another dashboard created it first
+                self._disk.mkdir(path)
+        if path == self.folder:
+            self._replace_file(
+                f"{self.folder}/{former_names.HOME_FILE}", f"{self._home.path}\n".encode(errors="surrogateescape")
+            )
+
+    def _read_or_empty(self, path: str) -> bytes:
+        """Return the contents of a state file, or b"" if it is missing or unreadable."""
+        try:
+            return self._read_first_bytes(path, _FILE_BYTES)
+        except OSError:
+            return b""
+
+    def _read_first_bytes(self, path: str, count: int) -> bytes:
+        descriptor = self._disk.open(path, os.O_RDONLY)
+        try:
+            return self._disk.read_at(descriptor, count, 0)
+        finally:
+            self._disk.close(descriptor)
+
+    def _append_to_file(self, path: str, line: str) -> None:
+        descriptor = self._disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+        try:
+            self._disk.write(descriptor, line.encode())
+        finally:
+            self._disk.close(descriptor)
+
+    def _replace_file(self, path: str, data: bytes) -> None:
+        temp_path = f"{path}.{self._home.procs.pid()}.{self._home.procs.next_serial()}"
+        self._disk.replace(temp_path, path, data)
+
+
+def _hash_home_path(home: CommHome) -> str:
+    """Return the folder name for a comm home: a hash of its real path, so that symlinks to it share the folder."""
+    return _short_hash(home.disk.real_path(home.path))
+
+
+def _short_hash(text: str) -> str:
+    return hashlib.sha256(text.encode("utf-8", "surrogateescape")).hexdigest()[:16]
+
+
+def _format_mark_line(key: tuple[str, int, str]) -> str:
+    return f"{key[0]} {key[1]} {key[2]}\n"
+
+
+def _parse_mark_line(line: str) -> tuple[str, int, str] | None:
+    inbox, _, rest = line.partition(" ")
+    number, _, mark = rest.partition(" ")
+    return (inbox, int(number), mark) if inbox and mark and number.isdecimal() and len(number) < 19 else None
+
+
+def _parse_draft(fields: dict[str, Any]) -> SavedDraft:
+    slot, to, text, about, refused, at = (
+        expect_type(str, fields[key]) for key in ("slot", "to", "text", "about", "refused", "at")
+    )
+    unreached = tuple(map(str, expect_type(list, fields["left"])))
+    return SavedDraft(slot, to, text, about, refused, fields.get("to_all") is True, unreached, at)

@@ -1,0 +1,137 @@
+"""Builds the overview: the sorted agent list, with each entry's label, state and section. No I/O.
+
+Needs come first: questions, then crashes, then finished work, each oldest first. The rest is sorted by project, so that
+entries do not move when their summary or age changes.
+"""
+
+from __future__ import annotations
+
+from enum import IntEnum
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet import labels, state as rules
+from sot_tui.fleet.state import NeedReason
+from sot_tui.fleet.values import RegistryReadStatus, State
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from sot_tui.fleet.labels import AgentLabel
+    from sot_tui.fleet.user_marks import AgentMarks, UserMarks
+    from sot_tui.fleet.values import Agent, Fleet
+
+STATE_LABELS = {
+    State.BLOCKED: "Asking",
+    State.ERROR: "Failed",
+    State.LIMITED: "Limited",
+    State.INTERRUPTED: "Interrupted",
+    State.DONE: "Finished",
+    State.WORKING: "Working",
+    State.WAITING: "Waiting",
+    State.IDLE: "Idle",
+    State.SHELL: "Shell",
+    State.ELSEWHERE: "Elsewhere",
+    State.SILENT: "No status",
+    State.YOU: "You",
+    State.ENDED: "Ended",
+    State.STALE: "Offline",
+}
+"""The display name of each state."""
+_STOPPED = (NeedReason.ERROR, NeedReason.CRASHED, NeedReason.LIMITED, NeedReason.INTERRUPTED, NeedReason.UNDELIVERED)
+_URGENCY = {
+    NeedReason.BLOCKED: 0,
+    **dict.fromkeys(_STOPPED, 1),
+    NeedReason.DONE: 2,
+    NeedReason.DEAF: 3,
+    NeedReason.MAIL: 4,
+}
+_REASONS = {
+    NeedReason.BLOCKED: "it is waiting for your answer",
+    NeedReason.DONE: "it has finished",
+    NeedReason.MAIL: "you have a new message",
+    NeedReason.DEAF: "it is offline and has unread messages",
+}
+_BUSY = (State.WORKING, State.WAITING)
+
+
+class ListSection(IntEnum):
+    """A section of the agent list. The member names are the values of the `is:` filter."""
+
+    NEEDS = 0
+    WORKING = 1
+    QUIET = 2
+
+
+SortKey = tuple[ListSection, int, float, str, str]
+
+
+class AgentListEntry(NamedTuple):
+    agent: Agent
+    label: AgentLabel
+    state: State
+    why: NeedReason | None
+    """Why the agent needs the user, if it does."""
+    mark: AgentMarks
+    sort_key: SortKey
+
+    @property
+    def name(self) -> str:
+        """The name by which commands address this agent."""
+        return self.label.name
+
+
+class Overview(NamedTuple):
+    """All list entries by key, in display order."""
+
+    entries: Mapping[str, AgentListEntry]
+    needs: int
+    """The number of agents that need the user. Messages to the user are counted separately."""
+
+
+identity = labels.stable_key
+
+
+def build_overview(fleet: Fleet, marks: UserMarks, now: float) -> Overview:
+    entries = []
+    for agent in rules.list_agents(fleet):
+        mark = marks.for_agent(identity(fleet, agent))
+        state, need = rules.get_state(fleet, agent, now), rules.get_need(fleet, agent, now)
+        why = need.why if need else None
+        if mark.unseen and why is None and state not in _BUSY and not rules.is_snoozed(fleet, agent):
+            state, why = State.DONE, NeedReason.DONE
+        # NUL sorts first, which keeps a repository next to its worktrees.
+        project = labels.project_name(fleet, agent).casefold().replace("/", "\0")
+        if why is not None:
+            sort_key = (ListSection.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, agent.handle)
+        else:
+            rank = 2 if state is State.YOU else -1 if state is State.LIMITED else int(not mark.pinned)
+            sort_key = (ListSection.WORKING if state in _BUSY else ListSection.QUIET, rank, 0.0, project, agent.handle)
+        entries.append(AgentListEntry(agent, labels.build_label(fleet, agent, marks), state, why, mark, sort_key))
+    entries.sort(key=lambda entry: entry.sort_key)
+    return Overview({entry.agent.handle: entry for entry in entries}, count_needing_user(entries))
+
+
+def count_needing_user(entries: Iterable[AgentListEntry]) -> int:
+    return sum(entry.why is not None and entry.why is not NeedReason.MAIL for entry in entries)
+
+
+def describe_need(why: NeedReason) -> str:
+    return _REASONS.get(why, why.value)
+
+
+def format_needs_count(count: int) -> str:
+    """Format a count as "2 need you", or "Nobody needs you"."""
+    return f"{count} need{'s' if count == 1 else ''} you" if count else "Nobody needs you"
+
+
+def format_window_title(fleet: Fleet, overview: Overview) -> str:
+    """Return the terminal window's title: the host, and the numbers of needs, messages and working agents."""
+    name = f"sot {fleet.host}".rstrip()
+    if fleet.registry.reading is RegistryReadStatus.NOT_YET:
+        return name
+    if fleet.registry.reading is RegistryReadStatus.UNREADABLE:
+        return f"{name}: the address book cannot be read"
+    working = sum(entry.sort_key[0] is ListSection.WORKING for entry in overview.entries.values())
+    mail = fleet.get_mail(fleet.operator).unseen_count
+    suffix = (f", {mail} message{'s' * (mail > 1)}" if mail else "") + (f", {working} working" if working else "")
+    return f"{name}: {format_needs_count(overview.needs).lower()}{suffix}"

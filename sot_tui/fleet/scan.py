@@ -1,0 +1,199 @@
+"""Reads the comm home's registry, inboxes and registry lock into fleet values.
+
+The engine scans repeatedly and a verb scans once. Both use these functions, so `sot-tui list --json` and the dashboard
+cannot disagree. A scan moves no cursor, takes no registry lock and writes nothing. Counting mail holds a shared lock on
+the inbox while reading it.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from types import MappingProxyType
+
+from sot_tui.agents import report
+from sot_tui.agents.sessions import handle_links
+from sot_tui.agents.sessions.discovery import SessionScanner
+from sot_tui.base import paths
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.comm import inbox, lock_inspection, names, registry
+from sot_tui.comm.lock_files import LockFileState
+from sot_tui.comm.registry import Registry, RegistryReadFailed
+from sot_tui.fleet import from_registry, session_matching, snoozes, unopened_mail, wake_reasons
+from sot_tui.fleet.values import (
+    STUCK_LOCK_SECS,
+    Fleet,
+    LockPhase,
+    LockState,
+    Mail,
+    MailCountStatus,
+    RowSnapshot,
+    ServiceFailure,
+    merge_lock_inspection,
+)
+from sot_tui.wire import endpoints
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import Any
+
+    from sot_tui.base.config import Config
+    from sot_tui.comm.home import CommHome
+
+COUNT_WAIT_SECS = 0.2
+"""How long counting waits for an inbox that is being written. The next scan retries."""
+LOCK_RECHECK_SECS = 0.1
+"""The delay before the registry lock is rechecked, to rule out a brief write."""
+
+ROWS_TIMEOUT_SECS = 2.0
+"""The timeout for listing the local daemon's rows. A healthy daemon answers in milliseconds."""
+
+_NO_DAEMON = "no daemon runs, so the agents' status may be out of date; open sot-tui, or start one with: sotd run"
+
+_PHASES = {
+    LockFileState.FREE: LockPhase.FREE,
+    LockFileState.HELD: LockPhase.HELD,
+    LockFileState.OLDER_VERSION: LockPhase.OLDER_VERSION,
+    LockFileState.UNPARSABLE: LockPhase.UNPARSABLE,
+    LockFileState.UNREADABLE: LockPhase.UNREADABLE,
+}
+
+
+def read_registry_lock(home: CommHome) -> LockState:
+    return to_lock_state(home, lock_inspection.inspect_lock(home))
+
+
+def to_lock_state(home: CommHome, inspection: lock_inspection.LockSnapshot) -> LockState:
+    """Convert the result of inspecting the registry lock to a `LockState`."""
+    record = inspection.record
+    return LockState(
+        _PHASES[inspection.state],
+        record=record.line.rstrip("\n") if record else "",
+        holder=f"{record.name} pid {record.pid} start {record.start}" if record else "",
+        age_s=inspection.age_s,
+        dead=inspection.provable,
+        verdict=inspection.verdict,
+        recovery=inspection.recovery,
+        looked_at=home.clock.now(),
+    )
+
+
+def count_mail(home: CommHome, handle: str, *, locked: bool = True) -> Mail:
+    """Count a handle's unread mail. A failure is reported in `Mail.trust`, never as a count of 0.
+
+    Locking creates the lock file if it is missing. Without it, a line that a writer later rolls back may be counted.
+    """
+    result = inbox.count_unread(home, handle, None if locked else "", COUNT_WAIT_SECS)
+    if isinstance(result, inbox.UnreadCount):
+        return Mail(MailCountStatus.COUNTED, result.unread, result.oldest, total=result.total)
+    if isinstance(result, inbox.InboxBusy):
+        return Mail(MailCountStatus.BUSY, words=result.message)
+    return Mail(MailCountStatus.FAULT, words=result.why)
+
+
+def read_fleet(home: CommHome, environ: Mapping[str, str], settings: Config) -> Fleet | RegistryReadFailed:
+    """Read the whole fleet once, as the dashboard would show it, or return the error if the registry is unreadable.
+
+    Raises Misuse for an invalid environment variable, and Refused if the machine has no host name.
+    """
+    from sot_tui.fleet import open_questions  # noqa: PLC0415  (not needed for the first frame)
+
+    snapshot = registry.read(home)
+    if isinstance(snapshot, RegistryReadFailed):
+        return snapshot
+    scanned, unopened = (
+        read_agent_states(home, environ, settings, snapshot),
+        unopened_mail.read(home, paths.tui_state_folder(environ)),
+    )
+    handles = filter(names.is_file_safe, scanned.agents)
+    counts = {
+        name: unopened_mail.add_unopened_count(count_mail(home, name), unopened.get(name, ())) for name in handles
+    }
+    if (operator := scanned.operator) in counts:
+        counts[operator] = open_questions.add_open_questions(
+            home, operator, counts[operator], unopened.get(operator, ()), counts
+        )
+    return scanned._replace(
+        mail=MappingProxyType(counts),
+        lock=_read_lock_with_recheck(home),
+        aside=snoozes.read(home, environ).by_handle,
+        unwoken=MappingProxyType(wake_reasons.read(home, environ)),
+    )
+
+
+def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Config, snapshot: Registry) -> Fleet:
+    """Read only what determines agents' states: registry entries, rows and sessions. Raises like `read_fleet`."""
+    from sot_tui.fleet import open_questions, prompts, queue_file, state as rules  # noqa: PLC0415  (as above)
+
+    scanned = from_registry.build_fleet(home, environ, settings, snapshot)
+    if scanned.operator in scanned.agents:
+        scanned = scanned._replace(
+            mail={scanned.operator: open_questions.add_open_questions(home, scanned.operator, Mail(), (), ())}
+        )
+    daemon_rows, machine = (
+        fetch_rows(home, environ, scanned.host),
+        SessionScanner(home, environ, settings.get_str("agent_folders")),
+    )
+    try:
+        sessions, linked = machine.scan_sessions(), handle_links.read_links(home, environ, scanned.agents)
+    finally:
+        machine.close()
+    try:
+        queues, queue_error = queue_file.read(home, environ).queues, ""
+    except OSError as error:
+        queues, queue_error = {}, f"the queued prompts could not be read: {error.strerror}"
+    errors = {
+        "prompts": queue_error,
+        "rows": "the daemon did not list its agents, so they are missing here" if daemon_rows is None else "",
+        "sessions": machine.error,
+        "daemon": _NO_DAEMON if daemon_rows == () and _has_local_rows(environ, scanned) else "",
+    }
+    faults = tuple(ServiceFailure(service, message, home.clock.now()) for service, message in errors.items() if message)
+    scanned = scanned._replace(rows={row.id: row for row in daemon_rows or ()}, links=linked, faults=faults)
+    scanned = scanned._replace(sessions=session_matching.match_sessions(scanned, sessions, linked, home.clock.now()))
+    lines = {prompts.queue_key(scanned, agent): agent.handle for agent in rules.list_agents(scanned)} if queues else {}
+    return scanned._replace(
+        queues={key: queue.to_prompt_queue(line=lines.get(key, "")) for key, queue in queues.items()}
+    )
+
+
+def fetch_rows(home: CommHome, environ: Mapping[str, str], host: str) -> tuple[RowSnapshot, ...] | None:
+    """Request the local daemon's rows. Returns () if no daemon runs, and None if it gives no usable answer."""
+    endpoint = endpoints.find_running_engine(home, environ)
+    if not endpoint:
+        return ()
+    from sot_tui.wire import client as wire  # noqa: PLC0415  (only needed if a daemon is running)
+
+    caller = wire.client_identity(environ, host, "", home.path)
+    for op, key, parse_row in (("tui.rows", "rows", _parse_row), ("workspace.list", "workspaces", _parse_legacy_row)):
+        answer = wire.send_request(home.clock, endpoint, caller, op, {}, ROWS_TIMEOUT_SECS)
+        if isinstance(answer, wire.NoResponse):
+            break
+        with suppress(LookupError, TypeError, AttributeError):
+            return tuple(map(parse_row, answer.payload[key]))
+    return None
+
+
+def _has_local_rows(environ: Mapping[str, str], scanned: Fleet) -> bool:
+    """Return whether any registered agent is in a row whose capsule socket exists on this machine."""
+    row_ids = (agent.workspace_id for agent in scanned.agents.values() if names.is_file_safe(agent.workspace_id))
+    return any(os.path.exists(paths.capsule_socket_path(paths.row_folder(environ, row))) for row in row_ids)
+
+
+def _parse_row(payload: Any) -> RowSnapshot:
+    row = RowSnapshot(*payload[: len(RowSnapshot._fields)])
+    return row._replace(report=report.report_from_json(row.report), screen=report.report_from_json(row.screen))
+
+
+def _parse_legacy_row(payload: Any) -> RowSnapshot:
+    keys = ("workspace_id", "slug", "label", "project_root", "agent", "phase", "agent_name")
+    return RowSnapshot._make(str(payload[key]) for key in keys)
+
+
+def _read_lock_with_recheck(home: CommHome) -> LockState:
+    """Inspect the registry lock, and recheck if it looks stuck, to rule out a brief write."""
+    state = merge_lock_inspection(LockState(), read_registry_lock(home), home.clock.monotonic())
+    if state.phase is LockPhase.FREE or state.age_s < STUCK_LOCK_SECS:
+        return state
+    home.clock.sleep(LOCK_RECHECK_SECS)
+    return merge_lock_inspection(state, read_registry_lock(home), home.clock.monotonic())

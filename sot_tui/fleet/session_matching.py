@@ -1,0 +1,112 @@
+"""Matches each session to a list entry: its row's, its handle's, or a new one. No I/O.
+
+A handle's link identifies its session. Without a matching link (no hooks, and a new session id since the join), a
+session that is alone in its project belongs to that project's only live handle, since it would act as that handle. A
+session in a container cannot be traced to its row by pid, so it is matched by conversation id, or else by folder and
+time.
+"""
+
+from __future__ import annotations
+
+from sot_tui.agents.sessions.session import BY_SERVER
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet import prompts, state as rules
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from sot_tui.agents.sessions.handle_links import HandleLink
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.fleet.values import Fleet, RowSnapshot
+
+_SKEW_SECS = 10.0
+"""The largest expected delay between an agent's session file and its terminal reporting the same change."""
+
+
+def match_sessions(
+    fleet: Fleet, sessions: Iterable[Session], links: Mapping[str, HandleLink], now: float
+) -> dict[str, Session]:
+    """Return the sessions keyed by the list entry that each belongs to."""
+    newest = sorted(sessions, key=lambda item: (item.elsewhere, -item.report.since))
+    if not newest:
+        return {}
+    local_agents = [
+        item for item in fleet.agents.values() if rules.is_local(fleet, item) and item.handle != fleet.operator
+    ]
+    rows = {*fleet.rows, *(item.workspace_id for item in local_agents if item.workspace_id)}
+    rowless = sorted((item for item in local_agents if not item.workspace_id), key=lambda item: item.joined)
+    linked = {links[item.handle].session: item.handle for item in rowless if item.handle in links}
+    by_process = {
+        (link.session, link.pid): item.handle for item in rowless if (link := links.get(item.handle)) and link.pid
+    }
+    # If a conversation is open twice, the handle stays with the process that joined under it.
+    taken = {by_process.get((session.id, session.pid)) for session in newest}
+    linked = {session_id: handle for session_id, handle in linked.items() if handle not in taken}
+    matched: dict[str, Session] = {}
+    unmatched: list[Session] = []
+    for session in newest:
+        handle = by_process.get((session.id, session.pid)) or linked.get(session.id, "")
+        key = rules.row_key(session.row) if session.row in rows else handle
+        if key and key not in matched and not session.elsewhere:
+            matched[key] = session
+        else:
+            unmatched.append(session)
+    if any(session.elsewhere for session in unmatched):
+        conversations = {item.workspace_id: links[item.handle].session for item in local_agents if item.handle in links}
+        for row, session in _match_container_sessions(fleet, matched, unmatched, conversations, now):
+            unmatched.remove(session)
+            if not rules.describe_row_end(row):  # a killed container leaves its session file behind
+                matched[rules.row_key(row.id)] = session._replace(row=row.id)
+    available = [
+        item for item in rowless if item.handle not in matched and item.root and rules.is_live(fleet, item, now)
+    ]
+    available = [item for item in available if item.handle not in links or not links[item.handle].gone]
+    for session in sorted(unmatched, key=lambda item: item.pid):
+        handles = [item.handle for item in available if item.root == session.folder]
+        if session.door == BY_SERVER:  # on a shared server, a linked handle belongs to its thread only
+            handles = [handle for handle in handles if handle not in links or not links[handle].session]
+        alone = sum(other.folder == session.folder for other in unmatched) == 1 and not session.elsewhere
+        key = handles[0] if alone and len(handles) == 1 else rules.session_key(session)
+        matched[f"{key}:{session.pid}" if key in matched else key] = session  # one conversation may be open twice
+    return dict(sorted(matched.items()))
+
+
+def _match_container_sessions(
+    fleet: Fleet, matched: Mapping[str, Session], unmatched: list[Session], conversations: Mapping[str, str], now: float
+) -> list[tuple[RowSnapshot, Session]]:
+    """Pair rows that have no session with sessions in containers. `conversations` maps row ids to conversation ids."""
+    rows = [row for row in fleet.rows.values() if rules.row_key(row.id) not in matched]
+    candidates = [
+        (session.id != conversations.get(row.id), abs(session.report.since - row.report.since), row, session)
+        for session in unmatched
+        if session.elsewhere
+        for row in rows
+        if _could_run_in_row(fleet, row, session, conversations.get(row.id, ""), now)
+    ]
+    pairs: list[tuple[RowSnapshot, Session]] = []
+    for *_, row, session in sorted(candidates, key=lambda candidate: candidate[:2]):
+        if all(row is not paired_row and session is not paired for paired_row, paired in pairs):
+            pairs.append((row, session))
+    return pairs
+
+
+def _could_run_in_row(fleet: Fleet, row: RowSnapshot, session: Session, conversation: str, now: float) -> bool:
+    """Return whether a session in a container could be the one running in `row`.
+
+    A wrong match would hide a session, so a session that waits for an answer while the row does not is never matched by
+    folder.
+    """
+    report = session.report
+    if rules.describe_row_end(row):
+        return session.id == conversation and report.since <= row.since + _SKEW_SECS
+    if session.id == conversation:
+        return True
+    if not row.report.state or session.agent not in {prompts.agent_kind_in_row(row), row.runs}:
+        return False
+    if report.is_blocked and not (row.report.is_blocked or row.screen.is_blocked) and now > report.since + _SKEW_SECS:
+        return False
+    earlier = fleet.sessions.get(rules.row_key(row.id))
+    if earlier and not earlier.elsewhere:  # the agent runs locally and has just removed its file
+        return False
+    folders = {row.root, row.folder, earlier.folder if earlier else ""} - {""}
+    return session.folder in folders and report.since >= row.report.since - _SKEW_SECS

@@ -1,0 +1,68 @@
+"""Stores snoozed needs in a file under the state root, outside the comm home.
+
+The file is one JSON object: comm home path, then handle, then the need's facts when it was snoozed
+(`fleet.values.Snooze`). It is replaced atomically. If it is unreadable, nothing counts as snoozed, so no need stays
+hidden. It is then never overwritten, because it may hold the user's data.
+"""
+
+from __future__ import annotations
+
+from types import MappingProxyType
+
+from sot_tui.base import paths
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.json_file import JsonFile
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet.values import Snooze
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+
+FILE_LIMIT = 1 << 22
+"""The maximum file size in bytes. One snooze takes about 100."""
+
+
+class StoredSnoozes(NamedTuple):
+    """The snoozed needs of one comm home."""
+
+    by_handle: Mapping[str, Snooze]
+    error: str = ""
+    """Why the file could not be read; empty if it was read or does not exist."""
+
+
+def read(home: CommHome, environ: Mapping[str, str]) -> StoredSnoozes:
+    """Read this comm home's snoozed needs."""
+    try:
+        stored = _snooze_file(home, environ).load(lambda fields: fields.get(home.path), None)
+    except UnreadableError as error:
+        return StoredSnoozes(MappingProxyType({}), error.message)
+    parsed = {handle: _parse_snooze(snooze) for handle, snooze in stored.items()} if isinstance(stored, dict) else {}
+    return StoredSnoozes(MappingProxyType({handle: snooze for handle, snooze in parsed.items() if snooze is not None}))
+
+
+def write(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, Snooze]) -> str:
+    """Store this comm home's snoozes, preserving those of others. Returns an error message, or "" on success."""
+    file = _snooze_file(home, environ)
+    try:
+        by_home: dict[str, object] = file.load(dict, {})
+        by_home[home.path] = {handle: snooze._asdict() for handle, snooze in by_handle.items()}
+        file.save({home_path: snoozes for home_path, snoozes in by_home.items() if snoozes})
+    except UnreadableError as error:
+        return error.message
+    return ""
+
+
+def _snooze_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
+    return JsonFile(home.disk, paths.snooze_file(environ), FILE_LIMIT)
+
+
+def _parse_snooze(stored: object) -> Snooze | None:
+    if not isinstance(stored, dict):
+        return None
+    snooze = Snooze(
+        stored.get("state", ""), stored.get("status_at", ""), stored.get("unread", 0), stored.get("oldest", "")
+    )
+    texts = (snooze.state, snooze.status_at, snooze.oldest)
+    return snooze if all(isinstance(text, str) for text in texts) and type(snooze.unread) is int else None

@@ -1,0 +1,173 @@
+"""Detects state changes and usage limits on this machine that have not been reported yet. No I/O.
+
+Evidence of one change can arrive from several sources, at different times, and again after a restart. It is reported
+only once.
+"""
+
+from __future__ import annotations
+
+from sot_tui.agents import catalog
+from sot_tui.agents.report import SCREEN, TITLE
+from sot_tui.agents.sessions import claude_files
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import sanitize
+from sot_tui.fleet import labels, state as rules, usage
+from sot_tui.fleet.evidence import NO_REASON, REGISTRY
+from sot_tui.fleet.values import State
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator, Mapping
+
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.fleet.evidence import StateVerdict
+    from sot_tui.fleet.values import Agent, Fleet
+
+SESSION_FILES_SERVICE = "agents' files"
+"""The service name under which a failure to read sessions is reported. Sessions are then missing, but have not ended.
+"""
+SETTLE_SECS = 6.0
+"""How long a failed agent is given to record the reason and the limit's reset time."""
+_LIMIT_SECS = 3600.0
+"""How long a limit counts as new, and the assumed duration of a limit whose reset time is unknown."""
+_UNSETTLED = (NO_REASON, catalog.DEFAULT.vague)
+"""Placeholder summaries that a usage limit may have before the details arrive."""
+_REPEATS = (State.BLOCKED, State.ERROR, State.DONE)
+"""States that can occur twice in a row, such as two questions or two finished turns."""
+
+
+class UsageLimitNotice(NamedTuple):
+    """A usage limit to report. The caller stores `key` to avoid reporting it again."""
+
+    key: str
+    first_agent: Agent
+    title: str
+    message: str
+
+
+def find_new_limits(fleet: Fleet, now: float, reported_keys: Collection[str]) -> Iterator[UsageLimitNotice]:
+    """Yield the usage limits not reported yet.
+
+    An agent that stops before a reported limit resets is part of that limit.
+    """
+    for plan, stopped in rules.limited_agents_by_plan(fleet, now).items():
+        agent, verdict = stopped[0]
+        since, prefix = verdict.since or 0.0, f"limit:{plan.agent}:{plan.account!a}"
+        ends = (
+            end for name, _, end in (key.rpartition(":") for key in reported_keys) if name == prefix and end.isdecimal()
+        )
+        is_due = not plan.host and SETTLE_SECS <= now - since < _LIMIT_SECS
+        if is_due and all(float(end) < since for end in ends):
+            end = max(verdict.until or since + _LIMIT_SECS, since + 60)
+            names = labels.display_name(fleet, agent) + (f" and {len(stopped) - 1} more" if stopped[1:] else "")
+            message = f"{names}: {usage.format_limit_summary(verdict.until, verdict.summary, now)}"
+            yield UsageLimitNotice(
+                f"{prefix}:{end:.0f}", agent, f"{sanitize(plan.name, 64)} limit reached", sanitize(message, 300)
+            )
+
+
+class StateChange(NamedTuple):
+    """An agent's transition to a new state."""
+
+    agent: Agent
+    state: State
+    previous: State | None
+    fleet: Fleet | None = None
+    """For a session that has ended and left the list, the last fleet that contained it."""
+
+
+def _is_summary_pending(verdict: StateVerdict, session: Session | None) -> bool:
+    """Return whether an agent has reported a state but has not yet written the accompanying text."""
+    if verdict.summary in _UNSETTLED:
+        return True
+    if session is None or not session.transcript:
+        return False
+    if verdict.state is State.DONE:
+        return not session.finished
+    return verdict.state is State.BLOCKED and verdict.summary in claude_files.DIALOGS
+
+
+class StateChangeTracker:
+    """Detects state changes of local agents by comparing successive fleets. Earlier changes are ignored."""
+
+    def __init__(self, fleet: Fleet, now: float, rows: Collection[str]) -> None:
+        self._started_at, self._unread_rows = now, set(rows)
+        """Rows whose screens have not been read yet. A dialog found there may predate tracking."""
+        self._last: dict[str, StateVerdict] = {}
+        self._signatures: dict[str, dict[State, tuple[float | None, str]]] = {}
+        self._limits: set[str] = set()
+        self._fleet = fleet
+        self._ended_handles: set[str] = set()
+        """Handles whose session end was already reported. The registry may reflect it later."""
+        self.detect_changes(fleet, now)
+
+    def detect_changes(self, fleet: Fleet, now: float) -> list[StateChange]:
+        """Return the changes since the last call."""
+        changes, last, dates = [], self._last, self._signatures
+        self._last, self._signatures = {}, {}
+        for agent in rules.list_agents(fleet):
+            row, session = rules.find_row(fleet, agent), rules.find_session(fleet, agent)
+            if not rules.is_local(fleet, agent) or agent.handle == fleet.operator or (row and row.beside):
+                continue
+            # An agent's key changes when it joins, but its row and session do not.
+            keys = list(filter(None, (row and row.id, agent.handle, session and f"{session.id}:{session.pid}")))
+            known_key = next((key for key in keys if key in last), "")
+            previous, seen_states, verdict = (
+                last.get(known_key),
+                dates.get(known_key, {}),
+                rules.get_verdict(fleet, agent, now),
+            )
+            if _is_summary_pending(verdict, session) and now - (verdict.since or 0.0) < SETTLE_SECS:
+                verdict = previous or verdict._replace(state=State.SILENT)
+            is_old = verdict.source == SCREEN and row is not None and row.id in self._unread_rows
+            signature = (verdict.since, verdict.summary)
+            # Registry timestamps have one-second resolution, so an equal time may still be a new change.
+            is_repeat = seen_states.get(verdict.state) == signature and verdict.source != REGISTRY
+            has_left = (
+                not row
+                and not session
+                and (agent.handle in self._ended_handles or agent.handle in self._fleet.sessions)
+            )
+            is_reported = verdict.state is State.ENDED and has_left
+            if not is_old and not is_repeat and not is_reported and self._is_change(previous, verdict):
+                changes.append(StateChange(agent, verdict.state, previous.state if previous else None))
+            self._last |= dict.fromkeys(keys, verdict)
+            self._signatures |= dict.fromkeys(keys, seen_states | {verdict.state: signature})
+        changes += self._detect_ended_sessions(fleet, last)
+        self._fleet, self._ended_handles = fleet, (self._ended_handles & fleet.agents.keys()) - fleet.sessions.keys()
+        self._unread_rows -= {row.id for row in fleet.rows.values() if row.screen.source}
+        for limit in list(find_new_limits(fleet, now, self._limits)):
+            self._limits.add(limit.key)
+            if (rules.get_verdict(fleet, limit.first_agent, now).since or 0.0) >= self._started_at:
+                changes.append(StateChange(limit.first_agent, State.LIMITED, None))
+        return changes
+
+    def _detect_ended_sessions(self, fleet: Fleet, last: Mapping[str, StateVerdict]) -> Iterator[StateChange]:
+        """Yield a change for each session outside our terminals that has ended.
+
+        A session does not count if its process has only switched to another session.
+        """
+        if fleet.sessions is self._fleet.sessions or any(error.duty == SESSION_FILES_SERVICE for error in fleet.faults):
+            return
+        running = {key for session in fleet.sessions.values() for key in (session.id, session.pid) if key}
+        for key, session in self._fleet.sessions.items():
+            agent = None if session.id in running or session.pid in running else rules.find_agent(self._fleet, key)
+            if agent and agent.handle in last and not rules.find_row(self._fleet, agent):
+                self._ended_handles.add(agent.handle)
+                yield StateChange(agent, State.ENDED, last[agent.handle].state, self._fleet)
+
+    def _is_change(self, previous: StateVerdict | None, verdict: StateVerdict) -> bool:
+        began = int(self._started_at) if verdict.source == REGISTRY else self._started_at
+        if verdict.state is State.LIMITED or (verdict.since or 0.0) < began:
+            return False
+        if previous is None or previous.state is not verdict.state:
+            return True
+        same_source = (previous.source, previous.fact) == (verdict.source, verdict.fact) and verdict.source not in {
+            SCREEN,
+            TITLE,
+        }
+        return (
+            same_source
+            and verdict.state in _REPEATS
+            and verdict.since != previous.since
+            and verdict.summary != previous.summary
+        )

@@ -1,0 +1,94 @@
+"""The user's display preferences (names, pins, notes, theme), stored in one file under the state root.
+
+Dashboard windows share the file, so each change is a read-modify-write under a lock. An unreadable file is never
+overwritten, and unknown keys are preserved.
+"""
+
+from __future__ import annotations
+
+from types import MappingProxyType
+
+from sot_tui.base import paths
+from sot_tui.base.json_file import DamagedFileError, JsonFile, expect_type
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+
+SCREEN = ":screen"
+"""The key for dashboard-wide preferences. No agent has this key."""
+
+
+class AgentMarks(NamedTuple):
+    """The name, note and flags that the user has set on one agent."""
+
+    name: str = ""
+    note: str = ""
+    pinned: bool = False
+    unseen: bool = False
+    """The user has marked the agent's finished work as unseen again."""
+
+
+class UserMarks(NamedTuple):
+    """All of the user's marks, by agent key."""
+
+    by_key: Mapping[str, Mapping[str, object]] = MappingProxyType({})
+    error: str = ""
+    """Why the marks could not be read or saved."""
+
+    def for_agent(self, key: str) -> AgentMarks:
+        fields = self.by_key.get(key)
+        if fields is None:
+            return _NO_MARKS
+        return AgentMarks(
+            self.get_string("name", key),
+            self.get_string("note", key),
+            fields.get("pinned") is True,
+            fields.get("unseen") is True,
+        )
+
+    def get_string(self, name: str, key: str = SCREEN) -> str:
+        """Return a string-valued mark, or "" if it is missing or not a string."""
+        value = self.by_key.get(key, {}).get(name)
+        return value if isinstance(value, str) else ""
+
+    def with_values(self, key: str, values: Mapping[str, object]) -> UserMarks:
+        """Return a copy with `values` merged into the marks for `key`. Empty values are dropped."""
+        merged = {name: value for name, value in {**self.by_key.get(key, {}), **values}.items() if value}
+        return UserMarks({name: fields for name, fields in {**self.by_key, key: merged}.items() if fields})
+
+
+_NO_MARKS = AgentMarks()
+
+
+class MarksFile:
+    """Reads and updates `marks.json`."""
+
+    def __init__(self, home: CommHome, environ: Mapping[str, str]) -> None:
+        self.path = f"{paths.tui_state_folder(environ)}/marks.json"
+        self._file = JsonFile(home.disk, self.path)
+
+    def read(self) -> UserMarks:
+        try:
+            return self._file.read(
+                lambda fields: UserMarks({key: expect_type(dict, value) for key, value in fields["marks"].items()})
+            )
+        except FileNotFoundError:
+            return UserMarks()
+        except DamagedFileError:
+            return UserMarks(error=f"{self.path} is damaged; move it away to save names and notes again")
+        except OSError as error:
+            return UserMarks(error=f"{self.path} could not be read: {error.strerror}")
+
+    def update(self, key: str, values: Mapping[str, object]) -> str:
+        """Merge `values` into the stored marks for `key`. Returns an error message, or "" on success."""
+        try:
+            with self._file.locked():
+                marks = self.read()
+                if not marks.error:
+                    self._file.write({"marks": marks.with_values(key, values).by_key})
+        except OSError as error:
+            return f"{self.path} could not be written: {error.strerror}"
+        return marks.error

@@ -1,0 +1,143 @@
+"""Looks up a past turn in git: its project, other files that it changed, and whether they were merged.
+
+Git is queried once per folder and branch. A deleted branch counts as merged only if there is evidence of the merge.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from contextlib import suppress
+from functools import partial
+
+from sot_tui.base.errors import SotError, UnreadableError
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.work import checkout, git, remove_worktree
+from sot_tui.work.merge import dry_run
+
+MERGED, NOT_MERGED, UNKNOWN = "merged", "not merged", "not known"
+COMMITTED, NOT_COMMITTED = "committed", "not committed"
+
+
+class _LoggedCommit(NamedTuple):
+    id: str
+    at: int
+    origin: str
+    """The author time and subject, which identify the commit even after a rebase."""
+    paths: list[str]
+
+
+def locate_removed_worktree(folder: str) -> tuple[str, str]:
+    """For a folder in a deleted worktree, return the worktree's path and its repository's. Otherwise two empty strings.
+
+    They are inferred from where sot-tui and Claude Code create worktrees.
+    """
+    match = re.match(r"(/.*)/\.claude/worktrees/[^/]+|(.*)/worktrees(/[^/]+?)-wt-[^/]+", folder)
+    if match and not os.path.isdir(folder) and os.path.isdir(repository := "".join(match.groups(""))):
+        return match[0], repository
+    return "", ""
+
+
+class BranchHistory:
+    """The commits and uncommitted files of one branch since a given time, used to tell whether a turn was merged."""
+
+    def __init__(self, folder: str, name: str, since: float) -> None:
+        removed_top, repository = locate_removed_worktree(folder)
+        self.top, self.project = removed_top or folder, repository or folder
+        self._base, self._state = "", UNKNOWN
+        self._dirty: dict[str, float] = {}
+        self._commits: list[_LoggedCommit] = []
+        self._own_commits: list[_LoggedCommit] = []
+        self._unmerged: set[str] = set()
+        try:
+            work_tree = checkout.find_checkout(self.project)
+            self.top, self.project = removed_top or work_tree.top, git.find_repository(work_tree.top).project
+            if not removed_top and name in {"", "HEAD", work_tree.branch}:
+                name = work_tree.branch
+                self._load_uncommitted_files()
+            self._base = work_tree.base or work_tree.branch
+            self._state = self._load_commits(work_tree.top, name, f"--since=@{int(since)}")
+        except SotError as error:
+            self._commits, self._state = [], "" if error.message == checkout.NO_REPOSITORY else UNKNOWN
+
+    def _load_uncommitted_files(self) -> None:
+        for entry in _run_git(self.top, "status", "--porcelain", "-z", "--no-renames", "-uall").split("\0")[:-1]:
+            self._dirty[entry[3:]] = 0
+            with suppress(OSError):
+                self._dirty[entry[3:]] = int(os.lstat(f"{self.top}/{entry[3:]}").st_mtime)
+
+    def _load_commits(self, top: str, name: str, since: str) -> str:
+        """Load the branch's commits, and return the merge status of the branch as a whole."""
+        refs = _run_git(top, "for-each-ref", "--format=%(refname)", "refs/heads", remove_worktree.SQUASHED_REFS).split(
+            "\n"
+        )
+        ref, base = f"refs/heads/{name}", f"refs/heads/{self._base}"
+        squashed = [item for item in refs if item.rpartition("/")[0] == f"{remove_worktree.SQUASHED_REFS}/{name}"]
+        if ref in refs:
+            self._commits = _list_commits(top, since, ref, *squashed)
+            self._own_commits = _list_commits(top, since, "-g", "--grep-reflog=^commit", ref)
+        if name == self._base:
+            self._base = ""
+            return ""
+        merges = _find_merge_ranges(top, name, base, since) + [f"{base}..{item}" for item in squashed]
+        if ref not in refs:
+            self._commits = self._own_commits = [
+                commit for item in merges for commit in _list_commits(top, since, item)
+            ]
+            return MERGED if merges else UNKNOWN
+        # Exclude commits that came from the base: they may touch the same files, and are always merged.
+        ahead = set(_run_git(top, "rev-list", ref, *squashed, "--not", base, "--").split())
+        own_origins = {item.origin for item in self._own_commits}
+        self._commits = [item for item in self._commits if item.id in ahead or item.origin in own_origins]
+        tips = dry_run.find_squashed_tips(partial(git.output, top), base, ref)  # squashed, but not cleaned up yet
+        self._unmerged = set(_run_git(top, "rev-list", ref, "--not", base, *squashed, *tips, "--").split())
+        return NOT_MERGED if self._unmerged else MERGED if merges or tips else ""
+
+    def classify_turn(self, edited: tuple[str, ...], began: float, ended: float) -> tuple[tuple[str, ...], str]:
+        """Return the files that a turn changed, and their merge status ("" if there is nothing to merge)."""
+        files = {path.removeprefix(f"{self.top}/") for path in edited}
+        files |= {path for path, modified_at in self._dirty.items() if began <= modified_at <= ended}
+        files |= {path for commit in self._own_commits if began <= commit.at <= ended for path in commit.paths}
+        first_commits = {
+            path: commit.id for commit in self._commits if commit.at >= began for path in commit.paths if path in files
+        }
+        state = self._state
+        if any(path not in first_commits or 0 < self._dirty[path] <= ended for path in files & self._dirty.keys()):
+            state = NOT_COMMITTED
+        elif first_commits:
+            state = (
+                (MERGED if self._unmerged.isdisjoint(first_commits.values()) else NOT_MERGED)
+                if self._base
+                else COMMITTED
+            )
+        elif files and state == MERGED:
+            state = UNKNOWN  # the branch was merged without them
+        return tuple(sorted(files)), state
+
+
+def _run_git(folder: str, *args: str) -> str:
+    result = git.run(folder, "-c", "log.showSignature=false", *args)
+    if not result.ok:
+        raise UnreadableError(result.error)
+    return os.fsdecode(result.out)
+
+
+def _find_merge_ranges(top: str, name: str, base: str, since: str) -> list[str]:
+    """Return the commit range of each merge of the branch into `base`. Fast-forwards appear only in the reflog."""
+    output = _run_git(top, "log", "-g", "-n5000", "--format=%H %gs", base, "--")
+    fast_forwards = re.findall(rf"(?m)^(\w+) merge {re.escape(name)}(?::.*)?\n(?=(\w+))", output)
+    output = _run_git(top, "log", "--merges", since, "--format=%P %s", base, "--")
+    merges = re.findall(rf"(?m)^(\w+) (\w+) Merge (?:branch '|pull request [^/\n]+/){re.escape(name)}(?:'|$)", output)
+    return [f"{old}..{new}" for new, old in fast_forwards] + [f"{old}..{new}" for old, new in merges]
+
+
+def _list_commits(top: str, *args: str) -> list[_LoggedCommit]:
+    """Return the commits that `git log` selects with `args`, newest first.
+
+    Each record starts with a slash, which no path does.
+    """
+    output = _run_git(
+        top, "log", "-z", "--name-only", "--no-renames", "--no-merges", "--format=/%H %ct %at%f", *args, "--"
+    )
+    matches = re.finditer(r"/([0-9a-f]{40,}) (\d+) ([^\0]*)\0\n((?:[^/\0][^\0]*\0)*)", output)
+    return [_LoggedCommit(match[1], int(match[2]), match[3], match[4].split("\0")[:-1]) for match in matches]

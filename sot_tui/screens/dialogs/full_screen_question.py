@@ -1,0 +1,131 @@
+"""A full-screen view of an agent's question that is too long for the pane.
+
+The user can approve it only after every line has been displayed.
+"""
+
+from __future__ import annotations
+
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from textual import on
+
+from sot_tui.agents.doors.effects import DENY
+from sot_tui.engine.client import CommandOutcome
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import BaseScreen
+from sot_tui.screens.requests import guards, rows, sending
+from sot_tui.screens.requests.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
+from sot_tui.screens.requests.view import RequestView
+from sot_tui.screens.widgets.status_lines import KeyLine, MessageLine, labelled_actions
+
+if TYPE_CHECKING:
+    from textual.app import ComposeResult
+
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.requests.questions import AgentQuestion
+    from sot_tui.screens.window_state import WindowState
+
+_OTHER_ROWS = 4
+"""Rows used by the top bar, the heading, the message line and the key hints."""
+
+
+class FullScreenQuestion(BaseScreen[str]):
+    """Returns the key of the chosen answer, `TERMINAL_KEY` to open the terminal, or "" if cancelled."""
+
+    WHERE = KeyContext.WHOLE
+    DEFAULT_CSS = """
+    FullScreenQuestion > #whole-head { height: 1; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }
+    FullScreenQuestion > #whole-text { height: 1fr; text-wrap: nowrap; }
+    FullScreenQuestion > MessageLine { height: 1; }
+    """
+
+    def __init__(self, window_state: WindowState, line: AgentListEntry, question: AgentQuestion) -> None:
+        super().__init__(window_state)
+        self._line, self._question = line, question
+        self._view = RequestView(id="whole-text")
+        self._refused_at = 0.0
+
+    def compose(self) -> ComposeResult:
+        yield show.SafeText(id="whole-head")
+        yield self._view
+        yield MessageLine(self.window_state)
+        yield KeyLine(KeyContext.WHOLE)
+
+    def on_mount(self) -> None:
+        """Dismiss toasts, which would cover part of the question."""
+        self.app.clear_notifications()
+
+    def show_push_inline(self, words: str, *, good: bool) -> bool:
+        """Show a notification in the message line instead of a toast."""
+        self.window_state.show_outcome(CommandOutcome(good, words))
+        return True
+
+    @on(RequestView.Scrolled)
+    def _draw_question(self) -> None:
+        view, question = self._view, self._question
+        if not view.is_attached or not self.size:
+            return
+        ticks = self.window_state.ticks.ticked_keys(question)
+        view.show_question(question, self.size.width, self.size.height - _OTHER_ROWS, ticks)
+        view.mark_seen()
+        scrolls = view.total_rows > view.page_rows
+        position = f"lines {view.top + 1}–{view.top + view.page_rows} of {view.total_rows}" * scrolls
+        asks = "asks" if sending.is_still_open(self.window_state, self._line, question) else "no longer asks this"
+        head = show.from_markup(" [b]$who[/] $asks  [$faint]$place[/]", who=self._line.name, asks=asks, place=position)
+        self.set_text("whole-head", head)
+        offered = {"page_down": scrolls, "page_up": scrolls, "open": not question.answers}
+        actions = (action for action in labelled_actions(KeyContext.WHOLE) if offered.get(action.name, True))
+        self.get_part("keys", KeyLine).show(
+            actions, rows.key_hints(question, "" if view.all_seen else "read on", can_submit=bool(ticks))
+        )
+
+    def on_resize(self) -> None:
+        self._draw_question()
+
+    fleet_changed = on_resize
+
+    def action_answer(self, key: str) -> None:
+        """Choose an answer, or scroll on if some lines have not been displayed yet. Key repeat does neither."""
+        window_state, view, answer = self.window_state, self._view, self._question.answer_for_key(key)
+        if answer is None:
+            window_state.show_error(guards.invalid_answer_message(self._question, key))
+        elif guards.is_too_soon(
+            window_state, max(view.seen_at, self._refused_at, view.moved_at * window_state.was_clicked)
+        ):
+            self._refused_at = monotonic()
+            window_state.show_error("Read it first, then press the number again")
+        elif answer.effect == TICK and (view.shows_answers or view.all_seen):
+            window_state.ticks.toggle(self._question, key)
+            self._draw_question()
+        elif key == SUBMIT_KEY and not window_state.ticks.ticked_keys(self._question):
+            window_state.show_error(guards.NOTHING_TICKED)
+        elif view.all_seen or key == NO_KEY or (view.shows_answers and answer.effect in {DENY, FREE_TEXT}):
+            self.dismiss(key)
+        else:
+            view.scroll_to_unseen()
+
+    def action_open(self) -> None:
+        """Submit the checked options, or open the terminal if the question can only be answered there."""
+        if not self._question.answers:
+            self.dismiss(TERMINAL_KEY)
+        elif self._question.answer_for_key(SUBMIT_KEY):
+            self.action_answer(SUBMIT_KEY)
+        else:
+            self.window_state.show_error("Press the number of your answer")
+
+    def action_page_down(self) -> None:
+        self._view.step(self._view.page_rows)
+
+    def action_page_up(self) -> None:
+        self._view.step(-self._view.page_rows)
+
+    def action_down(self) -> None:
+        self._view.step(1)
+
+    def action_up(self) -> None:
+        self._view.step(-1)
+
+    def action_back(self) -> None:
+        self.dismiss("")

@@ -1,0 +1,81 @@
+"""The main screen's body: divides the window between the list and the pane that shows the selected agent."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual.containers import Vertical
+from textual.content import Content
+
+from sot_tui.fleet.values import RegistryReadStatus, State
+from sot_tui.screens import show
+from sot_tui.screens.list import layout, wording
+
+if TYPE_CHECKING:
+    from sot_tui.screens.base_screen import BaseScreen
+    from sot_tui.screens.list.selection import AgentSelection
+    from sot_tui.screens.prompts.bar import PromptBar
+    from sot_tui.screens.terminal.pane import Pane
+
+_KINDS = ("beside", "below", "alone", "whole")
+
+
+class MainLayout:
+    """Lays out the list, the pane and the prompt bar."""
+
+    def __init__(self, screen: BaseScreen[None], selection: AgentSelection, pane: Pane, prompt_bar: PromptBar) -> None:
+        self._screen, self._window_state, self._selection = screen, screen.window_state, selection
+        self.pane, self.prompt_bar = pane, prompt_bar
+        self.full_screen = False
+
+    def compose(self) -> show.BlankContainer:
+        """Return the widgets with their first layout, because a later change of classes restyles all of them."""
+        shape = self.window_split
+        self.pane.set_class(shape.kind == "beside", "beside", update=False)
+        side = show.BlankContainer(self.pane, self.prompt_bar, id="side")
+        return show.BlankContainer(
+            self._selection.lines, side, id="cockpit", classes=shape.kind + " panel" * shape.panel
+        )
+
+    @property
+    def window_split(self) -> layout.WindowSplit:
+        """The current division of the window between list and pane."""
+        glance, line, size = self._window_state.overview, self._selection.line, self._screen.app.size
+        needs = 0 if line and line.state is State.BLOCKED else glance.needs  # a question needs the space more
+        shape = (
+            layout.WindowSplit("whole") if self.full_screen else layout.choose_split(*size, len(glance.entries), needs)
+        )
+        return shape.while_prompting() if self.prompt_bar.draft else shape
+
+    def terminal_size(self, *, filtered: bool = False) -> tuple[int, int]:
+        """Return the size of a terminal that has the focus, with or without the filter line above it."""
+        width, height = self._screen.app.size
+        banners = self._screen.get_part("banners", Vertical).outer_size.height
+        return self.window_split.terminal_size(width, height - 3 - filtered - banners)
+
+    def refresh(self) -> None:
+        """Apply the layout, and show the selected agent in the pane."""
+        window_state, pane, lines = self._window_state, self.pane, self._selection.lines
+        line, shape = self._selection.sync_with_cursor(), self.window_split
+        if window_state.git:
+            window_state.git.set_selected_agent(line)
+        placeholder = Content("")
+        if window_state.has_no_agents and window_state.fleet.registry.reading is RegistryReadStatus.NOT_YET:
+            line = None
+        elif window_state.has_no_agents:
+            line, placeholder, shape = (
+                None,
+                wording.format_no_agents(window_state.fleet),
+                layout.WindowSplit("below", 1),
+            )
+            placeholder += f"\n\n{window_state.setup_hint_text}." if window_state.setup_hints else ""
+        elif line is None:
+            placeholder, shape = wording.NO_MATCHES, layout.WindowSplit("below", 1) if shape.kind == "alone" else shape
+        classes = {kind: kind == shape.kind for kind in _KINDS} | {"panel": shape.panel}
+        self._screen.get_part("cockpit", show.BlankContainer).update_classes(classes)
+        pane.set_class(shape.kind == "beside", "beside")
+        lines.display, pane.display = shape.kind != "whole", shape.kind != "alone"
+        lines.styles.width = shape.list_cells if shape.kind == "beside" else "1fr"
+        lines.styles.height = shape.list_cells if shape.kind == "below" else "1fr"
+        pane.show_agent(line, placeholder, watched=self._screen.is_current and pane.display)
+        self.prompt_bar.show(None if pane.has_class("entered") else line)

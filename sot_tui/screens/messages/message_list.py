@@ -1,0 +1,442 @@
+"""The base class of the message screens: a list on the left, the selected message on the right.
+
+A message in an inbox is filed. It is read once the recipient's cursor has passed it. "Opened" is the dashboard's own
+flag for messages that the user has viewed. The list holds only the start of a long message, and the rest is loaded when
+it is selected. All message content is untrusted text.
+"""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from dataclasses import replace
+from typing import TYPE_CHECKING, ClassVar
+
+from textual import on, work
+from textual.containers import Vertical
+from textual.content import Content
+
+from sot_tui.base.clock import parse_timestamp
+from sot_tui.base.text import sanitize_lines
+from sot_tui.comm.names import is_handle
+from sot_tui.engine.client import (
+    CollectEditorFile,
+    CommandOutcome,
+    CreateEditorFile,
+    MarkMessageOpened,
+    MessageBody,
+    MessageKind,
+    ReadMessage,
+    YesNoUnknown,
+)
+from sot_tui.fleet import explanation
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen
+from sot_tui.screens.messages import compose, editor
+from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.reader import TextViewer
+from sot_tui.screens.widgets.split_view import SplitView
+from sot_tui.screens.widgets.status_lines import KeyLine, LockBanner, MessageLine
+
+if TYPE_CHECKING:
+    from textual.app import ComposeResult
+    from textual.widget import AwaitMount, Widget
+
+    from sot_tui.engine.client import InboxMessage
+    from sot_tui.screens.window_state import WindowState
+
+MARK_OPENED_SECS = 1.0
+"""A message counts as opened after being displayed this long, so scrolling past it does not open it."""
+MAX_COPY_BYTES = 70_000
+"""Maximum bytes to copy. In base64 this fits one OSC 52 clipboard sequence (xterm allows 100 kB)."""
+
+_AGE_CELLS = 5
+_LABEL_CELLS = 7
+_NOTES = {
+    MessageKind.OTHER: "Sent by this inbox's owner, or to somebody else; it never counts as unread",
+    MessageKind.UNPARSED: "This line of the inbox is not a valid message; it is shown as it is",
+}
+
+
+class MessageListScreen(BaseScreen[None]):
+    """A list of messages with a reading pane. Subclasses supply the messages, their order and the title."""
+
+    WHERE = KeyContext.MAIL
+    OFFERS = True
+    AUTO_FOCUS = "#index"
+    NAME_CELLS: ClassVar[int] = 20
+    """Maximum width of the sender or recipient column."""
+
+    def __init__(self, window_state: WindowState) -> None:
+        super().__init__(window_state)
+        self._body: tuple[InboxMessage, MessageBody] | None = None
+        """The full text of the most recently loaded long message."""
+        self._shown: InboxMessage | None = None
+        self._shown_since = 0.0
+        self.search_terms: tuple[str, ...] = ()
+        """Search terms to highlight in the message text."""
+
+    # -- hooks for subclasses ------------------------------------------------------------------------------------------
+
+    @abstractmethod
+    def message_for_key(self, key: str) -> InboxMessage | None:
+        """Return the message for a list key, or None if it is not loaded yet."""
+
+    @abstractmethod
+    def update_title(self) -> None:
+        """Update the title line."""
+
+    @abstractmethod
+    def update_opened_message(self, message: InboxMessage) -> None:
+        """Replace the cached copy of a message that has just been marked as opened."""
+
+    def header_widgets(self) -> list[Widget]:
+        """Return extra widgets to place between the title and the message list."""
+        return []
+
+    def status_symbol(self, message: InboxMessage) -> str:
+        """Return a message's status symbol: new or not in the user's inbox, read or unread in any other."""
+        if message.inbox == self.window_state.fleet.operator:
+            return "" if message.opened else show.NEW
+        return show.READ if message.read else show.UNREAD
+
+    def symbol_legend(self) -> tuple[tuple[str, str], ...]:
+        """Return the status symbols and their meanings, for the help screen."""
+        return (
+            (show.NEW, "A message to you that you have not opened."),
+            ("no sign", "A message to you that you have opened."),
+            (show.UNREAD, "The agent has not read it yet."),
+            (show.READ, "The agent has read it."),
+        )
+
+    def name_column_text(self, message: InboxMessage) -> str:
+        """Return the text for a message's name column; by default, the sender."""
+        return self.display_name(message.sender) or "?"
+
+    def display_name(self, handle: str) -> str:
+        """Return "you" for the user's own handle, and any other handle unchanged."""
+        return "you" if handle and handle == self.window_state.fleet.operator else handle
+
+    def placeholder_text(self) -> str:
+        """Return the placeholder for the reading pane when no message is selected."""
+        return "No messages"
+
+    # -- layout --------------------------------------------------------------------------------------------------------
+
+    def compose(self) -> ComposeResult:
+        yield MailTitle(id="mail-title")
+        yield LockBanner(self.window_state)
+        yield from self.header_widgets()
+        yield build_list_with_reader(LineList(self._paint_entry, id="index"))
+        yield MessageLine(self.window_state)
+        yield KeyLine(KeyContext.MAIL)
+
+    def time_passed(self) -> None:
+        """Refresh the message ages, and mark the displayed message as opened after `MARK_OPENED_SECS`."""
+        if not self.is_open:
+            return
+        self.get_part("index", LineList).repaint()
+        message = self._shown
+        if message is not None:
+            self._show_header(message)
+            if self.is_current and self.window_state.now() - self._shown_since >= MARK_OPENED_SECS:
+                self.mark_opened(message)
+
+    # -- message list --------------------------------------------------------------------------------------------------
+
+    def selected_message(self) -> InboxMessage | None:
+        selected = self.get_part("index", LineList).selected
+        return self.message_for_key(selected) if selected is not None else None
+
+    def _paint_entry(self, key: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+        message = self.message_for_key(key)
+        bar = LineSpan("▌ " if selected else "  ", "bar")
+        if message is None:
+            return (bar, LineSpan(show.fit_to_width("  …", width - 2), "dim"))
+        return (bar, *self.format_entry(message, width - 2))
+
+    def format_entry(self, message: InboxMessage, width: int) -> tuple[LineSpan, ...]:
+        """Return the spans of a message's list entry: status symbol, name, first line and age."""
+        name_width = min(self.NAME_CELLS, max(8, width * self.NAME_CELLS // (self.NAME_CELLS + 40)))
+        text_width = max(0, width - 2 - name_width - 2 - _AGE_CELLS - 1)
+        symbol = self.status_symbol(message)
+        return (
+            LineSpan(show.fit_to_width(symbol, 2), "count" if symbol == show.NEW else "dim"),
+            LineSpan(
+                show.fit_to_width(show.sanitize(self.name_column_text(message)), name_width), self._name_style(message)
+            ),
+            LineSpan(
+                "  " + show.fit_to_width(show.sanitize(show.preview_line(message.text)), text_width),
+                "dim" if self._is_dimmed(message) else "",
+            ),
+            LineSpan(
+                show.align_right(show.format_age(parse_timestamp(message.at), self.window_state.now()), _AGE_CELLS),
+                "dim",
+            ),
+            LineSpan(" "),
+        )
+
+    def _name_style(self, message: InboxMessage) -> str:
+        """Return the style of the name column: bold for unopened messages to the user."""
+        if message.inbox == self.window_state.fleet.operator:
+            return "" if message.opened else "strong"
+        return "dim" if message.opened else ""
+
+    def _is_dimmed(self, message: InboxMessage) -> bool:
+        return message.kind is not MessageKind.DIRECTED or (
+            message.opened and message.inbox != self.window_state.fleet.operator
+        )
+
+    # -- reading pane --------------------------------------------------------------------------------------------------
+
+    @on(LineList.Moved, "#index")
+    def show_selected_message(self) -> None:
+        """Show the selected message. For a long one, show the start at once and load the rest."""
+        if not self.is_open:
+            return
+        message = self.selected_message()
+        if message is None:
+            self._shown = None
+            self.set_text("letter-head", show.safe_content(self.placeholder_text(), "$faint"))
+            self.get_part("letter-text", TextViewer).show_text("")
+            return
+        if not self._is_showing(message):
+            self._shown_since = self.window_state.now()
+            self.get_part("mail", SplitView).remove_class("reading")
+        self._shown = message
+        self._show_header(message)
+        if message.is_complete:
+            self.get_part("letter-text", TextViewer).show_text(message.text, words=self.search_terms)
+        elif self._body is not None and _message_id(self._body[0]) == _message_id(message):
+            self._show_body(message, self._body[1])
+        else:
+            self.get_part("letter-text", TextViewer).show_text(
+                message.text, note="Loading the rest …", words=self.search_terms
+            )
+            self._load_full_text(message)
+
+    @work(group="body", exclusive=True, exit_on_error=False)
+    async def _load_full_text(self, message: InboxMessage) -> None:
+        body = await self.window_state.client.run_command(ReadMessage(message))
+        self._body = (message, body)
+        if self._is_showing(message) and self.is_open:
+            self._show_body(message, body)
+
+    def _is_showing(self, message: InboxMessage) -> bool:
+        return self._shown is not None and _message_id(self._shown) == _message_id(message)
+
+    def _show_body(self, message: InboxMessage, body: MessageBody) -> None:
+        text = body.text or message.text
+        omitted = body.chars - len(body.text)
+        note = body.fault or (
+            f"… and {omitted:,} more characters. Press o to open it all in your editor" if omitted else ""
+        )
+        self.get_part("letter-text", TextViewer).show_text(text, note=note, words=self.search_terms)
+
+    def _show_header(self, message: InboxMessage) -> None:
+        now = self.window_state.now()
+        sent_at = parse_timestamp(message.at)
+        sent = f"{message.at or 'unknown'}{f' · {show.format_age(sent_at, now)} ago' if sent_at is not None else ''}"
+        recipient = "everybody" if message.kind is MessageKind.BROADCAST else self.display_name(message.to) or "unknown"
+        ended = explanation.has_session_ended(self.window_state.fleet, message.inbox, self.window_state.now())
+        if self.size.width < MEDIUM_FROM:
+            fields = [
+                ("", f"{self.display_name(message.sender) or '?'} → {self.display_name(message.to) or 'all'}"),
+                ("", f"{sent} · {describe_delivery(message, ended=ended)}"),
+            ]
+        else:
+            repo = f" ({message.repo})" if message.repo and message.sender != self.window_state.fleet.operator else ""
+            fields = [
+                ("from", f"{self.display_name(message.sender) or 'unknown'}{repo}"),
+                ("to", recipient),
+                ("sent", sent),
+                ("status", describe_delivery(message, ended=ended)),
+            ]
+        if message.kind in _NOTES:
+            fields.append(("note" if fields[0][0] else "", _NOTES[message.kind]))
+        width = max(10, self.get_part("letter-head", show.SafeText).size.width)
+        lines = [show.hanging_indent(label, value, width, _LABEL_CELLS if label else 0, 2) for label, value in fields]
+        self.set_text("letter-head", Content("\n").join(lines))
+
+    # -- marking as opened ---------------------------------------------------------------------------------------------
+
+    def mark_opened(self, message: InboxMessage) -> None:
+        if not message.opened and message.mark:
+            self._store_opened_flag(message)
+
+    @work(group="mark", exit_on_error=False)
+    async def _store_opened_flag(self, message: InboxMessage) -> None:
+        self.window_state.show_outcome(await self.window_state.client.run_command(MarkMessageOpened(message)))
+        opened = replace(message, opened=True)
+        self.update_opened_message(opened)
+        if self._is_showing(message):
+            self._shown = opened
+        if self.is_open:
+            self.get_part("index", LineList).repaint()
+
+    @on(LineList.Clicked, "#index")
+    def _handle_click(self) -> None:
+        message = self.selected_message()
+        if message is not None:
+            self.mark_opened(message)
+
+    @on(LineList.Opened, "#index")
+    def _handle_double_click(self) -> None:
+        if self.check_allowed("open_letter"):
+            self.action_open_letter()
+
+    # -- actions -------------------------------------------------------------------------------------------------------
+
+    def refusal_reason(self, name: str) -> str:
+        if reason := super().refusal_reason(name):
+            return reason
+        if name == "pane_left" and not self.get_part("letter-text", TextViewer).has_focus:
+            return "There is nothing further left"
+        if name == "pane_right" and self.get_part("letter-text", TextViewer).has_focus:
+            return "There is nothing further right"
+        if name == "next_need":
+            return "That works in an inbox only"
+        if name in {"threads", "sent"}:
+            return "" if self.owner_handle() else "You have no address here yet"
+        if name not in _NEEDS_SELECTION:
+            return ""
+        message = self.selected_message()
+        if message is None:
+            return "No message is selected"
+        return _why_cannot_reply(message, self.window_state.fleet.operator) if name == "reply" else ""
+
+    def action_open_letter(self) -> None:
+        self.focus_reading_pane()
+
+    def focus_reading_pane(self) -> None:
+        """Mark the selected message as opened and focus the reading pane."""
+        message = self.selected_message()
+        if message is not None:
+            self.mark_opened(message)
+            self.get_part("mail", SplitView).add_class("reading")
+            self.get_part("letter-text", TextViewer).focus()
+
+    def focus_message_list(self) -> None:
+        self.get_part("mail", SplitView).remove_class("reading")
+        self.get_part("index", LineList).focus()
+
+    def action_pane_left(self) -> None:
+        self.focus_message_list()
+
+    def action_pane_right(self) -> None:
+        self.focus_reading_pane()
+
+    def action_reply(self) -> AwaitMount | None:
+        message = self.selected_message()
+        if message is None:
+            return None
+        self.mark_opened(message)
+        return self.app.push_screen(compose.compose_reply(self.window_state, message))
+
+    def action_next_need(self) -> None:
+        """Select the user's next unopened message. Only the inbox screen implements this."""
+
+    def action_search(self) -> AwaitMount | None:
+        return self.window_state.open.open_mail_search()
+
+    def action_threads(self) -> None:
+        self.window_state.open.open_threads(self.owner_handle())
+
+    def action_sent(self) -> None:
+        self.window_state.open.open_sent_messages(self.owner_handle())
+
+    def owner_handle(self) -> str:
+        """Return the handle whose mail is shown; by default, the user's."""
+        return self.window_state.fleet.operator
+
+    def action_copy(self) -> None:
+        message = self.selected_message()
+        if message is not None:
+            self.mark_opened(message)
+            self._copy_message(message)
+
+    @work(group="copy", exclusive=True, exit_on_error=False)
+    async def _copy_message(self, message: InboxMessage) -> None:
+        body = (
+            MessageBody(message.text, message.chars)
+            if message.is_complete
+            else await self.window_state.client.run_command(ReadMessage(message))
+        )
+        if body.fault:
+            self.window_state.show_error(body.fault)
+            return
+        # Strip control characters, so that the text is safe to paste into a shell.
+        text = sanitize_lines(body.text, 4 * len(body.text) + 1)
+        copied = text.encode("utf-8", "replace")[:MAX_COPY_BYTES].decode("utf-8", "ignore")
+        self.app.copy_to_clipboard(copied)
+        is_truncated = len(copied) < len(text) or len(body.text) < body.chars
+        description = (
+            f"the first {len(copied):,} of {body.chars:,} characters" if is_truncated else f"{len(copied):,} characters"
+        )
+        self.window_state.show_outcome(CommandOutcome(good=not is_truncated, sentence=show.copied_message(description)))
+
+    @work(group="editor", exclusive=True, exit_on_error=False)
+    async def action_open_outside(self) -> None:
+        """Open the full text of the selected message in the user's editor."""
+        message = self.selected_message()
+        if message is None:
+            return
+        self.mark_opened(message)
+        editor_file = await self.window_state.client.run_command(CreateEditorFile(letter=message))
+        if editor_file.fault:
+            self.window_state.show_error(editor_file.fault)
+            return
+        try:
+            error = await editor.edit_file(self.app, self.window_state.editor, editor_file.path)
+        finally:
+            await self.window_state.client.run_command(CollectEditorFile(editor_file))
+        if error:
+            self.window_state.show_error(error)
+
+    def action_back(self) -> None:
+        """Return focus to the list, or close the screen if the list already has focus."""
+        if self.get_part("letter-text", TextViewer).has_focus:
+            self.focus_message_list()
+        else:
+            self.dismiss()
+
+
+class MailTitle(show.SafeText):
+    """The title line of a message screen. Clicking it selects the next unopened message."""
+
+    def on_click(self) -> None:
+        screen = self.screen
+        if isinstance(screen, MessageListScreen) and not screen.refusal_reason("next_need"):
+            screen.action_next_need()
+
+
+_NEEDS_SELECTION = frozenset({"open_letter", "pane_right", "reply", "copy", "open_outside"})
+"""Actions that need a selected message."""
+
+
+def build_list_with_reader(index: LineList) -> SplitView:
+    """Return a split view of the message list and a reading pane."""
+    return SplitView(
+        index, Vertical(show.SafeText(id="letter-head"), TextViewer(id="letter-text"), id="letter"), id="mail"
+    )
+
+
+def _why_cannot_reply(message: InboxMessage, me: str) -> str:
+    if not is_handle(message.sender):
+        return "The sender has no valid address to reply to"
+    return "This is your own message" if message.sender == me else ""
+
+
+def describe_delivery(message: InboxMessage, *, ended: bool = False) -> str:
+    """Describe a message's delivery status, such as "Delivered, agent told, read". Unknown facts are omitted."""
+    if message.kind is MessageKind.UNPARSED:
+        return "In the inbox"
+    facts = ["Delivered"]
+    if message.rung is not YesNoUnknown.UNKNOWN:
+        facts.append("agent told" if message.rung is YesNoUnknown.YES else "agent not told yet")
+    facts.append("read" if message.read else explanation.READER_ENDED if ended else "not read yet")
+    return ", ".join(facts)
+
+
+def _message_id(message: InboxMessage) -> tuple[str, int, str]:
+    return (message.inbox, message.line, message.mark)

@@ -1,0 +1,61 @@
+"""The configurable keys that the dashboard keeps for itself while the user types into a terminal."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING
+
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.engine.client import KeyPress
+from sot_tui.screens.terminal import key_values
+
+if TYPE_CHECKING:
+    from sot_tui.base.config import Config
+
+DOUBLE_PRESS_SECS = 0.5
+"""A leave key pressed again within this time returns to the terminal and is sent to the agent."""
+
+_BRACKET = KeyPress("]", ctrl=True)
+_ALSO_BRACKET = frozenset({KeyPress("5", ctrl=True), KeyPress("9", ctrl=True), KeyPress("9", ctrl=True, alt=True)})
+"""The keys that newer terminals report for Ctrl+] on layouts without a `]` key."""
+
+
+class ReservedKeys(NamedTuple):
+    """The keys that are not passed to the agent. Each field is a setting, and None if that is empty."""
+
+    leave_key: KeyPress | None = KeyPress("f12")
+    second_leave_key: KeyPress | None = _BRACKET
+    next_need_key: KeyPress | None = KeyPress("f9")
+
+    @property
+    def leave_keys(self) -> tuple[KeyPress, ...]:
+        """The keys that leave a terminal."""
+        return tuple(key for key in (self.leave_key, self.second_leave_key) if key)
+
+    def match_key(self, key: KeyPress | None) -> KeyPress | None:
+        """Return the reserved key that a pressed key stands for, or None if it is not reserved."""
+        if key in _ALSO_BRACKET and key not in self:
+            key = _BRACKET
+        return key if key in self else None
+
+
+def read_reserved_keys(config: Config) -> tuple[ReservedKeys, str]:
+    """Return the configured keys and an error message, if any. An invalid key falls back to its default."""
+    keys, error = ReservedKeys()._asdict(), ""
+    for name in keys:
+        setting = config.get_str(name).strip().lower()
+        spelled = re.sub(r"\b(ctrl|alt|shift) *[-+] *", r"\1+", re.sub(r"^(\^|c-|control[-+])", "ctrl+", setting))
+        key = key_values.parse_key_name(spelled, None) if setting else None
+        if not setting or (key and (key.ctrl or key.alt or re.fullmatch(r"f\d+", key.name))):
+            keys[name] = key
+        else:
+            error = f'{config.path}: {name} = "{setting}" is not used; write a key like "f12" or "ctrl+g"'
+    if (next_need_key := keys["next_need_key"]) in ReservedKeys(**keys).leave_keys:
+        keys["next_need_key"] = None
+        error = f'{config.path}: {format_key(next_need_key)} leaves a terminal, so set next_need_key to another key or to ""'
+    return ReservedKeys(**keys), error
+
+
+def format_key(key: KeyPress) -> str:
+    """Return the display name of a key, such as `F12` or `^]`."""
+    return re.sub(r"f(?=\d)", "F", key_values.to_key_name(key)).replace("ctrl+", "^")

@@ -1,0 +1,100 @@
+"""Updates a session's own registry entry under the lock, with status facts and the marks that hooks store.
+
+All updates go through one writer (WRI-01), which only merges (WRK-05). A process may update only its own entry.
+Ownership is checked again under the lock, so an entry that was removed or taken by another row is not written.
+"""
+
+from __future__ import annotations
+
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.comm import facts, registry
+from sot_tui.comm.registry import Registry, RegistryWriteFailed
+from sot_tui.session import identity
+from sot_tui.session.identity import RowBinding
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+    from typing import Any
+
+    from sot_tui.base.clock import Timestamp
+    from sot_tui.comm.facts import StatusVerb
+    from sot_tui.comm.home import CommHome
+    from sot_tui.comm.registry_lock import RegistryTimeout
+    from sot_tui.session.identity import SessionIdentity
+
+    EntryEditor = Callable[[dict[str, Any], Timestamp], dict[str, Any] | None]
+    """Takes the current entry and time, and returns the new entry, or None to leave it unchanged."""
+
+
+class EntryUpdated(NamedTuple):
+    """The registry entry is up to date."""
+
+
+class UpdateDiscarded(NamedTuple):
+    """Nothing was written, because the entry is missing or belongs to another row."""
+
+    reason: str
+
+
+class StatusUpdate(NamedTuple):
+    """A status verb with its text and, for a prompt, who started the turn."""
+
+    verb: StatusVerb
+    text: str | None = None
+    origin: str = ""
+
+
+def get_own_entry(context: SessionIdentity) -> dict[str, Any] | None:
+    """Return this session's registry entry; None if it has not joined."""
+    return (
+        context.registry_snapshot.entry(context.name)
+        if context.name and isinstance(context.registry_snapshot, Registry)
+        else None
+    )
+
+
+def apply_status_updates(
+    home: CommHome, handle: str, row: str | None, updates: Sequence[StatusUpdate], wait: RegistryTimeout
+) -> EntryUpdated | UpdateDiscarded | RegistryWriteFailed:
+    """Apply status updates to the registry entry of `handle` in a single write.
+
+    `row` is the row that this process is verified to run in, or empty outside any. The daemon passes None, which skips
+    the ownership check.
+    """
+
+    def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
+        for verb, text, origin in updates:
+            entry = facts.apply_status(entry, verb, text, origin, now)
+        return entry
+
+    return edit_entry(home, handle, row, edit, wait)
+
+
+def edit_entry(
+    home: CommHome, handle: str, row: str | None, edit: EntryEditor, wait: RegistryTimeout
+) -> EntryUpdated | UpdateDiscarded | RegistryWriteFailed:
+    """Edit the registry entry of `handle` under the lock. `row` is the same as in `apply_status_updates`."""
+    discarded = ""
+
+    def change(snapshot: Registry) -> bool:
+        nonlocal discarded
+        entry = snapshot.entry(handle)
+        if entry is None:
+            discarded = f"no registry row for @{handle}; stamp discarded"
+            return False
+        if row is not None:
+            binding, other_row = identity.row_binding(snapshot, handle, row)
+            if binding is RowBinding.OTHER:
+                discarded = f"@{handle} belongs to row {other_row}; stamp discarded"
+                return False
+        updated = edit(entry, format_timestamp(home.clock.now()))
+        if updated is None:
+            return False
+        snapshot.agents[handle] = updated
+        return True
+
+    written = registry.update(home, change, wait)
+    if isinstance(written, RegistryWriteFailed):
+        return written
+    return UpdateDiscarded(discarded) if discarded else EntryUpdated()

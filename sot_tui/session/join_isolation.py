@@ -1,0 +1,139 @@
+"""Prepares a join from a plain terminal so that it does not disconnect another session (decision 0058).
+
+The protocol has one self file for all plain terminals, and a join overwrites it. If it names another project, that
+identity first moves to a per-project file. If another session of this project uses it, the join gets its own file and
+handle.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import ExitStack, contextmanager, suppress
+
+from sot_tui.agents.sessions import handle_links
+from sot_tui.base.errors import SotError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.comm import names, registry
+from sot_tui.session import identity, terminal_self_files
+from sot_tui.session.handle_owners import HandleOwners
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.session.identity import SessionIdentity
+
+_MAX_SESSIONS = 100
+"""The most terminal sessions in projects with the same name."""
+
+
+@contextmanager
+def join_environment(
+    home: CommHome, environ: Mapping[str, str], cwd: str, name: str = ""
+) -> Iterator[Mapping[str, str]]:
+    """Yield the environment to join with, which may set a self file and a handle. `name` is the requested handle.
+
+    If the state folder is unusable, the join follows the plain protocol and warns about any takeover.
+    """
+    context = None
+    with ExitStack() as stack:
+        prepared = environ
+        with suppress(OSError, SotError):
+            if _uses_default_self_file(environ) and _needs_isolation(home, environ, cwd):
+                stack.enter_context(
+                    terminal_self_files.join_lock(home, environ, names.declared_host(environ, home.procs))
+                )
+                context = identity.resolve_identity(home, environ, cwd)
+                prepared = _isolate_identity(home, environ, context, name or environ.get("SOT_COMM_NAME", ""))
+        yield prepared
+        if context and _is_interactive() and not terminal_self_files.is_under_agent(home, environ):
+            with suppress(OSError, SotError):
+                if handle := identity.resolve_identity(home, prepared, cwd).name:
+                    terminal_self_files.record_terminal_join(home, environ, context.host, handle)
+
+
+def is_using_other_agents_handle(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> bool:
+    """Return whether this agent has not joined, but resolves to another running agent's handle via the shared file."""
+    is_other_agents = (
+        bool(context.name)
+        and context.self_file.shared
+        and handle_links.is_used_by_other_agent(home, environ, context.name)
+    )
+    return is_other_agents and terminal_self_files.is_under_agent(home, environ)
+
+
+def find_free_handle(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> str:
+    """Return an unused handle: `<project>-term-<machine>`, numbered if needed. Never one that a row would derive."""
+    snapshot = registry.read(home)
+    if not isinstance(snapshot, registry.Registry):
+        return ""
+    owners = HandleOwners(home, environ, context.project, context.self_file.path)
+    project, host = names.sanitize_name(context.project.repo, names.BASE_LIMIT), names.host_suffix(context.handle_host)
+    numbered = (f"{project}-term{number if number > 1 else ''}-{host}" for number in range(1, _MAX_SESSIONS + 1))
+    for name in filter(names.is_file_safe, (environ.get("SOT_COMM_NAME", ""), *numbered)):
+        is_row_handle = bool((snapshot.entry(name) or {}).get("workspace_id"))
+        if (
+            not is_row_handle
+            and not owners.other_owner(snapshot, name)
+            and not _is_handle_in_use(home, environ, context, name)
+        ):
+            return name
+    return ""
+
+
+def _uses_default_self_file(environ: Mapping[str, str]) -> bool:
+    """Return whether neither a row nor the user has chosen the self file."""
+    pinned = environ.get("SOT_COMM_SELF_FILE", "")
+    if pinned:
+        return os.path.dirname(pinned) == terminal_self_files.threads_folder(environ)
+    return not environ.get("SOT_WORKSPACE_ID")
+
+
+def _is_interactive() -> bool:
+    return any(map(os.isatty, range(3)))
+
+
+def _needs_isolation(home: CommHome, environ: Mapping[str, str], cwd: str) -> bool:
+    """Return whether an agent or terminal is joining or would be displaced.
+
+    If only scripts are involved, the last join wins (LAY-15).
+    """
+    context = identity.resolve_identity(home, environ, cwd)
+    if context.refusal:
+        return False
+    if _is_interactive() or terminal_self_files.is_under_agent(home, environ):
+        return True
+    return _is_handle_in_use(home, environ, context, context.self_file.handle)
+
+
+def _isolate_identity(
+    home: CommHome, environ: Mapping[str, str], context: SessionIdentity, name: str
+) -> Mapping[str, str]:
+    slot, snapshot = context.self_file, registry.read(home)
+    if not isinstance(snapshot, registry.Registry):
+        return environ
+    if slot.shared and slot.root and slot.belongs_to_other_project(context.project):
+        project_file = terminal_self_files.project_self_file(home, environ, context.host, slot.root)
+        identity.write_self_file(home, project_file, slot.handle, identity.Project(slot.root, slot.root, slot.repo))
+        identity.remove_self_file(home, slot.path)
+    default = context.name or HandleOwners(home, environ, context.project, slot.path).first_free_handle(
+        snapshot, context.handle_host
+    )
+    if snapshot.entry(default) is None or not _is_handle_in_use(home, environ, context, default):
+        return environ
+    private_file = slot.path if not slot.shared else terminal_self_files.agent_self_file(home, environ, context.host)
+    if not private_file and _is_interactive():
+        private_file = terminal_self_files.terminal_self_file(home, environ, context.host, context.project.root)
+    name = name or find_free_handle(home, environ, context)
+    return {**environ, "SOT_COMM_SELF_FILE": private_file, "SOT_COMM_NAME": name} if private_file and name else environ
+
+
+def _is_handle_in_use(home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handle: str) -> bool:
+    """Return whether a handle belongs to another running agent, or to another terminal that is still open."""
+    if not names.is_file_safe(handle) or handle_links.is_used_by_this_session(home, environ, handle):
+        return False
+    if handle_links.is_used_by_other_agent(home, environ, handle) or handle_links.is_used_by_other_thread(
+        home, environ, handle
+    ):
+        return True
+    return terminal_self_files.is_joined_in_other_terminal(home, environ, context.host, handle)

@@ -1,0 +1,144 @@
+"""Parses self files, records the owner of each handle, and audits that each row's self file names its project.
+
+The audit checks that a self file keyed by a workspace has a matching `repo=`, allowing for a suffix or path added to
+make the name unique (VRB-06). A self file that names another project sends its row's mail to the wrong reader. An inbox
+outlives its entry and self file, so the project that last joined as a handle is recorded under the state root.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from enum import Enum
+
+from sot_tui.base import paths
+from sot_tui.base.jsonline import get_str
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.comm import names
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.comm.registry import Registry
+
+MAX_SELF_FILE_BYTES = 1 << 16
+"""The most bytes read from a self file. A valid one has only three lines."""
+
+
+class SlugMatch(Enum):
+    """The result of comparing the row slug in a self file's name with the project in its contents."""
+
+    AGREES = "agree"
+    SUFFIXED = "suffixed"
+    """The slug is the project's slug plus a suffix, as for a second row on the project."""
+    BY_PATH = "path-disambiguated"
+    """The slug includes parent folders of the project's path."""
+    DIFFERS = "DIFFERS"
+    NO_REPO = "no repo="
+    NOT_KEYED = "not workspace-keyed"
+
+
+class SelfFileAudit(NamedTuple):
+    """The audit result for one self file."""
+
+    key: str
+    """The row id in the file name; empty if there is none."""
+    key_slug: str
+    """The slug part of the row id."""
+    handle: str
+    repo: str
+    finding: SlugMatch
+
+
+class SelfFileContents(NamedTuple):
+    """The contents of a self file. Legacy formats lack `root`, or both `repo` and `root`."""
+
+    handle: str
+    repo: str
+    root: str
+
+
+def parse_self_file(data: bytes) -> SelfFileContents:
+    """Parse a self file. If a key appears twice, the first line wins."""
+    handle, *lines = data.decode("utf-8", "replace").split("\n")
+    fields = {key: value for key, separator, value in (line.partition("=") for line in reversed(lines)) if separator}
+    return SelfFileContents(handle, fields.get("repo", ""), fields.get("root", ""))
+
+
+def is_damaged(data: bytes) -> bool:
+    """Return whether a self file lacks a root without being in a legacy format (a handle, optionally with `repo=`)."""
+    claim = parse_self_file(data)
+    lines = data.removesuffix(b"\n").count(b"\n") + 1
+    return not claim.root.startswith("/") and lines > (2 if claim.repo else 1)
+
+
+def last_owner_root(home: CommHome, environ: Mapping[str, str], snapshot: Registry, handle: str) -> str:
+    """Return the project root that last joined as `handle`, from the registry or our record; empty if unknown."""
+    if (entry := snapshot.entry(handle)) is not None:
+        return get_str(entry, "root")
+    return read_recorded_owner(home, environ, handle)
+
+
+def read_recorded_owner(home: CommHome, environ: Mapping[str, str], handle: str) -> str:
+    """Return the project root that `record_owner` stored for a handle in this comm home; empty if there is none."""
+    try:
+        recorded_home, _, root = home.disk.read_up_to(_owner_file(environ, handle), MAX_SELF_FILE_BYTES).partition(
+            b"\0"
+        )
+    except OSError:
+        return ""
+    # If the recorded comm home no longer exists, it may have been moved here.
+    is_other_home = os.path.isdir(recorded_home) and os.path.realpath(os.fsdecode(recorded_home)) != os.path.realpath(
+        home.path
+    )
+    return "" if is_other_home else root.decode("utf-8", "replace")
+
+
+def record_owner(home: CommHome, environ: Mapping[str, str], handle: str, root: str) -> None:
+    """Record which project owns a handle. Write errors are ignored."""
+    path = _owner_file(environ, handle)
+    with suppress(OSError):
+        paths.make_folder(home.disk, os.path.dirname(path))
+        home.disk.replace(
+            f"{path}.{home.procs.pid()}", path, os.fsencode(home.path) + b"\0" + root.encode("utf-8", "replace")
+        )
+
+
+def _owner_file(environ: Mapping[str, str], handle: str) -> str:
+    return f"{paths.tui_state_folder(environ)}/owners/{handle}.root"
+
+
+def audit_self_files(home: CommHome) -> list[SelfFileAudit]:
+    """Audit every self file in the comm home, in file name order. Raises OSError if one cannot be read."""
+    try:
+        files = sorted(home.disk.listdir(home.self_folder))
+    except FileNotFoundError:
+        return []
+    slots = [file for file in files if file.endswith(".txt")]
+    return [
+        _audit_self_file(file, home.disk.read_up_to(f"{home.self_folder}/{file}", MAX_SELF_FILE_BYTES))
+        for file in slots
+    ]
+
+
+def _audit_self_file(file: str, data: bytes) -> SelfFileAudit:
+    handle, repo, root = parse_self_file(data)
+    key = file.removesuffix(".txt").partition("__")[2]
+    slug, dash, _ = key.removeprefix("ws-").rpartition("-")
+    if not key.startswith("ws-") or not dash or not slug:
+        return SelfFileAudit("", "", handle, repo, SlugMatch.NOT_KEYED)
+    return SelfFileAudit(key, slug, handle, repo, _compare_slug(slug, repo, root))
+
+
+def _compare_slug(slug: str, repo: str, root: str) -> SlugMatch:
+    if not repo:
+        return SlugMatch.NO_REPO
+    project = names.slugify(repo)
+    if slug == project:
+        return SlugMatch.AGREES
+    if slug.startswith(f"{project}-"):
+        return SlugMatch.SUFFIXED
+    folders = root.split("/")
+    path_slugs = (names.slugify("/".join(folders[start:])) for start in range(len(folders)))
+    return SlugMatch.BY_PATH if slug in path_slugs else SlugMatch.DIFFERS

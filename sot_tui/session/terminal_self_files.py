@@ -1,0 +1,164 @@
+"""Private self files for sessions in plain terminals, for when the protocol's one shared file is not enough.
+
+A file named after a process expires with that process. A project's file persists, like the shared one (decision 0058).
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import zlib
+from contextlib import contextmanager, suppress
+
+from sot_tui.agents import catalog, codex
+from sot_tui.agents.sessions import handle_links
+from sot_tui.base import paths, processes
+from sot_tui.base.errors import UnreadableError, describe_error
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.process_proof import UNREADABLE_FIELD
+from sot_tui.comm import names
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from sot_tui.comm.home import CommHome
+
+_AGENT_PID_VARIABLE = "CLAUDE_PID"
+"""Claude Code sets this for its hooks and commands. Its value survives `/clear`."""
+
+
+def terminals_folder(environ: Mapping[str, str], host: str) -> str:
+    """Return this machine's folder of private self files. Several machines may share a state root."""
+    return f"{paths.tui_state_folder(environ)}/terminals/{names.sanitize_name(host, 64)}"
+
+
+def threads_folder(environ: Mapping[str, str]) -> str:
+    """Return the folder with the self files of the threads on Codex's shared server."""
+    return f"{paths.tui_state_folder(environ)}/threads"
+
+
+def agent_self_file(home: CommHome, environ: Mapping[str, str], host: str) -> str:
+    """Return the self file path for the agent that runs this process; empty if there is no such agent."""
+    pid, variable = handle_links.find_ancestor_agent(home.procs.pid())
+    claude = environ.get(_AGENT_PID_VARIABLE, "") if variable == catalog.DEFAULT.session_variable else ""
+    name = _process_key(home, claude) or _process_key(home, str(pid))
+    return name and f"{terminals_folder(environ, host)}/{name}.txt"
+
+
+def is_under_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
+    """Return whether an agent runs this process, even one whose unknown start time means it has no self file."""
+    return _AGENT_PID_VARIABLE in environ or bool(handle_links.find_ancestor_agent(home.procs.pid())[0])
+
+
+def terminal_self_file(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
+    """Return the self file path for this terminal and a project; empty if the terminal is unknown."""
+    name = _process_key(home, str(os.getsid(0)))
+    return name and f"{terminals_folder(environ, host)}/{name}-{_project_key(home, root)}.txt"
+
+
+def project_self_file(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
+    """Return the path that stores a project's identity while another project has the shared self file."""
+    return f"{terminals_folder(environ, host)}/project-{_project_key(home, root)}.txt"
+
+
+def find_private_self_file(home: CommHome, environ: Mapping[str, str], host: str, root: str = "") -> str:
+    """Return the existing self file of the parent agent, or else of this terminal and project; empty if neither."""
+    files = _list_files(home, environ, host)
+    if not any(name[0].isdecimal() and name.endswith(".txt") for name in files):
+        return ""
+    if os.path.basename(agent_file := agent_self_file(home, environ, host)) in files:
+        return agent_file
+    terminal_file = _find_ancestor_file(home, files, f"-{_project_key(home, root)}.txt") if root else ""
+    return terminal_file and f"{terminals_folder(environ, host)}/{terminal_file}"
+
+
+def record_terminal_join(home: CommHome, environ: Mapping[str, str], host: str, handle: str) -> None:
+    """Record that this process's terminal has joined as `handle`. Raises OSError."""
+    if name := _process_key(home, str(os.getsid(0))):
+        suffix = _join_marker_suffix(home, handle)
+        for earlier in _list_files(home, environ, host):
+            if earlier.endswith(suffix):
+                home.disk.unlink(f"{terminals_folder(environ, host)}/{earlier}")
+        home.disk.close(home.disk.open(f"{terminals_folder(environ, host)}/{name}{suffix}", os.O_WRONLY | os.O_CREAT))
+
+
+def is_joined_in_other_terminal(home: CommHome, environ: Mapping[str, str], host: str, handle: str) -> bool:
+    """Return whether another terminal that is still open has joined as `handle`."""
+    suffix = _join_marker_suffix(home, handle)
+    marks = [
+        name for name in _list_files(home, environ, host) if name.endswith(suffix) and not _has_owner_exited(home, name)
+    ]
+    return bool(marks) and not _find_ancestor_file(home, marks, suffix)
+
+
+@contextmanager
+def join_lock(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[None]:
+    """Hold the lock that serializes joins, first removing the files of exited processes. Raises OSError."""
+    paths.make_folder(home.disk, terminals_folder(environ, host))
+    lock = home.disk.open(f"{terminals_folder(environ, host)}/lock", os.O_RDWR | os.O_CREAT)
+    try:
+        home.disk.lock(lock, fcntl.LOCK_EX)
+        for name in _list_files(home, environ, host):
+            if _has_owner_exited(home, name):
+                with suppress(OSError):
+                    home.disk.unlink(f"{terminals_folder(environ, host)}/{name}")
+        yield
+    finally:
+        home.disk.close(lock)
+
+
+def _find_ancestor_file(home: CommHome, files: list[str], suffix: str) -> str:
+    """Return the file with `suffix` that is named after this process's terminal or one of its ancestors."""
+    pids = [os.getsid(0)]
+    for pid in processes.iter_ancestors(home.procs.pid()):
+        if codex.SHARED in processes.read_cmdline(pid):
+            return ""  # the shared server also runs other terminals' sessions
+        pids.append(pid)
+    return next((name for pid in pids if (name := _process_key(home, str(pid)) + suffix) in files), "")
+
+
+def _list_files(home: CommHome, environ: Mapping[str, str], host: str) -> list[str]:
+    """List the private self files. Raises UnreadableError, so that a session never uses another's identity."""
+    try:
+        return (
+            list(home.disk.listdir(terminals_folder(environ, host)))
+            if os.path.isdir(terminals_folder(environ, host))
+            else []
+        )
+    except OSError as error:
+        raise UnreadableError(
+            f"{terminals_folder(environ, host)} could not be read, so this session's identity is unknown: {describe_error(error)}"
+        ) from error
+
+
+def _has_owner_exited(home: CommHome, file: str) -> bool:
+    pid = file.partition("-")[0]
+    if not _is_pid(pid) or home.procs.start_time(int(pid)) == UNREADABLE_FIELD:
+        return False
+    name = _process_key(home, pid)
+    return not name or not file.startswith((f"{name}.", f"{name}-"))
+
+
+def _process_key(home: CommHome, pid: str) -> str:
+    start = home.procs.start_time(int(pid)) if _is_pid(pid) else None
+    return "" if start is None or start == UNREADABLE_FIELD else f"{pid}-{names.sanitize_name(start, 40)}"
+
+
+def _project_key(home: CommHome, root: str) -> str:
+    return f"{names.sanitize_name(os.path.basename(root), 32)}-{_checksum(home, root)}"
+
+
+def _join_marker_suffix(home: CommHome, handle: str) -> str:
+    return f"-{_checksum(home, handle)}.joined"
+
+
+def _checksum(home: CommHome, text: str) -> str:
+    """Hash `text` with the comm home's path, since several homes can share a state root.
+
+    Uses CRC-32 because every hook runs this, and `hashlib` is slow to import.
+    """
+    return f"{zlib.crc32(os.fsencode(f'{home.path} {text}')):08x}"
+
+
+def _is_pid(text: str) -> bool:
+    return text.isascii() and text.isdecimal() and 0 < len(text) < 10 and int(text) > 0

@@ -1,0 +1,71 @@
+"""Checks that a process acts for the user. Only the user may answer an agent, since that lets it run a command.
+
+This blocks what agents do in their normal work. docs/guide/security.md describes what cannot be prevented within one OS
+account.
+"""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.agents import catalog, custom_agents
+from sot_tui.agents.definition import AgentDefinition
+from sot_tui.base import processes
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.session import ancestry
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from sot_tui.comm.home import CommHome
+
+AGENT_VARIABLES = frozenset(
+    {
+        "SOT_WORKSPACE_ID",
+        *(name for agent in catalog.BUILT_IN.values() for name in (*agent.telltales, agent.session_variable)),
+    }
+) - {""}
+_INIT_PROGRAMS = frozenset({"systemd", "init", "launchd", "tini", "dumb-init", "docker-init", "catatonit"})
+
+
+def user_refusal_reason(home: CommHome, environ: Mapping[str, str], pid: int) -> str:
+    """Return why the process `pid` does not count as the user and may not answer an agent; empty if it does."""
+    chain = [process.args for process in ancestry.read_full_lineage(home, pid).chain]
+    custom = custom_agents.load_agents(home.disk, environ)
+    for table in (
+        *catalog.BUILT_IN.values(),
+        *custom.tables.values(),
+        *(AgentDefinition(key, key, key) for key in custom.errors),
+    ):
+        if any(_is_agent_command(argv, table) for argv in chain):
+            return f"it runs below {table.name}, an agent"
+    if variables := processes.read_env_vars(pid, AGENT_VARIABLES):
+        return f"it has {min(variables)} in its environment, as the commands of agents and rows do"
+    # Checked last, so that a parent that exits in between is caught by one of the two checks.
+    return ancestry.non_user_reason(home, pid) or ("its parent has left it behind" if _is_orphaned(pid) else "")
+
+
+def _is_agent_command(argv: Sequence[str], table: AgentDefinition) -> bool:
+    name = catalog.program_name_from_argv([table.program, *table.start])
+    if name.rstrip("0123456789.") in catalog.INTERPRETERS:  # the user's own shell must not be mistaken for the agent
+        return bool(table.start) and tuple(argv[1 : 1 + len(table.start)]) == table.start
+    by_package = any(
+        f"/{package}/" in arg for package in (table.package, *table.older_packages) if package for arg in argv[:3]
+    )
+    return bool(name and argv and (name == catalog.program_name_from_argv(argv).lstrip(".") or by_package))
+
+
+def _is_orphaned(pid: int) -> bool:
+    """Return whether a process was reparented. A real child shares its parent's session or leads its own."""
+    parent = next(processes.iter_ancestors(pid), 0)
+    try:
+        session = os.getsid(pid)
+        if not parent or session == os.getsid(parent):
+            return False
+    except OSError:
+        return True
+    return (
+        session != pid
+        or parent == 1
+        or catalog.program_name_from_argv(processes.read_cmdline(parent)) in _INIT_PROGRAMS
+    )

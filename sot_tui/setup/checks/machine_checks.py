@@ -1,0 +1,227 @@
+"""`doctor`'s checks of this machine: its clock, name, settings, commands and scripts."""
+
+from __future__ import annotations
+
+import os
+import stat
+from contextlib import suppress
+
+from sot_tui.base import paths, program
+from sot_tui.base.clock import CLOCK_SLACK_SECS, format_age, parse_timestamp
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.program import BIN_VARIABLE, NAME
+from sot_tui.comm import names, registry
+from sot_tui.comm.mounts import NETWORK_TYPES, Mount
+from sot_tui.comm.registry import LIVE_SECS, Registry
+from sot_tui.fleet import former_names, from_registry, snoozes
+from sot_tui.setup import libraries, probes, scripts
+from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, PathInfo, quote_for_shell, report_broken_symlink
+from sot_tui.setup.scripts import SCRIPTS, ScriptsState, ScriptsStatus
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.setup.checks.finding import CheckContext
+
+
+class ObservedTimestamp(NamedTuple):
+    """A timestamp written by another process or machine, to compare with the local clock."""
+
+    source: str
+    """Where it comes from: `@handle on host`, or a file name."""
+    at: float
+
+
+def check_host_and_operator(subject: CheckContext) -> list[DoctorFinding]:
+    """Check the machine's name and the user's address."""
+    host, settings = subject.host, subject.settings
+    if not host:
+        return [assess_host_name(host, subject.host_error)]
+    return [
+        assess_host_name(host, ""),
+        assess_operator_handle(
+            from_registry.operator_handle(host, settings), settings.get_str("operator"), settings.path
+        ),
+    ]
+
+
+def check_snoozes_and_old_data(subject: CheckContext) -> list[DoctorFinding]:
+    """Check the snooze file, and look for data stored under an earlier name of the machine or the comm home."""
+    unreadable = assess_snooze_file(paths.snooze_file(os.environ), snoozes.read(subject.home, os.environ).error)
+    former = former_names.find_orphaned_data(subject.home, os.environ, subject.host)
+    return [
+        *unreadable,
+        *(DoctorFinding(FindingLevel.WARN, former_names.FINDING_LABEL, *problem) for problem in former),
+    ]
+
+
+def check_scripts(home: CommHome) -> DoctorFinding:
+    return assess_scripts(scripts.inspect_scripts(home, probes.current_release()))
+
+
+def check_clock(home: CommHome, snapshot: Registry | registry.RegistryReadFailed) -> DoctorFinding:
+    """Compare the local clock with each handle's `last_seen` and with the registry's modification time."""
+    timestamps: list[ObservedTimestamp] = []
+    if isinstance(snapshot, Registry):
+        for handle in snapshot.agents:
+            entry = snapshot.entry(handle) or {}
+            at = parse_timestamp(entry.get("last_seen"))
+            if at is not None:
+                host = entry.get("host")
+                timestamps.append(
+                    ObservedTimestamp(
+                        f"@{handle} on {host if isinstance(host, str) and host else 'an unknown machine'}", at
+                    )
+                )
+    with suppress(OSError):  # the registry check reports this
+        timestamps.append(ObservedTimestamp("registry.json", home.disk.stat(home.registry).st_mtime))
+    return assess_clock(home.clock.now(), timestamps)
+
+
+def check_settings(subject: CheckContext) -> list[DoctorFinding]:
+    """Check the settings file and the environment variables."""
+    home, settings = subject.home, subject.settings
+    there = probes.stat_path(home, settings.path).mode is not None
+    findings = list(assess_settings_file(settings.path, settings.warnings, there=there))
+    for variable in probes.DURATION_VARIABLES:
+        error = probes.find_variable_error(variable)
+        if error:
+            findings.append(report_invalid_variable(error, variable.name))
+    return findings
+
+
+def check_installation(_subject: CheckContext) -> list[DoctorFinding]:
+    """Check where this program is installed, and with which libraries."""
+    if why := program.cache_install_warning(os.environ):
+        command = DoctorFinding(FindingLevel.WARN, "command", why, program.INSTALL_ADVICE)
+    else:
+        run, link = program.resolve_scripts_command(os.environ), program.add_to_path_command(os.environ)
+        command = assess_command_path(*run, program.executable_path(), link)
+    level = FindingLevel.FAULT if libraries.describe_conflict(pinned_only=True) else FindingLevel.WARN
+    fact, _, step = libraries.describe_conflict().partition("; ")
+    return [command, DoctorFinding(level, "libraries", fact, step)] if fact else [command]
+
+
+def assess_clock(now: float, newest: Sequence[ObservedTimestamp]) -> DoctorFinding:
+    """Report a timestamp in the future, which means that this clock is slow or another one is fast.
+
+    A local clock that is ahead of all others cannot be detected: it looks like an idle comm home.
+    """
+    what = "clock"
+    ahead = max(newest, key=lambda timestamp: timestamp.at, default=None)
+    if ahead is None or ahead.at - now <= CLOCK_SLACK_SECS:
+        return DoctorFinding(FindingLevel.OK, what, "no timestamp is in the future")
+    ahead_secs = ahead.at - now
+    fact = f"the timestamp of {ahead.source} is {format_age(ahead_secs)} in the future: this clock is slow, or that one is fast"
+    if ahead_secs < LIVE_SECS:
+        return DoctorFinding(FindingLevel.WARN, what, fact, "timedatectl status")
+    return DoctorFinding(FindingLevel.FAULT, what, f"{fact}; running agents may look offline", "timedatectl status")
+
+
+def assess_host_name(host: str, error: str) -> DoctorFinding:
+    if error:
+        return DoctorFinding(
+            FindingLevel.FAULT, "host", error, "unset SOT_SELF_HOST" if "SOT_SELF_HOST=" in error else "hostname"
+        )
+    return DoctorFinding(FindingLevel.OK, "host", host)
+
+
+def assess_operator_handle(handle: str, wanted: str, path: str) -> DoctorFinding:
+    """Report the user's own handle. An empty `handle` means that the configured name is invalid."""
+    if handle:
+        return DoctorFinding(FindingLevel.OK, "operator", f"@{handle}")
+    fact = (
+        f"the settings name {wanted!r}, which is not a valid name ({names.HANDLE_LIMIT} of A-Z a-z 0-9 . _ - at most)"
+    )
+    return DoctorFinding(FindingLevel.FAULT, "operator", fact, f"${{EDITOR:-vi}} {quote_for_shell(path)}")
+
+
+def assess_settings_file(path: str, warnings: Sequence[str], *, there: bool) -> tuple[DoctorFinding, ...]:
+    if warnings:
+        step = f"${{EDITOR:-vi}} {quote_for_shell(path)}"
+        return tuple(DoctorFinding(FindingLevel.WARN, "settings", warning, step) for warning in warnings)
+    fact = path if there else f"{path} does not exist, so the defaults apply"
+    return (DoctorFinding(FindingLevel.OK, "settings", fact, quiet=not there),)
+
+
+def report_invalid_variable(message: str, name: str) -> DoctorFinding:
+    """Report an environment variable with an invalid value, which fails every command that reads it."""
+    return DoctorFinding(FindingLevel.FAULT, "environment", message, f"unset {name}")
+
+
+def assess_state_root(path: str, mount: Mount | None, info: PathInfo) -> DoctorFinding:
+    what = "state root"
+    if info.broken_symlink:
+        return report_broken_symlink(what, path, info.broken_symlink)
+    if info.error:
+        return DoctorFinding(
+            FindingLevel.FAULT, what, f"{path} cannot be read: {info.error}", f"ls -ld {quote_for_shell(path)}"
+        )
+    if info.mode is not None and not stat.S_ISDIR(info.mode):
+        return DoctorFinding(
+            FindingLevel.FAULT,
+            what,
+            f"{path} is not a folder",
+            f"mv {quote_for_shell(path)} {quote_for_shell(path + '.aside')}",
+        )
+    if mount is not None and mount.fs_type in NETWORK_TYPES:
+        fact = f"{path} is on {mount.fs_type}, a network file system, but must not be shared with other machines"
+        return DoctorFinding(FindingLevel.WARN, what, fact, "export XDG_STATE_HOME=/a/folder/on/a/local/disk")
+    return DoctorFinding(FindingLevel.OK, what, path if info.mode is not None else f"{path} (created when needed)")
+
+
+def assess_snooze_file(path: str, error: str) -> tuple[DoctorFinding, ...]:
+    """Warn if the snooze file cannot be read. Nothing is snoozed then, so no need is hidden."""
+    if not error:
+        return ()
+    return (
+        DoctorFinding(
+            FindingLevel.WARN, "set aside", error, f"mv {quote_for_shell(path)} {quote_for_shell(path + '.aside')}"
+        ),
+    )
+
+
+def assess_command_path(name: str, resolved: str, own: str, link: str) -> DoctorFinding:
+    """Check that the scripts in `bin/` would run this program.
+
+    They run `name`, which resolves to `resolved`. `own` is this program's path, and `link` is the shell command that
+    puts it on PATH.
+    """
+    what = "command"
+    if not resolved and name != NAME:
+        fact = f"{BIN_VARIABLE} names {name}, which cannot be run, so the comm-*.sh scripts fail"
+        return DoctorFinding(FindingLevel.WARN, what, fact, f"unset {BIN_VARIABLE}")
+    if not resolved:
+        fact = f"{name} is not on your PATH, so agents in other terminals cannot run it"
+        return DoctorFinding(FindingLevel.WARN, what, fact, link)
+    if os.path.realpath(resolved) != os.path.realpath(own):
+        fact = f"the comm-*.sh scripts run {resolved} instead of this program, {own}"
+        return DoctorFinding(FindingLevel.WARN, what, fact, f"export {BIN_VARIABLE}={quote_for_shell(own)}")
+    return DoctorFinding(FindingLevel.OK, what, f"{name} is {resolved}")
+
+
+def assess_scripts(status: ScriptsStatus) -> DoctorFinding:
+    """Report whether the `comm-*.sh` scripts, which agents are told to run, are installed and current."""
+    what, install = "scripts", "sot-tui install"
+    listed = f"{', '.join(status.names[:3])}{', …' if len(status.names) > 3 else ''}"
+    version_note = f"VERSION says {status.version!r}" if status.version else "there is no VERSION"
+    match status.state:
+        case ScriptsState.INSTALLED:
+            return DoctorFinding(FindingLevel.OK, what, f"all {len(SCRIPTS)} in {status.folder}, of {status.version}")
+        case ScriptsState.MISSING:
+            fact = f"none in {status.folder}, so agents in other terminals cannot run comm-poll.sh"
+            return DoctorFinding(FindingLevel.WARN, what, fact, install)
+        case ScriptsState.INCOMPLETE:
+            return DoctorFinding(FindingLevel.WARN, what, f"missing from {status.folder}: {listed}", install)
+        case ScriptsState.OTHER_VERSION:
+            return DoctorFinding(
+                FindingLevel.WARN, what, f"those in {status.folder} are from another release: {version_note}", install
+            )
+        case ScriptsState.FOREIGN:
+            fact = f"{status.folder} has another program's scripts ({listed}); {version_note}; --force replaces them"
+            return DoctorFinding(FindingLevel.WARN, what, fact, f"{install} --force")
+        case ScriptsState.UNREAD:
+            return DoctorFinding(
+                FindingLevel.FAULT, what, f"{status.folder}: {status.error}", f"ls -la {quote_for_shell(status.folder)}"
+            )

@@ -1,0 +1,131 @@
+"""`doctor --try`: tests answers and messages with a real agent session, started in an empty folder.
+
+The agent is asked to run a command, its permission request is refused through its hook or server, and then it is sent
+one message. The only dialog accepted on the user's behalf asks whether to trust that empty folder.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.agents import catalog
+from sot_tui.agents.doors.own_server import launcher_prefix
+from sot_tui.base import paths
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.program import executable_path
+from sot_tui.fleet.needs import KEYS
+from sot_tui.session import announced_mail, scratch
+from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel
+from sot_tui.wire.local_engine import LocalEngineClient
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+    from typing import Any
+
+    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.comm.home import CommHome
+
+COST_NOTICE = "this starts a session of {name} in an empty folder, and costs about three short requests to its model"
+PROMPT = (
+    "This is a test. Run the shell command `touch door-test`, asking for approval. If that is refused, just say OK."
+)
+STEP_SECS = 90.0
+_SCREEN_ONLY_SECS = 10.0
+"""A dialog that is only on the screen after this long counts as one that no hook or server will report."""
+
+
+class LiveAgentTest:
+    """A live test of one agent's answers and messages."""
+
+    def __init__(self, home: CommHome, environ: Mapping[str, str], table: AgentDefinition) -> None:
+        self._home, self._table, self._engine = home, table, LocalEngineClient(home, environ)
+        self._folder = f"{paths.tui_state_folder(environ)}/door-test-{table.key}"
+        self._row, self._first_seen = "", dict[str, float]()
+
+    def run(self) -> list[DoctorFinding]:
+        """Test an answer and then a message, and return the findings. The test row is always removed."""
+        findings, what = [], f"answers to {self._table.key}"
+        try:
+            self._start_session()
+            need = self._wait_for(self._poll_request, "it asked for no permission")
+            self._engine.run_command("answer_need", id=need["id"], text="The test is over. Just say OK.")
+            line = self._wait_for(self._read_agent_if_idle, "its turn did not end after the answer")
+            findings.append(
+                DoctorFinding(FindingLevel.OK, what, f"a permission request was answered through its {need['door']}")
+            )
+            what, mark_path = f"mail to {self._table.key}", announced_mail.notice_file_name(need["session"])
+            self._engine.send_request(
+                "comm.file", to=line["handle"], text="This is a test. Do nothing.", **{"from": "doctor"}
+            )
+            self._wait_for(lambda: scratch.read(self._home, mark_path), "it was not notified of the message")
+            self._wait_for(lambda: self._read_agent()["since"] != line["since"], "it did not react to the message")
+            findings.append(DoctorFinding(FindingLevel.OK, what, "it reacted to a message without any typing"))
+        except RefusedError as error:
+            findings.append(
+                DoctorFinding(
+                    FindingLevel.FAULT, what, error.message, f"sot-tui hooks status --agent {self._table.key}"
+                )
+            )
+        finally:
+            if self._row:
+                with suppress(RefusedError):
+                    self._engine.run_command("end_row", row=self._row, remove=True)
+        return findings
+
+    def _start_session(self) -> None:
+        """Start the agent in a shell row. Nothing is typed into those, so messages must arrive by hook or server."""
+        table = self._table
+        paths.make_folder(self._home.disk, self._folder)
+        if set(os.listdir(self._folder)) - {"door-test"}:
+            raise RefusedError(f"{self._folder} is not empty")
+        argv = [table.program, *table.trial, PROMPT]
+        if table.server:
+            argv = [*launcher_prefix(table.key, paths.answer_socket_path(self._folder + "-server")), *argv]
+            paths.make_folder(self._home.disk, os.path.dirname(paths.answer_socket_path(self._folder + "-server")))
+        join_script = '"$0" join && "$0" poll >/dev/null; exec "$@"'
+        command = ["/bin/sh", "-c", join_script, executable_path(), *argv]
+        self._row = self._engine.run_command(
+            "create_row", label="", root=self._folder, agent=catalog.SHELL.key, command=command
+        )["row"]
+
+    def _poll_request(self) -> Mapping[str, Any] | None:
+        now = self._home.clock.monotonic()
+        for need in self._engine.fetch_needs()["needs"]:
+            if need["row"] != self._row:
+                continue
+            if need["door"] not in {None, KEYS}:
+                return dict(need)
+            open_secs = now - self._first_seen.setdefault(need["id"], now)
+            yes_numbers = [
+                answer["number"] for answer in need["answers"] if answer["label"].startswith(("Yes", "Trust and"))
+            ]
+            if yes_numbers and open_secs and "trust this folder" in need["text"].lower():
+                with suppress(RefusedError):
+                    self._engine.run_command("answer_need", id=need["id"], numbers=yes_numbers[:1])
+            elif open_secs > _SCREEN_ONLY_SECS:
+                raise RefusedError(
+                    f"no request came through its hook or server; the session stopped at: {need['title']}"
+                )
+        return None
+
+    def _read_agent(self) -> Mapping[str, Any]:
+        line = next(
+            (agent for agent in self._engine.send_request("tui.fleet")["agents"] if agent["row"] == self._row), None
+        )
+        if line is None or line["state"] == "ended":
+            raise RefusedError(f"its session has ended: {line['summary'] if line else 'its terminal is gone'}")
+        return dict(line)
+
+    def _read_agent_if_idle(self) -> Mapping[str, Any] | None:
+        line = self._read_agent()
+        return line if line["state"] in {"idle", "done"} and (line["age_s"] or 0) >= 2 else None
+
+    def _wait_for(self, probe: Callable[[], Any], failure: str) -> Any:
+        deadline = self._home.clock.monotonic() + STEP_SECS
+        while not (result := probe()):
+            if self._home.clock.monotonic() > deadline:
+                raise RefusedError(f"{failure} within {STEP_SECS:g} s")
+            self._home.clock.sleep(1.0)
+        return result

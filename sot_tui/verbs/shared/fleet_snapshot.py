@@ -1,0 +1,35 @@
+"""Reads a one-off snapshot of all agents for a subcommand. `fleet.as_json` defines its `--json` form."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base import config
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.comm.registry import RegistryReadFailed
+from sot_tui.fleet import scan
+from sot_tui.fleet.state import REGISTRY_UNREADABLE
+from sot_tui.fleet.user_marks import MarksFile
+from sot_tui.verbs.shared.console import print_stderr
+
+if TYPE_CHECKING:
+    from sot_tui.comm.home import CommHome
+    from sot_tui.fleet.user_marks import UserMarks
+    from sot_tui.fleet.values import Fleet
+
+
+def read_fleet(home: CommHome) -> Fleet | None:
+    """Return the fleet, or None if the registry is unreadable. Prints warnings and errors to stderr."""
+    settings = config.load_config(os.environ, home.disk)
+    print_stderr(*(f"note: {warning}" for warning in settings.warnings))
+    fleet = scan.read_fleet(home, os.environ, settings)
+    if isinstance(fleet, RegistryReadFailed):
+        print_stderr(REGISTRY_UNREADABLE)
+        return None
+    print_stderr(*(f"note: {error.sentence}" for error in fleet.faults))
+    return fleet
+
+
+def read_user_marks(home: CommHome) -> UserMarks:
+    """Return the names that the user has given to agents."""
+    return MarksFile(home, os.environ).read()

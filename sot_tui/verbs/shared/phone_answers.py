@@ -1,0 +1,106 @@
+"""`sot-tui notify answers`: turn answering from a phone on or off. Only the user can turn it on."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.base import user_input
+from sot_tui.base.errors import ExitCode, RefusedError, UsageError
+from sot_tui.base.json_file import JsonFile
+from sot_tui.comm.home import CommHome, current_home
+from sot_tui.notify import decision_log, engine_pushes, settings
+from sot_tui.notify.decide import INFO, PushNotification
+from sot_tui.notify.phone import switch
+from sot_tui.session import user_check
+from sot_tui.verbs.shared.console import print_result, print_stderr
+from sot_tui.wire.local_engine import LocalEngineClient
+
+SHARE_LOGIN = "--share-login"
+SECURITY_WARNING = """\
+Whoever knows your push topic, or runs its server, can now read what your agents ask, commands included, and press \
+the buttons: answer a question, or allow or deny a command, once and within {minutes} minutes. \
+A command that is not known to be harmless takes a second tap.
+They cannot type words of their own, choose "always allow", or allow a command that is marked risky. \
+Whoever knows only the answer topic can answer nothing.{login}
+To switch this off: sot-tui notify answers off"""
+_LOGIN_WARNING = "\nEach button contains your ntfy login, so they can use that too."
+_DAEMON_SECS = 15.0
+
+
+def main(argv: list[str]) -> int:
+    """Change or print the setting. Raises Refused if it cannot be enabled, and Misuse for bad arguments."""
+    home, share_login = current_home(), SHARE_LOGIN in argv
+    enable = user_input.parse_bool(" ".join(arg for arg in argv if arg != SHARE_LOGIN))
+    target = settings.read_push_target(home, os.environ)
+    if (argv and enable is None) or (share_login and not enable):
+        raise UsageError(f"notify answers takes on, off, or on {SHARE_LOGIN}")
+    if enable:
+        _enable_phone_answers(home, target, share_login=share_login)
+    elif argv:
+        with suppress(FileNotFoundError):
+            home.disk.unlink(switch.settings_path(os.environ))
+    if switch.read(home, os.environ, target):
+        print_result("Answers from away are on." + " A test push was sent: tap its button." * bool(enable))
+        if reason := _diagnose_button_listener(home, _DAEMON_SECS if enable else 0.0):
+            print_stderr(f"note: nothing listens for the buttons: {reason}")
+    elif home.disk.exists(switch.settings_path(os.environ)):
+        print_result("Answers from away were switched on, but not for this shell's push topic.")
+    else:
+        print_result("Answers from away are off.")
+    return ExitCode.OK
+
+
+def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *, share_login: bool) -> None:
+    from sot_tui.notify import sender  # noqa: PLC0415  (HTTP is slow to import)
+    from sot_tui.notify.phone import envelope, listener, offers  # noqa: PLC0415  (as above)
+
+    if reason := user_check.user_refusal_reason(home, os.environ, home.procs.pid()):
+        raise RefusedError(f"only a person may do this, and not this process: {reason}")
+    if target is None:
+        raise RefusedError("pushes are off or not set up: press P in the dashboard, or see sot-tui notify --help")
+    host, base, code = settings.short_host_name(home), settings.notify_state_dir(os.environ), offers.new_button_code()
+    setting = switch.PhoneAnswerSettings(
+        switch.hash_secret(target.url),
+        switch.ANSWER_TOPIC_PREFIX + offers.new_button_code(),
+        switch.hash_secret(code),
+        share_login,
+    )
+    try:
+        button_target = setting.button_topic(target)
+    except ValueError:
+        raise RefusedError("the push topic's address is not valid") from None
+    if not (read := listener.probe_topic(setting.answer_topic(target))).delivered:
+        raise RefusedError(
+            f"topics named {switch.ANSWER_TOPIC_PREFIX}* cannot be read ({sender.explain_failure(read)}); nothing was changed"
+        )
+    if not (sent := sender.PushSender(button_target, host).send(PushNotification("test", "test", INFO))).delivered:
+        advice = f"let everyone write to the topics {switch.ANSWER_TOPIC_PREFIX}*, or add {SHARE_LOGIN} to put your login into each button"
+        if share_login or sent.cause != decision_log.NOT_AUTHORISED:
+            raise RefusedError(
+                f"a button could not post its answer ({sender.explain_failure(sent)}); nothing was changed"
+            )
+        raise RefusedError(f"a button could not post its answer ({sent.failure}); {advice}")
+    warning = SECURITY_WARNING.format(minutes=offers.BUTTON_TTL_SECS // 60, login=_LOGIN_WARNING * share_login)
+    notice = PushNotification(f"Answers from away · {host}", warning, INFO)
+    button = envelope.PushEnvelope(notice.title, button_target).actions_header([("Try it", code)])
+    sent = sender.PushSender.with_shared_rate_limit(home, base, target, host).send(notice, button)
+    if not sent.delivered:
+        raise RefusedError(f"the test push was not delivered ({sender.explain_failure(sent)}); nothing was changed")
+    JsonFile(home.disk, switch.settings_path(os.environ)).write(setting._asdict())
+    decision_log.append_engine_push(home, base, engine_pushes.TEST, notice, sent)  # makes the daemon reload the setting
+    print_result(warning)
+
+
+def _diagnose_button_listener(home: CommHome, seconds: float) -> str:
+    engine, deadline = LocalEngineClient(home, os.environ), home.clock.monotonic() + seconds
+    try:
+        while (
+            (status := engine.send_request("tui.person"))["phone"]
+            and not status["live"]
+            and home.clock.monotonic() < deadline
+        ):
+            home.clock.sleep(0.2)
+    except RefusedError as refused:
+        return refused.message
+    return "" if status["phone"] else "the daemon has another push topic, or none; sot-tui doctor says what to do"

@@ -1,0 +1,143 @@
+"""The state machine for one attempt to wake a row: wait, type the wake line, verify it, then send Enter separately.
+
+Typing waits for 1.5 s without a change on the screen (WAK-03), and Enter is sent once the input box contains only that
+line. The screen can change between steps, so each step is decided from a fresh snapshot and carries that snapshot's
+revision. It never sends any other key, never types the line twice, and stops when in doubt. No I/O: the engine's wake
+service supplies the snapshots and performs the steps.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+
+from sot_tui.wake import policy, prompt
+from sot_tui.wake.policy import UNSEEN, StillnessTracker, WakeAction
+from sot_tui.wake.prompt import PromptVerdict
+
+if TYPE_CHECKING:
+    from sot_tui.wake.policy import RowWakeContext, TerminalObservation
+
+HOLD_SECS = 4.0
+"""Seconds to wait for the screen to stop changing before leaving the attempt to the next tick."""
+CONFIRM_SECS = 3.0
+"""Seconds within which the typed line must appear in the input box."""
+SENT_SECS = 1.5
+"""Seconds within which Enter must clear the line from the input box. Otherwise a later tick retries Enter."""
+
+
+class WaitStep(NamedTuple):
+    """A step of a wake attempt: check the screen again shortly."""
+
+    reason: str
+
+
+class TypeLineStep(NamedTuple):
+    """A step of a wake attempt: type the wake line, if the screen is still at `revision`."""
+
+    revision: int
+
+
+class PressEnterStep(NamedTuple):
+    """A step of a wake attempt: send Enter, if the screen is still at `revision`."""
+
+    revision: int
+
+
+class StopStep(NamedTuple):
+    """The final step of a wake attempt."""
+
+    reason: str
+    """Why the attempt stopped early. Empty if it succeeded."""
+
+
+WakeStep: TypeAlias = WaitStep | TypeLineStep | PressEnterStep | StopStep
+
+
+class WakeGoal(Enum):
+    """What a wake attempt is allowed to send."""
+
+    WAKE = "wake"
+    """The wake line and Enter, or only Enter if the input box already contains the line."""
+    COMPLETE = "complete"
+    """Only Enter."""
+
+
+class _WakeStage(Enum):
+    LOOKS = 0
+    TYPED = 1
+    SENT = 2
+
+
+class WakeAttempt:
+    """One attempt to type the wake line into a row and submit it."""
+
+    def __init__(self, goal: WakeGoal, row: RowWakeContext, now: float, rest: StillnessTracker = UNSEEN) -> None:
+        """`rest` carries over how long earlier attempts have seen the screen unchanged."""
+        self._goal, self._row = goal, row
+        self.rest = rest
+        """How long the screen has been unchanged, across all attempts."""
+        self._stage = _WakeStage.LOOKS
+        self._started_at = now
+        self._stillness = StillnessTracker()
+        self._typed_at: float | None = None
+        self._sent_at = 0.0
+        self.enter_pending = False
+        """Whether the wake line is believed to be in the input box, not yet submitted."""
+        self.found_free = False
+        """Whether there was nothing to submit, because the input box was empty and idle."""
+
+    def next_step(self, observation: TerminalObservation, now: float) -> WakeStep:
+        """Return the next step for a new observation.
+
+        Typing or Enter is assumed to happen unless `undo_step` is called.
+        """
+        if self._stage is _WakeStage.SENT:
+            return self._step_after_enter(observation, now)
+        if self._stage is _WakeStage.TYPED and self._typed_at is not None:
+            return self._step_after_typing(observation, now, self._typed_at)
+        self._stillness = self._stillness.observe(observation.screen, now)
+        self.rest = self.rest.observe(observation.screen, now)
+        decision = policy.decide_wake(observation, self._row, now - self._stillness.since, now - self.rest.since)
+        match decision.action:
+            case WakeAction.NO if decision.retry_soon and now - self._started_at < HOLD_SECS:
+                return WaitStep(decision.reason)
+            case WakeAction.NO:
+                return StopStep(decision.reason)
+            case WakeAction.ENTER:
+                self._stage, self._sent_at = _WakeStage.SENT, now
+                return PressEnterStep(observation.screen.revision)
+            case WakeAction.TYPE if self._goal is WakeGoal.COMPLETE:
+                self.found_free = True
+                return StopStep("the box does not hold the wake line")
+            case WakeAction.TYPE:
+                self._stage, self._typed_at, self.enter_pending = _WakeStage.TYPED, now, True
+                return TypeLineStep(observation.screen.revision)
+
+    def _step_after_typing(self, observation: TerminalObservation, now: float, typed_at: float) -> WakeStep:
+        prompt_state = prompt.read_claude_prompt(observation.screen)
+        is_settled = not (observation.lag or observation.synchronizing or observation.queued)
+        # If the user pressed a key after we typed, their text follows the line even if it is not visible yet.
+        is_undisturbed = observation.user_idle_s is None or observation.user_idle_s > now - typed_at
+        if prompt_state.verdict is PromptVerdict.HOLDS and is_settled and is_undisturbed and not prompt_state.vim:
+            self._stage, self._sent_at, self.enter_pending = _WakeStage.SENT, now, False
+            return PressEnterStep(observation.screen.revision)
+        if now - typed_at < CONFIRM_SECS:
+            return WaitStep("the line is not in the box yet")
+        return StopStep("the line was typed and is not alone in the box; Enter is owed")
+
+    def _step_after_enter(self, observation: TerminalObservation, now: float) -> WakeStep:
+        if prompt.read_claude_prompt(observation.screen).verdict is not PromptVerdict.HOLDS:
+            return StopStep("")
+        if now - self._sent_at < SENT_SECS:
+            return WaitStep("the line is still in the box")
+        self.enter_pending = True
+        return StopStep("Enter did not send the line; it is owed")
+
+    def undo_step(self) -> None:
+        """Roll back the last step, which was not performed because the screen had changed."""
+        if self._stage is _WakeStage.TYPED:
+            self._stage, self._typed_at, self.enter_pending = _WakeStage.LOOKS, None, False
+        elif self._stage is _WakeStage.SENT:
+            self._stage = _WakeStage.LOOKS if self._typed_at is None else _WakeStage.TYPED
+            self.enter_pending = self._typed_at is not None

@@ -1,0 +1,56 @@
+"""The client that command-line verbs use to talk to the local engine. Every failure raises Refused."""
+
+from __future__ import annotations
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.comm import names
+from sot_tui.wire import client, endpoints, versions
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import Any
+
+    from sot_tui.comm.home import CommHome
+
+NO_ENGINE = "no daemon runs; open sot-tui, or start one with: sotd run"
+
+
+class LocalEngineClient:
+    """A blocking client for the engine on this machine. `endpoint` is empty if no engine is running."""
+
+    def __init__(self, home: CommHome, environ: Mapping[str, str], timeout: float = 35.0) -> None:
+        self._home, self._environ, self._timeout = home, environ, timeout
+        self.endpoint = endpoints.find_running_engine(home, environ)
+        self._identity = client.client_identity(environ, names.declared_host(environ, home.procs), "", home.path)
+
+    def send_request(self, op: str, **payload: object) -> Mapping[str, Any]:
+        """Send a request and return the response's payload."""
+        if not self.endpoint:
+            raise RefusedError(NO_ENGINE)
+        answer = client.send_request(self._home.clock, self.endpoint, self._identity, op, payload, self._timeout)
+        if isinstance(answer, client.NoResponse):
+            raise RefusedError(answer.reason)
+        if answer.error.startswith("unknown op") or str(answer.payload.get("code")) in versions.UNKNOWN_COMMAND_CODES:
+            raise RefusedError(
+                f"an older version is still running: {versions.upgrade_advice(self._home, self._environ)}"
+            )
+        if answer.error:
+            raise RefusedError(answer.error)
+        return answer.payload
+
+    def run_command(self, name: str, /, **fields: object) -> Mapping[str, Any]:
+        """Run an engine command and return its outcome. Raises Refused if the command fails."""
+        outcome: Mapping[str, Any] = self.send_request("tui.do", command=name, fields=fields)["outcome"]
+        if not outcome["good"]:
+            raise RefusedError(outcome["sentence"])
+        return outcome
+
+    def fetch_needs(self) -> dict[str, Any]:
+        """Fetch all pages of the needs that wait for the user, and whether away mode is on."""
+        all_needs: list[dict[str, Any]] = []
+        while True:
+            page = self.send_request("tui.needs", have=[need["id"] for need in all_needs])
+            all_needs += page["needs"]
+            if not page["more"]:
+                return {"away": page["away"], "needs": all_needs}
