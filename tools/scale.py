@@ -258,7 +258,8 @@ seed. The timeouts and intervals are the product's own, and the cost of one writ
 * Each machine has {HANDLES_PER_BOX} sessions. Its engine updates their `last_seen` in one write every
   {PASS_SECS:.0f} s, and reads the registry every {LOOK_S:.0f} s.
 * A waiting writer retries the lock every {POLL_S * 1e3:.0f} ms. Required writes (a status, a join, the engine's update)
-  wait {RegistryTimeout.RULED.value:.0f} s, and then count as *missed*. A `last_seen` update waits {RegistryTimeout.TOUCH.value:.0f} s and a
+  wait {RegistryTimeout.RULED.value:.0f} s, and then count as *missed*. A `last_seen` update
+  waits {RegistryTimeout.TOUCH.value:.0f} s and a
   heartbeat does not wait; these count as *skipped*, and the next one makes up for them. A handle stays live for
   {LIVE_SECS} s, so up to ten updates in a row can fail.
 """

@@ -89,7 +89,10 @@ class DaemonHandover:
     def _start_daemon(self, arguments: tuple[str, ...]) -> None:
         command = services.find_daemon_command()
         if not command:
-            self.exit_message = f"{self._status_text}, but without the daemon: there is no `sotd` beside this program or on the search path"
+            self.exit_message = (
+                f"{self._status_text}, but without the daemon: "
+                "there is no `sotd` beside this program or on the search path"
+            )
             return
         try:
             self._daemon = restart.start(self._home, self._environ, command, arguments)

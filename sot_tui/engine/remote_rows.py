@@ -53,7 +53,10 @@ class RemoteRowClient:
         lines = answer.payload.get("lines")
         if not isinstance(lines, list) or not all(isinstance(line, str) for line in lines):
             return RemoteScreen(
-                fault=f"{_format_host(agent)} sent something other than a screen: {sanitize(wire.format_payload(answer.payload))}"
+                fault=(
+                    f"{_format_host(agent)} sent something other than a screen: "
+                    f"{sanitize(wire.format_payload(answer.payload))}"
+                )
             )
         if viewed and agent.done and fleet.stance is EngineRole.HOST:
             await self.mark_turn_seen(fleet, handle)  # the result shows up in the registry

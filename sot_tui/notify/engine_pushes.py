@@ -150,7 +150,10 @@ def queue_stuck_lock_push(
     if lock.phase not in _HELD_PHASES or not lock.is_stuck or held < wedged_s or key == ledger.lock:
         return ledger
     holder_text = f"by {lock.holder} " if lock.holder else ""
-    body = f"{lock.status_word.capitalize()} {holder_text}for {format_age(held)}: {lock.verdict or 'its holder is not known'}"
+    body = (
+        f"{lock.status_word.capitalize()} {holder_text}for {format_age(held)}: "
+        f"{lock.verdict or 'its holder is not known'}"
+    )
     push = QueuedPush(
         f"{LOCK}:{key}",
         LOCK,

@@ -58,7 +58,8 @@ def build_need_pushes(
             and _needs_engine_push(fleet, agent, need, now, hooks_push)
         ):
             summary = rules.display_status(fleet, agent, now).summary or need.why.value
-            title = f"{text.truncate_end(text.strip_markdown(labels.build_label(fleet, agent, read_marks()).heading), 64)} · {host}"
+            heading = text.strip_markdown(labels.build_label(fleet, agent, read_marks()).heading)
+            title = f"{text.truncate_end(heading, 64)} · {host}"
             about = engine_pushes.FINISHED if need.why is NeedReason.DONE else engine_pushes.NEED
             body = text.truncate_end(text.strip_markdown(summary), text.COMPOSED_BYTES)
             yield engine_pushes.QueuedPush(_push_key(fleet, key, agent, need, now), about, title, body, now)

@@ -193,7 +193,8 @@ def _find_displaced_handle(
 
 
 def _private_self_file_path(home: CommHome, handle: str) -> str:
-    return f"{home.self_folder}/own-{names.short_name_hash(handle)}.txt"  # hashed, because `__` in a self file's name would imply a row
+    # Hashed, because `__` in a self file's name would imply a row.
+    return f"{home.self_folder}/own-{names.short_name_hash(handle)}.txt"
 
 
 def _format_displacement_warning(home: CommHome, displaced: str, suggested: str) -> tuple[str, ...]:
@@ -202,7 +203,10 @@ def _format_displacement_warning(home: CommHome, displaced: str, suggested: str)
             f"comm-join.sh: WARNING — this join takes over the address of the terminal that joined as @{displaced}. To "
             f"keep both, run this line here, before an agent starts, and then `sot-tui join --name {displaced}` there:"
         ),
-        f"  export SOT_COMM_SELF_FILE={shlex.quote(_private_self_file_path(home, suggested))}; sot-tui join --name {suggested}",
+        (
+            f"  export SOT_COMM_SELF_FILE={shlex.quote(_private_self_file_path(home, suggested))}; "
+            f"sot-tui join --name {suggested}"
+        ),
     )
 
 

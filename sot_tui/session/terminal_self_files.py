@@ -127,7 +127,8 @@ def _list_files(home: CommHome, environ: Mapping[str, str], host: str) -> list[s
         )
     except OSError as error:
         raise UnreadableError(
-            f"{terminals_folder(environ, host)} could not be read, so this session's identity is unknown: {describe_error(error)}"
+            f"{terminals_folder(environ, host)} could not be read, "
+            f"so this session's identity is unknown: {describe_error(error)}"
         ) from error
 
 

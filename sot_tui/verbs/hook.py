@@ -331,7 +331,8 @@ def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
 
     if caller.name and isinstance(caller.registry_snapshot, RegistryReadFailed):
         print_stderr(
-            f"sot-tui hook {call.event}: the registry could not be read ({caller.registry_snapshot.why}); nothing was done"
+            f"sot-tui hook {call.event}: the registry could not be "
+            f"read ({caller.registry_snapshot.why}); nothing was done"
         )
         return call.event in _STOP_EVENTS and _handle_turn_end(home, caller, call)
     if call.event != "heartbeat":

@@ -153,11 +153,13 @@ def _install_hooks(
         state = skills.install(home, file, name)
         action = "was added" if state is SkillFileState.MISSING else "was updated"
         print_result(
-            f"  {_describe_file(name)} {state.value if state in {SkillFileState.OURS, SkillFileState.FOREIGN} else action}: {file}"
+            f"  {_describe_file(name)} "
+            f"{state.value if state in {SkillFileState.OURS, SkillFileState.FOREIGN} else action}: {file}"
         )
     if WITH_HOOKS[agent].sandbox_rules not in {"", *files}:
         print_result(
-            f"  its sandbox blocks the message commands; to allow them: {make_command_runnable(SANDBOX_STEP, os.environ)}"
+            "  its sandbox blocks the message commands; to allow them: "
+            f"{make_command_runnable(SANDBOX_STEP, os.environ)}"
         )
     _warn_if_disabled(home, target)
     return ExitCode.OK

@@ -320,7 +320,8 @@ def _format_notifier(notifier: dict[str, Any]) -> list[str]:
         *(
             _format_line(
                 "" if index else "senders",
-                f"the {process['what']} (pid {process['pid']}) {_SENDER_DESCRIPTIONS[process['sends']]}{_format_settings_note(process)}",
+                f"the {process['what']} (pid {process['pid']}) "
+                f"{_SENDER_DESCRIPTIONS[process['sends']]}{_format_settings_note(process)}",
             )
             for index, process in enumerate(notifier["serving"])
         ),

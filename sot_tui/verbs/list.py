@@ -102,7 +102,10 @@ def _format_label_lines(label: labels.AgentLabel) -> list[str]:
 def _format_registry_entry(handle: str, entry: dict[str, Any], now: float) -> str:
     expertise = entry.get("expertise")
     topics = "/".join(str(item) for item in expertise) if isinstance(expertise, list) else ""
-    return f"  @{handle:<18} {get_str(entry, 'host'):<12} {get_str(entry, 'repo'):<14} {_format_liveness(entry, now):<12} [{topics}]"
+    return (
+        f"  @{handle:<18} {get_str(entry, 'host'):<12} "
+        f"{get_str(entry, 'repo'):<14} {_format_liveness(entry, now):<12} [{topics}]"
+    )
 
 
 def _format_liveness(entry: dict[str, Any], now: float) -> str:

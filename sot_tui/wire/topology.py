@@ -134,7 +134,10 @@ def _parse_topology(document: dict[str, Any], locate: Callable[..., str]) -> Top
     for raw_name, table in document.get("host", {}).items():
         name = raw_name.lower()
         if not PLAIN_NAME.fullmatch(name) or not isinstance(table, dict):
-            return f"{quote_and_truncate(raw_name)} is not a plain host name{locate('host', raw_name)}; use letters, digits and dashes"
+            return (
+                f"{quote_and_truncate(raw_name)} is not a plain host name{locate('host', raw_name)}; "
+                "use letters, digits and dashes"
+            )
         section = normalize_keys(table, _BOOLEAN_KEYS)
         if (
             error := f"is listed twice{locate('host', name)}"
@@ -147,7 +150,10 @@ def _parse_topology(document: dict[str, Any], locate: Callable[..., str]) -> Top
     if any(not isinstance(value, str | int) for value in document.get("monitor", {}).values()):
         return f"[monitor] has a value that is not allowed{locate('monitor')}; use text in quotes"
     if hub not in machines:
-        return f"the hub {quote_and_truncate(hub)} is not listed{locate('hub')}; it needs a [host.NAME] section of the same name"
+        return (
+            f"the hub {quote_and_truncate(hub)} is not listed{locate('hub')}; "
+            "it needs a [host.NAME] section of the same name"
+        )
     if not machines[hub].daemon:
         return f"the hub {quote_and_truncate(hub)} has no daemon = true{locate('host', hub)}"
     return Topology(hub, machines, tuple(warnings))

@@ -87,7 +87,8 @@ def test_viewers_when_they_send_anything_at_all_then_the_agent_never_notices(row
     whole = capsule_protocol.encode_line({"id": 1, "op": "hello", "lane": 1})
     pieces = [
         whole, whole[:-3], b"\n", b"{", b'"', b"\0\xff", capsule_protocol.encode_line({"id": 2, "op": "snapshot"}),
-        capsule_protocol.encode_line({"id": 3, "op": "resize", "cols": 10**9}), capsule_protocol.encode_line({"id": 4, "op": "history"}),
+        capsule_protocol.encode_line({"id": 3, "op": "resize", "cols": 10**9}),
+        capsule_protocol.encode_line({"id": 4, "op": "history"}),
         b'{"id":5,"op":"keys","keys":[["a",""]' + b',["a",""]' * 3 + b"]}\n", b"x" * 70_000,
     ]  # fmt: skip
     for _ in range(300):

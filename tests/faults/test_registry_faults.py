@@ -1,8 +1,8 @@
 """The registry, with the disk failing, lying or dying at every single step of a replace and of `ensure_home`.
 
-The invariants: the registry is the old one or the new one, whole, never absent or partial; what was answered `RegistryWritten`
-stands there and what was answered "nothing was written" does not; nothing is ever repaired; the next writer gets
-through.
+The invariants: the registry is the old one or the new one, whole, never absent or partial; what was answered
+`RegistryWritten` stands there and what was answered "nothing was written" does not; nothing is ever repaired;
+the next writer gets through.
 """
 
 from __future__ import annotations

@@ -47,7 +47,10 @@ def _format_hunks(old: list[str], new: list[str]) -> Iterator[str]:
     old, new = old[start : len(old) - skipped], new[start : len(new) - skipped]
     for group in SequenceMatcher(None, old, new).get_grouped_opcodes(_CONTEXT):
         first, last = group[0], group[-1]
-        yield f"@@ -{_format_range(start + first[1], start + last[2])} +{_format_range(start + first[3], start + last[4])} @@"
+        yield (
+            f"@@ -{_format_range(start + first[1], start + last[2])} "
+            f"+{_format_range(start + first[3], start + last[4])} @@"
+        )
         for tag, old_from, old_to, new_from, new_to in group:
             yield from _prefix_lines(" " if tag == "equal" else "-", old[old_from:old_to])
             if tag != "equal":

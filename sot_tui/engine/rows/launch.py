@@ -224,7 +224,10 @@ def _private_server_option(table: AgentDefinition, program: str, options: Argv, 
 
 def default_handle(row: Row, joins_as: str, engine_info: EnginePaths) -> str:
     """Return the handle for a row that was created without one and whose agent has no join hook (NAM-09)."""
-    return f"{names.sanitize_name(os.path.basename(row.root), names.BASE_LIMIT)}-{joins_as}-{names.host_suffix(engine_info.host)}"
+    return (
+        f"{names.sanitize_name(os.path.basename(row.root), names.BASE_LIMIT)}-"
+        f"{joins_as}-{names.host_suffix(engine_info.host)}"
+    )
 
 
 def prepare_launch(

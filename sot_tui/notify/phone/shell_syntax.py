@@ -1,8 +1,8 @@
 """Splits a shell command line into simple commands, for the small grammar that sh, bash and zsh read alike.
 
 It understands quoting, `*` and `?`, the separators `&&`, `||`, `|`, `;` and newline, and redirections that only merge
-or discard output. Everything else raises `UnsupportedShellSyntax`: expansions, substitutions, subshells, here-documents,
-comments, background jobs and redirections to files.
+or discard output. Everything else raises `UnsupportedShellSyntax`: expansions, substitutions, subshells,
+here-documents, comments, background jobs and redirections to files.
 """
 
 from __future__ import annotations

@@ -23,7 +23,10 @@ if TYPE_CHECKING:
 
 class NameAndNoteDialog(Dialog[None]):
     WHERE = KeyContext.NAME
-    DEFAULT_CSS = "NameAndNoteDialog TextField#name, NameAndNoteDialog TextField#note { background: $foreground 10%; margin: 0 0 1 0; }"
+    DEFAULT_CSS = (
+        "NameAndNoteDialog TextField#name, NameAndNoteDialog TextField#note { background: "
+        "$foreground 10%; margin: 0 0 1 0; }"
+    )
 
     def __init__(self, window_state: WindowState, key: str, agent_name: str) -> None:
         super().__init__(window_state)

@@ -110,4 +110,7 @@ def _load_finished_turns(archive: TranscriptArchive) -> tuple[list[finished.Turn
 
 
 def _format_totals(group: finished.TurnGroup) -> str:
-    return f"{show.pluralize(len(group.turns), 'task')} in {wording.format_duration(sum(turn.secs for turn in group.turns))}"
+    return (
+        f"{show.pluralize(len(group.turns), 'task')} in "
+        f"{wording.format_duration(sum(turn.secs for turn in group.turns))}"
+    )

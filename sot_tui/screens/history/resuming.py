@@ -73,7 +73,8 @@ async def _start_agent(
         return ""
     await window_state.wait_until_listed(result.row)
     window_state.show_success(
-        f"{'Forked' if past.fork else 'Resumed'} the conversation in {wording.abbreviate_home(result.worktree or request.root)}"
+        f"{'Forked' if past.fork else 'Resumed'} the conversation in "
+        f"{wording.abbreviate_home(result.worktree or request.root)}"
     )
     return rules.row_key(result.row)
 

@@ -96,7 +96,10 @@ class PromptBar(Vertical):
     def _title_and_hint(self, draft: Draft) -> tuple[str, str]:
         if len(draft.recipients) > 1:
             mailed = format_recipient_names(self._window_state, filter(is_mail_recipient, draft.recipients))
-            title = f"Prompt for {len(draft.recipients)} agents: {format_recipient_names(self._window_state, draft.recipients)}"
+            title = (
+                f"Prompt for {len(draft.recipients)} agents: "
+                f"{format_recipient_names(self._window_state, draft.recipients)}"
+            )
             return title, mailed and f"as a message to {mailed}"
         line = self.recipient_entry
         if line is None:

@@ -25,7 +25,8 @@ _NUMBERS = {
     )},
 }  # fmt: skip
 _CONTROLS = {
-    "\r": KeyPress("enter"), "\t": KeyPress("tab"), "\x1b": KeyPress("escape"), "\x7f": KeyPress("backspace"), " ": KeyPress("space"),
+    "\r": KeyPress("enter"), "\t": KeyPress("tab"), "\x1b": KeyPress("escape"), "\x7f": KeyPress("backspace"),
+    " ": KeyPress("space"),
     "\x00": KeyPress("space", ctrl=True), "\b": KeyPress("backspace", ctrl=True),
 }  # fmt: skip
 """The keys for single non-text characters. Any other control character is Ctrl plus a letter."""

@@ -52,7 +52,10 @@ def read_reserved_keys(config: Config) -> tuple[ReservedKeys, str]:
             error = f'{config.path}: {name} = "{setting}" is not used; write a key like "f12" or "ctrl+g"'
     if (next_need_key := keys["next_need_key"]) in ReservedKeys(**keys).leave_keys:
         keys["next_need_key"] = None
-        error = f'{config.path}: {format_key(next_need_key)} leaves a terminal, so set next_need_key to another key or to ""'
+        error = (
+            f"{config.path}: {format_key(next_need_key)} leaves a terminal, "
+            'so set next_need_key to another key or to ""'
+        )
     return ReservedKeys(**keys), error
 
 

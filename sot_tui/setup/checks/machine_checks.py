@@ -113,7 +113,10 @@ def assess_clock(now: float, newest: Sequence[ObservedTimestamp]) -> DoctorFindi
     if ahead is None or ahead.at - now <= CLOCK_SLACK_SECS:
         return DoctorFinding(FindingLevel.OK, what, "no timestamp is in the future")
     ahead_secs = ahead.at - now
-    fact = f"the timestamp of {ahead.source} is {format_age(ahead_secs)} in the future: this clock is slow, or that one is fast"
+    fact = (
+        f"the timestamp of {ahead.source} is {format_age(ahead_secs)} in the future: "
+        "this clock is slow, or that one is fast"
+    )
     if ahead_secs < LIVE_SECS:
         return DoctorFinding(FindingLevel.WARN, what, fact, "timedatectl status")
     return DoctorFinding(FindingLevel.FAULT, what, f"{fact}; running agents may look offline", "timedatectl status")

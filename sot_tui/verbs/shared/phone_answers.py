@@ -72,10 +72,14 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
         raise RefusedError("the push topic's address is not valid") from None
     if not (read := listener.probe_topic(setting.answer_topic(target))).delivered:
         raise RefusedError(
-            f"topics named {switch.ANSWER_TOPIC_PREFIX}* cannot be read ({sender.explain_failure(read)}); nothing was changed"
+            f"topics named {switch.ANSWER_TOPIC_PREFIX}* cannot be "
+            f"read ({sender.explain_failure(read)}); nothing was changed"
         )
     if not (sent := sender.PushSender(button_target, host).send(PushNotification("test", "test", INFO))).delivered:
-        advice = f"let everyone write to the topics {switch.ANSWER_TOPIC_PREFIX}*, or add {SHARE_LOGIN} to put your login into each button"
+        advice = (
+            f"let everyone write to the topics {switch.ANSWER_TOPIC_PREFIX}*, "
+            f"or add {SHARE_LOGIN} to put your login into each button"
+        )
         if share_login or sent.cause != decision_log.NOT_AUTHORISED:
             raise RefusedError(
                 f"a button could not post its answer ({sender.explain_failure(sent)}); nothing was changed"

@@ -134,9 +134,11 @@ def _build_plan(home: CommHome, work_tree: checkout.Checkout, all_occupants: Seq
     return MergePlan(
         repo, source, target, onto, settings, subjects, bool(earlier),
         behind=int(git.output(top, "rev-list", "--count", f"{tip}..{onto}", "--")),
-        result=result, shortstat=size, uncommitted=_count_uncommitted(top), target_folder=target_folder, target_blocker=target_blocker,
+        result=result, shortstat=size, uncommitted=_count_uncommitted(top), target_folder=target_folder,
+        target_blocker=target_blocker,
         interrupted=bool(target_folder and fast_forward.find_interrupted(target_folder)), rows=rows,
-        keep_reason=keep_reason or find_keep_reason(home, repo, source, target, rows), remote=remote, unpushed=int(unpushed or 0),
+        keep_reason=keep_reason or find_keep_reason(home, repo, source, target, rows), remote=remote,
+        unpushed=int(unpushed or 0),
     )  # fmt: skip
 
 

@@ -1203,7 +1203,8 @@ def test_markers_when_one_names_a_record_before_it_then_the_chain_ends(world: Wo
     ("data", "state", "verdict"),
     [
         pytest.param(
-            b"who\n", LockFileState.UNPARSABLE, "cannot be proved anywhere: the marker names nobody, so no reclaim can ",
+            b"who\n", LockFileState.UNPARSABLE,
+            "cannot be proved anywhere: the marker names nobody, so no reclaim can ",
             id="unparsable",
         ),
         pytest.param(

@@ -55,7 +55,8 @@ def test_way_when_a_row_is_typed_into_then_that_comes_first_and_else_its_door(ha
 
 @pytest.mark.parametrize(
     ("count", "news"),
-    [(BATCH, False), (UnreadCount(0, 6), False), (UnreadCount(2, 6, newest=5), False), (UnreadCount(3, 6, newest=6), True),
+    [(BATCH, False), (UnreadCount(0, 6), False), (UnreadCount(2, 6, newest=5), False),
+        (UnreadCount(3, 6, newest=6), True),
      (UnreadCount(1, 1, newest=1), True)],
     ids=["the same", "read", "a line for another", "one more", "cut back"],
 )  # fmt: skip

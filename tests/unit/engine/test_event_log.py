@@ -53,7 +53,8 @@ def lines(*events: FleetEvent) -> list[LogMessage]:
 
 CASES = [
     pytest.param(
-        [LogEvent(EventTopic.MAIL, "filed -> @b")], [LogMessage(EventTopic.MAIL, "filed -> @b")], id="what-happened-says-itself"
+        [LogEvent(EventTopic.MAIL, "filed -> @b")], [LogMessage(EventTopic.MAIL, "filed -> @b")],
+        id="what-happened-says-itself"
     ),
     pytest.param(
         [ServiceFailed("watch", "gone; next try in 0.5 s", 1.0), ServiceFailed("watch", "gone; next try in 1 s", 2.0)],
@@ -97,7 +98,8 @@ CASES = [
         id="a-wedged-lock",
     ),
     pytest.param(
-        [LockInspected(HELD, 1.0), LockInspected(HELD, 3.5), LockInspected(HELD._replace(record="s", holder="x pid 3"), 4.0)],
+        [LockInspected(HELD, 1.0), LockInspected(HELD, 3.5),
+            LockInspected(HELD._replace(record="s", holder="x pid 3"), 4.0)],
         [
             LogMessage(
                 EventTopic.LOCK,

@@ -79,8 +79,10 @@ IDLE = entry(state="idle", summary="")
         pytest.param(WORKING, State.WORKING, "working", "n", False, id="working"),
         pytest.param(WAITING, State.WAITING, "waiting", "for CI", False, id="waiting"),
         pytest.param(IDLE, State.IDLE, "idle", "", False, id="idle"),
-        pytest.param(WORKING | {"status_at": format_timestamp(NOW - 300)}, State.WORKING, "working?", "n", True, id="old-working"),
-        pytest.param(WORKING | {"status_at": format_timestamp(NOW - 299)}, State.WORKING, "working", "n", False, id="almost-old"),
+        pytest.param(WORKING | {"status_at": format_timestamp(NOW - 300)}, State.WORKING, "working?", "n", True,
+            id="old-working"),
+        pytest.param(WORKING | {"status_at": format_timestamp(NOW - 299)}, State.WORKING, "working", "n", False,
+            id="almost-old"),
         pytest.param(WORKING | {"status_at": "x"}, State.WORKING, "working?", "n", True, id="working-without-a-stamp"),
         pytest.param(
             DONE | {"host": "far"}, State.DONE, "done", "done, its machine clears it · built", True, id="done-elsewhere"
@@ -97,10 +99,12 @@ IDLE = entry(state="idle", summary="")
         pytest.param(entry(state=7, floor=[]), State.WORKING, "working", "", False, id="facts-alone-still-tell"),
         pytest.param([1], State.SILENT, "no signal", "its registry entry is not a JSON object", True, id="no-object"),
         pytest.param(
-            WORKING | {"last_seen": format_timestamp(NOW - 600)}, State.STALE, "stale", "last seen 10m ago · was working: n", True,
+            WORKING | {"last_seen": format_timestamp(NOW - 600)}, State.STALE, "stale",
+            "last seen 10m ago · was working: n", True,
             id="stale-at-the-edge",
         ),
-        pytest.param(WORKING | {"last_seen": format_timestamp(NOW - 599)}, State.WORKING, "working", "n", False, id="live-edge"),
+        pytest.param(WORKING | {"last_seen": format_timestamp(NOW - 599)}, State.WORKING, "working", "n", False,
+            id="live-edge"),
         pytest.param(IDLE | {"last_seen": 5}, State.STALE, "stale", "never seen", True, id="no-stamp"),
         pytest.param(IDLE | {"last_seen": "now"}, State.STALE, "stale", "never seen", True, id="stamp-of-no-shape"),
     ],
