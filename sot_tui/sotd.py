@@ -229,7 +229,7 @@ def _run_stdio_bridge(extra: list[str], values: dict[str, str]) -> int:
 
 
 def _bridge_socket_path(values: dict[str, str]) -> str:
-    """Return the socket path to bridge to. Raises Misuse if the host or endpoint is invalid or not local."""
+    """Return the socket path to bridge to. Raises UsageError if the host or endpoint is invalid or not local."""
     if "--host" in values:
         host = values["--host"]
         if not topology.PLAIN_NAME.fullmatch(host):

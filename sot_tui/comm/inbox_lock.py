@@ -66,7 +66,10 @@ class InboxLockFailed(NamedTuple):
 
 
 def timeout_from_env(name: str, environ: Mapping[str, str] = os.environ) -> float:
-    """Return the timeout in seconds from the environment variable `name`, or its default. Raises Misuse if invalid."""
+    """Return the timeout in seconds from the environment variable `name`, or its default.
+
+    Raises UsageError if invalid.
+    """
     return read_env_seconds(environ, name, DEFAULT_TIMEOUTS[name])
 
 

@@ -54,7 +54,7 @@ def format_invalid_handle(text: str) -> str:
 def declared_host(environ: Mapping[str, str], procs: ProcessInfo) -> str:
     """Return this machine's declared host name: `$SOT_SELF_HOST` as written, or the stored machine name in lower case.
 
-    Raises Misuse if the variable cannot be part of a file name, and Refused if the machine has no name.
+    Raises UsageError if the variable cannot be part of a file name, and RefusedError if the machine has no name.
     """
     configured = environ.get("SOT_SELF_HOST", "")
     if configured:
@@ -116,7 +116,7 @@ def derive_handle(root: str, host: str, tier: int) -> str:
 def operator_handle(host: str, configured: str) -> str:
     """Return the user's own handle: the `configured` one, or `operator-<host>` by default.
 
-    Raises Refused if the configured value is not a valid handle.
+    Raises RefusedError if the configured value is not a valid handle.
     """
     handle = user_input.parse_handle(configured) or f"operator-{host_suffix(host)}"
     if not is_file_safe(handle):

@@ -2,7 +2,7 @@
 
 A frame has five fixed keys (FRM-01), so the id and choices go at the start of the body. A question is open while it is
 in an inbox and the recipient has not recorded an answer to it. Reading takes no lock and moves no cursor. A file that
-cannot be read raises Unreadable, and is never taken to mean "unanswered".
+cannot be read raises UnreadableError, and is never taken to mean "unanswered".
 """
 
 from __future__ import annotations

@@ -109,7 +109,8 @@ def update(
 ) -> RegistryWritten | RegistryWriteFailed:
     """Update the registry under its lock.
 
-    `change` modifies the current registry in place, and returns False if there is nothing to write. Raises Misuse if
+    `change` modifies the current registry in place, and returns False if there is nothing to write. Raises UsageError
+    if
     `SOT_LOCK_WAIT_SECS` is invalid.
     """
     lock = acquire(home, wait)
@@ -142,7 +143,7 @@ def update_locked(
 def liveness_timeout() -> float:
     """Return how many seconds a handle stays live after it was last seen: `COMM_LIVE_SECS`, or ten minutes.
 
-    Raises Misuse if the variable is invalid.
+    Raises UsageError if the variable is invalid.
     """
     return read_env_seconds(os.environ, "COMM_LIVE_SECS", LIVE_SECS)
 

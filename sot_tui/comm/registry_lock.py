@@ -55,7 +55,7 @@ class RegistryTimeout(Enum):
 
     @property
     def seconds(self) -> float:
-        """The timeout in seconds. Raises Misuse if `SOT_LOCK_WAIT_SECS` is invalid."""
+        """The timeout in seconds. Raises UsageError if `SOT_LOCK_WAIT_SECS` is invalid."""
         if self is RegistryTimeout.RULED:
             return read_env_seconds(os.environ, "SOT_LOCK_WAIT_SECS", self.value)
         return float(self.value)
@@ -147,7 +147,7 @@ if hasattr(os, "register_at_fork"):
 def acquire(home: CommHome, wait: RegistryTimeout) -> HeldRegistryLock | LockNotAcquired:
     """Acquire the registry lock, reclaiming it from a dead holder if necessary, or return why that failed.
 
-    At least one attempt, including its reclaim, is always made. Raises Misuse if `SOT_LOCK_WAIT_SECS` is invalid.
+    At least one attempt, including its reclaim, is always made. Raises UsageError if `SOT_LOCK_WAIT_SECS` is invalid.
     """
     deadline = home.clock.monotonic() + wait.seconds
     if not _acquire_thread_mutex(home, deadline):

@@ -51,7 +51,7 @@ HANDLERS: dict[type, CommandHandler] = {}
 def handles(
     command_type: type[C], *, log: EventTopic | None = None, rescan: bool = True
 ) -> Callable[[Callable[[CommandContext, C], Awaitable[T]]], Callable[[CommandContext, C], Awaitable[T]]]:
-    """Register a command's handler. It returns the result, or raises Refused, which becomes `command.failed(...)`.
+    """Register a command's handler. It returns the result, or raises RefusedError, which becomes `command.failed(...)`.
 
     `log` is the topic under which results go to the event log. With `rescan`, the engine reads the comm home again
     right after the command; turn it off for frequent commands that change nothing there.

@@ -169,12 +169,12 @@ class EventLogBuffer:
 
 
 def append_to_event_log(home: CommHome, environ: Mapping[str, str], lines: Iterable[EventLogEntry]) -> None:
-    """Append lines to the event log file. Raises Unreadable if they could not all be written."""
+    """Append lines to the event log file. Raises UnreadableError if they could not all be written."""
     append_to_log_file(home, paths.events_log(environ), lines)
 
 
 def append_to_log_file(home: CommHome, path: str, lines: Iterable[EventLogEntry]) -> None:
-    """Append lines to the log file at `path`. Raises Unreadable if they could not all be written."""
+    """Append lines to the log file at `path`. Raises UnreadableError if they could not all be written."""
     data = "".join(f"{format_timestamp(line.at)} {line.what.value} {sanitize(line.text)}\n" for line in lines).encode()
     disk = home.disk
     try:

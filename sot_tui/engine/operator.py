@@ -32,7 +32,7 @@ class OperatorIdentity(NamedTuple):
 def get_operator(home: CommHome, environ: Mapping[str, str], configured_handle: str) -> OperatorIdentity:
     """Return this machine's operator, with the handle from the settings or else `operator-<host>`.
 
-    Raises Refused if the configured name is not a valid handle.
+    Raises RefusedError if the configured name is not a valid handle.
     """
     host = names.declared_host(environ, home.procs)
     host_part = names.host_suffix(host)
@@ -47,7 +47,7 @@ def get_operator(home: CommHome, environ: Mapping[str, str], configured_handle: 
 
 
 def join_as_operator(home: CommHome, environ: Mapping[str, str], operator: OperatorIdentity) -> str:
-    """Join as the operator and return the handle. Raises Refused with the join's error message."""
+    """Join as the operator and return the handle. Raises RefusedError with the join's error message."""
     # The self file belongs to sot-tui and is inside the comm home. If it names another root, the comm home has moved,
     # so it is overwritten.
     request = joining.JoinRequest(name=operator.handle, repin=True)

@@ -53,7 +53,7 @@ def operator_handle(host: str, settings: Config) -> str:
 def build_fleet(home: CommHome, environ: Mapping[str, str], settings: Config, snapshot: Registry) -> Fleet:
     """Build a fleet from the registry.
 
-    Raises Misuse for an invalid environment variable, and Refused if the machine has no host name.
+    Raises UsageError for an invalid environment variable, and RefusedError if the machine has no host name.
     """
     host = names.declared_host(environ, home.procs)
     return Fleet(

@@ -94,7 +94,7 @@ def count_mail(home: CommHome, handle: str, *, locked: bool = True) -> Mail:
 def read_fleet(home: CommHome, environ: Mapping[str, str], settings: Config) -> Fleet | RegistryReadFailed:
     """Read the whole fleet once, as the dashboard would show it, or return the error if the registry is unreadable.
 
-    Raises Misuse for an invalid environment variable, and Refused if the machine has no host name.
+    Raises UsageError for an invalid environment variable, and RefusedError if the machine has no host name.
     """
     from sot_tui.fleet import open_questions  # noqa: PLC0415  (not needed for the first frame)
 

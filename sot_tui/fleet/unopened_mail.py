@@ -51,7 +51,7 @@ def read(home: CommHome, own_state: str) -> dict[str, tuple[UnopenedMessage, ...
 
 
 def write(home: CommHome, own_state: str, by_handle: Mapping[str, Sequence[UnopenedMessage]]) -> None:
-    """Store this comm home's unopened messages, preserving those of others. Raises Unreadable."""
+    """Store this comm home's unopened messages, preserving those of others. Raises UnreadableError."""
     file = _unopened_file(home, own_state)
     unopened = {
         handle: [list(message) for message in rows[-MAX_MESSAGES:]] for handle, rows in by_handle.items() if rows
@@ -61,7 +61,7 @@ def write(home: CommHome, own_state: str, by_handle: Mapping[str, Sequence[Unope
 
 
 def record_batch(home: CommHome, own_state: str, handle: str, batch: UnreadBatch) -> None:
-    """Record the messages that `poll` has just listed for the user as unopened. Raises Unreadable."""
+    """Record the messages that `poll` has just listed for the user as unopened. Raises UnreadableError."""
     unopened = read(home, own_state)
     fresh = {
         UnopenedMessage(number, cursor.line_hash(line), frame.ts)

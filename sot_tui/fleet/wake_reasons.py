@@ -36,7 +36,7 @@ def read(home: CommHome, environ: Mapping[str, str]) -> dict[str, WakeFailure]:
 
 
 def write(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, WakeFailure]) -> None:
-    """Store why each handle's row has not been woken. Raises Unreadable."""
+    """Store why each handle's row has not been woken. Raises UnreadableError."""
     contents = {"at": home.clock.now(), home.path: {handle: value._asdict() for handle, value in by_handle.items()}}
     JsonFile(home.disk, paths.wakes_file(environ)).save(contents)
 

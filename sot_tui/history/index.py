@@ -98,7 +98,7 @@ def update_in_background(archive: TranscriptArchive, unindexed_bytes: int) -> No
 
 
 def update_index(archive: TranscriptArchive, *, wait: bool = True) -> int:
-    """Update the index and return the number of files in it. Raises Refused or OSError on failure."""
+    """Update the index and return the number of files in it. Raises RefusedError or OSError on failure."""
     import sqlite3  # noqa: PLC0415  (most users never need an index)
 
     disk, path, reason = archive.home.disk, index_path(archive.environ), ""

@@ -66,7 +66,7 @@ class DecisionLogFollower:
         self._switch_to_file(None)
 
     def read_new_entries(self) -> list[DecisionFeedEntry]:
-        """Return the entries added since the last call. Raises Unreadable if the log cannot be read."""
+        """Return the entries added since the last call. Raises UnreadableError if the log cannot be read."""
         try:
             self._poll()
         except OSError as error:

@@ -236,7 +236,7 @@ def encode_ledger(ledger: PushLedger) -> dict[str, Any]:
 
 
 def decode_ledger(data: Any) -> PushLedger:
-    """Rebuild the ledger from JSON data. Raises NotStrict if the data is invalid."""
+    """Rebuild the ledger from JSON data. Raises StrictJsonError if the data is invalid."""
     try:
         mail = {str(handle): tuple(InboxLineMark(*mark) for mark in marks) for handle, marks in data["mail"].items()}
         ledger = PushLedger(

@@ -122,7 +122,7 @@ def is_plugin_outdated(home: CommHome, environ: Mapping[str, str]) -> bool:
 
 
 def apply_plan(home: CommHome, environ: Mapping[str, str], planned: SetupPlan) -> SetupResult:
-    """Carry out a plan. Raises Refused, with nothing written, if this program runs from a cache."""
+    """Carry out a plan. Raises RefusedError, with nothing written, if this program runs from a cache."""
     if not planned.removes:
         program.require_permanent_install(environ)
     done, backups, problems = [], [], []

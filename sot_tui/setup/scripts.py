@@ -166,7 +166,7 @@ def install(home: CommHome, release: str, *, force: bool = False, steward: bool 
     `steward` adds or removes the `steward` script; None leaves it as it is. The manifest is extended before the first
     write and trimmed after the last, so a crash never leaves a script unlisted.
 
-    Raises Refused, with nothing written, if another client's scripts are present and `force` is not set. Raises
+    Raises RefusedError, with nothing written, if another client's scripts are present and `force` is not set. Raises
     Unreadable if a disk operation fails.
     """
     try:

@@ -124,7 +124,7 @@ def find_daemon_command() -> str:
 
 
 def build_service_file(environ: Mapping[str, str], command: str, platform: str = sys.platform) -> ServiceFile:
-    """Build the service file for this environment. Raises Refused if a value has an unprintable character."""
+    """Build the service file for this environment. Raises RefusedError if a value has an unprintable character."""
     variables = {name: environ[name] for name in _COPIED_VARIABLES if environ.get(name)}
     variables |= {name: environ[name] for name in _PROXIES if environ.get(name) and "@" not in environ[name]}
     # The service manager starts the daemon in a different working directory.
@@ -150,7 +150,7 @@ def build_service_file(environ: Mapping[str, str], command: str, platform: str =
 
 
 def inspect_service_file(disk: Disk, service_file: ServiceFile) -> ServiceFileStatus:
-    """Compare the service file on disk with the expected one. Raises Unreadable if it cannot be read."""
+    """Compare the service file on disk with the expected one. Raises UnreadableError if it cannot be read."""
     try:
         text = _read_text_or_none(disk, service_file.path)
         enabled = service_file.manager is ServiceManager.SYSTEMD and _path_exists(
@@ -196,7 +196,7 @@ def _enable_symlink_path(service_file: ServiceFile) -> str:
 def install(home: CommHome, service_file: ServiceFile, *, force: bool = False) -> bool:
     """Write the service file and return whether it changed.
 
-    Raises Refused if someone else wrote or edited it, unless `force` is set.
+    Raises RefusedError if someone else wrote or edited it, unless `force` is set.
     """
     state = inspect_service_file(home.disk, service_file).state
     if state is ServiceFileState.INSTALLED:
@@ -216,7 +216,7 @@ def install(home: CommHome, service_file: ServiceFile, *, force: bool = False) -
 def uninstall(home: CommHome, service_file: ServiceFile) -> bool:
     """Remove the service file and return whether it existed.
 
-    Raises Refused if someone else wrote or edited it, or if the service is still enabled.
+    Raises RefusedError if someone else wrote or edited it, or if the service is still enabled.
     """
     status = inspect_service_file(home.disk, service_file)
     if status.state is ServiceFileState.MISSING:

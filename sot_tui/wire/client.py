@@ -150,7 +150,7 @@ def decode(line: bytes) -> DaemonFrame | None:
 
 
 def response_timeout(environ: Mapping[str, str]) -> float:
-    """Return the default response timeout in seconds. Raises Misuse if the environment sets an invalid one."""
+    """Return the default response timeout in seconds. Raises UsageError if the environment sets an invalid one."""
     name = "SOT_SEND_TIMEOUT" if environ.get("SOT_SEND_TIMEOUT") else "SEND_TIMEOUT"
     return read_env_seconds(environ, name, RESPONSE_TIMEOUT_SECS)
 

@@ -1,4 +1,4 @@
-"""The client that command-line verbs use to talk to the local engine. Every failure raises Refused."""
+"""The client that command-line verbs use to talk to the local engine. Every failure raises RefusedError."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class LocalEngineClient:
         return answer.payload
 
     def run_command(self, name: str, /, **fields: object) -> Mapping[str, Any]:
-        """Run an engine command and return its outcome. Raises Refused if the command fails."""
+        """Run an engine command and return its outcome. Raises RefusedError if the command fails."""
         outcome: Mapping[str, Any] = self.send_request("tui.do", command=name, fields=fields)["outcome"]
         if not outcome["good"]:
             raise RefusedError(outcome["sentence"])

@@ -36,7 +36,10 @@ class Checkout(NamedTuple):
 
 
 def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
-    """Return the git checkout that contains `folder`. Raises Refused if there is none, and Unreadable if git fails."""
+    """Return the git checkout that contains `folder`.
+
+    Raises RefusedError if there is none, and UnreadableError if git fails.
+    """
     if not os.path.isabs(folder) or not os.path.isdir(folder):
         raise RefusedError(NO_FOLDER)
     options = ("--show-toplevel", "--absolute-git-dir", "--git-common-dir")

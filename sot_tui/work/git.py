@@ -106,7 +106,7 @@ def run(
 
 
 def output(folder: str, *args: str, stdin_data: bytes = b"", extra_env: Mapping[str, str] | None = None) -> str:
-    """Run git and return its output without the final newline. Raises Refused if it fails."""
+    """Run git and return its output without the final newline. Raises RefusedError if it fails."""
     result = run(folder, *args, stdin_data=stdin_data, extra_env=extra_env, detached=True)
     if not result.ok:
         raise RefusedError(result.error)
@@ -122,7 +122,7 @@ def output_or_empty(folder: str, *args: str) -> str:
 
 
 def output_entries(folder: str, *args: str, extra_env: Mapping[str, str] | None = None) -> list[str]:
-    """Run git and return its NUL-separated (`-z`) output as a list. Raises Refused if it fails."""
+    """Run git and return its NUL-separated (`-z`) output as a list. Raises RefusedError if it fails."""
     return [entry for entry in output(folder, *args, extra_env=extra_env).split("\0") if entry]
 
 
@@ -132,7 +132,7 @@ def join_with_nul(entries: Iterable[str]) -> bytes:
 
 
 def find_repository(cwd: str) -> Repository:
-    """Return the repository that contains `cwd`, with its worktrees. Raises Refused if there is none."""
+    """Return the repository that contains `cwd`, with its worktrees. Raises RefusedError if there is none."""
     result = run(cwd, "worktree", "list", "--porcelain", "-z")
     trees = worktrees.parse_worktree_list(result.out)
     if not result.ok and "unknown switch" in result.error:  # -z came with git 2.36

@@ -59,7 +59,10 @@ def copy_included_files(source: str, top: str) -> tuple[str, ...]:
 
 
 def find_blocking_files(top: str, ignored: Sequence[str]) -> tuple[str, ...]:
-    """Return a description of each `ignored` path that would be lost with the worktree. Raises Refused if git fails."""
+    """Return a description of each `ignored` path that would be lost with the worktree.
+
+    Raises RefusedError if git fails.
+    """
     generated, copied = project.read_settings(top).generated, {}
     with suppress(OSError), open(f"{git.git_folder(top)}/{COPIED_LIST_FILE}", "rb") as record:
         copied = dict(entry.partition(" ")[::-2] for entry in os.fsdecode(record.read()).split("\0"))

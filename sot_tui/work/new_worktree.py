@@ -27,7 +27,7 @@ class NewWorktree(NamedTuple):
 def create_worktree(folder: str, shortname: str, requested_base: str = "") -> NewWorktree:
     """Create a worktree on a new branch from `requested_base`, by default the main checkout's branch.
 
-    Raises Refused if nothing was created.
+    Raises RefusedError if nothing was created.
     """
     if not worktrees.is_shortname(shortname):
         raise RefusedError("a branch name has up to 40 letters, digits, dots, dashes and underscores")

@@ -57,7 +57,7 @@ class ProjectSettings(NamedTuple):
 def read_settings(folder: str) -> ProjectSettings:
     """Read the settings of the repository that contains `folder`.
 
-    Raises Refused if git fails, so that an unreadable check command is not mistaken for no check.
+    Raises RefusedError if git fails, so that an unreadable check command is not mistaken for no check.
     """
     entries = [entry.partition("\n") for entry in git.output_entries(folder, "config", "-z", "--list")]
     last = {key: value.strip() for key, _, value in entries}
@@ -103,7 +103,7 @@ def _confirmation_args(command: str, flag_file: str) -> tuple[str, str]:
 
 
 def run_shell_command(folder: str, command: str, on_output: Callable[[bytes], None]) -> int:
-    """Run a shell command in `folder` and return its exit code. Raises Refused if it cannot start.
+    """Run a shell command in `folder` and return its exit code. Raises RefusedError if it cannot start.
 
     `on_output` is called at least ten times a second with any new output. If it raises, the command and its children
     are stopped.

@@ -60,7 +60,7 @@ def find_hidden_blocker(path: str, ending: Collection[str] = ()) -> str:
 
 
 def save_commit_ref(folder: str, prefix: str, branch: str, commit: str) -> None:
-    """Save a commit as the ref `<prefix>/<branch>/<commit>`, never overwriting one. Raises Refused on failure."""
+    """Save a commit as the ref `<prefix>/<branch>/<commit>`, never overwriting one. Raises RefusedError on failure."""
     ref = f"{prefix}/{branch}/{commit}"
     result = git.run(folder, "update-ref", ref, commit, "", detached=True)
     if not result.ok and git.run(folder, "rev-parse", "-q", "--verify", ref).out.strip() != commit.encode():
@@ -70,7 +70,8 @@ def save_commit_ref(folder: str, prefix: str, branch: str, commit: str) -> None:
 def remove_with_branch(repo: Repository, tree: Worktree) -> str:
     """Remove a worktree that was found safe to remove, and then its branch.
 
-    Returns the reason if only the branch could not be deleted, otherwise "". Raises Refused if nothing was removed.
+    Returns the reason if only the branch could not be deleted, otherwise "". Raises RefusedError if nothing was
+    removed.
     """
     ref = git.as_ref(tree.branch)
     candidates = git.output(tree.path, "rev-list", "--walk-reflogs", "HEAD", ref, "--").split()

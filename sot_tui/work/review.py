@@ -164,7 +164,10 @@ class CodeReview:
         return snapshot
 
     def build_diff(self, snapshot: GitSnapshot, view: int) -> ReviewDiff:
-        """Return the diff for a view: `SINCE_SEEN`, `SINCE_BASE` or `UNCOMMITTED`. Raises Unreadable if git fails."""
+        """Return the diff for a view: `SINCE_SEEN`, `SINCE_BASE` or `UNCOMMITTED`.
+
+        Raises UnreadableError if git fails.
+        """
         if snapshot.files is None:
             raise UnreadableError(snapshot.notes[-1])
         reader, seen, old, files, note = self._git_reader(snapshot), self.seen, snapshot.fork, snapshot.files, ""
@@ -191,7 +194,7 @@ class CodeReview:
         return ReviewDiff(snapshot, old, files, diff.read_diff(reader, old, snapshot.tree, files), note)
 
     def read_blob_lines(self, snapshot: GitSnapshot, blob: str) -> list[str]:
-        """Return the lines of a git blob. Raises Unreadable if git fails."""
+        """Return the lines of a git blob. Raises UnreadableError if git fails."""
         return (
             self._git_reader(snapshot)
             .output_bytes("cat-file", "blob", blob)

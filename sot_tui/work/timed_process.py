@@ -34,7 +34,10 @@ class GitReader:
         self.folder, self.environ, self._deadline = folder, dict(_READ_ONLY_ENV), time.monotonic() + timeout
 
     def output_bytes(self, *args: str, stdin: bytes = b"") -> bytes:
-        """Run git and return its output. Raises Unreadable on failure, but not for exit code 1 without an error."""
+        """Run git and return its output.
+
+        Raises UnreadableError on failure, but not for exit code 1 without an error.
+        """
         command = ["git", *(arg for setting in _GIT_CONFIG for arg in ("-c", setting)), *args]
         try:
             code, out, stderr = run(command, self.folder, self.environ, self._deadline - time.monotonic(), stdin)

@@ -22,7 +22,7 @@ _MAX_PATHSPECS = 200
 
 
 def replace_files(reader: GitReader, tree: str, files: Mapping[str, str]) -> str:
-    """Return the id of a copy of `tree` with `files` replaced. Raises Unreadable if git fails.
+    """Return the id of a copy of `tree` with `files` replaced. Raises UnreadableError if git fails.
 
     Each path maps to `MODE TYPE ID`, or to "" to remove the file.
     """

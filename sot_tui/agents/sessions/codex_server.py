@@ -160,7 +160,7 @@ class CodexClient:
             self._receive()
 
     def call(self, method: str, **params: object) -> Any:
-        """Send a request and return its result. Raises Refused with the server's message on an error."""
+        """Send a request and return its result. Raises RefusedError with the server's message on an error."""
         self._websocket.set_deadline(ENGINE_TIMEOUT_SECS)
         reply = self._request(method, params)
         if "error" in reply:

@@ -1,6 +1,6 @@
 """Starts turns in the threads of a Codex server, and reads their outcomes.
 
-Functions raise OSError if the server is gone, and Refused with the server's message if it rejects a call.
+Functions raise OSError if the server is gone, and RefusedError with the server's message if it rejects a call.
 """
 
 from __future__ import annotations

@@ -39,7 +39,7 @@ class HookSocketServer:
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
-        """Serve until cancelled. Raises Unreadable if the socket file is removed or replaced."""
+        """Serve until cancelled. Raises UnreadableError if the socket file is removed or replaced."""
         home = self._core.home
         listener = await listeners.wait_for_listener(home, self._core.run_in_thread("desk", self._open_socket))
         try:

@@ -41,7 +41,10 @@ class PendingRequest:
     since: float
     form: RequestForm
     send: Callable[[FormReply], Awaitable[str]]
-    """Sends a reply and returns an error message, or "" on success. Raises Refused if the request is still open."""
+    """Sends a reply and returns an error message, or "" on success.
+
+    Raises RefusedError if the request is still open.
+    """
     answered: bool = False
     pid: int = 0
     """The agent's process id, for a conversation that is open in several processes."""
@@ -102,7 +105,7 @@ class PendingRequests:
         self._publish_to_fleet()
 
     async def answer(self, command: AnswerNeed) -> CommandOutcome | None:
-        """Answer a request. Return None if the id is unknown; raise Refused if the answer is invalid for it."""
+        """Answer a request. Return None if the id is unknown; raise RefusedError if the answer is invalid for it."""
         pending = next((pending for pending in self._unanswered_requests() if pending.id == command.id), None)
         if pending is None:
             is_being_answered = any(other.id == command.id for other in self._pending)
@@ -160,7 +163,7 @@ class PendingRequests:
 def parse_choices(request: Request, command: AnswerNeed) -> list[int]:
     """Validate an answer and return the chosen options as zero-based indexes.
 
-    The result is empty for a text answer, and `REFUSAL` for the answer 0. Raises Refused if the answer is invalid.
+    The result is empty for a text answer, and `REFUSAL` for the answer 0. Raises RefusedError if the answer is invalid.
     """
     numbers = sorted(set(command.numbers))
     if bool(numbers) == bool(command.text.strip()):

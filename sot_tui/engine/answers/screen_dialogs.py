@@ -55,7 +55,7 @@ async def answer_with_keys(
 ) -> CommandOutcome:
     """Answer the on-screen dialog with the command's id, or explain why it cannot be answered.
 
-    Raises Refused if the answer is invalid for the dialog.
+    Raises RefusedError if the answer is invalid for the dialog.
     """
     for request in (await read_screen_requests(dialogs, rows, fleet, now)).values():
         if request.id == command.id:

@@ -29,7 +29,7 @@ class CodexServerRequests:
     ) -> None:
         self._requests, self._in_scan_thread, self._subagent_dialogs = requests, in_scan_thread, subagent_dialogs
         self._pending: dict[int, PendingRequest] = {}
-        """Keyed by `id()` of the unhashable `Asked`. Each entry's `send` keeps that object alive."""
+        """Keyed by `id()` of the unhashable `CodexRequest`. Each entry's `send` keeps that object alive."""
 
     def update(self, open_requests: Sequence[tuple[CodexClient, CodexRequest]]) -> None:
         """Add and remove pending requests to match the result of a scan."""

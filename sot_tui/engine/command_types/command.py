@@ -82,7 +82,7 @@ class CommandResult:
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        """Build a failure result. Raises Refused if the result type has no field for an error."""
+        """Build a failure result. Raises RefusedError if the result type has no field for an error."""
         raise RefusedError(reason)
 
 

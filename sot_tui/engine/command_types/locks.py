@@ -20,7 +20,7 @@ class InspectRegistryLock(Command[LockState], name="look_at_lock", access=READS)
     """Inspect the registry lock without taking it."""
 
     def failed(self, reason: str) -> LockState:
-        """Raise Refused, because `LockState` has no field for an error."""
+        """Raise RefusedError, because `LockState` has no field for an error."""
         raise RefusedError(reason)
 
 

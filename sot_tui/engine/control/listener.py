@@ -48,7 +48,7 @@ class ControlSocketListener(NamedTuple):
 
 
 def probe_socket(home: CommHome, path: str) -> ControlSocketState:
-    """Check whether a daemon listens at a path. Raises Refused if the file is not a socket or cannot be probed."""
+    """Check whether a daemon listens at a path. Raises RefusedError if the file is not a socket or cannot be probed."""
     try:
         is_socket = stat.S_ISSOCK(home.disk.stat(path).st_mode)
     except FileNotFoundError:
@@ -73,7 +73,7 @@ def probe_socket(home: CommHome, path: str) -> ControlSocketState:
 
 
 def listen(home: CommHome, path: str) -> ControlSocketListener:
-    """Bind and listen at a path; raises Refused on failure. The caller must hold the state root's lock."""
+    """Bind and listen at a path; raises RefusedError on failure. The caller must hold the state root's lock."""
     folder = os.path.dirname(path)
     for parent in (os.path.dirname(folder), folder) if _is_default_location(path) else (folder,):
         _make_private_folder(home, parent)

@@ -171,7 +171,10 @@ class ControlServer:
     # -- lifecycle -----------------------------------------------------------------------------------------------------
 
     async def serve(self, mark_healthy: Callable[[], None]) -> None:
-        """Listen and serve until cancelled or until the socket file is gone. Raises Refused if it cannot listen."""
+        """Listen and serve until cancelled or until the socket file is gone.
+
+        Raises RefusedError if it cannot listen.
+        """
         self._listener = await listeners.wait_for_listener(
             self._home, self._pool.run(lambda: listeners.listen(self._home, self.config.path))
         )

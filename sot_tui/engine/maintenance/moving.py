@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 def apply_folder_move(home: CommHome, environ: Mapping[str, str], old: str, new: str = "") -> str:
     """Rewrite stored paths from `old` to `new` (default: the home folder), and return a message for the user.
 
-    Raises Refused and OSError.
+    Raises RefusedError and OSError.
     """
     old, new = os.path.abspath(old), os.path.realpath(new or paths.home_folder(environ))
     if not os.path.isdir(new):

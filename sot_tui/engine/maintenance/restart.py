@@ -58,7 +58,7 @@ def start(
 
 
 def stop(home: CommHome, environ: Mapping[str, str]) -> str:
-    """Stop the daemon and return a message for the user. Raises Refused if there is none, or it does not exit."""
+    """Stop the daemon and return a message for the user. Raises RefusedError if there is none, or it does not exit."""
     pid, held = _listener_pid(home, environ), daemon_lock.find_current_holder(home, environ)
     if pid is None:
         raise RefusedError("no daemon is running")

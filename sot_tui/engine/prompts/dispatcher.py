@@ -119,7 +119,7 @@ class PromptDispatcher:
 
     @asynccontextmanager
     async def editing(self) -> AsyncIterator[PromptQueueStore]:
-        """Yield the queues for editing. Raises Refused if they are unavailable or the edit is refused."""
+        """Yield the queues for editing. Raises RefusedError if they are unavailable or the edit is refused."""
         try:
             await self._require_running()
             yield self._queues
@@ -131,7 +131,7 @@ class PromptDispatcher:
             raise RefusedError("the queues are not available; sot-tui doctor says why")
 
     async def _enqueue_prompt(self, command: SendPrompt, *, wait: bool, first: bool) -> PromptOutcome:
-        """Queue a prompt, and wait briefly for an idle agent to accept it. Raises Refused."""
+        """Queue a prompt, and wait briefly for an idle agent to accept it. Raises RefusedError."""
         if not re.fullmatch(r"[\w-]{0,64}", command.id, re.ASCII):
             raise RefusedError("a prompt's id has up to 64 letters, digits, dashes and underscores")
         text, (agent, key) = validate_text(command.text), await self._resolve_target(command.to)
@@ -187,7 +187,7 @@ class PromptDispatcher:
         return f"Queued for {name} ({count} waiting{f'; {reason}' if reason else ''})"
 
     async def pause(self, to: str, *, paused: bool) -> CommandOutcome:
-        """Pause or resume a queue. Call this inside `editing`. Raises Refused."""
+        """Pause or resume a queue. Call this inside `editing`. Raises RefusedError."""
         agent, key = await self._resolve_target(to)
         name = labels.display_name(self._core.fleet, agent)
         if key not in self._queues.all:
@@ -206,7 +206,7 @@ class PromptDispatcher:
         return CommandOutcome(good=True, sentence=f"{'Paused' if paused else 'Resumed'} the queue of {name}")
 
     async def _resolve_target(self, to: str) -> tuple[Agent, str]:
-        """Return the agent that a command addresses, and the key of its queue. Raises Refused."""
+        """Return the agent that a command addresses, and the key of its queue. Raises RefusedError."""
         agent = rules.find_agent(self._core.fleet, to)
         if agent is None or not prompts.accepts_prompts(self._core.fleet, agent):
             await self._sessions.rescan_and_wait()  # the agent may have started since the last scan
@@ -313,7 +313,7 @@ class PromptDispatcher:
 
 
 def validate_text(text: str) -> str:
-    """Check a prompt's length and return it with normalized line endings. Raises Refused."""
+    """Check a prompt's length and return it with normalized line endings. Raises RefusedError."""
     if not text.strip():
         raise RefusedError("the prompt is empty")
     if len(text) > PROMPT_CHARS:

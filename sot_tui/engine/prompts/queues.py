@@ -26,7 +26,10 @@ REMEMBERED_IDS = 200
 
 
 class PromptQueueStore:
-    """All prompt queues, keyed by `fleet.prompts.queue_key`. Methods that change a queue raise Refused on failure."""
+    """All prompt queues, keyed by `fleet.prompts.queue_key`.
+
+    Methods that change a queue raise RefusedError on failure.
+    """
 
     def __init__(self, core: EngineCore) -> None:
         self._core = core
@@ -40,7 +43,7 @@ class PromptQueueStore:
         return self._stored.queues
 
     async def load(self) -> None:
-        """Read the queue file. Raises Unreadable. A corrupt file is renamed and reported, never overwritten."""
+        """Read the queue file. Raises UnreadableError. A corrupt file is renamed and reported, never overwritten."""
         home, path = self._core.home, queue_file.queue_file_path(self._core.environ)
         try:
             self._stored = await self._core.run_in_thread("prompts", partial(queue_file.read, home, self._core.environ))
@@ -71,7 +74,7 @@ class PromptQueueStore:
             self._publish()
 
     async def update(self, key: str, change: Callable[[StoredQueue], StoredQueue], delivered: str = "") -> None:
-        """Apply `change`, which may raise Refused, to a queue and save the result. An empty queue is removed."""
+        """Apply `change`, which may raise RefusedError, to a queue and save the result. An empty queue is removed."""
         async with self._changing:
             queues = {**self.all, key: change(self.all.get(key, StoredQueue()))}
             ids = (*self._stored.delivered, delivered)[-REMEMBERED_IDS:] if delivered else self._stored.delivered

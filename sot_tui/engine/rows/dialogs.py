@@ -92,7 +92,7 @@ class TerminalDialogs:
         return CommandOutcome(good=True, sentence=f"Answered “{label}” in {row.label}: {detail}")
 
     async def _type_answer(self, row: str, client: CapsuleClient, command: AnswerDialog) -> ParsedDialog:
-        """Press the keys for an answer and return the answered dialog. Raises Refused if it was not answered."""
+        """Press the keys for an answer and return the answered dialog. Raises RefusedError if it was not answered."""
         if command.key == _REFUSE_KEY:  # refusing is safe even if part of the dialog is cut off
             async with self._locked_dialog(row, client, enlarge=False) as offer:
                 if isinstance(offer, ParsedDialog) and offer.lines == command.seen:
@@ -109,7 +109,10 @@ class TerminalDialogs:
             return offer
 
     async def _select_option(self, client: CapsuleClient, offer: ParsedDialog, choice: int | None) -> None:
-        """Navigate to an option and select it, or press Esc for None. Raises Refused if the keys have no effect."""
+        """Navigate to an option and select it, or press Esc for None.
+
+        Raises RefusedError if the keys have no effect.
+        """
         current = offer
         for _ in offer.labels:
             key, is_last = ("escape", True) if choice is None else current.next_key(choice)

@@ -90,7 +90,7 @@ def serialize_screen(screen: ScreenSnapshot) -> str:
 
 
 def read(disk: Disk, folder: str) -> ScreenSnapshot | None:
-    """Return the last screen of the run in `folder`, or None if none was saved. Raises Unreadable."""
+    """Return the last screen of the run in `folder`, or None if none was saved. Raises UnreadableError."""
     path = f"{folder}/{FILE}"
     try:
         fields = capsule_protocol.decode_line(disk.read_up_to(path, LIMIT))

@@ -114,7 +114,7 @@ def is_recording_enabled(disk: Disk) -> bool:
 
 
 def read_current_run_id(disk: Disk, row: str) -> str:
-    """Return the id of a row's current run, or "" if it has never run. Raises Unreadable."""
+    """Return the id of a row's current run, or "" if it has never run. Raises UnreadableError."""
     path = f"{row}/{_POINTER}"
     try:
         text = disk.read_up_to(path, _POINTER_LIMIT).decode("ascii", "replace").strip()
@@ -128,7 +128,7 @@ def read_current_run_id(disk: Disk, row: str) -> str:
 
 
 def read_record(disk: Disk, row: str, run: str) -> RunRecord | None:
-    """Return a run's record, or None if it has none. Raises Unreadable."""
+    """Return a run's record, or None if it has none. Raises UnreadableError."""
     return JsonFile(disk, f"{run_path(row, run)}/{_RECORD}", _RECORD_LIMIT).load(_parse_record, None)
 
 

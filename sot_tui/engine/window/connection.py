@@ -33,7 +33,7 @@ REFRESH_SECS = 1.0
 
 
 class EngineTransport(Protocol):
-    """An engine as the engine thread sees it: the `Engine` itself, or a `SocketClient`."""
+    """An engine as the engine thread sees it: the `Engine` itself, or a `EngineSocketClient`."""
 
     @property
     def fleet(self) -> Fleet:

@@ -86,7 +86,7 @@ def _waiter_for_display_name(home: CommHome, snapshot: registry.Registry, target
 
 
 def parse_timeout(args: options.ParsedArgs) -> float:
-    """Return `--timeout` in seconds. Raises Misuse if it is not a number."""
+    """Return `--timeout` in seconds. Raises UsageError if it is not a number."""
     text = args.values.get("--timeout", "600").strip()
     if not re.fullmatch(r"[0-9]{1,9}|[0-9]{0,9}\.[0-9]+", text):
         raise UsageError(f"--timeout takes a number of seconds, not '{text[:40]}'")
@@ -94,7 +94,7 @@ def parse_timeout(args: options.ParsedArgs) -> float:
 
 
 def resolve_recipient(home: CommHome, snapshot: registry.Registry, target: str) -> tuple[str, str]:
-    """Return the recipient's handle and the user's handle. Raises Refused for an invalid handle.
+    """Return the recipient's handle and the user's handle. Raises RefusedError for an invalid handle.
 
     `@operator` is short for the user's handle.
     """

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 def resolve_agent(home: CommHome, fleet: Fleet, query: str, *, first: bool = False) -> Agent:
-    """Return the agent with this name. Raises Refused if it is unknown or, unless `first` is set, ambiguous."""
+    """Return the agent with this name. Raises RefusedError if it is unknown or, unless `first` is set, ambiguous."""
     name = user_input.parse_handle(query)
     if name in fleet.agents:
         return fleet.agents[name]
@@ -40,7 +40,7 @@ def resolve_agent(home: CommHome, fleet: Fleet, query: str, *, first: bool = Fal
 def find_matching_agents(home: CommHome, fleet: Fleet, name: str) -> list[Agent]:
     """Return the best matches for a name, trying handle, display name, id, nickname, then project.
 
-    Case is ignored unless there is an exact match. Raises Misuse if the name could be several handles.
+    Case is ignored unless there is an exact match. Raises UsageError if the name could be several handles.
     """
     marks = fleet_snapshot.read_user_marks(home)
     aliases = {agent: _agent_aliases(fleet, agent, marks) for agent in rules.list_agents(fleet)} if name else {}
@@ -70,7 +70,7 @@ def _best_matches(aliases: Mapping[Agent, tuple[tuple[str, ...], ...]], is_match
 
 
 def local_folder(fleet: Fleet, agent: Agent) -> str:
-    """Return the agent's folder, even if it is not running. Raises Refused if this machine does not have it."""
+    """Return the agent's folder, even if it is not running. Raises RefusedError if this machine does not have it."""
     if not agent.root:
         raise RefusedError(f"{rules.format_agent_name(agent)} has no folder")
     if not rules.is_local(fleet, agent):

@@ -30,7 +30,7 @@ _ADVICE = {
 
 
 def write_stdout(text: str | bytes) -> None:
-    """Raises Unheard if the text cannot be written in full."""
+    """Raises StdoutWriteError if the text cannot be written in full."""
     decoded = text if isinstance(text, str) else text.decode("utf-8", "surrogateescape")
     try:
         _write_all(OUT, sanitize_for_stdout(decoded))
@@ -48,7 +48,7 @@ def print_result(line: str) -> None:
 
 
 def print_json(value: object) -> None:
-    """Print a value as one strict JSON document. Raises Unheard if it cannot be written in full."""
+    """Print a value as one strict JSON document. Raises StdoutWriteError if it cannot be written in full."""
     from sot_tui.base.jsonline import encode  # noqa: PLC0415  (only needed for --json)
 
     write_stdout(encode(value))

@@ -29,7 +29,7 @@ _DAEMON_SECS = 15.0
 
 
 def main(argv: list[str]) -> int:
-    """Change or print the setting. Raises Refused if it cannot be enabled, and Misuse for bad arguments."""
+    """Change or print the setting. Raises RefusedError if it cannot be enabled, and UsageError for bad arguments."""
     home, share_login = current_home(), SHARE_LOGIN in argv
     enable = user_input.parse_bool(" ".join(arg for arg in argv if arg != SHARE_LOGIN))
     target = settings.read_push_target(home, os.environ)

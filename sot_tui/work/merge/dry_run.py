@@ -37,7 +37,7 @@ def find_squashed_tips(run_git: Callable[..., str], onto: str, tip: str) -> list
 
 
 def try_merge(folder: str, onto: str, tip: str, earlier: list[str]) -> TrialMerge:
-    """Compute the merge of `tip` into `onto`. Raises Refused if git fails.
+    """Compute the merge of `tip` into `onto`. Raises RefusedError if git fails.
 
     The `earlier` squashed tips are treated as merged, so that a branch does not conflict with its own squash.
     """

@@ -41,7 +41,7 @@ def find_interrupted(top: str) -> tuple[str, str] | None:
 
 
 def advance_branch(top: str, branch: str, old: str, new: str, source: str = "") -> None:
-    """Fast-forward the branch of a clean checkout from `old` to `new`. Raises Refused or OSError on failure."""
+    """Fast-forward the branch of a clean checkout from `old` to `new`. Raises RefusedError or OSError on failure."""
     with _lock_journal(top) as journal:
         if name := git.find_overwritten_path(top, new):
             raise RefusedError(f"The merge would overwrite {name} in {top}. Move it away first")
@@ -67,7 +67,7 @@ def advance_branch(top: str, branch: str, old: str, new: str, source: str = "") 
 
 
 def undo_interrupted(top: str) -> None:
-    """Revert the files that an interrupted fast-forward has written. Raises Refused or OSError on failure."""
+    """Revert the files that an interrupted fast-forward has written. Raises RefusedError or OSError on failure."""
     with _lock_journal(top) as journal:
         if commits := find_interrupted(top):
             _revert_written_files(top, *commits)
