@@ -20,7 +20,7 @@ SEND = """
 import os, sys
 from sot_tui.comm.home import current_home
 from sot_tui.wire.local_engine import LocalEngineClient
-LocalEngineClient(current_home(), os.environ).do("send", to="asker", text=sys.argv[1])
+LocalEngineClient(current_home(), os.environ).run_command("send", to="asker", text=sys.argv[1])
 """
 
 

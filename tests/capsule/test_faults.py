@@ -53,16 +53,16 @@ kept = RunWriter(Disk(), row, run_id)
 kept.open()
 record = RunRecord(run_id, ("sh",), "/", time.time())
 emulation = QueuedEmulator(80, 24, Broken)
-run = AgentRun(SystemClock(), child, emulation, kept.recording(SystemClock(), 80, 24), kept, record, (80, 24))
+run = AgentRun(SystemClock(), child, emulation, kept.create_recorder(SystemClock(), 80, 24), kept, record, (80, 24))
 deadline = time.monotonic() + 60
 while time.monotonic() < deadline:
-    run.pump()
-    run.turn()
+    run.read_output()
+    run.tick()
     rows = ["".join(cell.data for cell in row).rstrip() for row in run.screen().rows]
     if "drawn anew" in rows:
         break
     time.sleep(0.01)
-print(emulation.faults, run.phase, [row for row in rows if row])
+print(emulation.error_count, run.phase, [row for row in rows if row])
 os.killpg(child.pid, signal.SIGKILL)
 """
 
@@ -106,10 +106,10 @@ from sot_tui.engine.rows.capsule_loop import CapsuleLoop, AgentRun
 from sot_tui.engine.rows.run_folder import RunRecord, RunWriter
 
 class Faulty(AgentRun):
-    def pump(self, **how):
-        if not self.fault:
+    def read_output(self, **how):
+        if not self.last_error:
             raise KeyError("not foreseen")
-        return super().pump(**how)
+        return super().read_output(**how)
 
 row, run_id = sys.argv[1:]
 os.mkdir(row, 0o700)
@@ -118,10 +118,10 @@ kept.open()
 listener, path = capsule_server.listen(Disk(), row)
 child = AgentProcess(["/bin/sh", "-c", "echo up; sleep 0.3; echo more; exit 9"], dict(os.environ), 80, 24)
 record = RunRecord(run_id, ("sh",), "/", time.time())
-recording = kept.recording(SystemClock(), 80, 24)
+recording = kept.create_recorder(SystemClock(), 80, 24)
 run = Faulty(SystemClock(), child, QueuedEmulator(80, 24), recording, kept, record, (80, 24))
-CapsuleLoop(run, listener, CapsuleIdentity(row, os.getpid(), "0")).go()
-print(run.fault, run.record.exit, "more" in open(f"{row}/voyages/{run_id}/run.cast").read())
+CapsuleLoop(run, listener, CapsuleIdentity(row, os.getpid(), "0")).serve_until_exit()
+print(run.last_error, run.record.exit, "more" in open(f"{row}/voyages/{run_id}/run.cast").read())
 """
 
 

@@ -26,8 +26,9 @@ import os, sys
 from sot_tui.base.lean_imports import evaluate_in_child_process, import_capsule_libraries
 import_capsule_libraries()
 me = os.getpid()
-assert asked_apart(lambda: bool(__import__("tomllib"))) and not asked_apart(lambda: os.getpid() == me)
-assert asked_apart(lambda: os.getpid() == me or 1 / 0)
+assert evaluate_in_child_process(lambda: bool(__import__("tomllib")))
+assert not evaluate_in_child_process(lambda: os.getpid() == me)
+assert evaluate_in_child_process(lambda: os.getpid() == me or 1 / 0)
 assert not {"wcwidth", "shutil", "tomllib"} & sys.modules.keys()
 import pyte
 screen = pyte.Screen(9, 1)

@@ -54,12 +54,12 @@ async def test_comment_when_the_window_closes_or_the_send_fails_then_it_is_kept(
     kept.with_name("1.json").write_text("{")
     async with reviewing(comm_home, repo) as opened:
         await sees(opened, "Nothing has changed since you last looked", "Why")
-        assert "1.json" in opened.app.window_state.said.sentence
+        assert "1.json" in opened.app.window_state.last_outcome.sentence
         put(comm_home, shop={"root": str(repo), "last_seen": "2020-01-01T00:00:00Z"})
         await opened.pilot.press("tab")
         await sees(opened, "line 20 · Draft")
         await opened.pilot.press("j", "c", "ctrl+s")
-        await opened.until(lambda: "Your comments are kept" in opened.app.window_state.said.sentence)
+        await opened.until(lambda: "Your comments are kept" in opened.app.window_state.last_outcome.sentence)
         await sees(opened, "line 20 · Not sent yet")
         await opened.app.screen.comments.settle()
         await opened.pilot.press("M")
@@ -80,7 +80,7 @@ async def test_mouse_when_it_clicks_then_folds_open_and_a_long_file_is_there_to_
         await opened.pilot.click("#changes-views", offset=(opened.says("#changes-views").index("Not") + 2, 0))
         await sees(opened, "Everything is committed")
         await opened.pilot.press("c", "o", "enter", "V", "D", "]")
-        assert opened.app.window_state.said.sentence == "There are no changes here"
+        assert opened.app.window_state.last_outcome.sentence == "There are no changes here"
 
 
 async def test_facts_when_a_turn_ends_or_git_changes_or_it_is_selected_then_they_are_read(comm_home, repo, gh):

@@ -33,7 +33,7 @@ TYPE_ONE = """
 import os, sys
 from sot_tui.comm.home import current_home
 from sot_tui.wire.local_engine import LocalEngineClient
-LocalEngineClient(current_home(), os.environ).ask("pty.input", workspace_id=sys.argv[1], data_b64="MQ==")
+LocalEngineClient(current_home(), os.environ).send_request("pty.input", workspace_id=sys.argv[1], data_b64="MQ==")
 """
 AS_NOBODY = """
 import os, socket, sys

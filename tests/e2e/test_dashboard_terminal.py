@@ -73,7 +73,7 @@ def test_notice_when_sent_to_all_then_the_host_and_every_other_window_show_it_an
     other.until(lambda: other.says("alpha-box: the build␛[2J is green"), "the notice, in the window beside it")
 
 
-@pytest.mark.parametrize(("option", "words"), [("external", "so it drops what is copied"), ("on", "passes on what")])
+@pytest.mark.parametrize(("option", "words"), [("external", "so it drops what is copied"), ("on", "No problems found")])
 def test_doctor_when_it_runs_in_a_tmux_then_says_whether_that_lets_a_copy_out(
     comm_home: Path, option: str, words: str
 ) -> None:

@@ -30,7 +30,7 @@ from sot_tui.engine import client, socket_client
 async def main():
     engine = await socket_client.connect(current_home(), os.environ, sys.argv[1], asyncio.to_thread)
     for command in (client.EndRow(sys.argv[2], remove=False), client.ResumeRow(sys.argv[2])):
-        assert (await engine.do(command)).good
+        assert (await engine.run_command(command)).good
     await engine.close()
 
 socket_client.HANDSHAKE_SECS = 60

@@ -203,7 +203,7 @@ def hold_lock(home: CommHome) -> subprocess.Popen[str]:
     """Start a process that takes the registry lock and keeps it."""
     holder = subprocess.Popen([sys.executable, "-c", _HOLDER, home.path], stdout=subprocess.PIPE, text=True)
     assert holder.stdout is not None
-    assert holder.stdout.readline().strip() == "Held"
+    assert holder.stdout.readline().strip() == "HeldRegistryLock"
     return holder
 
 

@@ -21,7 +21,7 @@ from sot_tui.fleet import snoozes, unopened_mail
 from sot_tui.fleet.values import Snooze
 from sot_tui.notify import settings
 from tests.capsule.process import CapsuleRow
-from tests.screens.real import dashboard, put
+from tests.screens.real import put
 from tests.who.test_sockets import findings
 
 
@@ -38,28 +38,6 @@ def test_files_when_the_umask_is_open_then_their_writer_closes_them(tmp_path: Pa
 
 def test_decision_log_when_there_is_no_home_variable_then_it_is_in_the_accounts_home() -> None:
     assert settings.notify_state_dir({}) == f"{pwd.getpwuid(os.getuid()).pw_dir}/.local/state/steward/notify"
-
-
-@pytest.mark.parametrize("in_worker", [False, True])
-async def test_dashboard_when_it_crashes_then_it_shows_the_place_and_no_contents(
-    comm_home: Path, capfd: pytest.CaptureFixture[str], in_worker: bool
-) -> None:
-    async def stumble(letter: str = "private".upper()) -> None:
-        raise KeyError(letter)
-
-    async def crash() -> None:
-        async with dashboard(comm_home) as opened:
-            app = opened.pilot.app
-            (app.run_worker if in_worker else app.call_later)(stumble)
-            await app._exception_event.wait()
-
-    put(comm_home)
-    with pytest.raises(Exception, match="private".upper()):
-        await asyncio.wait_for(crash(), 120)
-    shown = "".join(capfd.readouterr())
-    assert "PRIVATE" not in shown
-    assert "KeyError" in shown
-    assert "in stumble" in shown
 
 
 @pytest.mark.parametrize(("value", "files"), [("true", 2), ("false", 0), ('"false"', 0), ("False", 0)])

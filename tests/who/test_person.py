@@ -39,7 +39,7 @@ print([next(answers) for _ in sys.argv[2].splitlines()][-1])
 STANCE = """
 from sot_tui.comm.home import current_home
 from sot_tui.engine.hosting import get_read_only_reason
-print(get_read_only_reason(current_home(), asked=False))
+print(get_read_only_reason(current_home(), requested=False))
 """
 LANE_HELLO = b'{"id":1,"op":"hello","lane":1}\n'
 

@@ -53,7 +53,7 @@ async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_ha
     async with joined(comm_home) as opened:
         await opened.until(lambda: opened.engine.rows)
         await look_for(opened, "ox")
-        await opened.click_in(opened.app.screen.lines, "1", times=2)
+        await opened.click_in(opened.app.screen.result_list, "1", times=2)
         await opened.until(lambda: starts() and opened.app.screen is opened.nav)
         assert starts()[0].startswith(f"{machine.project} [] --permission-mode acceptEdits --resume one ")
         (row,) = opened.fleet.rows

@@ -309,8 +309,8 @@ def test_system_when_forked_then_the_child_has_a_record_of_its_own() -> None:
 def test_system_when_proc_shows_another_namespace_then_nothing_is_proved() -> None:
     """In a new pid namespace, /proc may still be the old one's: its pids are other processes (`unshare -p` alone)."""
     code = (
-        "import os; from sot_tui.base.process_proof import *; procs = SystemProcs(); "
-        "record = own_record(procs, fresh_reads=True); "
+        "import os; from sot_tui.base.process_proof import *; procs = SystemProcessInfo(); "
+        "record = current_process_record(procs, fresh_reads=True); "
         "print(record.namespace, record.start, procs.start_of(4000000), procs.start_of(1))"
     )
     ran = subprocess.run(["unshare", "-Urpf", sys.executable, "-c", code], capture_output=True, text=True, check=False)

@@ -132,7 +132,7 @@ async def test_engine_when_its_host_was_killed_then_takes_over(comm_home: Path) 
         sys.executable, "-c", words, stdin=subprocess.PIPE, stdout=subprocess.PIPE
     )
     assert holder.stdout is not None
-    assert (await holder.stdout.readline()).strip() == b"Held"
+    assert (await holder.stdout.readline()).strip() == b"HeldDaemonLock"
     async with engine(home) as second:
         assert f"pid {holder.pid} hosts" in second.fleet.stance_why
         holder.kill()
@@ -226,14 +226,14 @@ async def test_engine_when_the_state_root_cannot_be_used_then_only_looks_and_say
     ],
 )
 def test_command_when_nothing_may_be_written_then_is_refused_with_the_reason(command: object, answer: object) -> None:
-    assert (command.refused("why") if command.writes() else None) == answer
+    assert (command.refused("why") if command.needs_write_access() else None) == answer
 
 
 # -- below an agent ---------------------------------------------------------------------------------------------------
 
 _BELOW = (
     "import sys; from sot_tui.comm.home import current_home; from sot_tui.engine import hosting; "
-    "print(hosting.get_read_only_reason(current_home(), asked=False))"
+    "print(hosting.get_read_only_reason(current_home(), requested=False))"
 )
 
 

@@ -66,9 +66,9 @@ def test_turn_when_held_as_often_as_the_agent_allows_then_it_ends_stamped(sessio
     session.says("SITREP: all done")
     for count in range(1, cap + 1):
         session.mail(*["peer"] * count)
-        session.held(held_before=count > 1, cap=cap)
+        session.held(held_before=count > 1, hold_limit=cap)
     session.mail(*["peer"] * (cap + 1))
-    assert session.ended(held_before=True, cap=cap) == ()
+    assert session.ended(held_before=True, hold_limit=cap) == ()
     assert (session.h["state"], session.h["summary"]) == ("done", "all done")
 
 
@@ -77,7 +77,7 @@ def test_turn_when_the_agent_knows_no_bound_then_every_new_batch_holds_it(sessio
     session.says()
     for count in range(1, 12):
         session.mail(*["peer"] * count)
-        session.held(held_before=True, cap=cap)
+        session.held(held_before=True, hold_limit=cap)
 
 
 @pytest.mark.parametrize(
@@ -91,12 +91,12 @@ def test_cap_when_said_then_it_is_read_as_the_agent_reads_it(said: str, cap: int
 def test_count_of_holds_when_an_earlier_turn_was_broken_off_then_it_starts_anew(session: JoinedSession) -> None:
     session.says()
     session.mail("peer")
-    session.held(cap=1)
+    session.held(hold_limit=1)
     session.mail("peer", "peer")
-    assert session.held(held_before=False, cap=1) == MAIL
+    assert session.held(held_before=False, hold_limit=1) == MAIL
     session.prompt("go on")
     session.mail("peer", "peer", "peer")
-    assert session.held(held_before=True, cap=1) == MAIL
+    assert session.held(held_before=True, hold_limit=1) == MAIL
 
 
 class _Full(FakeAncestorsDisk):

@@ -287,8 +287,8 @@ def test_doctor_when_no_row_would_outlive_the_daemon_then_a_fault_with_the_very_
         return [(one.level, one.fact, one.step) for one in daemon_checks.assess_service(found)]
 
     assert said() == [(FindingLevel.OK, "/u/sotd.service", "")]
-    assert said(stand=ServiceFileState.MISSING, lingers=False)[0][0] is FindingLevel.OK
-    assert said(lacks=("KillMode=process", "OOMPolicy=continue"), stand=ServiceFileState.FOREIGN) == [
+    assert said(state=ServiceFileState.MISSING, lingers=False)[0][0] is FindingLevel.OK
+    assert said(missing_settings=("KillMode=process", "OOMPolicy=continue"), state=ServiceFileState.FOREIGN) == [
         (
             FindingLevel.FAULT,
             "/u/sotd.service lacks KillMode=process: stopping or restarting the daemon ends every agent",
@@ -300,7 +300,7 @@ def test_doctor_when_no_row_would_outlive_the_daemon_then_a_fault_with_the_very_
             "sot-tui service install --force",
         ),
     ]
-    assert said(stand=ServiceFileState.OLDER)[0][2] == "sot-tui service install"
+    assert said(state=ServiceFileState.OLDER)[0][2] == "sot-tui service install"
     assert said(enabled=True, lingers=False)[1] == (
         FindingLevel.WARN,
         "linger is off, so the daemon and its agents end at your last logout",

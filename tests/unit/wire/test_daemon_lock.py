@@ -49,7 +49,7 @@ def test_lock_when_free_then_is_taken_and_says_who_has_it(home: CommHome) -> Non
 def test_lock_when_its_process_was_killed_then_is_free_at_once(home: CommHome) -> None:
     holder = subprocess.Popen([sys.executable, "-c", _HOLDER], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     assert holder.stdout is not None
-    assert holder.stdout.readline().strip() == "Held"
+    assert holder.stdout.readline().strip() == "HeldDaemonLock"
     assert daemon_lock.try_acquire(home, os.environ) == DaemonLockHolder(
         str(holder.pid), home.path, "dashboard", *BUILD
     )
