@@ -98,7 +98,7 @@ class EventsScreen(BaseScreen[None]):
         self._filter.show_count(show.safe_content(filter_error, "$error") if filter_error else count)
         where = f"also in {self._file}" if self._file else "not saved, because this dashboard is read-only"
         subtitle = f"{len(self._events)} line{'' if len(self._events) == 1 else 's'} · {where}"
-        title = show.from_markup(" [b]Events[/]  [$faint]$told[/]", told=subtitle)
+        title = show.fill_markup(" [b]Events[/]  [$faint]$told[/]", told=subtitle)
         self.set_text("events-title", title)
         self._show_detail()
 

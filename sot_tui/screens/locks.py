@@ -108,7 +108,7 @@ class LocksScreen(BaseScreen[None]):
 
     def _show_locks(self) -> None:
         fleet = self.window_state.fleet
-        title = show.from_markup(" [b]Locks[/]  [$faint]$home[/]", home=fleet.home)
+        title = show.fill_markup(" [b]Locks[/]  [$faint]$home[/]", home=fleet.home)
         self.set_text("locks-title", title)
         self.set_text("locks-columns", Content.styled(self._format_header(), "$faint"))
         locks = self._locks

@@ -231,7 +231,7 @@ def safe_content(text: str, style: str = "") -> Content:
     return Content.styled(sanitize(text), style) if style else Content(sanitize(text))
 
 
-def from_markup(markup: str, **values: str) -> Content:
+def fill_markup(markup: str, **values: str) -> Content:
     """Parse trusted markup. Each `$name` value is untrusted, so it is sanitised and never parsed."""
     return Content.from_markup(markup, **{name: sanitize(value) for name, value in values.items()})
 

@@ -73,7 +73,7 @@ class FullScreenQuestion(BaseScreen[str]):
         scrolls = view.total_rows > view.page_rows
         position = f"lines {view.top + 1}–{view.top + view.page_rows} of {view.total_rows}" * scrolls
         asks = "asks" if sending.is_still_open(self.window_state, self._line, question) else "no longer asks this"
-        head = show.from_markup(" [b]$who[/] $asks  [$faint]$place[/]", who=self._line.name, asks=asks, place=position)
+        head = show.fill_markup(" [b]$who[/] $asks  [$faint]$place[/]", who=self._line.name, asks=asks, place=position)
         self.set_text("whole-head", head)
         offered = {"page_down": scrolls, "page_up": scrolls, "open": not question.answers}
         actions = (action for action in labelled_actions(KeyContext.WHOLE) if offered.get(action.name, True))

@@ -36,7 +36,7 @@ class NameAndNoteDialog(Dialog[None]):
         mark = self.window_state.marks.for_agent(self._key)
         with Vertical(classes="frame"):
             yield show.SafeText(
-                show.from_markup("[b]Name[/] [$second]for $name; it replaces the title[/]", name=self._agent_name)
+                show.fill_markup("[b]Name[/] [$second]for $name; it replaces the title[/]", name=self._agent_name)
             )
             yield TextField(show.sanitize(mark.name), "Leave empty for the default", id="name", compact=True)
             yield show.SafeText(Content.styled("Note", "b"))

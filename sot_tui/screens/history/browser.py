@@ -101,7 +101,7 @@ class HistoryBrowser(BaseScreen[None]):
     def show_title(self, state: str, hidden: int = 0) -> None:
         """Show the search status and the number of hidden headless runs in the title."""
         state += f" · {show.pluralize(hidden, 'headless run')} hidden" if hidden else ""
-        self.set_text("mail-title", show.from_markup(" [b]$name[/]  [$faint]$state[/]", name=self.HEADING, state=state))
+        self.set_text("mail-title", show.fill_markup(" [b]$name[/]  [$faint]$state[/]", name=self.HEADING, state=state))
 
     def on_mount(self) -> None:
         self.action_reload()
@@ -139,7 +139,7 @@ class HistoryBrowser(BaseScreen[None]):
                 " · open now" * bool(resuming.find_open_session(self.window_state, hit)),
             )
             template = "[b]$agent[/]$now [$faint]$id[/]\n[$second]$folder[/]"
-            head = show.from_markup(
+            head = show.fill_markup(
                 template, agent=agent, now=now, id=hit.file.id, folder=wording.abbreviate_home(hit.folder)[-200:]
             )
         self.set_text("letter-head", head)

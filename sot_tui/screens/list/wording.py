@@ -258,7 +258,7 @@ def format_role_banner(fleet: Fleet) -> Content:
     """Return the banner that says why this window is read-only, or that the user is away."""
     if fleet.stance is not EngineRole.HOST:
         return show.safe_content(fleet.stance_why)
-    return show.from_markup("You are [b]away[/]. Press [b]A[/] when you are back") if fleet.away else Content("")
+    return show.fill_markup("You are [b]away[/]. Press [b]A[/] when you are back") if fleet.away else Content("")
 
 
 def format_registry_banner(fleet: Fleet, now: float) -> Content:
@@ -289,7 +289,7 @@ def format_no_agents(fleet: Fleet) -> Content:
         return Content("")
     if fleet.registry.reading is RegistryReadStatus.UNREADABLE:
         return Content("Agents cannot be listed until the address book can be read.")
-    return show.from_markup(
+    return show.fill_markup(
         "[b]No agents yet.[/] $start\n\n[$second]Claude Code and Codex sessions in other terminals appear here by "
         "themselves. To give one an address for messages, have it run [b]$command join[/].[/]",
         start="Press n to start one." if fleet.stance is EngineRole.HOST else "",

@@ -188,7 +188,7 @@ class ComposeScreen(Dialog[None]):
             return Content.styled("Write to all agents", "b")
         prefix = "Reply to" if draft.about else "Write to"
         return (
-            show.from_markup("[b]$what @$to[/]", what=prefix, to=draft.to)
+            show.fill_markup("[b]$what @$to[/]", what=prefix, to=draft.to)
             if draft.to
             else Content.styled("New message", "b")
         )

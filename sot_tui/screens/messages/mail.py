@@ -242,10 +242,10 @@ class InboxScreen(MessageListScreen):
             heading, details = f"Messages to {self.handle}", [state or unread_note]
         else:
             heading, details = f"Messages to {self.handle}", [state or count, f"{unread_note} for the agent"]
-        title = show.from_markup(" [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(filter(None, details)))
+        title = show.fill_markup(" [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(filter(None, details)))
         offscreen = self._describe_offscreen_unread()
         if offscreen:
-            badge = show.from_markup(" [b $accent]● $away[/]  [$faint]space[/]", away=offscreen)
+            badge = show.fill_markup(" [b $accent]● $away[/]  [$faint]space[/]", away=offscreen)
             title = badge if title.cell_length + badge.cell_length > self.size.width else title.append(badge)
         self.set_text("mail-title", title)
 

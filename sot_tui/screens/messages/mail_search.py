@@ -151,7 +151,7 @@ class MailResultsScreen(MessageListScreen):
     def show_title(self, heading: str, details: str) -> None:
         """Set the title, followed by the details and the search progress."""
         parts = [piece for piece in (details, self._progress) if piece]
-        title = show.from_markup(" [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(parts))
+        title = show.fill_markup(" [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(parts))
         self.set_text("mail-title", title)
 
     def placeholder_text(self) -> str:

@@ -83,7 +83,7 @@ class DraftsScreen(BaseScreen[None]):
         self._drafts = {f"s{draft.slot}": draft for draft in self.window_state.drafts.list_unsent()}
         count = len(self._drafts)
         failed = sum(bool(draft.send_error) for draft in self._drafts.values())
-        title = show.from_markup(
+        title = show.fill_markup(
             " [b]Drafts[/]  [$faint]$refused failed · $begun unfinished[/]",
             refused=f"{failed}",
             begun=f"{count - failed}",

@@ -88,7 +88,7 @@ class RemoteRowScreen(BaseScreen[None]):
             )
         else:
             status = "read-only"
-        title = show.from_markup(
+        title = show.fill_markup(
             " [b]@$handle[/] on [b]$host[/]  [$faint]$told[/]", handle=self.handle, host=host, told=status
         )
         self.set_text("far-head", title)

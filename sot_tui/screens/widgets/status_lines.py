@@ -80,7 +80,7 @@ class LockBanner(show.SafeText):
         """Return the long and the short banner text. The host name is truncated before the key hint is."""
         fleet = self._window_state.fleet
         lock, host = fleet.lock, show.sanitize(fleet.lock.holder.partition(" pid ")[0])
-        key = show.from_markup(
+        key = show.fill_markup(
             "[b]^r[/] $does", does="clears it" if lock.dead and fleet.stance is EngineRole.HOST else "details"
         )
         lock_description = "a dead process's lock" if lock.dead else f"a lock held on {host}" if host else "a lock"

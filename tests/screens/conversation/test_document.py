@@ -128,7 +128,9 @@ def test_transcript_when_opened_at_a_line_then_its_word_is_in_sight(path, monkey
     """With the larger tick, each frame has time for one step only."""
     monkeypatch.setattr("sot_tui.screens.conversation.document.monotonic", count(0.0, tick).__next__)
     long = answer("line\n\n" * 50 + "the idea" + "\n\nline" * 50)
-    assert "the idea" in shown(opened(path, turns(200, 3000) + long + turns(200, 3000), line=601, words=("idea",)))
+    assert "the idea" in shown(
+        opened(path, turns(200, 3000) + long + turns(200, 3000), line=601, search_terms=("idea",))
+    )
 
 
 def test_text_when_hostile_then_it_is_shown_and_cannot_act(path):

@@ -28,15 +28,15 @@ def story(log):
 
 
 def both_ways(log):
-    page = log.before(None)
+    page = log.page_before(None)
     backward = page.entries
     while page.has_more:
-        page = log.before(page.start)
+        page = log.page_before(page.start)
         backward = page.entries + backward
-    page = log.after(0)
+    page = log.page_after(0)
     forward = page.entries
     while page.has_more:
-        page = log.after(page.end)
+        page = log.page_after(page.end)
         forward += page.entries
     assert forward == backward
     return [entry.text for entry in forward]

@@ -73,7 +73,7 @@ async def test_name_note_and_pin_when_given_then_they_are_shown_found_and_kept_b
         assert "[b]x  #ux" in one.says("#card")
         await press(one, "slash", *"#ux")
         assert list(one.lines.keys) == ["b-box"]
-        await one.until(lambda: one.app.window_state.marks.of("row:a").note)
+        await one.until(lambda: one.app.window_state.marks.for_agent("row:a").note)
     assert file.read().for_agent("row:b") == AgentMarks("[b]x", "#ux", pinned=True)
     assert file.read().get_string("colour", "row:a") == "of a later version"
 

@@ -137,5 +137,5 @@ async def test_write_when_the_engine_looks_while_it_runs_then_its_clearing_is_st
         await asyncio.sleep(0.3)  # three more of them
         looked.set()
         await writing
-        told = [line.text for line in engine.core.event_buffer.after(0) if "was cleared by" in line.text]
+        told = [line.text for line in engine.core.event_buffer.get_lines_after(0) if "was cleared by" in line.text]
         assert [text.partition(" was cleared by ")[2] for text in told] == ["the slow write"]

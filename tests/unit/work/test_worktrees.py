@@ -112,15 +112,15 @@ def test_worktree_when_nothing_would_be_lost_then_it_may_go() -> None:
 @pytest.mark.parametrize(
     ("change", "why"),
     [
-        ({"mark": None}, "it was not made by worktree-new"),
+        ({"origin": None}, "it was not made by worktree-new"),
         ({"shortname": ""}, "it is not on the branch it was made with (wt/x)"),
         ({"tree": FREE.tree._replace(locked=True)}, "git has it locked"),
         ({"tree": FREE.tree._replace(missing=True)}, "its folder is gone; `git worktree prune` tidies that up"),
-        ({"fault": "no answer"}, "its status could not be read: no answer"),
+        ({"error": "no answer"}, "its status could not be read: no answer"),
         ({"changes": None}, "its status could not be read: git did not say"),
         ({"ahead": None}, "its status could not be read: git did not say"),
         ({"live": ("h",)}, "@h is running there"),
-        ({"busy": "a rebase"}, "a rebase is in progress there"),
+        ({"operation": "a rebase"}, "a rebase is in progress there"),
         ({"changes": UncommittedCounts(changed=1)}, "1 file is not committed"),
         ({"changes": UncommittedCounts(untracked=2)}, "2 files are not committed"),
         ({"ahead": 1}, "1 commit is not in main"),
