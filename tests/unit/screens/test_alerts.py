@@ -127,7 +127,7 @@ class Logs:
     def __init__(self) -> None:
         self.lines: tuple[EventLogEntry, ...] = ()
 
-    async def do(self, command: ReadEvents) -> EventLogPage:
+    async def run_command(self, command: ReadEvents) -> EventLogPage:
         return EventLogPage(tuple(one for one in self.lines if one.number > command.after), "f")
 
 
