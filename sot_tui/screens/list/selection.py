@@ -40,6 +40,8 @@ class AgentSelection:
         self.by_user = False
         """Whether the user chose this entry, as opposed to the selection moving by itself."""
         self._follows_top_until = float("inf")
+        self._followed_key: str | None = None
+        """The entry that was selected for being on top. The list reports that move later, just like the user's."""
 
     @property
     def key(self) -> str | None:
@@ -97,7 +99,7 @@ class AgentSelection:
 
     def stop_following_top(self) -> None:
         """Keep the selection where it is when another entry moves to the top."""
-        self._follows_top_until = 0.0
+        self._follows_top_until, self._followed_key = 0.0, None
 
     def refresh(self) -> None:
         """Fill the list with the entries that match the filter."""
@@ -108,7 +110,8 @@ class AgentSelection:
             shown.append(in_use)
         self.lines.set_entries(shown, previous.agent.handle if previous else "")
         if shown and monotonic() < self._follows_top_until:
-            self.lines.select(shown[0].agent.handle)
+            self._followed_key = shown[0].agent.handle
+            self.lines.select(self._followed_key)
             if shown[0].agent.handle != fleet.operator:
                 self._follows_top_until = min(self._follows_top_until, monotonic() + _FOLLOW_TOP_SECS)
         if previous is None or previous.agent.handle != self.key:
@@ -130,8 +133,9 @@ class AgentSelection:
         """Update the selection after the list's cursor has moved."""
         line = self._window_state.find_entry(self.key)
         if line is not None and overview.identity(self._window_state.fleet, line.agent) != self.identity:
-            self.by_user = True
-            self.stop_following_top()
+            if self.key != self._followed_key:
+                self.by_user = True
+                self.stop_following_top()
             if self.lines.has_held_entries:
                 self.refresh()
             self._on_move()

@@ -105,3 +105,14 @@ def test_row_when_heading_and_words_fit_together_then_neither_is_cut(name, title
     assert show.cell_width("".join(heading.fit_to_width(cells))) == cells
     if heading.width + 1 + 2 + length <= room:
         assert heading.width < cells <= room - 1 - length
+
+
+async def test_cursor_when_its_first_move_is_reported_late_then_it_still_goes_to_the_first_agent():
+    scene = Scene({})
+    async with cockpit(scene, (120, 40)) as opened:
+        selection = opened.app.screen.selection
+        selection.identity = ""  # as it is until the pane has been laid out
+        selection.cursor_moved()
+        show_sessions(scene, *DAY)
+        await opened.until(lambda: "Rate limiter" in text_of(opened), "the agents")
+        assert selection.key == selection.lines.keys[0] != scene.fleet.operator
