@@ -28,7 +28,7 @@ VERBS = {
     "finished": "list the work finished today and this week",
     "status": "report what this session is doing",
     "leave": "unregister this session, or one that no longer exists",
-    "relay": "send a message through the hub",
+    "relay": "send a message by way of your main machine",
     "spawn": "start an agent in a project",
     "despawn": "stop an agent and remove it from the list",
     "probe": "start a shell in a scratch folder",
@@ -38,7 +38,7 @@ VERBS = {
     "prompt-channel": "carry prompts to Claude Code (its plugin runs this)",
     "hooks": "install, check or remove the agents' hooks",
     "context": "show this session's name, project and files",
-    "self-audit": "find identity files that name the wrong project",
+    "self-audit": "find sessions registered under the wrong project",
     "lock-clear": "remove a registry lock whose owner has died",
     "merge": "merge an agent's branch, and clean up",
     "worktree-new": "create a git worktree and start an agent in it",
@@ -291,6 +291,8 @@ def _decode_args_as_utf8(args: list[str]) -> list[str]:
 def _suggest_similar_command(arg: str) -> str:
     from difflib import get_close_matches
 
+    if arg in {"stop", "restart"}:
+        return f", perhaps 'sotd {arg}' for the daemon"
     matches = get_close_matches(arg, VERBS, n=1)
     return f", perhaps '{matches[0]}'" if matches else ""
 

@@ -101,5 +101,5 @@ async def _write_fact(core: EngineCore, agent: Agent, fact: StatusUpdate) -> Non
         )
         await asyncio.sleep(RETRY_SECS)
     else:
-        message = "its dialog is gone" if fact.text is None else f"a dialog waits on you: {fact.text}"
+        message = "its question has closed" if fact.text is None else f"a dialog waits on you: {fact.text}"
         core.apply_event(LogEvent(EventTopic.WAKE, f"@{agent.handle}: {message}"))

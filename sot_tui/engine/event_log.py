@@ -52,7 +52,7 @@ FILE_BYTES = 1 << 20
 """The size at which the log file is rotated. One old file is kept, so the log takes at most twice this."""
 
 _ORIGINS = {
-    CommandChannel.HOST: "in the hosting dashboard",
+    CommandChannel.HOST: "in the first dashboard",
     CommandChannel.WINDOW: "in another window",
     CommandChannel.SOCKET: "by a command",
     CommandChannel.PHONE: "by a push button",

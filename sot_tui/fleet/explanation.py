@@ -102,7 +102,7 @@ def explain_agent(fleet: Fleet, agent: Agent, now: float) -> tuple[ExplanationLi
         and not has_session_ended(fleet, agent.handle, now)
         and (way := notice_policy.describe_notification_method(fleet, agent))
     ):
-        reasons.append(ExplanationLine("told by", way))
+        reasons.append(ExplanationLine("alerted by", way))
     return tuple(reasons)
 
 

@@ -50,7 +50,11 @@ def describe_notification_method(fleet: Fleet, entry: Agent) -> str:
     session, row = rules.find_session(fleet, entry), rules.find_row(fleet, entry)
     channel = _CHANNEL_LABELS.get(session.door, "") if session else ""
     if uses_typed_wake(fleet, entry):
-        return f"a typed line; {channel} when its prompt has not been free for a minute" if channel else "a typed line"
+        return (
+            f"a line typed into its terminal; {channel} if its input box stays in use for a minute"
+            if channel
+            else "a line typed into its terminal"
+        )
     if channel:
         return f"{channel}, once its turn is over; after an Esc, not before your next prompt"
     agent_key = session.agent if session else row.agent if row else ""

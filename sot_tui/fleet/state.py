@@ -64,7 +64,7 @@ class DisplayStatus(NamedTuple):
 class NeedReason(Enum):
     """The reasons why an agent or the registry lock needs the user's attention."""
 
-    BLOCKED = "it waits on a person"
+    BLOCKED = "it is waiting for your answer"
     ERROR = "its turn failed"
     LIMITED = "a limit has stopped it"
     CRASHED = "it crashed"

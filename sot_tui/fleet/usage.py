@@ -111,7 +111,7 @@ def describe_usage(usage: SessionUsage, now: float) -> Iterator[tuple[str, str]]
             label = {0: "plan", WEEK: "week"}.get(window.minutes, f"{window.minutes / 60:.3g} hours")
             yield label, format_window_usage(window, now)
         if not usage.windows:
-            yield "plan", "not known"
+            yield "plan", "usage limits not reported"
 
 
 def serialize_usage(usage: SessionUsage, now: float) -> dict[str, Any] | None:

@@ -33,7 +33,7 @@ Options:
   --help-all        show all commands
   --version         show the version
 
-sot-tui COMMAND --help explains a command.
+sot-tui COMMAND --help explains a command. sotd stop stops the daemon.
 Messages and the list of agents are in $SOT_COMM_HOME (default: ~/.sot-comm).
 """
 

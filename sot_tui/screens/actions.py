@@ -90,7 +90,7 @@ TABLE = (
         "open",
         ("enter",),
         "type",
-        "Type in its terminal, go to its tmux pane, or open its messages. Submits ticks.",
+        "Type in its terminal, go to its tmux pane, or open its messages. Submits a multiple choice.",
     ),
     UserAction(
         KeyContext.NAV,
@@ -118,7 +118,7 @@ TABLE = (
         "reply",
         ("r",),
         "prompt",
-        "Prompt this agent or all marked ones, or answer in words. A shell or a peer gets a message.",
+        "Prompt this agent or all marked ones, or answer in words. What takes no prompts gets a message.",
         writes=True,
     ),
     UserAction(KeyContext.NAV, "switch_view", ("t",), "conversation", _SWITCH),
@@ -162,11 +162,11 @@ TABLE = (
     UserAction(KeyContext.NAV, "compose", ("c",), "", "Write a new message to anybody.", writes=True),
     UserAction(KeyContext.NAV, "broadcast", ("b",), "", "Write to all agents at once.", writes=True),
     UserAction(
-        KeyContext.NAV, "away", ("A",), "", "Toggle away mode: more prompts are held for you here.", writes=True
+        KeyContext.NAV, "away", ("A",), "", "Toggle away mode: agents ask here, not in their terminals.", writes=True
     ),
     UserAction(KeyContext.NAV, "copy", ("y",), "", "Copy the agent's address."),
     UserAction(KeyContext.NAV, "events", ("e",), "", "Show the event log."),
-    UserAction(KeyContext.NAV, "locks", ("l",), "", "Show who holds the locks of the address book and the inboxes."),
+    UserAction(KeyContext.NAV, "locks", ("l",), "", "Show which program has locked the agent list or an inbox."),
     UserAction(KeyContext.NAV, "hooks", ("H",), "", "Set up your other terminals. Asks first.", writes=True),
     UserAction(
         KeyContext.NAV, "pushes", ("P",), "", "Set up push notifications to your phone. Asks first.", writes=True

@@ -428,7 +428,7 @@ def _find_target_row(existing_rows: list[ListedRow], target: str) -> ListedRow |
         listing = ", ".join(f"{row.id} ({row.root})" for row in matches)
         return RowRequestFailure(f"more than one row is meant by '{target}': {listing}")
     hint = f" (comm-leave.sh --name {handle} removes an orphan's entry)" if target.startswith("@") else ""
-    return RowRequestFailure(f"no row of this daemon is {target}{hint}")
+    return RowRequestFailure(f"no agent started here is called {target}{hint}")
 
 
 def _despawn_failure(failure: RowRequestFailure, notes: tuple[str, ...] = ()) -> RowCommandFailure:

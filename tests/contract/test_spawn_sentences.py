@@ -384,10 +384,12 @@ def test_despawn_when_no_row_or_more_than_one_is_meant_then_nothing_ends(session
     daemon.has("/x", slug="x", label="same")
     daemon.has("/y", slug="y", label="same", workspace_id="ws-b-2")
     assert despawn(session, "@same") == RowCommandFailure(
-        "FAILED: no row of this daemon is @same (comm-leave.sh --name same removes an orphan's entry); "
+        "FAILED: no agent started here is called @same (comm-leave.sh --name same removes an orphan's entry); "
         "nothing was despawned"
     )
-    assert despawn(session, "z") == RowCommandFailure("FAILED: no row of this daemon is z; nothing was despawned")
+    assert despawn(session, "z") == RowCommandFailure(
+        "FAILED: no agent started here is called z; nothing was despawned"
+    )
     assert despawn(session, "same") == RowCommandFailure(
         "FAILED: more than one row is meant by 'same': ws-a-1 (/x), ws-b-2 (/y); nothing was despawned"
     )

@@ -231,8 +231,8 @@ async def test_answer_when_the_very_dialog_stands_then_its_key_is_typed_and_the_
         lines = [
             (one.text, one.good) for one in (await engine.run_command(ReadEvents())).lines if one.what is EventTopic.ROW
         ]
-        assert (f"in the hosting dashboard: {done.sentence}", True) in lines
-        assert (f"in the hosting dashboard: {other.sentence}", False) in lines
+        assert (f"in the first dashboard: {done.sentence}", True) in lines
+        assert (f"in the first dashboard: {other.sentence}", False) in lines
 
 
 async def test_zero_presses_the_dialogs_own_no(comm_home):

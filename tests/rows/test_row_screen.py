@@ -304,7 +304,7 @@ async def test_row_when_looked_at_by_one_who_may_only_look_then_no_key_goes_to_i
         before = one.agent_size
         await one.type("X", "y")
         assert one.agent_size == before == (120, 40), "who looks changes no size"
-        await one.opened.until(lambda: "wider than this view" in one.says("card"), "that it is cut")
+        await one.opened.until(lambda: "cut at the right edge" in one.says("card"), "that it is cut")
         assert not one.shows("X")
 
 

@@ -183,7 +183,7 @@ class PromptQueueWorker:
         if status is DeliveryStatus.DELIVERED:
             self.readiness = replace(self.readiness, stop="")
             self._core.apply_event(
-                LogEvent(EventTopic.ROW, f"from the queue: sent {name} {len(prompt.text):,} characters")
+                LogEvent(EventTopic.ROW, f"from the queue: sent {name} a prompt of {len(prompt.text):,} characters")
             )
         elif status is not DeliveryStatus.NOT_NOW and not handed_back:
             self._core.apply_event(

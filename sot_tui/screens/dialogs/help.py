@@ -120,7 +120,7 @@ class HelpScreen(Dialog[None]):
         lines += map(self._format_action_entry, unlisted.values())
         keys = self.window_state.keys
         if keys.leave_keys and self._states:
-            leave = "Stop typing in a terminal. Press it twice to send it there."
+            leave = "Stop typing in a terminal. Press twice to type this key there."
             lines.insert(3, self._format_entry(" ".join(map(format_key, keys.leave_keys)), leave, "b $accent"))
         if keys.next_need_key:
             next_need = "Go to the next agent who needs you, from anywhere."

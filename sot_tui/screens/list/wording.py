@@ -291,7 +291,7 @@ def format_no_agents(fleet: Fleet) -> Content:
         return Content("Agents cannot be listed until the address book can be read.")
     return show.fill_markup(
         "[b]No agents yet.[/] $start\n\n[$second]Claude Code and Codex sessions in other terminals appear here by "
-        "themselves. To give one an address for messages, have it run [b]$command join[/].[/]",
+        "themselves. To let one send and receive messages, have it run [b]$command join[/].[/]",
         start="Press n to start one." if fleet.stance is EngineRole.HOST else "",
         command=executable_command(os.environ),
     )

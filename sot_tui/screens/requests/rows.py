@@ -119,7 +119,7 @@ def _render_option(answer: AnswerOption, room: int, ticks: Collection[str], *, i
     first, *others = show.wrap_text(label, room - len(checkbox))
     lines = [Content(checkbox + first), *(Content(" " * len(checkbox) + line) for line in others)]
     if answer.warning:
-        warning = Content.styled(f"({answer.warning}: asks first)", "i $warning")
+        warning = Content.styled(f"({answer.warning}: needs confirming)", "i $warning")
         lines += [lines.pop() + "  " + warning] if lines[-1].cell_length + 2 + len(warning) <= room else [warning]
     return [
         QuestionRow(_prefix_with_key(answer.key, lines[0]), answer.key),
@@ -139,7 +139,7 @@ def render_footer(question: AgentQuestion, width: int) -> list[QuestionRow]:
     warnings = ", ".join(f"{answer.key} {answer.warning}" for answer in question.answers if answer.warning)
     if not warnings:
         return rows
-    note = Content.styled(f"({warnings}: asks first)", "i $warning")
+    note = Content.styled(f"({warnings}: needs confirming)", "i $warning")
     joined = rows[0].content + "    " + note
     return (
         [QuestionRow(joined, NO_KEY, rows[0].content.cell_length)]

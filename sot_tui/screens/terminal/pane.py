@@ -255,7 +255,7 @@ class Pane(Horizontal):
             return f"{show.pluralize(view.rows_scrolled_up, 'line')} back"
         if snapshot.lag:
             return f"{max(1, snapshot.lag >> 10)} KiB behind"
-        return "wider than this view" if snapshot.screen.columns > view.size.width + 1 > 1 else ""
+        return "cut at the right edge" if snapshot.screen.columns > view.size.width + 1 > 1 else ""
 
     # -- the question --------------------------------------------------------------------------------------------------
 

@@ -34,7 +34,7 @@ def resolve_agent(home: CommHome, fleet: Fleet, query: str, *, first: bool = Fal
 
     known = [*fleet.agents, *labels.display_names(fleet).values()]
     suggestion = "".join(f", perhaps @{near} is meant" for near in get_close_matches(name, known, n=1))
-    raise RefusedError(f"the registry lists no @{name}{suggestion}")
+    raise RefusedError(f"no agent is called @{name}{suggestion}")
 
 
 def find_matching_agents(home: CommHome, fleet: Fleet, name: str) -> list[Agent]:

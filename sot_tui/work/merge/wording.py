@@ -22,7 +22,7 @@ _MAX_PROMPT_FILES = 50
 def format_title(plan: MergePlan, options: MergeOptions) -> str:
     """Return a merge plan's heading, such as `Merge wt/fix into main`."""
     if not plan.subjects:
-        return f"{plan.target} already has every commit of {plan.source.branch}"
+        return f"{plan.source.branch} has no commits to merge into {plan.target}"
     verb = {SQUASH: "Squash", PULL_REQUEST: "Pull request from"}.get(options.method, "Merge")
     return f"{verb} {plan.source.branch} into {plan.target}"
 

@@ -199,7 +199,7 @@ def test_explain_when_asked_then_the_reasons_of_the_navs_detail(joined: Box) -> 
     assert (code, err) == (0, b"")
     assert lines[0].startswith("@red-box  blocked  Allow Bash?  ")
     assert lines[1].startswith("  why        its agent shows a dialog, ")
-    assert "  needs you  it waits on a person" in lines
+    assert "  needs you  it is waiting for your answer" in lines
     assert "  folder     /src/red" in lines
     found = asked(joined, "explain", "@red-box")
     assert [reason["label"] for reason in found["reasons"]] == ["why", "needs you", "live", "mail", "root"]
@@ -210,7 +210,7 @@ def test_explain_when_the_handle_is_not_listed_then_says_which_one_may_be_meant(
     assert joined.run("explain", "@beta-bix") == (
         1,
         b"",
-        b"FAILED: the registry lists no @beta-bix, perhaps @beta-box is meant; nothing was explained\n",
+        b"FAILED: no agent is called @beta-bix, perhaps @beta-box is meant; nothing was explained\n",
     )
 
 

@@ -130,7 +130,7 @@ async def test_dialog_when_answered_from_the_nav_then_its_row_goes_on(comm_home,
         shown = await opened.engine.rows.screen(row)
         assert "chosen 2" in "".join(cell.data for cell in shown.screen.rows[0])  # type: ignore[union-attr]
         log = comm_home.parent / "state/sot/tui/events.log"
-        await opened.until(lambda: f" row in the hosting dashboard: {said}\n" in log.read_text(), "the log")
+        await opened.until(lambda: f" row in the first dashboard: {said}\n" in log.read_text(), "the log")
 
 
 # -- on a made fleet --------------------------------------------------------------------------------------------------

@@ -35,8 +35,13 @@ def test_session_when_its_main_turn_ended_by_itself_then_it_is_at_rest(agent, re
 @pytest.mark.parametrize(
     ("handle", "agent", "door", "way"),
     [
-        ("MyRepo-box", "claude", "", "a typed line"),
-        ("MyRepo-box", "claude", BY_SIGNAL_FILE, "a typed line; a hook when its prompt has not been free for a minute"),
+        ("MyRepo-box", "claude", "", "a line typed into its terminal"),
+        (
+            "MyRepo-box",
+            "claude",
+            BY_SIGNAL_FILE,
+            "a line typed into its terminal; a hook if its input box stays in use for a minute",
+        ),
         ("Docs-box", "claude", BY_SIGNAL_FILE, "a hook"),
         ("Docs-box", "codex", BY_SERVER, "its server"),
         ("Docs-box", "codex", BY_QUEUE, "codex queue"),
@@ -49,7 +54,7 @@ def test_way_when_a_row_is_typed_into_then_that_comes_first_and_else_its_door(ha
     fleet = with_rows(
         sessions={f"row:{one.workspace_id}" if one.workspace_id else handle: Session(agent, "s", door=door)}
     )
-    assert dict(explanation.explain_agent(fleet, one, NOW)).get("told by", "").partition(",")[0] == way
+    assert dict(explanation.explain_agent(fleet, one, NOW)).get("alerted by", "").partition(",")[0] == way
     assert (handle in notice_policy.notifiable_sessions(fleet)) is bool(door)
 
 

@@ -227,7 +227,7 @@ def test_explanation_when_asked_then_says_which_fact_and_since_when() -> None:
     fleet = fleet_of({"a": BLOCKED, "far": DONE | {"host": "far"}}, {"a": 2})
     told = dict(explain_agent(fleet, fleet.agents["a"], NOW))
     assert told["why"].startswith("its agent shows a dialog, 8s ago (registry, ")
-    assert told["needs you"] == "it waits on a person"
+    assert told["needs you"] == "it is waiting for your answer"
     assert told["live"] == "yes, seen 8s ago"
     assert told["mail"] == "2 unread"
     assert dict(explain_agent(fleet, fleet.agents["far"], NOW))["why"].endswith("; done, its machine clears it")
@@ -291,7 +291,7 @@ def test_need_when_set_aside_then_is_none_anywhere_and_the_detail_says_so() -> N
     assert count_fleet(fleet, NOW).needs == 1
     assert sorted_agent_keys(fleet, NOW) == ("z", "a", "b")
     told = dict(explain_agent(fleet, fleet.agents["a"], NOW))
-    assert told["set aside"] == "by you, until something changes: it waits on a person"
+    assert told["set aside"] == "by you, until something changes: it is waiting for your answer"
     assert "needs you" not in told
     assert is_snoozed(fleet, fleet.agents["a"])
 

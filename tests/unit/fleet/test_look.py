@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import socket
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -127,7 +128,10 @@ def test_list_before_the_engine_when_none_runs_then_it_has_the_sessions_and_what
     found = from_registry.build_startup_fleet(home, os.environ, settings)
     assert (list(found.agents), list(found.aside), found.host, found.operator) == (["a"], ["a"], "box", "")
 
-    socket = Path(endpoints.local_socket_path(home, os.environ))
-    socket.parent.mkdir(parents=True)
-    socket.touch()
-    assert from_registry.build_startup_fleet(home, os.environ, settings) is None
+    path = Path(endpoints.local_socket_path(home, os.environ))
+    path.parent.mkdir(parents=True)
+    with socket.socket(socket.AF_UNIX) as engine:
+        engine.bind(str(path))
+        engine.listen()
+        assert from_registry.build_startup_fleet(home, os.environ, settings) is None
+    assert from_registry.build_startup_fleet(home, os.environ, settings), "a dead engine's socket counts as none"
