@@ -107,7 +107,7 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
                 unheard = second.listen(look)
                 await first.close()
                 await opened.until(lambda: getattr(second._transport, "rows", None), "it hosts")
-                await opened.until(lambda: second._transport.rows.began, "it has looked at its rows")
+                await opened.until(lambda: second._transport.rows.has_started, "it has looked at its rows")
                 await opened.until(lambda: second.fleet.lock.phase is LockPhase.FREE, "it has looked")
                 unheard()
                 assert (await second.run_command(EndRow(done.row, remove=False))).good

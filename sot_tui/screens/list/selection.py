@@ -109,6 +109,8 @@ class AgentSelection:
         if in_use is not None and in_use not in shown:
             shown.append(in_use)
         self.lines.set_entries(shown, previous.agent.handle if previous else "")
+        if self._followed_key == fleet.operator:
+            self._follows_top_until = float("inf")  # the user's own entry looks like an agent until they have joined
         if shown and monotonic() < self._follows_top_until:
             self._followed_key = shown[0].agent.handle
             self.lines.select(self._followed_key)

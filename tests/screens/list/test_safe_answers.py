@@ -413,7 +413,7 @@ async def test_the_outcome_uses_the_name_in_the_list():
     async with cockpit(door()) as one:
         line = one.nav.selected
         one.engine.answers[AnswerNeed] = CommandOutcome(
-            True, f"sent “Yes” to {rules.format_agent_name(line.one)} (Bash)"
+            True, f"sent “Yes” to {rules.format_agent_name(line.agent)} (Bash)"
         )
         await press(one, "1")
         assert one.says("#message") == f"sent “Yes” to {line.name} (Bash)"

@@ -116,3 +116,15 @@ async def test_cursor_when_its_first_move_is_reported_late_then_it_still_goes_to
         show_sessions(scene, *DAY)
         await opened.until(lambda: "Rate limiter" in text_of(opened), "the agents")
         assert selection.key == selection.lines.keys[0] != scene.fleet.operator
+
+
+async def test_cursor_when_the_user_joins_late_then_it_still_goes_to_the_first_agent(monkeypatch):
+    monkeypatch.setattr("sot_tui.screens.list.selection._FOLLOW_TOP_SECS", 0.0)
+    scene = Scene({})
+    joined = scene.fleet
+    scene.show(joined._replace(operator=""))
+    async with cockpit(scene, (120, 40)) as opened:
+        scene.show(joined)
+        show_sessions(scene, *DAY)
+        await opened.until(lambda: "Rate limiter" in text_of(opened), "the agents")
+        assert opened.lines.selected == opened.lines.keys[0] != joined.operator
