@@ -39,7 +39,7 @@ def sender(topic: Ntfy, clock: JumpingClock | None = None, token: str = "") -> P
 def channel(base: Path, **more: object) -> DeliveryContext:
     said: dict[str, object] = {
         "home": current_home(),
-        "base": str(base),
+        "state_dir": str(base),
         "host": "earth",
         "send": lambda _: SendResult(delivered=True),
         "say": str,

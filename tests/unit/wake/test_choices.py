@@ -86,7 +86,7 @@ def test_menu_when_it_has_no_frame_then_all_above_it_is_shown_and_a_full_screen_
         False,
     )
     assert offered("before", RULE, "", *PLAIN).lines == PLAIN
-    assert offered(*map(str, range(200)), *PLAIN).cut
+    assert offered(*map(str, range(200)), *PLAIN).is_truncated
 
 
 @pytest.mark.parametrize(
@@ -112,12 +112,14 @@ def test_dialog_when_it_is_not_clear_then_nothing_is_offered(screen):
 
 
 def test_approval_when_its_heading_has_scrolled_off_then_it_is_cut():
-    assert offered("  Would you like to run it?", *["  true"] * 70, "› 1. Yes", "  2. No", "", dialog.APPROVAL).cut
+    assert offered(
+        "  Would you like to run it?", *["  true"] * 70, "› 1. Yes", "  2. No", "", dialog.APPROVAL
+    ).is_truncated
 
 
 @pytest.mark.parametrize(("line", "cut"), [("echo Scanning... hidden files", False), ("... last 3 lines hidden", True)])
 def test_dialog_when_it_speaks_of_something_hidden_then_only_the_agents_own_words_count(line, cut):
-    assert offered(RULE, line, *PLAIN).cut == cut
+    assert offered(RULE, line, *PLAIN).is_truncated == cut
 
 
 def test_option_when_it_is_wrapped_then_it_is_one_answer():

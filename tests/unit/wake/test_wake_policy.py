@@ -173,7 +173,7 @@ SIGHTS: dict[str, tuple[dict[str, Any], str]] = {
     "lag": ({"lag": 1}, policy.SCREEN_LAGGING),
     "in a frame": ({"synchronizing": True}, policy.SCREEN_LAGGING),
     "unread keys": ({"queued": 1}, policy.UNREAD_KEYS),
-    "a person": ({"person_s": 2.4}, policy.USER_TYPING),
+    "a person": ({"user_idle_s": 2.4}, policy.USER_TYPING),
 }
 
 
@@ -184,7 +184,7 @@ def test_judge_when_the_sight_is_not_whole_or_somebody_types_then_no_and_why(cas
 
 
 def test_judge_when_the_person_is_gone_for_long_enough_then_yes() -> None:
-    assert judged(free(), person_s=2.5) == (WakeAction.TYPE, "")
+    assert judged(free(), user_idle_s=2.5) == (WakeAction.TYPE, "")
 
 
 AGENTS = ("  x", "  ● main", "  ◯ general-purpose")
@@ -478,10 +478,10 @@ def test_typist_when_a_bound_of_time_is_just_reached_then_it_is_over() -> None:
         assert sent.enter_pending is over
 
 
-@pytest.mark.parametrize(("person_s", "sends"), [(None, True), (0.2, False), (0.25, False), (0.3, True)])
+@pytest.mark.parametrize(("user_idle_s", "sends"), [(None, True), (0.2, False), (0.25, False), (0.3, True)])
 def test_typist_when_a_person_s_key_came_with_the_line_or_after_it_then_no_enter(
-    person_s: float | None, sends: bool
+    user_idle_s: float | None, sends: bool
 ) -> None:
     typed = _typed()
-    step = typed.next_step(TerminalObservation(holding(), user_idle_s=person_s), 1.75)
+    step = typed.next_step(TerminalObservation(holding(), user_idle_s=user_idle_s), 1.75)
     assert isinstance(step, PressEnterStep if sends else WaitStep)
