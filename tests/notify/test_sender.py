@@ -89,7 +89,7 @@ def test_push_when_an_event_is_sent_then_its_words_and_urgency_reach_the_topic(
 
 def test_push_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellipsis(topic: Ntfy, tmp_path: Path) -> None:
     sends = sender(topic)
-    over = channel(tmp_path, send=sends.send, words=lambda _: GeneratedPushText(body="完" * 100))
+    over = channel(tmp_path, send=sends.send, generate_text=lambda _: GeneratedPushText(body="完" * 100))
     assert delivery.deliver_event(over, NotifyFrame(PI_TURN, ""))
     assert topic.bodies == ["完" * 65 + "…"]
     assert len(topic.bodies[0].encode()) <= 200
@@ -292,7 +292,7 @@ def test_log_when_there_is_no_completion_then_its_keys_are_absent(tmp_path: Path
 def test_log_when_a_completion_is_sent_then_its_composition_is_told(
     tmp_path: Path, event: NotifyEvent, words: GeneratedPushText | None, reason: str, outcome: str, error: str | None
 ) -> None:
-    delivery.deliver_event(channel(tmp_path, words=words and (lambda _: words)), NotifyFrame(event, ""))
+    delivery.deliver_event(channel(tmp_path, generate_text=words and (lambda _: words)), NotifyFrame(event, ""))
     (line,) = logged(tmp_path)
     assert line["reason"] == f"root completion{reason}"
     assert (line["composition_outcome"], line.get("composition_error")) == (outcome, error)
