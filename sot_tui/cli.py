@@ -162,10 +162,10 @@ def _dispatch_command(args: list[str]) -> int:
             print_stderr(f"sot-tui: {message}")
         return int(module.main(args[1:]))
     if verb in {"-h", "--help", "help", "--help-all"}:
-        from sot_tui.manual import overview
+        from sot_tui.verbs.shared.command_overview import full_help, short_help
 
         # Scripts read the list of commands from --help, so only a terminal gets the short one.
-        write_stdout(overview.short_help() if verb != "--help-all" and os.isatty(1) else overview.full_help())
+        write_stdout(short_help(VERBS) if verb != "--help-all" and os.isatty(1) else full_help(VERBS))
         return 0
     if verb == "--version":
         write_stdout(_format_version() + "\n")

@@ -330,7 +330,9 @@ def test_dry_run_when_the_frame_or_the_process_says_so_then_one_line_and_no_push
     ):
         sent: list[PushNotification] = []
         said: list[str] = []
-        over = channel(tmp_path, **{"send": sent.append, "say": said.append, "words": lambda _: 1 / 0, **changed})
+        over = channel(
+            tmp_path, **{"send": sent.append, "say": said.append, "generate_text": lambda _: 1 / 0, **changed}
+        )
         assert delivery.deliver_event(over, frame)
         assert said == ["DRY RUN: [done] project · earth:3 — assistant\n"]
         assert not sent
