@@ -84,5 +84,5 @@ def _read_text(path: str) -> str:
 
 
 def dashboard_name(pid: int) -> str:
-    """Return a dashboard's name in the daemon's list of connections. A dashboard has no handle."""
+    """Return the name under which a dashboard appears in the daemon's list of connected clients."""
     return f"dashboard-{pid}"

@@ -70,7 +70,7 @@ def has_timestamp_format(text: object) -> bool:
 
 
 def is_live_timestamp(last_seen: object, now: float, secs: float) -> bool:
-    """Return whether a `last_seen` timestamp is recent enough for its handle to count as live.
+    """Return whether an agent's `last_seen` timestamp is recent enough for the agent to count as live.
 
     This is the only liveness rule. Timestamps are compared as strings, so an impossible date compares like any other.
     The daemon and the scripts do the same.

@@ -262,7 +262,7 @@ def _get_env_or_default(key: SettingSpec, environ: Mapping[str, str]) -> tuple[s
 
 
 def _coerce_value(key: SettingSpec, value: object) -> str | bool | float | None:
-    """Convert a value from the file to the setting's type; None if invalid. A boolean is not a number here."""
+    """Convert a value from `tui.toml` to its setting's type; None if invalid. Booleans are not accepted as numbers."""
     kind = key.kind
     if (
         kind is SettingType.LINES
@@ -292,7 +292,10 @@ def _normalize_theme_name(text: str) -> str:
 
 
 def normalize_keys(table: Mapping[str, Any], known: Sequence[str]) -> dict[str, Any]:
-    """Rename keys such as `Quiet-Hours` to their spelling in `known`, unless the table has that spelling too."""
+    """Correct the case and separators of TOML keys, such as `Quiet-Hours`, to match the names in `known`.
+
+    A key is left alone if the table also has the correct spelling.
+    """
     result: dict[str, Any] = {}
     for name, value in table.items():
         normalized = name.lower().replace("-", "_")

@@ -46,7 +46,7 @@ class UsageError(SotError):
 
 
 class StdoutWriteError(SotError):
-    """Writing to stdout failed, so the reader has not seen the output."""
+    """Writing to stdout failed, so the user or calling program did not get the output."""
 
     def __init__(self, message: str, *, quiet: bool = False) -> None:
         super().__init__(message)

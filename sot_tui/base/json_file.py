@@ -1,4 +1,4 @@
-"""Reads and writes one of our own JSON files: an object with a format number, replaced atomically."""
+"""Reads and atomically writes sot-tui's own JSON files, each an object with a format version number."""
 
 from __future__ import annotations
 
@@ -57,7 +57,10 @@ class JsonFile(NamedTuple):
         return self.read_or(lambda fields: fields, {})
 
     def load(self, parse: Callable[[dict[str, Any]], T], missing: T) -> T:
-        """Read user data. Returns `missing` only if the file does not exist; other failures raise UnreadableError."""
+        """Read a file whose data must not be lost.
+
+        Returns `missing` only if the file does not exist; other failures raise UnreadableError.
+        """
         try:
             return self.read(parse)
         except FileNotFoundError:

@@ -1,8 +1,8 @@
 """Imports libraries without the dependencies that we rarely or never use.
 
-Those would occupy memory in every row's process and delay the dashboard's first frame. Call this only at startup, while
-the process has one thread. Afterwards imports and the libraries work normally: a skipped module is loaded on its first
-call (decisions 0054 and 0055).
+Those would occupy memory in the process behind every agent terminal, and slow the dashboard's startup. Call this only
+at startup, while the process has one thread. Afterwards imports and the libraries work normally: a skipped module is
+loaded on its first call (decisions 0054 and 0055).
 """
 
 from __future__ import annotations
@@ -63,7 +63,10 @@ class _LazyCallable:
 
 
 def evaluate_in_child_process(predicate: Callable[[], bool]) -> bool:
-    """Evaluate `predicate` in a forked child to keep its imports out of this process. On failure, run it here."""
+    """Call `predicate` in a forked child, so that the modules it imports are not loaded into this process.
+
+    If the child fails, the predicate is called in this process instead.
+    """
     with suppress(OSError):
         if not (child := os.fork()):
             try:

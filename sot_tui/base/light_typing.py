@@ -1,7 +1,7 @@
 """Fast replacements for the parts of `typing` that startup-critical modules use.
 
 Importing `typing` adds a third to the interpreter's startup time, and its named tuples take ten times as long to define
-as these. Every hook of every session starts a verb and would pay for both, as would the dashboard's first frame. Type
+as these. Every agent hook runs a `sot-tui` command and would pay for both, as would the dashboard's startup. Type
 checkers see the real `typing`. At run time these classes behave like named tuples: same fields, order, equality,
 `_replace`, pattern matching and pickling.
 """
@@ -54,7 +54,10 @@ else:
         return tuple.__new__(cls, args)
 
     def _bind_arguments(cls, args, kwargs):
-        """Return the values of all fields. Raises TypeError if one is missing, unknown or given twice."""
+        """Match constructor arguments to a named tuple's fields.
+
+        Raises TypeError if one is missing, unknown or repeated.
+        """
         remaining = cls._fields[len(args) :]
         if not kwargs and 0 < len(remaining) <= len(cls._last):
             return args + cls._last[-len(remaining) :]

@@ -1,8 +1,8 @@
-"""A stable name for this machine: its host name when an engine first ran on it (decision 0046).
+"""A stable name for this machine: the host name it had when sot-tui first ran on it (decision 0046).
 
-Rows, handles and self files contain the host name, but a laptop may get a new one on every network. So the first name
-is stored with the machine id, and is ignored if the state root is copied to another machine. This file's format number
-also versions the whole state root.
+Agent terminals (rows), addresses (handles) and session identity files contain the host name, but a laptop may get a new
+one on every network. So the first name is stored with the machine id, and is ignored if the state folder is copied to
+another machine. This file's format number also versions the whole state folder.
 """
 
 from __future__ import annotations

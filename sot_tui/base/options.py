@@ -32,7 +32,7 @@ class ParsedArgs(NamedTuple):
 
     @property
     def options_only_error(self) -> str:
-        """The first parse error, counting any positional argument as one. For commands that take only options."""
+        """The first parse error for a command that takes only options, where a positional argument is an error too."""
         return self.error or (f"unknown argument {self.positionals[0]}" if self.positionals else "")
 
     def has(self, *names: str) -> bool:

@@ -1,4 +1,4 @@
-"""The paths of our own files, outside the comm home.
+"""The paths of sot-tui's own files, outside the shared messaging folder (comm home).
 
 The config folder is `$XDG_CONFIG_HOME/sot` or `~/.config/sot`. The state root is `$XDG_STATE_HOME/sot` or
 `~/.local/state/sot`. Our own files go in `tui/` under the state root; the comm home holds only the files that the
@@ -24,7 +24,7 @@ MAX_SOCKET_PATH_BYTES = 100
 
 
 def config_folder(environ: Mapping[str, str]) -> str:
-    """Return the folder that holds the user's settings and the topology file."""
+    """Return the folder that holds the user's settings and the list of machines (`hosts.toml`)."""
     return _xdg_folder(environ, "XDG_CONFIG_HOME", ".config")
 
 
@@ -66,7 +66,7 @@ def away_file(environ: Mapping[str, str]) -> str:
 
 
 def wakes_file(environ: Mapping[str, str]) -> str:
-    """Return the path of the file that records why rows are not being woken."""
+    """Return the path of the file that records why agents are not being woken to read their messages."""
     return f"{tui_state_folder(environ)}/wakes.json"
 
 
@@ -76,7 +76,7 @@ def daemon_lock(environ: Mapping[str, str]) -> str:
 
 
 def upgrade_marker(environ: Mapping[str, str]) -> str:
-    """Return the file that exists while a command replaces the daemon."""
+    """Return the path of the marker file that exists while the daemon is being upgraded."""
     return f"{state_root(environ)}/upgrade.lock"
 
 
@@ -107,12 +107,12 @@ def make_folder(disk: Disk, path: str) -> None:
 
 
 def row_config_folder(environ: Mapping[str, str], host: str) -> str:
-    """Return the folder of the files that describe a host's rows."""
+    """Return the folder of the files that define a machine's agent terminals (rows)."""
     return f"{config_folder(environ)}/workspaces-{host}"
 
 
 def row_folder(environ: Mapping[str, str], row_id: str) -> str:
-    """Return the folder that holds a row's runs."""
+    """Return the folder that holds the data of each run of one agent terminal (row)."""
     return f"{state_root(environ)}/workspaces/{row_id}"
 
 
@@ -121,7 +121,10 @@ def capsule_socket_path(folder: str) -> str:
 
 
 def answer_socket_path(folder: str) -> str:
-    """Return the answer socket in `folder`: the engine's state folder, or a row's folder for an agent's server."""
+    """Return the path of the socket through which agents' requests are answered.
+
+    `folder` is the engine's state folder, or, for an agent's own server, the folder of its terminal (row).
+    """
     return _socket_path(folder, "door", f"{folder}/door")
 
 

@@ -23,7 +23,7 @@ def import_reachable(root: str) -> None:
 
 
 def import_incrementally(root: str) -> Iterator[str]:
-    """Like `load`, but yield after each import, so that the caller can stop early."""
+    """Like `import_reachable`, but yield after each import, so that the caller can stop early."""
     __import__(root)
     pending, seen = [root], {root}
     while pending:

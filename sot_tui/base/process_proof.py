@@ -113,12 +113,12 @@ class ProcessRecord(NamedTuple):
 
     @property
     def line(self) -> str:
-        """The record as stored in a lock or marker file, with a trailing newline."""
+        """This process record as stored in a lock or reclaim marker file, with a trailing newline."""
         return ":".join(self) + "\n"
 
     @property
     def id(self) -> str:
-        """The record as used in file names, with dots instead of colons (LCK-06)."""
+        """This process record as used in file names, with dots instead of colons (LCK-06)."""
         return ".".join(self)
 
     @property
@@ -128,7 +128,7 @@ class ProcessRecord(NamedTuple):
 
     @property
     def has_no_proof_fields(self) -> bool:
-        """Whether machine, boot, namespace and start time are all unknown, so that no machine can prove it dead."""
+        """Whether machine, boot, namespace and start time are all unknown, so the process can never be proved dead."""
         return {self.machine, self.boot, self.namespace, self.start} == {UNREADABLE_FIELD}
 
 
@@ -154,7 +154,7 @@ class ProcessLiveness(Enum):
 
 
 class LivenessVerdict(NamedTuple):
-    """Whether a lock holder is alive, with explanations for the FAILED line and for the locks screen."""
+    """Whether a lock holder is alive, with explanations for the error message and the dashboard's locks screen."""
 
     liveness: ProcessLiveness
     reason: str
@@ -169,7 +169,10 @@ class LivenessVerdict(NamedTuple):
 
 
 def current_process_record(procs: ProcessInfo, *, fresh_reads: bool) -> ProcessRecord:
-    """Return this process's record. Its proof fields are `-` if comm home reads may be stale (LCK-05)."""
+    """Return the record that identifies this process as a lock holder.
+
+    Machine, boot, namespace and start time are `-` if reads from the comm home may be stale (LCK-05).
+    """
     name, pid = procs.host_name(), procs.pid()
     if not fresh_reads:
         return _build_record(name, UNREADABLE_FIELD, UNREADABLE_FIELD, UNREADABLE_FIELD, pid, UNREADABLE_FIELD)
@@ -203,7 +206,7 @@ def parse_record(data: bytes) -> ProcessRecord | None:
 
 
 def is_current_process(record: ProcessRecord, me: ProcessRecord) -> bool:
-    """Return whether `record` identifies this process: all fields match, and no proof field is unreadable."""
+    """Return whether `record` identifies this process: all fields match, and none is marked unreadable."""
     return record == me and me.has_all_proof_fields
 
 

@@ -57,7 +57,10 @@ def controlling_terminal(pid: int) -> str:
 
 
 def iter_ancestors(pid: int) -> Iterator[int]:
-    """Yield a process's ancestors, nearest first. Stops at a capsule that only adopted it as an orphan."""
+    """Yield a process's ancestors, nearest first.
+
+    Stops at an agent terminal's host process (capsule) that only adopted it as an orphan.
+    """
     parent = _read_name_and_parent(pid)[1]
     for _ in range(_MAX_ANCESTORS):
         if not parent:
@@ -70,12 +73,15 @@ def iter_ancestors(pid: int) -> Iterator[int]:
 
 
 def is_adopted_orphan(name: str, child: int) -> bool:
-    """Return whether the parent called `name` is a capsule that adopted `child`, rather than starting it."""
+    """Return whether `child` is an orphan adopted by an agent terminal's host process (capsule).
+
+    `name` is the parent's process name.
+    """
     return name.startswith(SUBREAPER_NAME_PREFIX) and name != f"{SUBREAPER_NAME_PREFIX}{child}"
 
 
 def find_row_id(pid: int) -> str | None:
-    """Return the id of the row in which a process started, even if it has since detached; None if unknown."""
+    """Return the id of the agent terminal (row) a process started in, even if it has detached; None if unknown."""
     env_row_id = read_env_vars(pid, [ROW_VARIABLE]).get(ROW_VARIABLE, "")
     for _ in range(_MAX_ANCESTORS + 1):
         argv, parent = read_cmdline(pid), _read_name_and_parent(pid)[1]

@@ -117,7 +117,7 @@ def find_on_path(name: str, environ: Mapping[str, str]) -> str:
 
 
 def resolve_scripts_command(environ: Mapping[str, str]) -> tuple[str, str]:
-    """Return the command that the comm home's scripts run, and its resolved path (empty if not found)."""
+    """Return the `sot-tui` command that the messaging scripts call, and its resolved path (empty if not found)."""
     name = environ.get(BIN_VARIABLE, "") or NAME
     return name, find_on_path(name, environ)
 

@@ -73,7 +73,7 @@ def sanitize_line_for_stdout(text: str) -> str:
 
 
 def format_stdout_entry(text: str) -> str:
-    """Format a multi-line entry for stdout so that none of its lines can pass for another entry's header.
+    """Format a multi-line message for stdout so that its text cannot imitate the header of another message.
 
     On a terminal, the text is sanitized and continuation lines are indented. In a pipe, only lines that look like a
     header are indented and quoted (decision 0041).

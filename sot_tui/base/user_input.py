@@ -1,7 +1,8 @@
-"""Leniently parses values that the user types: booleans, handles, paths and commands (decision 0043).
+"""Leniently parses values that the user types: booleans, addresses, paths and commands (decision 0043).
 
-Verbs, forms, settings and environment variables all use this. A spelling is accepted only if it is unambiguous, and an
-exact match always wins. Nothing is executed: the only shell syntax supported is quotes, backslashes, `~` and variables.
+Subcommands, forms, settings and environment variables all use this. A spelling is accepted only if it is unambiguous,
+and an exact match always wins. Nothing is executed: the only shell syntax supported is quotes, backslashes, `~` and
+variables.
 """
 
 from __future__ import annotations
@@ -42,7 +43,10 @@ def is_truthy(text: str) -> bool:
 
 
 def parse_handle(text: str, known: Iterable[str] = ()) -> str:
-    """Strip the `@` from a handle and match its case to `known`. Raises UsageError if the match is ambiguous."""
+    """Strip the `@` from a typed address (handle) and correct its case to match one in `known`.
+
+    Raises UsageError if several match.
+    """
     name = text.strip().removeprefix("@")
     matches = sorted({candidate for candidate in known if candidate.lower() == name.lower()})
     if name in matches or not matches:

@@ -1,1 +1,4 @@
-"""The protocol's files: registry, locks, inboxes, cursors, identity. Standard library only, synchronous."""
+"""The messaging protocol's files: agent registry, locks, inboxes, read cursors and identity.
+
+This package is synchronous and uses only the standard library.
+"""

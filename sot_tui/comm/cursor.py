@@ -50,7 +50,7 @@ def parse_count(cursor: bytes) -> int:
 
 
 def position_from_count(cursor: bytes, total: int, line: bytes) -> ReadPosition:
-    """Return the read position for a count cursor (not a timestamp) in an inbox of `total` lines.
+    """Return where to resume reading an inbox of `total` lines, given a cursor that holds a line count.
 
     `line` is the last line shown, without its newline. It is ignored if the count is 0 or past the end.
     """

@@ -1,8 +1,8 @@
-"""An agent's work state, and how each status verb changes its registry entry.
+"""An agent's work state, and how each `sot-tui status` subcommand (verb) changes its registry entry.
 
-Every write derives the entry's `state` and `summary` again, by priority, from its six facts: `floor`, `dialog`,
-`question`, `waiting`, `done`, `note` (WRK-02, WRK-03). The functions are pure and leave unrelated keys unchanged. The
-caller checks whether a process is allowed to send a verb.
+Every write derives the entry's `state` and `summary` again, by priority, from six fields called facts: `floor`,
+`dialog`, `question`, `waiting`, `done`, `note` (WRK-02, WRK-03). The functions are pure and leave unrelated keys
+unchanged. The caller checks whether a process is allowed to send a verb.
 """
 
 from __future__ import annotations
@@ -83,10 +83,10 @@ def derive_state(entry: dict[str, Any]) -> WorkState:
 def apply_status(
     entry: dict[str, Any], verb: StatusVerb, text: str | None, origin: str, now: Timestamp
 ) -> dict[str, Any]:
-    """Return a copy of a registry entry with a status verb applied, and its state and timestamps updated.
+    """Return a copy of an agent's registry entry, updated for one `sot-tui status` subcommand (verb).
 
-    `text` is the verb's argument. None (no argument) differs from an empty string. `origin` is who started the turn,
-    for a prompt: anything but `user` counts as a machine.
+    Its state and timestamps are updated too. `text` is the verb's argument. None (no argument) differs from an empty
+    string. `origin` is who started the turn, for a prompt: anything but `user` counts as a machine.
     """
     updated = dict(entry)
     match verb:
@@ -119,7 +119,7 @@ def apply_status(
 
 
 def refresh_timestamps(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
-    """Return a copy of a registry entry with new timestamps and the same facts, as a heartbeat writes it."""
+    """Return a copy of an agent's registry entry with only its timestamps renewed, for a heartbeat."""
     updated = entry | {fact: truncate_text(text) for fact in FACTS if (text := get_str(entry, fact))}
     _clear_facts(updated, *_OBSOLETE_KEYS)
     updated["state"], updated["summary"] = derive_state(updated)
@@ -133,7 +133,10 @@ def truncate_text(text: str) -> str:
 
 
 def _set_pending_fact(entry: dict[str, Any], fact: str, text: str | None) -> None:
-    """Set the `question` or `waiting` fact. New text replaces the note; without text, the previous text is reused."""
+    """Set a registry entry's `question` or `waiting` field.
+
+    New text replaces the entry's note; without text, the previous text is reused.
+    """
     if text is None:
         entry[fact] = get_str(entry, fact if _is_fact_set(entry, fact) else "note")
     else:
@@ -147,6 +150,6 @@ def _clear_facts(entry: dict[str, Any], *facts: str) -> None:
 
 
 def _is_fact_set(entry: dict[str, Any], fact: str) -> bool:
-    """Return whether a fact is set. An empty string counts as set; null and false do not."""
+    """Return whether a status field of a registry entry is set. An empty string counts; null and false do not."""
     value = entry.get(fact)
     return value is not None and value is not False

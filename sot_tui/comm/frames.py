@@ -71,7 +71,7 @@ def format_for_poll(line: bytes) -> bytes | None:
 
 
 def is_mail_for(line: bytes, handle: str) -> bool:
-    """Return whether an inbox line counts as mail for `handle`: strict JSON, addressed to it by someone else."""
+    """Return whether an inbox line is valid strict JSON and was sent to the address `handle` by someone else."""
     if handle.encode() not in line and b"\\u" not in line:
         return False  # rules out most other lines without parsing them
     try:

@@ -40,7 +40,7 @@ _PRIVATE_PREFIXES = (
 
 
 class CommHome(NamedTuple):
-    """The paths of one comm home, with injectable access to the disk, the clock and processes."""
+    """The paths in the shared messaging folder (comm home), with injectable disk, clock and process access."""
 
     path: str
     """Absolute path of the folder."""
@@ -58,7 +58,7 @@ class CommHome(NamedTuple):
 
     @property
     def lock_manager(self) -> str:
-        """Path of the file in which the hub records the lock manager used for inbox locks."""
+        """Path of the file in which the main machine (hub) records which file locking system protects the inboxes."""
         return f"{self.path}/inbox-lock-manager"
 
     @property
@@ -71,7 +71,7 @@ class CommHome(NamedTuple):
 
     @property
     def self_folder(self) -> str:
-        """Folder of the files that pin each session to its handle."""
+        """Folder of the identity files, which record the address (handle) of each agent session."""
         return f"{self.path}/self"
 
     @property
@@ -90,7 +90,7 @@ class CommHome(NamedTuple):
 
 
 def home_path(environ: dict[str, str] | os._Environ[str]) -> str:
-    """Return the comm home's path: `$SOT_COMM_HOME`, resolved against the working directory, or `~/.sot-comm`."""
+    """Return the messaging folder: `$SOT_COMM_HOME`, resolved against the working directory, or `~/.sot-comm`."""
     configured = environ.get("SOT_COMM_HOME", "")
     configured = configured if os.path.isabs(configured) else user_input.parse_path(configured, environ)
     if not configured:

@@ -73,7 +73,7 @@ def append_lines(
 
 
 def format_truncation_note(handle: str, outcome: Filed | NotFiled) -> str:
-    """Return a note saying that a dead writer's partial line was truncated, or "" if there was none."""
+    """Return a note that a partial line left by a crashed writer was removed from the inbox, or "" if none was."""
     if not outcome.cut_bytes:
         return ""
     return f"note: cut {outcome.cut_bytes} bytes of an unterminated line a dead writer left in @{handle}'s inbox"
@@ -317,7 +317,7 @@ def read_cursor(home: CommHome, handle: str) -> bytes:
 
 
 def mailbox_fingerprint(home: CommHome, handle: str) -> tuple[object, ...]:
-    """Return a value that changes whenever the unread count of `handle` may have changed. Costs two stat calls."""
+    """Return a value that changes whenever an inbox's unread count may have changed. Costs two stat calls."""
     return (*_file_fingerprint(home, home.inbox(handle)), *_file_fingerprint(home, home.cursor(handle)))
 
 
@@ -433,7 +433,7 @@ def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, star
 
 
 def _find_appended_range(home: CommHome, descriptor: int, cached: unread_cache.CachedUnreadCount) -> _UnreadRange:
-    """Return the byte range of the lines appended since a cached count."""
+    """Return the byte range of the inbox lines that were appended after its unread count was cached."""
     appended = _find_unread_range(home, descriptor, b"", cached.end)
     return _UnreadRange(
         cursor.ReadPosition(cached.total, cached.total + appended.position.total), cached.end, appended.end

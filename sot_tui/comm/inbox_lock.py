@@ -76,10 +76,10 @@ def timeout_from_env(name: str, environ: Mapping[str, str] = os.environ) -> floa
 def acquire(
     home: CommHome, handle: str, mode: LockMode, manager: str, wait_s: float
 ) -> HeldInboxLock | InboxLockTimeout | InboxLockFailed:
-    """Acquire the inbox lock of `handle` within `wait_s` seconds, trying at least once.
+    """Acquire the lock on the inbox of `handle` within `wait_s` seconds, trying at least once.
 
-    `manager` identifies the lock manager, which decides between polling and blocking. No thread is started if the lock
-    is free, which is the common case.
+    `manager` names the file locking system (NFS or local), which decides between polling and blocking. No thread is
+    started if the lock is free, which is the common case.
     """
     deadline = home.clock.monotonic() + wait_s
     must_poll = manager.startswith(NFS_MANAGER) or len(_LockWaiterThread.abandoned) >= _MAX_ABANDONED_THREADS

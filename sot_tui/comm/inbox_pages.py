@@ -132,7 +132,7 @@ def search_backwards(
 
 
 def _count_read_lines(cursor_data: bytes, full_inbox: bytes, lines_before: int, part: bytes, lines_after: int) -> int:
-    """Return the number of lines that the cursor marks as read, given only `part` of the inbox.
+    """Return the number of inbox lines that the cursor marks as read, when only `part` of the inbox is loaded.
 
     A timestamp cursor needs the `full_inbox`. Any other cursor is compared with at most one line of `part`, so blank
     lines stand in for the lines before and after it.

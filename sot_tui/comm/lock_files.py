@@ -1,6 +1,7 @@
 """File operations for the registry lock and its reclaim markers.
 
-Both are created by hard link (TAK-02), and read in a way that bypasses NFS caches (RCL-02).
+A reclaim marker is a file by which a process claims the right to remove a dead process's lock. Both are created by hard
+link (TAK-02), and read in a way that bypasses NFS caches (RCL-02).
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ TRANSIENT_ERRORS = frozenset({errno.EIO, errno.ESTALE, errno.EINTR, errno.EAGAIN
 
 
 class LockFileState(Enum):
-    """The kind of thing found at the path of the registry lock or of a reclaim marker."""
+    """The state of the registry's lock file or of a reclaim marker file, as found when reading it."""
 
     FREE = "free"
     """Nothing is there."""
@@ -77,10 +78,10 @@ class LinkResult(NamedTuple):
 
 
 def link_holder_record(home: CommHome, identity: LockIdentity, target: str) -> LinkResult:
-    """Write this process's record to a fresh temp file, link it to `target`, and remove the temp file.
+    """Try to create the lock or marker file `target`, containing this process's identity, by hard link.
 
-    A link that reports failure still succeeded if the target is now our temp file: a server answers "exists" to a
-    repeated request (TAK-03).
+    The link is made from a fresh temp file, which is then removed. A link that reports failure still succeeded if the
+    target is now our temp file: an NFS server answers "exists" to a repeated request (TAK-03).
     """
     disk = home.disk
     temp = ""
@@ -170,7 +171,7 @@ def file_identity(home: CommHome, path: str) -> tuple[int, int, int] | None:
 
 
 def marker_path(home: CommHome, record: ProcessRecord) -> str:
-    """Return the path of the reclaim marker for a dead lock holder."""
+    """Return the path of the marker file that a process must create before it removes a dead holder's lock."""
     return f"{home.path}/{MARKER_PREFIX}{record.id}"
 
 

@@ -105,7 +105,7 @@ def inspect_lock(home: CommHome) -> LockSnapshot:
 
 
 def inspect_markers(home: CommHome, holder: ProcessRecord | None) -> ReclaimMarkers:
-    """Return the chain of reclaim markers that a process must follow to reclaim the lock of `holder`."""
+    """Return the reclaim markers left by processes that tried, one after another, to remove the lock of `holder`."""
     own_record = own_lock_identity(home).record
     visited, chain = [], []
     while holder is not None and holder not in visited:

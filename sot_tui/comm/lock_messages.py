@@ -57,7 +57,7 @@ def format_lock_failure(home: CommHome, blocked: LockFailure, age: float | None)
 
 
 def recovery_advice(home: CommHome, blocked: LockFailure) -> str:
-    """Return the recovery advice that ends the lock's FAILED line (FLD-02 to FLD-06)."""
+    """Return the recovery advice that ends the error message for a registry lock failure (FLD-02 to FLD-06)."""
     blocker = blocked.blocker or blocked.holder
     if blocked.kind is LockFailureKind.UNPASSABLE:
         return f"If its holder is dead, remove {home.lock} by hand and retry."
@@ -82,7 +82,7 @@ def recovery_advice(home: CommHome, blocked: LockFailure) -> str:
 
 
 def describe_invalid_marker(content: LockFileContent) -> str:
-    """Describe a reclaim marker that has no readable record."""
+    """Describe a lock reclaim marker file that does not say which process created it."""
     if content.state is LockFileState.UNREADABLE:
         return f"cannot be proved: the marker could not be read ({content.text})"
     return "cannot be proved anywhere: the marker names nobody, so no reclaim can pass it"
@@ -91,7 +91,7 @@ def describe_invalid_marker(content: LockFileContent) -> str:
 def invalid_marker_failure(
     content: LockFileContent, marker: str, holder: ProcessRecord, stale_reason: str
 ) -> LockFailure:
-    """Return the failure for a reclaim that reached a marker with no readable record."""
+    """Return the failure for a stale lock that cannot be removed because a reclaim marker file is unreadable."""
     if content.state is LockFileState.FREE:
         return LockFailure(
             LockFailureKind.HELD, f"{stale_reason}, and its reclaim marker was removed just then", holder
@@ -109,7 +109,7 @@ def invalid_marker_failure(
 
 
 def invalid_lock_failure(content: LockFileContent) -> LockFailure:
-    """Return the failure for a lock file that has no readable record."""
+    """Return the failure for a lock file that does not say which process holds it."""
     if content.state is LockFileState.FREE:
         return LockFailure(LockFailureKind.NOT_TAKEN, RELEASED)
     if content.state is LockFileState.UNREADABLE:

@@ -154,7 +154,7 @@ def mount_has_fresh_reads(mount: Mount) -> bool:
 
 
 class LockManagerRecord(NamedTuple):
-    """The contents of the `inbox-lock-manager` file."""
+    """The contents of the `inbox-lock-manager` file, which names the file locking system that protects the inboxes."""
 
     manager: str
     """Line 1: the lock manager of the folder's hub."""
@@ -163,7 +163,10 @@ class LockManagerRecord(NamedTuple):
 
 
 def identify_lock_manager(home: CommHome) -> str:
-    """Identify this machine's lock manager for the inboxes: `nfs4 <export>`, `local <id>`, `none@<id>` or `none`."""
+    """Name the file locking system (lock manager) that this machine uses for the inboxes.
+
+    The result is `nfs4 <export>`, `local <id>`, `none@<id>` or `none`.
+    """
     machine = home.procs.machine_id()
     if sys.platform == "linux":
         mount = mount_for_path(home, home.inboxes)
@@ -184,10 +187,10 @@ def read_lock_manager_record(home: CommHome) -> LockManagerRecord | None:
 
 
 def lock_manager_for_append(home: CommHome, *, daemon: bool = False) -> str | None:
-    """Return the lock manager under which this process may append to inboxes directly, or None if it may not.
+    """Return this machine's file locking system (lock manager) if it may write to inboxes directly, else None.
 
-    Line 1 of the hub's record must name this machine's lock manager, and bare `none` never matches (RT1-07, RT1-18).
-    Neither does an unreadable record. Processes other than the daemon append on Linux only.
+    Line 1 of the hub's `inbox-lock-manager` file must name this machine's lock manager, and bare `none` never matches
+    (RT1-07, RT1-18). Neither does an unreadable file. Processes other than the daemon append on Linux only.
     """
     if not daemon and sys.platform != "linux":
         return None
@@ -239,7 +242,7 @@ def is_on_local_disk(home: CommHome) -> bool:
 
 
 def format_missing_machine_id(home: CommHome) -> str:
-    """Return the error message for a hub that cannot file mail because it has no machine id."""
+    """Return the error message for a main machine (hub) that cannot deliver messages because it has no machine id."""
     return (
         f"this hub has no machine id, so it cannot own the inbox lock record at {home.lock_manager}: "
         "give this machine a machine id (/etc/machine-id on Linux), then restart the daemon"
@@ -247,7 +250,7 @@ def format_missing_machine_id(home: CommHome) -> str:
 
 
 def format_manager_conflict(home: CommHome, record: LockManagerRecord, own_manager: str) -> str:
-    """Return the error message for a hub that cannot file mail because another machine wrote the lock record."""
+    """Return the error for a hub that cannot deliver messages because another machine wrote `inbox-lock-manager`."""
     writer = f"machine {record.writer}" if record.writer else "an unknown machine"
     return (
         f"the inbox lock record names {record.manager}, written by {writer}, a different lock manager from this "
@@ -256,7 +259,7 @@ def format_manager_conflict(home: CommHome, record: LockManagerRecord, own_manag
 
 
 def format_manager_mismatch(home: CommHome, record: LockManagerRecord | None, own_manager: str) -> str:
-    """Return the error message for a hub whose lock manager, `own_manager`, does not match the lock record (RT1-23)."""
+    """Return the error for a hub whose locking system differs from the one named in `inbox-lock-manager` (RT1-23)."""
     if own_manager == NO_MANAGER:
         return format_missing_machine_id(home)
     if record is None:
@@ -270,7 +273,7 @@ def format_manager_mismatch(home: CommHome, record: LockManagerRecord | None, ow
 
 
 def _ensure_manager_record(home: CommHome, own_manager: str) -> str:
-    """Create, keep or replace the hub's lock record. Return an error message if the user must fix it, otherwise ""."""
+    """Create, keep or replace the `inbox-lock-manager` file. Return an error if the user must fix it, otherwise ""."""
     for _ in range(2):  # retry once if another daemon creates the record between our read and our link
         record = read_lock_manager_record(home)
         if record is None:
@@ -287,7 +290,7 @@ def _ensure_manager_record(home: CommHome, own_manager: str) -> str:
 
 
 def _write_manager_record(home: CommHome, own_manager: str, *, replace: bool) -> bool:
-    """Write and flush the lock record. Return False if `replace` is off and another daemon created it first."""
+    """Write and flush `inbox-lock-manager`. Return False if `replace` is off and another daemon created it first."""
     disk = home.disk
     temp_path = (
         f"{home.path}/.inbox-lock-manager.{home.procs.machine_id()}.{home.procs.pid()}.{home.procs.next_serial()}"
@@ -309,7 +312,7 @@ def _write_manager_record(home: CommHome, own_manager: str, *, replace: bool) ->
 
 
 def _own_machine_id(home: CommHome) -> str:
-    """Return this machine's id for line 2 of the lock record, or "" (which matches no machine) if it has none."""
+    """Return this machine's id for line 2 of `inbox-lock-manager`, or "" (which matches no machine) if it has none."""
     machine = home.procs.machine_id()
     return "" if machine == UNREADABLE_FIELD else machine
 

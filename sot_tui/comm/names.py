@@ -1,4 +1,4 @@
-"""Validates and derives handles, host names and slugs.
+"""Validates and derives agent addresses (handles), host names and workspace slugs.
 
 A session is named after its repository, not its task (NAM-01): `<base>-<host>`, case preserved (NAM-03). The project
 folder gives `<base>`, up to 20 characters of `[A-Za-z0-9._-]` (NAM-04). The machine gives `<host>`, up to 12; a name
@@ -68,7 +68,7 @@ def declared_host(environ: Mapping[str, str], procs: ProcessInfo) -> str:
 
 
 def raw_host_name(environ: Mapping[str, str], procs: ProcessInfo) -> str:
-    """Return the machine's short name with its case preserved, as used in derived handles and legacy slot names."""
+    """Return the machine's short name, case preserved, for addresses (handles) and legacy identity file names."""
     return environ.get("SOT_COMM_TEST_HOST", "") or machine_name.get_stable_name(environ, procs)
 
 
@@ -93,13 +93,13 @@ def short_name_hash(text: str) -> str:
 
 
 def host_suffix(host: str) -> str:
-    """Return the host part of a derived handle: the sanitized host name, plus a hash if sanitizing changed it."""
+    """Return the host part of an agent's address: the sanitized host name, plus a hash if sanitizing changed it."""
     sanitized = sanitize_name(host, HOST_LIMIT)
     return sanitized if sanitized == host else f"{sanitized}-{short_name_hash(host)}"
 
 
 def derive_handle(root: str, host: str, tier: int) -> str:
-    """Derive the handle for the project at `root` on the machine named `host`, at tier 1, 2 or 3.
+    """Build the address (handle) for an agent in the project at `root` on the machine named `host`.
 
     Tier 1 is `<base>-<host>`. If a different project has that, tier 2 is `<base>-<parentdir>-<host>`, and tier 3 is
     `<base>-<hash6>-<host>`, which hashes the root's full path (NAM-06).
@@ -114,7 +114,7 @@ def derive_handle(root: str, host: str, tier: int) -> str:
 
 
 def operator_handle(host: str, configured: str) -> str:
-    """Return the user's own handle: the `configured` one, or `operator-<host>` by default.
+    """Return the user's own address (handle): the `configured` one, or `operator-<host>` by default.
 
     Raises RefusedError if the configured value is not a valid handle.
     """

@@ -1,4 +1,4 @@
-"""Splits the output of `poll` into pages small enough that an agent passes them to its model in full.
+"""Splits the output of `sot-tui poll` into pages small enough that a coding agent does not truncate them.
 
 A page contains complete messages. A message that is larger than a page is shown in parts, one per poll, and counts as
 read only after its last part.
@@ -20,7 +20,7 @@ _CONTINUED = b"[sot-comm] The long message continues: "
 
 
 class PollPage(NamedTuple):
-    """The output of one poll."""
+    """The page of messages that one run of `sot-tui poll` prints."""
 
     text: bytes
     entries: int
@@ -35,7 +35,7 @@ def fits_on_page(text: bytes, max_bytes: int = PAGE_BYTES) -> bool:
 
 
 def next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = PAGE_BYTES) -> PollPage:
-    """Return the page that starts `offset` bytes into the first entry.
+    """Return the next page of messages, starting `offset` bytes into the first entry.
 
     Each entry is a formatted message, or empty for an inbox line that is not a message.
     """

@@ -31,7 +31,7 @@ _SEARCH_BYTES = 1 << 22
 
 
 class MailQuestion(NamedTuple):
-    """A question in the inbox of the handle `to`."""
+    """A question that one agent sent to another, found in the inbox of the address `to`."""
 
     id: str
     asker: str
@@ -60,7 +60,7 @@ class MailQuestion(NamedTuple):
         return f"[question {self.id}{choices}] {self.text}{_ANSWER_HINT}{self.command})"
 
     def parse_answer(self, text: str) -> QuestionReply:
-        """Return the reply that `text` gives: the matching choice if it is a choice's number, otherwise free text."""
+        """Turn the typed `text` into an answer: the matching choice if it is a choice's number, otherwise free text."""
         numbered = {str(number): QuestionReply(ANSWER, choice, number) for number, choice in enumerate(self.choices, 1)}
         return numbered.get(text.strip(), QuestionReply(ANSWER, text))
 

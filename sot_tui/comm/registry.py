@@ -141,7 +141,7 @@ def update_locked(
 
 
 def liveness_timeout() -> float:
-    """Return how many seconds a handle stays live after it was last seen: `COMM_LIVE_SECS`, or ten minutes.
+    """Return how many seconds an agent counts as live after it was last seen: `COMM_LIVE_SECS`, or ten minutes.
 
     Raises UsageError if the variable is invalid.
     """
@@ -157,7 +157,7 @@ def is_live(entry: object, now: float, secs: float | None = None) -> bool:
 def update_last_seen(
     home: CommHome, handle: str, wait: RegistryTimeout = RegistryTimeout.TOUCH
 ) -> RegistryWritten | RegistryWriteFailed:
-    """Set a handle's `last_seen` to now, if it is registered. A failure is harmless, so verbs do not report it."""
+    """Set a registered agent's `last_seen` to now. A failure is harmless, so commands do not report it."""
 
     def set_last_seen(registry: Registry) -> bool:
         entry = registry.entry(handle)
@@ -170,7 +170,7 @@ def update_last_seen(
 
 
 def clear_done(home: CommHome, handle: str, own_host: str) -> RegistryWritten | RegistryWriteFailed | None:
-    """Clear the `done` flag of a handle after the user has viewed it. Return None if there was nothing to clear.
+    """Clear an agent's `done` flag after the user has viewed it. Return None if there was nothing to clear.
 
     Only entries of this host are changed. A `done` state becomes `idle`, and other keys are untouched. The lock is
     taken only if an unlocked read finds something to clear.
@@ -201,7 +201,7 @@ def belongs_to_host(entry: Mapping[str, Any], host: str) -> bool:
 
 
 def remove_row_entries(registry: Registry, row: str, handle: str, own_host: str | None) -> bool:
-    """Remove the registry entries of a row that has ended. Return whether there were any.
+    """Remove the registry entries of an agent terminal (row) that has ended. Return whether there were any.
 
     These are the entries that name the row, and the entry of `handle` unless it names another row. Only entries of
     `own_host` are removed, or those of any host if it is None.

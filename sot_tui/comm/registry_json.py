@@ -199,9 +199,10 @@ def serialize(registry: Registry) -> bytes:
 
 
 def _split_registry(data: bytes, known: Mapping[str, str]) -> tuple[_RegistryParts, dict[str, Any]]:
-    """Split a registry into its parts, and also return the parsed values of the entries that are not in `known`.
+    """Split the registry's JSON into the source text of each top-level value and each agent's entry.
 
-    Raises ValueError if `data` is not a valid registry.
+    Also returns the parsed values of the entries that are not in `known`. Raises ValueError if `data` is not a valid
+    registry.
     """
     text = data.decode("utf-8", "strict")
     members: dict[str, str] = {}

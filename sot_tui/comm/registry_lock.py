@@ -116,7 +116,7 @@ class LockNotCleared(NamedTuple):
 
 
 class _LockRemoved(NamedTuple):
-    """The reclaim removed a dead holder's lock."""
+    """The result of successfully removing a dead process's registry lock."""
 
     holder: ProcessRecord
 
@@ -164,7 +164,7 @@ def acquire(home: CommHome, wait: RegistryTimeout) -> HeldRegistryLock | LockNot
 
 
 def pop_reclaimed_holders(thread: int = 0) -> list[ProcessRecord]:
-    """Return and forget the dead holders whose locks `thread` has reclaimed (0: any thread of this process).
+    """Return and forget the dead processes whose registry locks `thread` has removed (0: any thread of this process).
 
     Writers clear a dead holder's lock automatically, so this is how the user finds out that one of ours did.
     """
@@ -276,7 +276,10 @@ class _LockAcquirer:
         return LockFailure(LockFailureKind.FAULT, link.error)
 
     def reclaim(self) -> _LockRemoved | LockFailure:
-        """Remove the lock if its holder is proved dead or is this process, after claiming the reclaim marker."""
+        """Remove the lock if its holder is proved dead or is this process.
+
+        A reclaim marker file is created first, to claim the right to remove it.
+        """
         content = read_lock_file(self.home, self.home.lock)
         holder = content.record
         if holder is None:
@@ -314,9 +317,10 @@ class _LockAcquirer:
         return _LockRemoved(holder)
 
     def _claim_marker_chain(self, holder: ProcessRecord, stale_reason: str) -> _MarkerChain | LockFailure:
-        """Create the reclaim marker for a dead holder, following the chain of any earlier reclaimers that also died.
+        """Claim the right to remove a dead holder's lock by creating a reclaim marker file.
 
-        If an earlier attempt left a marker that names this process, that marker is reused.
+        If earlier processes created a marker and then died too, the chain of their markers is followed. If an earlier
+        attempt left a marker that names this process, that marker is reused.
         """
         visited, vanished = [holder], 0
         while True:
@@ -429,5 +433,5 @@ def _clear_under_mutex(home: CommHome) -> StaleLockCleared | LockAlreadyFree | L
 
 
 def _was_reclaimed(home: CommHome, record: ProcessRecord) -> bool:
-    """Return whether some process has proved this holder dead, which leaves a permanent reclaim marker."""
+    """Return whether a reclaim marker file exists for this lock holder, meaning that some process proved it dead."""
     return file_identity(home, marker_path(home, record)) is not None

@@ -31,7 +31,10 @@ _cache: dict[str, CachedUnreadCount] = {}
 
 
 def compute_fingerprint(home: CommHome, descriptor: int, cursor: bytes, end: int) -> tuple[object, ...]:
-    """Return the values that must stay the same for a count up to byte `end` to be valid. Empty for a small inbox."""
+    """Return a fingerprint of an inbox up to byte `end`, used to check that its cached unread count is still valid.
+
+    It is empty for a small inbox.
+    """
     if end < TAIL_BYTES:
         return ()
     tail = home.disk.read_at(descriptor, TAIL_BYTES, end - TAIL_BYTES)
@@ -47,7 +50,7 @@ def lookup(home: CommHome, handle: str, descriptor: int, cursor: bytes) -> Cache
 
 
 def store(home: CommHome, handle: str, count: CachedUnreadCount) -> None:
-    """Cache a count, unless it has no fingerprint."""
+    """Cache an inbox's unread count. A count without a fingerprint (that of a small inbox) is not cached."""
     if len(_cache) >= _MAX_ENTRIES:
         _cache.clear()
     if count.fingerprint:

@@ -1,1 +1,1 @@
-"""Shell completion and the man page, both generated from the table of verbs and their help texts."""
+"""Shell completion and the man page, both generated from the subcommands' help texts."""

@@ -1,8 +1,8 @@
 """`sot-tui completion`: Tab completion for bash, zsh and fish.
 
-The shell scripts only pass the command line back to this verb, so they keep working after an upgrade. The output is one
-candidate per line, with a description after a tab; `:files` and `:folders` tell the shell to complete paths. Nothing is
-written to disk.
+The shell scripts only pass the command line back to this subcommand, so they keep working after an upgrade. The output
+is one candidate per line, with a description after a tab; `:files` and `:folders` tell the shell to complete paths.
+Nothing is written to disk.
 """
 
 from __future__ import annotations

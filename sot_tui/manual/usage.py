@@ -1,4 +1,4 @@
-"""Loads each verb's help text, and parses its `Usage:` lines for shell completion.
+"""Loads each subcommand's help text, and parses its `Usage:` lines for shell completion.
 
 In those lines a lower-case word is literal, an upper-case word is a placeholder, and an option takes the word that
 directly follows it.
@@ -21,7 +21,7 @@ _SUBCOMMAND_CHOICES = re.compile(r"(?m)^([a-z-]+) \[([a-z|]+)\]")
 
 
 class VerbSyntax(NamedTuple):
-    """The options, subcommands and placeholders that a verb accepts."""
+    """The options, nested subcommands and placeholders that one `sot-tui` subcommand accepts."""
 
     options: dict[str, str]
     """Maps each option to its placeholder or choices (`a|b`), or to "" if it takes no value."""
@@ -32,7 +32,7 @@ class VerbSyntax(NamedTuple):
 
 
 def load_help(verb: str) -> str:
-    """Return a verb's help text.
+    """Return a subcommand's help text.
 
     A literal `USAGE` is read from the source without importing it, because our dependencies are absent during a build.
     """

@@ -53,7 +53,7 @@ _REMOTE_PATH_SETUP = 'PATH="$HOME/.local/share/sot/bin:$HOME/.cargo/bin:$HOME/.l
 
 
 class ClientIdentity(NamedTuple):
-    """The client's identity, as sent in the hello frame."""
+    """The client's identity, as sent to the daemon in the opening (hello) frame of a connection."""
 
     host: str
     """The host name that the client declares."""
@@ -108,7 +108,7 @@ class DaemonFrame(NamedTuple):
 
     @property
     def blob_bytes(self) -> int:
-        """How many raw bytes follow the frame's line."""
+        """The size in bytes of the binary data that follows this frame's JSON line."""
         blob = self.payload.get("blob") if isinstance(self.payload, dict) else None
         size = blob.get("len") if isinstance(blob, dict) else None
         return max(size, 0) if isinstance(size, int) and not isinstance(size, bool) else 0
@@ -216,9 +216,10 @@ def encode_hello(identity: ClientIdentity, client_id: str = "sot-comm") -> bytes
 
 
 def _find_response(frames: Iterator[DaemonFrame], op: str) -> DaemonResponse | NoResponse | None:
-    """Return the response to `op`, a refusal of the hello, or None if the stream ends without either.
+    """Read frames until the response to the request `op` arrives; None if the stream ends first.
 
-    An older daemon refuses the hello with a protocol mismatch but still answers, so reading continues in that case.
+    A refusal of the opening hello frame is returned too. An older daemon refuses the hello with a protocol mismatch but
+    still answers, so reading continues in that case.
     """
     refused: NoResponse | None = None
     try:

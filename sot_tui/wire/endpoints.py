@@ -1,4 +1,4 @@
-"""Finds the endpoints of the local daemon and the hub.
+"""Finds the addresses (endpoints) of the local daemon and of the daemon on the main machine (hub).
 
 An endpoint (docs/reference/socket.md) is kept as a string and parsed only to connect. Endpoints come from environment
 variables, the daemon's socket directory and the topology; no subprocess is run. An unsupported endpoint produces one
@@ -86,7 +86,7 @@ def find_running_engine(home: CommHome, environ: Mapping[str, str]) -> str:
 
 
 def find_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointLookup:
-    """Find the endpoint through which the machine `host` reaches its hub."""
+    """Find the endpoint through which the machine `host` reaches the daemon on the main machine (hub)."""
     notes: list[str] = []
     for name in ("SOT_RELAY_ENDPOINT", "SOT_SPAWN_ENDPOINT"):
         configured = environ.get(name, "")
@@ -120,13 +120,13 @@ def read_route_to_machine(home: CommHome, environ: Mapping[str, str], host: str,
 
 
 def find_local_daemon_or_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointLookup:
-    """Find the daemon that owns the comm folder: the local one if there is one, otherwise the hub."""
+    """Find the daemon that manages the inboxes: the local one if there is one, otherwise the main machine's (hub)."""
     own = find_local_daemon(home, environ)
     return own if own.endpoint or own.warnings else find_hub(home, environ, host)
 
 
 def socket_path_for_label(home: CommHome, environ: Mapping[str, str], label: str) -> str:
-    """Return the socket path for a daemon label. A path that is too long is replaced by a hashed one."""
+    """Return the socket path of the daemon instance named `label`. An overlong path is replaced by a hashed one."""
     name = names.slugify(label)
     short = f"/tmp/sot-{os.geteuid()}/sessions"  # noqa: S108  (other daemons use this path too)
     path = f"{short}/{name}.sock"
@@ -142,7 +142,7 @@ def socket_path_for_label(home: CommHome, environ: Mapping[str, str], label: str
 
 
 def local_socket_path(home: CommHome, environ: Mapping[str, str]) -> str:
-    """Return the local daemon's socket path, from `$SOT_SOCKET` or the label. Return "" if it is invalid."""
+    """Return the local daemon's socket path, from `$SOT_SOCKET` or the daemon's label. Return "" if it is invalid."""
     configured = environ.get("SOT_SOCKET", "")
     if configured:
         return configured if parse_endpoint(f"unix:{configured}") else ""

@@ -1,8 +1,8 @@
-"""Connects a waiting hook to the engine that may answer its request (docs/internals/agent-integration.md).
+"""Connects an agent's waiting hook process to the engine that may answer its request.
 
 The listener on this socket can grant permissions. So no sot-tui variable can redirect the socket, and nothing is sent
 until the kernel confirms that the listener runs as the same user and holds the daemon lock. On macOS the kernel does
-not list lock owners, so hooks never connect.
+not list lock owners, so hooks never connect. See docs/internals/agent-integration.md.
 """
 
 from __future__ import annotations
@@ -28,9 +28,10 @@ CONNECT_SECS = 2.0
 
 
 def engine_environ_for_process(pid: int, environ: Mapping[str, str]) -> Mapping[str, str]:
-    """Return an environment that points to the state directory of a process's engine.
+    """Return environment variables that point to the state directory of the engine that manages a process.
 
-    That is the directory of the capsule in which the process runs, if any. Otherwise `environ` is returned.
+    If the process runs in an agent terminal, that is the directory of the terminal's host process (capsule). Otherwise
+    `environ` is returned.
     """
     for ancestor in processes.iter_ancestors(pid):
         argv = processes.read_cmdline(ancestor)

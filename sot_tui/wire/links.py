@@ -1,4 +1,4 @@
-"""Rules for links, which connect the hub to machines that have their own comm folders.
+"""Rules for links: connections between the main machine (hub) and machines that keep their own inboxes.
 
 When a recipient is not in its registry, the hub offers the message to all linked machines in parallel (RT2-03). Their
 answers rank as follows, earliest first within a rank: success, any refusal but `not_here`, a timeout, and last an
@@ -36,11 +36,11 @@ MAX_MESSAGE_CHARS = 8192
 
 
 class LinkFiled(NamedTuple):
-    """A linked machine filed the message and flushed it to disk."""
+    """A linked machine stored the message in the recipient's inbox and flushed it to disk."""
 
 
 class LinkRefusal(NamedTuple):
-    """A linked machine, or all of them, did not file the message."""
+    """A linked machine, or all of them, did not deliver the message to an inbox."""
 
     code: str
     sentence: str
@@ -48,13 +48,13 @@ class LinkRefusal(NamedTuple):
 
 
 class LinkTimeout(NamedTuple):
-    """A linked machine did not respond in time, so it may or may not have filed the message."""
+    """A linked machine did not respond in time, so it may or may not have delivered the message."""
 
     host: str
 
 
 def parse_link_response(payload: object) -> LinkFiled | LinkRefusal | None:
-    """Parse a machine's response to an offered message. Return None if it is neither a success nor a refusal."""
+    """Parse a linked machine's response to a delivery request. Return None if it is neither a success nor a refusal."""
     if not isinstance(payload, dict):
         return None
     answer = wire.DaemonResponse(payload)
@@ -130,7 +130,7 @@ def next_reconnect_delay(previous_delay: float, lasted_s: float) -> float:
 
 
 class ExpectedLinks(NamedTuple):
-    """The links that a machine should have, according to the topology."""
+    """The connections to or from the main machine (hub) that a machine should have, according to `hosts.toml`."""
 
     hub: str = ""
     """The machine that it links to; empty for none."""
@@ -139,7 +139,7 @@ class ExpectedLinks(NamedTuple):
 
 
 def expected_links(hosts: Topology | NoRoute | None, host: str) -> ExpectedLinks | None:
-    """Return the links that `host` should have, or None if it needs none."""
+    """Return the connections to or from the hub that `hosts.toml` requires of `host`, or None if it needs none."""
     address = hub_link_endpoint(hosts, host)
     others = find_unlinked_machines(hosts, host, ())
     return (

@@ -1,4 +1,4 @@
-"""The client that command-line verbs use to talk to the local engine. Every failure raises RefusedError."""
+"""The client that `sot-tui` subcommands use to talk to the local engine. Every failure raises RefusedError."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ class LocalEngineClient:
         return outcome
 
     def fetch_needs(self) -> dict[str, Any]:
-        """Fetch all pages of the needs that wait for the user, and whether away mode is on."""
+        """Fetch everything that is waiting for the user's attention, across all pages, and whether away mode is on."""
         all_needs: list[dict[str, Any]] = []
         while True:
             page = self.send_request("tui.needs", have=[need["id"] for need in all_needs])

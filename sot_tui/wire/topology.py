@@ -112,12 +112,15 @@ def route_to_machine(hosts: Topology, host: str, name: str, runtime_dir: str) ->
 
 
 def link_socket_path(runtime_dir: str, host: str) -> str:
-    """Return the path of the socket on the hub that leads to the linked machine `host` (docs/reference/socket.md)."""
+    """Return the path of the socket on the main machine (hub) that forwards to the machine `host`.
+
+    See docs/reference/socket.md.
+    """
     return f"{runtime_dir}/sot-host-{host}.sock"
 
 
 def default_runtime_dir() -> str:
-    """Return the directory for link sockets. It deliberately ignores `$XDG_RUNTIME_DIR`."""
+    """Return the folder for sockets that forward to other machines. It deliberately ignores `$XDG_RUNTIME_DIR`."""
     return f"/run/user/{os.geteuid()}"
 
 
