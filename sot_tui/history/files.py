@@ -165,7 +165,7 @@ class TranscriptArchive:
         return bool(origins) and all(origins)
 
     def read_lines(self, file: TranscriptFile, *, with_work: bool = False) -> Iterator[tuple[int, bytes]]:
-        """Yield the numbered lines that may contain a message. `with_work` adds those for edits and ends of turns."""
+        """Yield the numbered lines that may contain a message. `with_work` also yields file edits and turn ends."""
         is_noise, marks, number = re.compile(file.source.format.noise).match, file.source.format.work, 1
         try:
             for lines in self._read_line_batches(file):

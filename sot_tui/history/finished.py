@@ -28,7 +28,7 @@ _MAX_TEXT_CHARS = 1000
 
 
 class FinishedTurn(NamedTuple):
-    """One finished turn of an agent. `hit` points to its prompt."""
+    """One finished turn of an agent. `hit` locates the turn's prompt in the transcript."""
 
     hit: search.ConversationHit
     answer: str

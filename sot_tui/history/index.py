@@ -49,7 +49,7 @@ def index_path(environ: Mapping[str, str]) -> str:
 
 
 class SearchIndexReader:
-    """One search's view of the full-text index."""
+    """Reads the full-text index of transcripts for the duration of one search."""
 
     def __init__(self, archive: TranscriptArchive, terms: tuple[str, ...]) -> None:
         self.row_ids: dict[int, int] = {}
@@ -88,7 +88,7 @@ class SearchIndexReader:
 
 
 def update_in_background(archive: TranscriptArchive, unindexed_bytes: int) -> None:
-    """Start a background process to update the index, if a search had to read enough unindexed data."""
+    """Update the search index in a background process, if a search had to read enough unindexed data."""
     if unindexed_bytes > UPDATE_THRESHOLD_BYTES:
         import subprocess  # noqa: PLC0415  (most users never need an index)
 

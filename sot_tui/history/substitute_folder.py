@@ -1,4 +1,4 @@
-"""A substitute working folder for resuming a conversation that began where no row may run.
+"""A substitute working folder for resuming a conversation that began where sot-tui may not start agents.
 
 That is any folder that contains the state root, as `~` does.
 """

@@ -62,7 +62,7 @@ def _project_folders() -> list[str]:
 
 
 def _find_disabling_keys(home: CommHome, path: str, switches: tuple[tuple[str, object], ...]) -> list[str]:
-    """Return the dotted keys in `switches` that the settings file sets to the listed value."""
+    """Return the keys of `switches` (dotted key to disabling value) that have that value in the settings file."""
     contents: object = None
     with suppress(SotError):
         contents = (

@@ -29,7 +29,7 @@ def record_check(home: CommHome, session: str) -> None:
 
 
 def force_next_check(home: CommHome, session: str) -> None:
-    """Make the session's next heartbeat check the registry however soon it comes, because it must close a dialog."""
+    """Make the session's next heartbeat skip the rate limit, so that it can record that a dialog has closed."""
     if session:
         scratch.remove(home, _tick_file_name(session))
 

@@ -39,7 +39,7 @@ _NOTIFY_COMMAND = re.compile(r"""(?:^|[\s/;&|])(?:steward|sot-tui)['"]?\s+notify
 
 
 def desired_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
-    """Return the entries to install, with the notification entries if `notify` is set or one is already there.
+    """Return the hook entries to install, including those for push notifications if `notify` is set or one exists.
 
     Ours is omitted for an event at which another entry already pushes. Raises RefusedError for malformed settings.
     """
@@ -54,7 +54,7 @@ def desired_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[Ho
 
 
 def required_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
-    """Return the desired entries, except optional ones that an existing install lacks."""
+    """Return the hook entries that must be present: `desired_entries` minus optional ones that an install lacks."""
     present = {entry.words for entry, _, _ in find_installed_entries(settings, agent)}
     excused = set(WITH_HOOKS[agent].optional_hooks) - present if present else set()
     return tuple(entry for entry in desired_entries(settings, agent, notify=notify) if entry.words not in excused)
@@ -126,7 +126,7 @@ def missing_entries(settings: Settings, agent: str, program: str, *, notify: boo
 
 
 def is_older_install(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
-    """Return whether the settings hold a complete install of stored format 1, which still works as before."""
+    """Return whether the settings hold a complete set of our hooks in the older format 1, which still works."""
     older = dict(WITH_HOOKS[agent].newer_hooks)
     old_entries = [
         entry._replace(words=older.get(entry.words, entry.words))
@@ -178,12 +178,15 @@ def _append_handlers(events: dict[str, list[Any]], handlers: dict[HookSpec, Sett
 
 
 def has_push_hook(settings: Settings, event: str) -> bool:
-    """Return whether any entry, ours or not, sends a push at `event`. Raises RefusedError for malformed settings."""
+    """Return whether any hook, ours or not, sends a push notification at `event`.
+
+    Raises RefusedError for malformed settings.
+    """
     return event in _push_owners_by_event(settings)
 
 
 def _push_owners_by_event(settings: Settings) -> dict[str, str]:
-    """Map each event that sends a push to the owner of its entry. Another program's entry takes precedence."""
+    """Map each hook event that sends a push notification to its sender. Other programs take precedence over us."""
     owners: dict[str, str] = {}
 
     def visit(event: str, _: str, handler: Any) -> Any:
@@ -239,7 +242,7 @@ def _map_handlers(settings: Settings, keep: Any, is_ours: Any = None) -> dict[st
 
 
 def _map_group_handlers(event: str, group: Any, keep: Any, is_ours: Any) -> Any:
-    """Apply `keep` to our handlers in one matcher group. Returns None if that leaves the group empty."""
+    """Apply `keep` to our hook handlers in one group that shares a matcher. Returns None if the group ends up empty."""
     if not isinstance(group, dict) or not isinstance(handlers := group.get("hooks", []), list):
         raise RefusedError(f'its "hooks" have a group under "{event}" that is none')
     matcher = group.get("matcher", "")

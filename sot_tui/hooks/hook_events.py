@@ -45,7 +45,7 @@ STATUS_REFRESH_SECS = 60.0
 
 
 def prompt_origin(prompt: str) -> str:
-    """Return a prompt's origin: `machine` for the wake line and agent-generated prompts, otherwise `user`."""
+    """Return who sent a prompt: `machine` for the automatic wake-up line and agent-generated prompts, else `user`."""
     machine = (
         prompt.startswith(_MACHINE_PROMPT_PREFIXES)
         or _TASK_NOTIFICATION_TAG in prompt
@@ -159,7 +159,7 @@ def record_turn_failure(home: CommHome, context: SessionIdentity, event: HookInp
 
 
 def record_heartbeat(home: CommHome, context: SessionIdentity, session: str, *, resumes: bool) -> None:
-    """Refresh a running turn's timestamp, trying the lock once. With `resumes`, also close any open dialog."""
+    """Refresh a running turn's timestamp, without waiting for the lock. With `resumes`, also mark any dialog closed."""
 
     def closes_dialog(entry: dict[str, Any]) -> bool:
         return resumes and entry.get("dialog") is not None

@@ -68,7 +68,10 @@ class InstallTarget(NamedTuple):
 
 
 def targets_for_agent(table: AgentDefinition, environ: Mapping[str, str]) -> list[InstallTarget]:
-    """Return an agent's default target and one per account. If the environment selects an account, only that one."""
+    """Return where to install an agent's hooks: its default folder and one per account.
+
+    If the environment selects an account, only that one is returned.
+    """
     default, accounts = InstallTarget(table, environ), catalog.list_accounts(table, environ)
     if os.path.normpath(default.folder) in accounts.values():
         return [default]
@@ -79,7 +82,7 @@ def targets_for_agent(table: AgentDefinition, environ: Mapping[str, str]) -> lis
 
 
 def install_for_new_account(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], account: str) -> None:
-    """Copy the main account's install to an account added since `hooks install`. `doctor` reports any failure."""
+    """Copy the main account's hooks and skills to an account added since `hooks install`. `doctor` reports failures."""
     main, *others = targets_for_agent(table, environ)
     for target in (candidate for candidate in others if candidate.account == account):
         with suppress(SotError, OSError):
@@ -100,7 +103,7 @@ def _copy_install(home: CommHome, main: InstallTarget, target: InstallTarget) ->
 
 
 def existing_targets(environ: Mapping[str, str]) -> list[InstallTarget]:
-    """Return the targets of all agents whose config folder exists."""
+    """Return where hooks can be installed, for every agent whose config folder exists."""
     return [
         candidate
         for table in catalog.WITH_HOOKS.values()

@@ -51,7 +51,7 @@ def only_plugin_hooks_allowed(home: CommHome, table: AgentDefinition, environ: M
 
 
 def is_hook_superseded(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], hook_args: str) -> bool:
-    """Return whether the running `sot-tui hook` has been installed under another command since the agent started.
+    """Return whether this hook run is a duplicate: since the agent started, it was installed under another command.
 
     Claude Code loads new hooks at once. It merges identical commands, but not with those of a plugin.
     """

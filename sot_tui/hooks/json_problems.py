@@ -40,7 +40,7 @@ def _describe_syntax_error(error: json.JSONDecodeError) -> str:
 
 
 def _find_lossy_value(text: str) -> str | None:
-    """Find a value that parses but would be lost or changed by a rewrite. The parser gives no position for these."""
+    """Find a JSON value that parses but would be lost or changed on saving. The parser gives no position for these."""
     open_objects: list[dict[str, int]] = []
     key, line, position = '""', 1, 0
     for token in re.finditer(_LEXEME, text):

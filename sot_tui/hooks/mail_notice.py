@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 def watch_mail_signal(home: CommHome, state: Mapping[str, str], event: HookInput) -> dict[str, object]:
-    """Create the session's mail signal file, and return the hook output that makes the agent watch it.
+    """Create the file that signals new mail to a session, and return the hook output that makes the agent watch it.
 
     The mark of a turn interrupted with Esc, and the record of announced mail, both survive a `/clear`.
     """
@@ -34,7 +34,7 @@ def watch_mail_signal(home: CommHome, state: Mapping[str, str], event: HookInput
 
 
 def claim_notice_if_due(home: CommHome, handle: str, event: HookInput) -> bool:
-    """Claim any unannounced mail, and return whether to send a notice. Subagents and nested agents get none."""
+    """Mark any new mail as announced, and return whether to notify the agent. Subagents and nested agents never are."""
     if not event.session or event.get_str("agent_id") or event.get_str("agentId") or event.is_true("is_interrupt"):
         return False
     count = announced_mail.count_if_unannounced(home, handle, event.session)
@@ -55,7 +55,10 @@ def build_notice_output(event: HookInput) -> dict[str, object]:
 
 
 def _is_nested_agent(pid: int) -> bool:
-    """Return whether two different agents are among the ancestors. The identity check knows only the protocol's."""
+    """Return whether two different kinds of agent are among the ancestors of `pid`.
+
+    This is needed because the identity check recognizes only the agents that the protocol names.
+    """
     kinds = set()
     for ancestor in processes.iter_ancestors(pid):
         name = catalog.program_name_from_argv(processes.read_cmdline(ancestor))

@@ -173,7 +173,7 @@ def _has_option(table: AgentDefinition, *options: str) -> bool:
 
 
 def _policy_paths(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str) -> list[str]:
-    """Return our policy files plus the user's policy folder, which the option would otherwise replace.
+    """Return the tool policy paths to pass to an agent: our files, plus the user's folder, which they would replace.
 
     Returns nothing if the user has configured other policies.
     """

@@ -68,7 +68,7 @@ def render_file(name: str) -> bytes:
 
 
 def has_seal(path: str) -> bool:
-    """Return whether we wrote a file, even if it has been edited since."""
+    """Return whether a file has our hash marker (seal), meaning that we wrote it, even if it was edited since."""
     with suppress(OSError):
         if os.path.isfile(path):
             with open(path, "rb") as file:

@@ -1,8 +1,8 @@
-"""Records the notices with which our Stop hook held the current turn (`state/stop-feedback-<key>.jsonl`).
+"""Records the notices with which our Stop hook kept a turn from ending (`state/stop-feedback-<key>.jsonl`).
 
-A held turn is still the same turn (WAK-15). The agent passes a notice on like a prompt and stores it among the prompts
-in its transcript, so this record is needed to tell them apart. It also counts how often the turn was held. It is
-cleared when the next turn starts.
+A turn that is held open is still the same turn (WAK-15). The agent passes a notice on like a prompt and stores it among
+the prompts in its transcript, so this record is needed to tell them apart. It also counts how often the turn was held.
+It is cleared when the next turn starts.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _NOTICE_PREFIXES = ("Stop hook feedback:", "<hook_prompt")
 
 
 def read_notices(home: CommHome, session: str) -> list[str]:
-    """Return the notices sent during the session's current turn, oldest first."""
+    """Return the notices that the Stop hook sent during the session's current turn, oldest first."""
     notices = []
     for line in scratch.read(home, _notices_file_name(session)).splitlines() if session else ():
         try:
@@ -35,7 +35,7 @@ def read_notices(home: CommHome, session: str) -> list[str]:
 
 
 def record_notice(home: CommHome, session: str, notice: str) -> None:
-    """Record that the session's turn is held with `notice`. Call this before sending the notice."""
+    """Record that the Stop hook is keeping the turn going with `notice`. Call this before sending the notice."""
     scratch.append(home, _notices_file_name(session), json.dumps(notice, ensure_ascii=False))
 
 

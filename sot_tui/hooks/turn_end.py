@@ -78,7 +78,7 @@ class TurnEndAllowed(NamedTuple):
 
 
 class _HoldNotice(NamedTuple):
-    """A possible reason to hold the turn: new mail, an inbox error or an open question."""
+    """A possible reason to keep the agent's turn from ending: new mail, an inbox error or an open question."""
 
     reason: str
     """The notice for the agent; empty if there is nothing new."""
@@ -90,7 +90,7 @@ class _HoldNotice(NamedTuple):
 
 
 def read_hold_limit(environ: Mapping[str, str]) -> int:
-    """Return the limit on consecutive holds, parsing the environment variable as Claude Code does."""
+    """Return how many times in a row the Stop hook may keep a turn going. Parses the variable as Claude Code does."""
     try:
         return int(environ.get(HOLD_LIMIT_VARIABLE, ""))
     except ValueError:
@@ -98,7 +98,7 @@ def read_hold_limit(environ: Mapping[str, str]) -> int:
 
 
 def check_turn_end(home: CommHome, context: SessionIdentity, end: TurnEndEvent) -> TurnHeld | TurnEndAllowed:
-    """Decide whether a joined session's turn is held or ends, and record the end if it does."""
+    """Decide whether a registered session's turn must continue or may end, and record the end if it does."""
     _set_stop_at(home, context)
     scratch.remove(home, _registry_error_file_name(end))
     mail = _HoldNotice("") if end.is_other_agents_handle else _check_inbox(home, context.name, end.session)
@@ -153,7 +153,10 @@ def _build_question_reminder(home: CommHome, handle: str, open_questions: list[q
 def check_turn_end_without_registry(
     home: CommHome, context: SessionIdentity, end: TurnEndEvent
 ) -> TurnHeld | TurnEndAllowed:
-    """Check a turn's end while the registry is unreadable. Unread mail holds one turn end and stays unannounced."""
+    """Decide whether a turn may end while the registry is unreadable.
+
+    Unread mail keeps the turn going once, and is not marked as announced.
+    """
     if end.is_other_agents_handle or scratch.exists(home, _registry_error_file_name(end)):
         return TurnEndAllowed()
     count = inbox.count_unread(home, context.name, limit=1)
@@ -172,19 +175,19 @@ def _registry_error_file_name(end: TurnEndEvent) -> str:
 
 
 def commit_hold(home: CommHome, hold: TurnHeld) -> None:
-    """Save a hold's state after its notice has been printed."""
+    """Save the record that the turn was kept going, once the notice to the agent has been printed."""
     for staged in hold.staged_files:
         scratch.commit_staged_file(home, staged)
 
 
 def discard_hold(home: CommHome, hold: TurnHeld) -> None:
-    """Discard a hold's state if its notice could not be printed."""
+    """Discard the record that the turn was kept going, because the notice could not be printed."""
     for staged in hold.staged_files:
         scratch.discard_staged_file(home, staged)
 
 
 def _set_stop_at(home: CommHome, context: SessionIdentity) -> None:
-    """Set `stop_at`, so that no daemon types into the row during the check. A failure is ignored."""
+    """Set `stop_at` in the registry, so that no daemon types into the terminal during the check. Ignores failure."""
 
     def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
         return {**entry, "stop_at": now}
@@ -223,7 +226,10 @@ def _check_inbox(home: CommHome, handle: str, session: str) -> _HoldNotice:
 
 
 def _prepare_hold(home: CommHome, end: TurnEndEvent, notice: _HoldNotice) -> TurnHeld | None:
-    """Prepare a hold. Returns None if the turn was already held and no state can be saved, to avoid an endless loop."""
+    """Prepare to keep the turn going.
+
+    Returns None if that was already done once and cannot be recorded, to avoid an endless loop.
+    """
     attempts = [scratch.stage_file(home, name, text) for name, text in notice.state_files] if end.session else []
     staged_files = tuple(staged for staged in attempts if staged is not None)
     if end.held_before and len(staged_files) < len(notice.state_files):
@@ -253,7 +259,7 @@ def _record_turn_end(
 
 
 def _notices_in_this_turn(home: CommHome, end: TurnEndEvent) -> list[str]:
-    """Return the notices that have held this turn so far, discarding any left by an earlier, unfinished turn."""
+    """Return the notices that have kept this turn going, discarding any left by an earlier, unfinished turn."""
     if not end.held_before:
         stop_feedback.clear_notices(home, end.session)
         return []

@@ -1,1 +1,1 @@
-"""Resolves a session's identity, and implements joining, sending messages and spawning agents."""
+"""An agent session's side of messaging: getting an address, sending messages and starting other agents."""

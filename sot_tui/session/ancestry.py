@@ -1,8 +1,8 @@
-"""Walks a process's ancestors to find the agents above it and the row capsule that it runs in.
+"""Walks a process's ancestors to find the agents above it and the agent terminal (row) that it runs in.
 
-The walk ends at a capsule or at the root of the process tree. A process with two agents (claude or codex) above it may
-not use a handle (SUB-03). If its identity names a row, that row's capsule must be an ancestor (ROW-01). An incomplete
-walk means refusal (SUB-07). `analyze_ancestry` is pure, and the rest only reads.
+The walk ends at a row's host process (its capsule) or at the root of the process tree. A process with two agents
+(claude or codex) above it may not use an address (SUB-03). If its identity names a row, that row's capsule must be an
+ancestor (ROW-01). An incomplete walk means refusal (SUB-07). `analyze_ancestry` is pure, and the rest only reads.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class AncestorChain(NamedTuple):
 
 
 class CapsuleCheckResult(Enum):
-    """Whether a process runs in the capsule of the expected row. The values are those of the golden test table."""
+    """Whether a process runs in the expected agent terminal (row). The values match the golden test table."""
 
     OK = "ok"
     UNREAD = "cannot be read in full"
@@ -55,14 +55,14 @@ class CapsuleCheckResult(Enum):
 
 
 class AncestryAnalysis(NamedTuple):
-    """The agents above a process, and whether it runs in the expected row's capsule."""
+    """The agents among a process's ancestors, and whether it runs in the expected agent terminal (row)."""
 
     agents: tuple[str, ...]
     """The agents below the first capsule, nearest first. A node wrapper and its native child count as one."""
     verdict: CapsuleCheckResult
 
     def refusal_reason(self, row: str) -> str | None:
-        """Return why the process may not have an identity, or None. `row` is the row that it claims, or empty."""
+        """Return why the process may not use an address, or None. `row` is the terminal that it claims, or empty."""
         if self.verdict is CapsuleCheckResult.UNREAD:
             return (
                 "this process's ancestors cannot be read in full, so it has no comm identity; "
@@ -83,7 +83,7 @@ class AncestryAnalysis(NamedTuple):
 
 
 def analyze_ancestry(walk: AncestorChain, row: str) -> AncestryAnalysis:
-    """List the agents among the ancestors, and check that the nearest capsule belongs to `row` (if not empty)."""
+    """List the agents among the ancestors, and check that the process runs in the terminal `row` (if not empty)."""
     agents: list[str] = []
     child: AncestorProcess | None = None
     last_agent = AncestorProcess(())
@@ -152,7 +152,10 @@ def _is_native_child(child: AncestorProcess, agent: str, agent_args: tuple[str, 
 
 
 def _is_capsule_of_row(args: Sequence[str], row: str) -> bool:
-    """Return whether a capsule belongs to `row`: an argument before `--` is the row's folder or one of its runs."""
+    """Return whether a `sot-capsule` process hosts the agent terminal `row`.
+
+    It does if an argument before `--` is the row's folder or one of its runs.
+    """
     for argument in args[1:]:
         if argument == "--":
             return False
@@ -166,13 +169,16 @@ def _is_capsule_of_row(args: Sequence[str], row: str) -> bool:
 
 
 def read_ancestors(home: CommHome, pid: int) -> AncestorChain:
-    """Read the ancestors of `pid` for an identity check, stopping at `!end` or an adopting capsule (ROW-06)."""
+    """Read the ancestors of `pid` for an identity check.
+
+    Stops at a process whose command line is `!end`, or at a `sot-capsule` process that adopted an orphan (ROW-06).
+    """
     listing = home.procs.ps_output()
     return _read_ancestors_from_proc(home, pid) if listing is None else read_ancestors_from_ps(listing, pid)
 
 
 def read_full_lineage(home: CommHome, pid: int) -> AncestorChain:
-    """Read the process `pid` and all its ancestors, without stopping at `!end` or an adopting capsule."""
+    """Read the process `pid` and all its ancestors, without the early stops of `read_ancestors`."""
     listing = home.procs.ps_output()
     ancestors = (
         _read_ancestors_from_proc(home, pid, to_the_root=True)

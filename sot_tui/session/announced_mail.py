@@ -40,7 +40,7 @@ def count_if_unannounced(home: CommHome, handle: str, session: str) -> inbox.Unr
 
 
 def claim_notice(home: CommHome, session: str, count: inbox.UnreadCount) -> bool:
-    """Mark this mail as announced. Returns True if the caller won the claim and should send the notice."""
+    """Mark the unread mail as announced. Returns True if no other process did so first: the caller then notifies."""
     try:
         paths.make_folder(home.disk, home.state_folder)
         descriptor = home.disk.open(f"{home.state_folder}/{notice_file_name(session)}", os.O_RDWR | os.O_CREAT)

@@ -42,7 +42,7 @@ def nearest_agent_argv(pid: int) -> list[str]:
 def apply_thread_identity(
     home: CommHome, environ: MutableMapping[str, str], thread: str, *, joins: bool = False
 ) -> None:
-    """On Codex's shared server, replace the inherited identity variables with this thread's own self file."""
+    """On Codex's shared server, point the environment at this thread's identity instead of the inherited one."""
     if codex.SHARED not in nearest_agent_argv(home.procs.pid()):
         return
     for name in (*_INHERITED_VARIABLES, catalog.DEFAULT.session_variable):
@@ -54,7 +54,7 @@ def apply_thread_identity(
 
 
 def _is_shared_slot_taken(home: CommHome, environ: Mapping[str, str]) -> bool:
-    """Return whether the shared self file belongs to another agent, rather than to a join typed in the shell."""
+    """Return whether the shared identity (self) file belongs to another agent, not to a user who joined by hand."""
     project = identity.find_project(home, environ, identity.working_folder())
     slot = identity.shared_self_file_path(home, environ, names.declared_host(environ, home.procs), project)
     handle = identity.read_self_file_handle(home, slot)
@@ -62,14 +62,14 @@ def _is_shared_slot_taken(home: CommHome, environ: Mapping[str, str]) -> bool:
 
 
 def prepare_verb_environment(home: CommHome, environ: MutableMapping[str, str], verb: str) -> None:
-    """Set up `environ` for a verb that Codex runs."""
+    """Set up `environ` for a sot-tui subcommand (verb) that Codex runs."""
     apply_thread_identity(home, environ, environ[codex.TABLE.session_variable], joins=verb in {"join", "session-start"})
     if verb in UNSANDBOXED_VERBS and _has_sandbox_rules(environ):
         environ[NO_PROGRAMS_VARIABLE] = "1"
 
 
 def sandbox_notes(home: CommHome, environ: Mapping[str, str], verb: str) -> list[str]:
-    """Return advice for stderr if the Codex sandbox is about to block a verb that could run outside it."""
+    """Return advice for stderr if Codex's sandbox is about to block a subcommand that could run outside it."""
     if verb not in UNSANDBOXED_VERBS or os.access(
         home.path if os.path.exists(home.path) else os.path.dirname(home.path), os.W_OK
     ):

@@ -32,13 +32,13 @@ class EntryUpdated(NamedTuple):
 
 
 class UpdateDiscarded(NamedTuple):
-    """Nothing was written, because the entry is missing or belongs to another row."""
+    """The registry was not updated, because the entry is missing or belongs to another agent terminal (row)."""
 
     reason: str
 
 
 class StatusUpdate(NamedTuple):
-    """A status verb with its text and, for a prompt, who started the turn."""
+    """One change to a session's status: its kind (verb), its text and, for a prompt, who started the turn."""
 
     verb: StatusVerb
     text: str | None = None
@@ -74,7 +74,7 @@ def apply_status_updates(
 def edit_entry(
     home: CommHome, handle: str, row: str | None, edit: EntryEditor, wait: RegistryTimeout
 ) -> EntryUpdated | UpdateDiscarded | RegistryWriteFailed:
-    """Edit the registry entry of `handle` under the lock. `row` is the same as in `apply_status_updates`."""
+    """Edit the registry entry of the address `handle` under the lock. For `row`, see `apply_status_updates`."""
     discarded = ""
 
     def change(snapshot: Registry) -> bool:

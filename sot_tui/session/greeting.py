@@ -40,7 +40,7 @@ You are @{handle} on sot-comm, where other sessions reach you ({repo} on {host})
 
 
 def join_and_greet(home: CommHome, context: SessionIdentity, environ: Mapping[str, str], cwd: str, source: str) -> str:
-    """Join if needed, and return the instructions for the session; empty if it does not use sot-comm."""
+    """Register the session if needed, and return its messaging instructions; empty if it does not use sot-comm."""
     joined = entry_updates.get_own_entry(context) is not None
     if source in _SAME_PROCESS_SOURCES and (joined or not context.row):
         return _format_greeting(context, context.name) if joined else ""
@@ -75,7 +75,10 @@ def _start_with_retries(
 
 
 def retry_pending_join(home: CommHome, environ: Mapping[str, str], cwd: str, row: str) -> tuple[str, ...]:
-    """Retry a row's pending join with a short lock wait, since the hook has other work. Returns lines for stderr."""
+    """Retry a session's unfinished registration (join). Returns lines for stderr.
+
+    It waits only briefly for the lock, since the calling hook has other work.
+    """
     context = identity.resolve_identity(home, environ, cwd)
     if context.refusal or context.row != row:
         return ()

@@ -28,7 +28,7 @@ UNKNOWN_PROJECT = "an unknown project"
 
 
 class HandleOwners:
-    """Looks up handle ownership on behalf of one project. Create it before taking the registry lock."""
+    """Looks up which project owns an address (handle), for one project. Create it before locking the registry."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], project: Project, own_slot: str = "") -> None:
         self._home, self._environ, self.project = home, environ, project
@@ -45,7 +45,7 @@ class HandleOwners:
         return next((root for root in self._owner_roots(snapshot, handle) if root != self.project.root), "")
 
     def candidate_handles(self, snapshot: Registry, raw_host: str) -> list[str]:
-        """Return the derived handles in the order to try. The project's previous one is first, to keep its mail."""
+        """Return the project's default addresses in the order to try. Its previous one is first, to keep its mail."""
         derived = [names.derive_handle(self.project.folder, raw_host, tier) for tier in names.TIERS]
 
         def is_new(handle: str) -> bool:
@@ -54,7 +54,7 @@ class HandleOwners:
         return sorted(derived, key=is_new)
 
     def first_free_handle(self, snapshot: Registry, raw_host: str, exclude: Container[str] = ()) -> str:
-        """Return the first derived handle that no other project owns; empty if there is none."""
+        """Return the first of the project's default addresses that no other project owns; empty if there is none."""
         return next(
             (
                 tier
@@ -83,7 +83,7 @@ def has_mail(home: CommHome, handle: str) -> bool:
 
 
 def _read_row_handles(home: CommHome, environ: Mapping[str, str]) -> Iterator[tuple[str, str]]:
-    """Yield (handle, project root) from the row config files, which cover ended rows and need no daemon."""
+    """Yield (address, project root) from each agent terminal's config file, even ended ones. Needs no daemon."""
     folder = f"{paths.config_folder(environ)}/workspaces-{names.declared_host(environ, home.procs)}"
     for _, data in _read_files(home, folder, ".toml"):
         with suppress(ValueError):
@@ -93,7 +93,7 @@ def _read_row_handles(home: CommHome, environ: Mapping[str, str]) -> Iterator[tu
 
 
 def _read_files(home: CommHome, folder: str, suffix: str) -> Iterator[tuple[str, bytes]]:
-    """Yield the path and contents of matching files. Unreadable ones are skipped: they grant no identity either."""
+    """Yield the path and contents of matching files, skipping unreadable ones, which cannot grant an address."""
     with suppress(OSError):
         for path in [f"{folder}/{name}" for name in home.disk.listdir(folder) if name.endswith(suffix)]:
             with suppress(OSError, ValueError):

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 def resolve_spelling(home: CommHome, snapshot: Registry | RegistryReadFailed, text: str) -> str:
-    """Return a handle as it is spelled in the registry. Raises UsageError if several match."""
+    """Return a typed address (handle) as it is spelled in the registry. Raises UsageError if several match."""
     name = user_input.parse_handle(text)
     if not isinstance(snapshot, Registry) or name in snapshot.agents:
         return name
@@ -32,7 +32,7 @@ def resolve_spelling(home: CommHome, snapshot: Registry | RegistryReadFailed, te
 
 
 def resolve_spelling_for_join(home: CommHome, context: SessionIdentity, text: str) -> tuple[str, tuple[str, ...]]:
-    """Return the handle to join as, and any warning. Taking another project's handle requires its exact spelling."""
+    """Return the address to register, and any warning. Another project's address must be spelled exactly."""
     name = user_input.parse_handle(text) or text
     known = resolve_spelling(home, context.registry_snapshot, text) if text and not context.row else name
     if not known or known == name or not isinstance(context.registry_snapshot, Registry):

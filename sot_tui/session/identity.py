@@ -1,8 +1,9 @@
-"""Resolves this process's identity: its project, self file, row, and the handle that it may use.
+"""Works out who this process is: its project, its agent terminal (row) and its address (handle).
 
-To use a handle, a process needs a self file that names this project, and at most one agent above it (SUB-03). To use a
-row's handle, it must run in that row (ROW-01). The checks fail closed: an unreadable self file or ancestry means
-refusal, and a handle that the registry assigns to another row is not used. Nothing here sends or takes a handle.
+To use a handle, a process needs an identity file (self file) that names this project, and at most one agent above it
+(SUB-03). To use a row's handle, it must run in that row (ROW-01). The checks fail closed: an unreadable self file or
+ancestry means refusal, and a handle that the registry assigns to another row is not used. Nothing here sends or takes a
+handle.
 """
 
 from __future__ import annotations
@@ -42,14 +43,14 @@ class Project(NamedTuple):
 
 
 class PinnedIdentity(NamedTuple):
-    """A self file and project that this program supplies for its own identity outside any row."""
+    """The identity file and project that sot-tui sets for itself when it runs outside any agent terminal (row)."""
 
     self_file: str
     project: Project
 
 
 class SelfFile(NamedTuple):
-    """The location and contents of a self file, which stores a session's handle and project."""
+    """The location and contents of a self file: the file that stores a session's address (handle) and project."""
 
     path: str
     row: str
@@ -81,7 +82,7 @@ class SelfFile(NamedTuple):
 
 
 class RowBinding(Enum):
-    """Which row the registry binds a handle to, relative to this process."""
+    """Whether the registry assigns an address to this process's agent terminal (row), to another, or to none."""
 
     OWNER = "owner"
     """The handle is bound to the row that this process runs in."""
@@ -151,7 +152,10 @@ def resolve_identity(
 
 
 def row_binding(snapshot: Registry | RegistryReadFailed, handle: str, row: str) -> tuple[RowBinding, str]:
-    """Return whether a handle is bound to `row` (empty: outside any row) or another row, and the bound row's id."""
+    """Return whether the registry assigns an address to the agent terminal `row` or another, and that terminal's id.
+
+    An empty `row` means outside any row.
+    """
     if isinstance(snapshot, RegistryReadFailed):
         return RowBinding.UNREADABLE, ""
     bound_row = get_str(snapshot.entry(handle) or {}, "workspace_id")
@@ -161,12 +165,12 @@ def row_binding(snapshot: Registry | RegistryReadFailed, handle: str, row: str) 
 
 
 def registered_root(snapshot: Registry, handle: str) -> str:
-    """Return the project root in a handle's registry entry; empty if there is none."""
+    """Return the project root in the registry entry of an address; empty if there is none."""
     return get_str(snapshot.entry(handle) or {}, "root")
 
 
 def send_refusal_reason(context: SessionIdentity) -> str | None:
-    """Return why this process may not send, or None if it may. Sending requires a verified handle."""
+    """Return why this process may not send messages, or None if it may. Sending requires a verified address."""
     if context.refusal:
         return context.refusal
     if context.taken_by_project:
@@ -192,13 +196,13 @@ def send_refusal_reason(context: SessionIdentity) -> str | None:
 
 
 def write_self_file(home: CommHome, path: str, handle: str, project: Project) -> None:
-    """Atomically write a self file with its three lines: handle, repo and root."""
+    """Atomically write a session's identity (self) file with its three lines: handle, repo and root."""
     temp_path = f"{path}.tmp.{home.procs.pid()}.{home.procs.next_serial()}"
     home.disk.replace(temp_path, path, f"{handle}\nrepo={project.repo}\nroot={project.root}\n".encode())
 
 
 def remove_self_file(home: CommHome, path: str) -> None:
-    """Remove a self file if it exists."""
+    """Remove a session's identity (self) file if it exists."""
     try:
         home.disk.unlink(path)
     except FileNotFoundError:
@@ -274,7 +278,7 @@ def _path_to_valid_utf8(path: str) -> str:
 
 
 def _locate_self_file(home: CommHome, environ: Mapping[str, str], cwd: str, host: str, project: Project) -> SelfFile:
-    """Choose this process's self file and the row that it implies, without reading its contents."""
+    """Choose this process's identity (self) file, and the terminal that its name implies, without reading it."""
     pinned_path = environ.get("SOT_COMM_SELF_FILE", "")
     if pinned_path:
         return SelfFile(
@@ -298,7 +302,10 @@ def _locate_self_file(home: CommHome, environ: Mapping[str, str], cwd: str, host
 
 
 def shared_self_file_path(home: CommHome, environ: Mapping[str, str], host: str, project: Project) -> str:
-    """Return the self file shared by plain terminals, or the project's own if another project's join displaced it."""
+    """Return the path of the identity (self) file that plain terminals share.
+
+    If another project has taken that file over, return this project's own instead.
+    """
     shared = f"{home.self_folder}/{host}__{NO_ROW}.txt"
     project_file = terminal_self_files.project_self_file(home, environ, host, project.root)
     is_displaced = (
@@ -308,7 +315,7 @@ def shared_self_file_path(home: CommHome, environ: Mapping[str, str], host: str,
 
 
 def _parse_row_from_file_name(file: str, host: str) -> str:
-    """Return the row id in a pinned self file's name, `<host>__<id>.txt`. `nopane` means no row (ROW-02).
+    """Return the terminal (row) id in an identity file's name, `<host>__<id>.txt`. `nopane` means none (ROW-02).
 
     A name with another host counts too: any process that claims a row must be verified to run in it.
     """
@@ -320,7 +327,7 @@ def _parse_row_from_file_name(file: str, host: str) -> str:
 
 
 def _load_self_file(home: CommHome, slot: SelfFile, raw_host: str, project: Project) -> SelfFile:
-    """Return `slot` with the self file's contents filled in.
+    """Return `slot` with the contents of its identity (self) file filled in.
 
     If the file is missing, a legacy file named after the raw host is used, provided that it names this project.
     """
@@ -337,7 +344,7 @@ def _load_self_file(home: CommHome, slot: SelfFile, raw_host: str, project: Proj
 
 
 def _read_self_file(home: CommHome, path: str) -> bytes | None:
-    """Return a self file's bytes; None if it does not exist."""
+    """Return the bytes of an identity (self) file; None if it does not exist."""
     try:
         return read_head(home.disk, path, MAX_SELF_FILE_BYTES)
     except FileNotFoundError:
@@ -350,7 +357,7 @@ def _read_self_file(home: CommHome, path: str) -> bytes | None:
 
 
 def read_self_file_handle(home: CommHome, path: str) -> str:
-    """Return the handle in a self file; empty if there is none. Raises UnreadableError."""
+    """Return the address stored in an identity (self) file; empty if there is none. Raises UnreadableError."""
     data = _read_self_file(home, path) or b""
     return "" if is_damaged(data) else parse_self_file(data).handle
 
@@ -368,7 +375,7 @@ def _with_parsed_contents(slot: SelfFile, data: bytes) -> SelfFile:
 def _resolve_handle(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, *, rebind: bool
 ) -> SessionIdentity:
-    """Add the self file's handle to the context if it is valid for this project, the registry and this row."""
+    """Add the stored address to `context` if it is valid for this project, the registry and this terminal."""
     slot = context.self_file
     if slot.damaged:
         return _add_note(context, f"self-file {slot.path} is damaged — discarding; join again")
@@ -450,7 +457,7 @@ def _project_mismatch_reason(slot: SelfFile, project: Project, snapshot: Registr
 
 
 def _upgrade_legacy_self_file(home: CommHome, context: SessionIdentity) -> SessionIdentity:
-    """Rewrite a legacy self file so that it includes the project root."""
+    """Rewrite an old-format identity (self) file so that it includes the project root."""
     slot, project = context.self_file, context.project
     if "\n" in project.root:
         return context

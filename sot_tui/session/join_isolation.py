@@ -1,8 +1,8 @@
-"""Prepares a join from a plain terminal so that it does not disconnect another session (decision 0058).
+"""Lets a session in a plain terminal register (join) without taking another's address (decision 0058).
 
-The protocol has one self file for all plain terminals, and a join overwrites it. If it names another project, that
-identity first moves to a per-project file. If another session of this project uses it, the join gets its own file and
-handle.
+The protocol has one identity file (self file) for all plain terminals, and a join overwrites it. If it names another
+project, that identity first moves to a per-project file. If another session of this project uses it, the join gets its
+own file and handle.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ def join_environment(
 
 
 def is_using_other_agents_handle(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> bool:
-    """Return whether this agent has not joined, but resolves to another running agent's handle via the shared file."""
+    """Return whether this unregistered agent gets another running agent's address from the shared identity file."""
     is_other_agents = (
         bool(context.name)
         and context.self_file.shared
@@ -63,7 +63,10 @@ def is_using_other_agents_handle(home: CommHome, environ: Mapping[str, str], con
 
 
 def find_free_handle(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> str:
-    """Return an unused handle: `<project>-term-<machine>`, numbered if needed. Never one that a row would derive."""
+    """Return an unused address: `<project>-term-<machine>`, numbered if needed.
+
+    It is never one that an agent terminal (row) would get by default.
+    """
     snapshot = registry.read(home)
     if not isinstance(snapshot, registry.Registry):
         return ""
@@ -82,7 +85,7 @@ def find_free_handle(home: CommHome, environ: Mapping[str, str], context: Sessio
 
 
 def _uses_default_self_file(environ: Mapping[str, str]) -> bool:
-    """Return whether neither a row nor the user has chosen the self file."""
+    """Return whether the identity (self) file is the default one, not set by the user or an agent terminal (row)."""
     pinned = environ.get("SOT_COMM_SELF_FILE", "")
     if pinned:
         return os.path.dirname(pinned) == terminal_self_files.threads_folder(environ)
@@ -94,7 +97,7 @@ def _is_interactive() -> bool:
 
 
 def _needs_isolation(home: CommHome, environ: Mapping[str, str], cwd: str) -> bool:
-    """Return whether an agent or terminal is joining or would be displaced.
+    """Return whether this registration needs protecting: it is by an agent or a terminal, or would displace one.
 
     If only scripts are involved, the last join wins (LAY-15).
     """

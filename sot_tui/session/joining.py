@@ -80,7 +80,7 @@ class JoinFailure(NamedTuple):
 
 
 class _HandleChoice(NamedTuple):
-    """The handle chosen for a join. If `handle` is empty, `notes` gives the reason."""
+    """The address chosen for a session that is registering. If `handle` is empty, `notes` gives the reason."""
 
     handle: str
     notes: tuple[str, ...] = ()
@@ -90,7 +90,7 @@ class _HandleChoice(NamedTuple):
 def join(
     home: CommHome, environ: Mapping[str, str], cwd: str, request: JoinRequest, pin: PinnedIdentity | None = None
 ) -> JoinSuccess | JoinFailure:
-    """Join sot-comm. The same rules apply to a session, a row and the dashboard's operator.
+    """Register an address (handle) in sot-comm. The rules are the same for agents, terminals and the dashboard user.
 
     Raises the same errors as `identity.resolve_identity`.
     """
@@ -177,7 +177,7 @@ def _register_handle(
 def _find_displaced_handle(
     home: CommHome, environ: Mapping[str, str], joined: JoinSuccess, snapshot: Registry, *, watched: bool
 ) -> str:
-    """Return the handle of a session in another plain terminal that loses its address to this join; empty if none."""
+    """Return the address that a session in another plain terminal loses to this registration; empty if none."""
     if handle_links.is_used_by_other_agent(home, environ, joined.handle):
         return joined.handle
     slot = joined.context.self_file
@@ -238,7 +238,7 @@ def _check_join_preconditions(context: SessionIdentity, request: JoinRequest) ->
 
 
 def _candidate_handles(context: SessionIdentity, request: JoinRequest) -> Iterator[str]:
-    """Lazily yield every handle that this join might take."""
+    """Lazily yield every address (handle) that this session might register."""
     if request.name:
         yield request.name
         return
@@ -249,12 +249,12 @@ def _candidate_handles(context: SessionIdentity, request: JoinRequest) -> Iterat
 
 
 def _self_file_handle(context: SessionIdentity) -> str:
-    """Return the handle in this project's self file, even if another row or project now holds it."""
+    """Return the address in this project's identity (self) file, even if another terminal or project now has it."""
     return context.name or (context.self_file.handle if context.held_by_row or context.taken_by_project else "")
 
 
 class _HandleChoiceInputs(NamedTuple):
-    """The state that is needed to choose a handle."""
+    """The state that is needed to choose a session's address (handle)."""
 
     snapshot: Registry
     owners: HandleOwners
@@ -263,7 +263,7 @@ class _HandleChoiceInputs(NamedTuple):
 
 
 def _choose_handle(state: _HandleChoiceInputs, context: SessionIdentity, request: JoinRequest) -> _HandleChoice:
-    """Choose the handle to join as: the requested one, the self file's, or a derived one."""
+    """Choose the address to register: the requested one, the session's stored one, or a default one."""
     snapshot, _, clearance, _ = state
     if request.name:
         row = _find_blocking_row(snapshot, request.name, context, clearance)
@@ -299,9 +299,9 @@ def _takeover_warning(state: _HandleChoiceInputs, handle: str) -> tuple[str, ...
 
 
 def _choose_derived_handle(state: _HandleChoiceInputs, context: SessionIdentity) -> _HandleChoice:
-    """Choose the first available of the three derived handles, with a note on why an earlier one was skipped.
+    """Choose the first free one of the project's three default addresses, noting why an earlier one was skipped.
 
-    A row's handle is skipped by processes outside rows. Another project's handle is always skipped.
+    The address of an agent terminal (row) is skipped by processes outside rows. Another project's is always skipped.
     """
     handle = row = ""
     first_skip: _SkippedHandleNote | None = None
@@ -324,7 +324,7 @@ _FROM_OUTSIDE = "a session outside any row joins as @"
 
 
 class _SkippedHandleNote(NamedTuple):
-    """A message about a skipped handle, split into the text before and after the handle that replaces it."""
+    """A message that an address was unavailable, split into the text before and after its replacement."""
 
     before: str
     after: str = ""
@@ -359,7 +359,7 @@ def _belongs_to_other_project(snapshot: Registry, handle: str, context: SessionI
 
 
 def _find_blocking_row(snapshot: Registry, handle: str, context: SessionIdentity, clearance: DaemonRulings) -> str:
-    """Return the id of the row that prevents this process from taking `handle`; empty if none.
+    """Return the id of the agent terminal (row) that keeps this process from taking `handle`; empty if none.
 
     A join from inside a row may take a handle back from any row.
     """
@@ -393,7 +393,7 @@ def _build_entry(context: SessionIdentity, request: JoinRequest, now: str) -> di
 def _create_inbox_and_self_file(
     home: CommHome, context: SessionIdentity, handle: str, snapshot: Registry, notes: tuple[str, ...]
 ) -> JoinSuccess | JoinFailure:
-    """Create the inbox and self file for a handle that has just been registered."""
+    """Create the inbox and identity (self) file for an address that has just been registered."""
     slot, inbox = context.self_file, home.inbox(handle)
     try:
         home.disk.close(home.disk.open(inbox, os.O_WRONLY | os.O_CREAT | os.O_APPEND))
@@ -432,7 +432,7 @@ class LeaveSuccess(NamedTuple):
 
 
 class LeaveFailure(NamedTuple):
-    """The registry entry or self file could not be removed."""
+    """The session's registry entry or identity (self) file could not be removed."""
 
     message: str
     notes: tuple[str, ...] = ()
@@ -474,7 +474,10 @@ def leave(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailu
 def remove_entry(
     home: CommHome, context: SessionIdentity, handle: str, environ: Mapping[str, str] = os.environ
 ) -> LeaveSuccess | LeaveFailure:
-    """Remove only the registry entry of another handle. A row's handle is kept unless the daemon says it is free."""
+    """Remove only the registry entry of another session's address.
+
+    The address of an agent terminal (row) is kept unless the daemon says that it is free.
+    """
     row = ""
     clearance = NO_RULINGS
     existed = False
@@ -508,7 +511,7 @@ def remove_entry(
 
 
 def _record_last_owner(home: CommHome, environ: Mapping[str, str], snapshot: Registry, handle: str) -> None:
-    """Record which project owns the remaining inbox, in case an older version or another client made the entry."""
+    """Record which project owns a removed address's inbox, in case an older version or another client registered it."""
     if names.is_file_safe(handle) and (root := identity.registered_root(snapshot, handle)):
         self_files.record_owner(home, environ, handle, root)
 

@@ -1,7 +1,7 @@
-"""Identifies operator handles, which belong to users, and prevents sessions from using them.
+"""Identifies the addresses of human users (operator handles), and stops agent sessions from using them.
 
-A handle is an operator's if a dashboard's self file names it, on any machine that shares the comm home. The name alone
-is not enough, because a repository may be called `operator`.
+A handle is an operator's if a dashboard's identity (self) file names it, on any machine that shares the comm home. The
+name alone is not enough, because a repository may be called `operator`.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def is_operator_handle(home: CommHome, handle: str) -> bool:
 
 
 def operator_refusal_reason(home: CommHome, handle: str, pid: int) -> str:
-    """Return why process `pid` may not use an operator's handle; empty if it may, or if it is no operator's."""
+    """Return why process `pid` may not use a human user's address; empty if it may, or if it is not a user's."""
     reason = ancestry.non_user_reason(home, pid) if handle and is_operator_handle(home, handle) else ""
     return (
         reason

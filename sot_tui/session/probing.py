@@ -31,7 +31,7 @@ ORIGIN = "comm-probe"
 def run_probe(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, name: str, line: str, endpoint: str = ""
 ) -> RowCommandSuccess | RowCommandFailure:
-    """Find or create the probe row `name`, wait until it is ready, and type `line` into it if given.
+    """Find or create the scratch shell (probe) `name`, wait until it is ready, and type `line` into it if given.
 
     Raises UsageError if a timeout environment variable is invalid.
     """
@@ -59,12 +59,12 @@ def run_probe(
 
 
 def probe_folder(home: CommHome, handle: str) -> str:
-    """Return the project root of a probe row."""
+    """Return the folder in which a scratch shell (probe) runs."""
     return f"{home.path}/probe/{handle}"
 
 
 def _find_or_create_row(home: CommHome, daemon: DaemonTarget, handle: str) -> str | RowRequestFailure:
-    """Return the id of the probe's row, creating the row if needed."""
+    """Return the id of the terminal (row) that runs a scratch shell (probe), creating it if needed."""
     existing_rows = rows.list_rows(daemon)
     if isinstance(existing_rows, RowRequestFailure):
         return existing_rows._replace(outcome_unknown=False)

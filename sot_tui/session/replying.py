@@ -28,7 +28,10 @@ LOCK_SECS = 20.0
 def send_reply(
     home: CommHome, environ: Mapping[str, str], repo: str, question: MailQuestion, reply: QuestionReply
 ) -> str:
-    """Reply from the handle that was asked, and return a confirmation. Raises RefusedError or UnreadableError."""
+    """Send the reply from the address that was asked, and return a confirmation.
+
+    Raises RefusedError or UnreadableError.
+    """
     if not reply.text.strip() or len(reply.text) > questions.MAX_TEXT_CHARS:
         raise RefusedError(f"an answer has 1 to {questions.MAX_TEXT_CHARS:,} characters")
     final_kinds = (questions.ANSWER, reply.kind)

@@ -100,9 +100,10 @@ def send(
 def _send_via_daemon(
     home: CommHome, environ: Mapping[str, str], message: _OutgoingMessage, *, listed: bool
 ) -> SendSuccess | SendFailure:
-    """Ask a daemon to file the message, with a single request.
+    """Ask a daemon to deliver the message, with a single request.
 
-    A handle in the local registry goes to this machine's daemon, or else to the hub. Other handles go to the hub.
+    Mail for an address in the local registry goes to this machine's daemon, or else to the hub. Other mail goes to the
+    hub.
     """
     from sot_tui.wire import client as wire, endpoints  # noqa: PLC0415  (most messages need no daemon)
 

@@ -1,8 +1,9 @@
-"""Asks the daemon whether a row holds a handle, and reports a row's handle to the daemon after a join.
+"""Asks the daemon whether an agent terminal (row) holds an address (handle), and reports a row's new handle.
 
 Only processes in a row may read or take that row's handle (HLD-01). The daemon's ruling overrides the registry; without
 one, the registry's binding applies. The daemon is asked before the registry lock is taken, so an entry that has since
-moved to another row, or is on another machine, still counts as held. No answer never means yes.
+moved to another row, or is on another machine, still counts as held. Silence from the daemon is never taken as
+permission.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ _UNKNOWN_ROW = "unknown"
 
 
 class HandleRuling(NamedTuple):
-    """The daemon's answer to whether a row holds a handle."""
+    """The daemon's answer to whether an agent terminal (row) holds an address (handle)."""
 
     held: bool
     row: str
@@ -36,7 +37,7 @@ class HandleRuling(NamedTuple):
 
 
 class DaemonRulings(NamedTuple):
-    """The daemon's rulings by handle. Handles that it did not rule on are absent."""
+    """The daemon's answers on which addresses are held by agent terminals. Unanswered addresses are absent."""
 
     rulings: Mapping[str, HandleRuling]
     notes: tuple[str, ...] = ()
@@ -50,7 +51,7 @@ NO_RULINGS = DaemonRulings({})
 def query_daemon_rulings(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handles: Iterable[str]
 ) -> DaemonRulings:
-    """Ask the local daemon whether a row holds each handle. Stops at the first request that gets no answer."""
+    """Ask the local daemon whether an agent terminal holds each address. Stops at the first unanswered request."""
     lookup = endpoints.find_local_daemon(home, environ)
     if not lookup.endpoint:
         return DaemonRulings({}, lookup.warnings)
@@ -73,7 +74,7 @@ def query_daemon_rulings(
 
 
 def find_holding_row(snapshot: Registry, handle: str, context: SessionIdentity, clearance: DaemonRulings) -> str:
-    """Return the id of the row that holds `handle` against this process, given the current registry; empty if none."""
+    """Return the id of the agent terminal (row) whose claim to `handle` blocks this process; empty if none."""
     ruling = clearance.rulings.get(handle)
     binding, row = identity.row_binding(snapshot, handle, context.row)
     if ruling is not None and ruling.held:
@@ -90,7 +91,7 @@ def find_holding_row(snapshot: Registry, handle: str, context: SessionIdentity, 
 
 
 def report_handle_to_daemon(home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handle: str) -> str:
-    """Tell the daemon this row's handle. Returns a warning if that fails, otherwise an empty string."""
+    """Tell the daemon the address of this agent terminal (row). Returns a warning if that fails, otherwise ""."""
     warning = f"comm-join.sh: WARNING — this shell's identity names row '{context.row}' but "
     consequence = f"the daemon won't learn '@{handle}' until the next comm-session-start."
     lookup = endpoints.find_local_daemon(home, environ)
@@ -111,7 +112,7 @@ def report_handle_to_daemon(home: CommHome, environ: Mapping[str, str], context:
 
 
 def _binding_fingerprint(snapshot: Registry | RegistryReadFailed, handle: str) -> tuple[object, ...] | None:
-    """Return the fields that distinguish a handle's binding from a later one: row, host and join time."""
+    """Return the fields that tell one registration of an address from a later one: row, host and join time."""
     if isinstance(snapshot, registry.RegistryReadFailed):
         return None
     entry = snapshot.entry(handle) or {}

@@ -119,19 +119,19 @@ def list_rows(daemon: DaemonTarget) -> list[ListedRow] | RowRequestFailure:
 
 
 def create_row(daemon: DaemonTarget, request: Mapping[str, Any]) -> str | RowRequestFailure:
-    """Create a row and return its id."""
+    """Ask the daemon to create an agent terminal (row), and return its id."""
     timeout = max(daemon.timeout, DESTROY_SECS) if request.get("replace_ended") else daemon.timeout
     return _request_row_change(daemon._replace(timeout=timeout), "workspace.create", request)
 
 
 def destroy_row(daemon: DaemonTarget, row: str) -> str | RowRequestFailure:
-    """Stop a row's agent, remove the row, and return its id."""
+    """Ask the daemon to stop an agent and remove its terminal (row). Returns the row's id."""
     with_long_timeout = daemon._replace(timeout=max(daemon.timeout, DESTROY_SECS))
     return _request_row_change(with_long_timeout, "workspace.destroy", {"workspace_id": row})
 
 
 def wait_until_ready(daemon: DaemonTarget, row: str, timeout: float) -> RowRequestFailure | None:
-    """Wait until a row is ready. Returns None on success, or the failure."""
+    """Wait until an agent terminal (row) is ready. Returns None on success, or the failure."""
     clock = daemon.home.clock
     deadline = clock.monotonic() + timeout
     while True:
@@ -152,7 +152,7 @@ def wait_until_ready(daemon: DaemonTarget, row: str, timeout: float) -> RowReque
 
 
 def type_line(daemon: DaemonTarget, row: str, line: str, origin: str) -> str | RowRequestFailure:
-    """Type a line into a row and press Enter. Returns the daemon's report of whether Enter was sent."""
+    """Type a line into an agent terminal (row) and press Enter. Returns whether the daemon says Enter was sent."""
     import base64  # noqa: PLC0415  (only needed here)
 
     data = base64.b64encode(line.encode("utf-8", "replace")).decode()
@@ -168,7 +168,7 @@ def type_line(daemon: DaemonTarget, row: str, line: str, origin: str) -> str | R
 
 
 def send_prompt(daemon: DaemonTarget, row: str, text: str, prompt_id: str) -> RowRequestFailure | None:
-    """Queue the user's first task for a row's agent. Returns None on success, or the failure."""
+    """Queue the user's first task for a new agent. Returns None on success, or the failure."""
     fields = {"to": f"row:{row}", "text": text, "id": prompt_id, "first_task": True}
     request = {"command": "send_prompt", "fields": fields}
     response = _send_request(daemon._replace(timeout=max(daemon.timeout, INPUT_SECS)), "tui.do", request)
@@ -181,7 +181,7 @@ def send_prompt(daemon: DaemonTarget, row: str, text: str, prompt_id: str) -> Ro
 
 
 def _request_row_change(daemon: DaemonTarget, op: str, request: Mapping[str, Any]) -> str | RowRequestFailure:
-    """Send a request that returns a row id on success."""
+    """Send the daemon a request that changes an agent terminal (row) and returns its id on success."""
     response = _send_request(daemon, op, request)
     if isinstance(response, RowRequestFailure):
         return response

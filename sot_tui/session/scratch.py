@@ -44,7 +44,7 @@ def question_marker_name(tool_use_id: str) -> str:
 
 
 def pending_join_marker_name(row: str) -> str:
-    """Return the name of the marker file for a row whose join has not succeeded yet. It holds the requested handle."""
+    """Return the name of the file that marks a terminal as not yet registered. It holds the requested address."""
     return f"join-{file_safe_key(row)}.marker"
 
 

@@ -1,4 +1,4 @@
-"""Parses self files, records the owner of each handle, and audits that each row's self file names its project.
+"""Parses and audits self files, which store a session's address (handle) and project. Records handle owners.
 
 The audit checks that a self file keyed by a workspace has a matching `repo=`, allowing for a suffix or path added to
 make the name unique (VRB-06). A self file that names another project sends its row's mail to the wrong reader. An inbox
@@ -27,7 +27,7 @@ MAX_SELF_FILE_BYTES = 1 << 16
 
 
 class SlugMatch(Enum):
-    """The result of comparing the row slug in a self file's name with the project in its contents."""
+    """Whether the terminal name (slug) in an identity file's name matches the project in its contents."""
 
     AGREES = "agree"
     SUFFIXED = "suffixed"
@@ -40,7 +40,7 @@ class SlugMatch(Enum):
 
 
 class SelfFileAudit(NamedTuple):
-    """The audit result for one self file."""
+    """The result of checking that one identity (self) file names the right project."""
 
     key: str
     """The row id in the file name; empty if there is none."""
@@ -52,7 +52,7 @@ class SelfFileAudit(NamedTuple):
 
 
 class SelfFileContents(NamedTuple):
-    """The contents of a self file. Legacy formats lack `root`, or both `repo` and `root`."""
+    """The contents of a session's identity (self) file. Legacy formats lack `root`, or both `repo` and `root`."""
 
     handle: str
     repo: str
@@ -60,14 +60,17 @@ class SelfFileContents(NamedTuple):
 
 
 def parse_self_file(data: bytes) -> SelfFileContents:
-    """Parse a self file. If a key appears twice, the first line wins."""
+    """Parse a session's identity (self) file. If a key appears twice, the first line wins."""
     handle, *lines = data.decode("utf-8", "replace").split("\n")
     fields = {key: value for key, separator, value in (line.partition("=") for line in reversed(lines)) if separator}
     return SelfFileContents(handle, fields.get("repo", ""), fields.get("root", ""))
 
 
 def is_damaged(data: bytes) -> bool:
-    """Return whether a self file lacks a root without being in a legacy format (a handle, optionally with `repo=`)."""
+    """Return whether an identity (self) file lacks its project root, yet is not in a legacy format.
+
+    The legacy formats are a handle alone, or a handle with `repo=`.
+    """
     claim = parse_self_file(data)
     lines = data.removesuffix(b"\n").count(b"\n") + 1
     return not claim.root.startswith("/") and lines > (2 if claim.repo else 1)
@@ -96,7 +99,7 @@ def read_recorded_owner(home: CommHome, environ: Mapping[str, str], handle: str)
 
 
 def record_owner(home: CommHome, environ: Mapping[str, str], handle: str, root: str) -> None:
-    """Record which project owns a handle. Write errors are ignored."""
+    """Record which project owns an address (handle). Write errors are ignored."""
     path = _owner_file(environ, handle)
     with suppress(OSError):
         paths.make_folder(home.disk, os.path.dirname(path))
@@ -110,7 +113,7 @@ def _owner_file(environ: Mapping[str, str], handle: str) -> str:
 
 
 def audit_self_files(home: CommHome) -> list[SelfFileAudit]:
-    """Audit every self file in the comm home, in file name order. Raises OSError if one cannot be read."""
+    """Check that each identity (self) file names the right project, in name order. Raises OSError on a read error."""
     try:
         files = sorted(home.disk.listdir(home.self_folder))
     except FileNotFoundError:

@@ -1,4 +1,4 @@
-"""Spawns a row for a project, and despawns one.
+"""Starts (spawns) an agent terminal, called a row, for a project, and stops (despawns) one.
 
 A row is named after its repository, not its task (NAM-01). A root has at most one workspace (NAM-15), and a handle that
 is still in the registry is not reused (NAM-17). A process whose identity was refused cannot start or stop rows
@@ -53,7 +53,7 @@ class SpawnRequest(NamedTuple):
 
 
 class RowCommandSuccess(NamedTuple):
-    """A successful spawn, despawn or probe."""
+    """The result of a `spawn`, `despawn` or `probe` command that succeeded."""
 
     message: str
     notes: tuple[str, ...] = ()
@@ -74,7 +74,7 @@ class RowCommandFailure(NamedTuple):
 def spawn(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, request: SpawnRequest
 ) -> RowCommandSuccess | RowCommandFailure:
-    """Create a row for the project in a folder, and wait until it is ready.
+    """Create an agent terminal (row) for the project in a folder, and wait until it is ready.
 
     Raises UsageError if a timeout environment variable is invalid.
     """
@@ -127,7 +127,7 @@ def _wait_and_deliver_task(
     non_user_reason: str,
     timeout: float,
 ) -> RowCommandSuccess | RowCommandFailure:
-    """Wait for a new row and deliver its task. `non_user_reason` is set if this process may not send prompts."""
+    """Wait for a new agent and deliver its task. `non_user_reason` is set if this process may not send prompts."""
     notes = daemon.notes
     has_task = bool(request.task.strip()) and request.agent != catalog.SHELL.key
     if has_task and not non_user_reason:
@@ -180,7 +180,7 @@ def _resolve_agent_arguments(
 
 
 def ended_handles(home: CommHome, environ: Mapping[str, str], snapshot: Registry, project: Project) -> set[str]:
-    """Return a project's handles whose agent ran in another terminal and has exited. New agents do not reuse them."""
+    """Return a project's addresses whose agent ran in another terminal and has exited. New agents do not reuse them."""
     links = handle_links.read_links(home, environ, snapshot.agents)
     return {
         name for name, link in links.items() if link.gone and (snapshot.entry(name) or {}).get("root") == project.root
@@ -196,7 +196,7 @@ def despawn(
     *,
     listed_row: Callable[[], str] = str,
 ) -> RowCommandSuccess | RowCommandFailure:
-    """Stop the row with the given handle, id, slug or label, and remove its registry entry.
+    """Stop the agent terminal (row) with the given address, id, slug or label, and remove its registry entry.
 
     If `target` matches none of those, `listed_row` supplies the id of the row that the dashboard lists by that name.
     """
@@ -227,7 +227,7 @@ def despawn(
 
 
 def missing_identity_error(script: str, context: SessionIdentity) -> str:
-    """Return an error message if this process has no identity and so may not act on rows; otherwise empty."""
+    """Return an error message if this process has no identity, and so may not control agent terminals; else ""."""
     if context.refusal:
         return f"{script}: {context.refusal}"
     if context.name:
@@ -236,15 +236,16 @@ def missing_identity_error(script: str, context: SessionIdentity) -> str:
 
 
 def _row_permission_error(script: str, context: SessionIdentity) -> str:
-    """Return why this process may not start or stop rows; empty if it may. A plain shell needs no handle for this."""
+    """Return why this process may not start or stop agent terminals; empty if it may. Plain shells need no address."""
     needs_handle = context.row and not context.row.endswith(rows.SIDE_SHELL_SUFFIX)
     return missing_identity_error(script, context) if context.refusal or needs_handle else ""
 
 
 def row_label_error(label: str, repo: str) -> str:
-    """Return why `label` is invalid for a row of `repo`; empty if valid. An empty label means the repository's name.
+    """Return why `label` is invalid for an agent terminal (row) of `repo`; empty if it is valid.
 
-    A label named after a task would not sort with the repository's other rows, so it is refused (NAM-02).
+    An empty label means the repository's name. A label named after a task would not sort with the repository's other
+    rows, so it is refused (NAM-02).
     """
     if not label or names.slugify(label) == names.slugify(repo):
         return ""
@@ -252,7 +253,7 @@ def row_label_error(label: str, repo: str) -> str:
 
 
 def handle_reuse_error(snapshot: Registry, handle: str) -> str:
-    """Return why a new row may not use `handle`; empty if it may. A handle with a registry entry is never reused."""
+    """Return why a new agent may not use the address `handle`; empty if it may. A registered one is never reused."""
     if not handle:
         return "REFUSING: every derived handle is held by another project; nothing was spawned"
     if snapshot.entry(handle) is None:
@@ -264,7 +265,7 @@ def handle_reuse_error(snapshot: Registry, handle: str) -> str:
 
 
 class SpawnPlan(NamedTuple):
-    """The validated project, handle and label of a row that is about to be created."""
+    """The validated project, address and label of an agent terminal (row) that is about to be created."""
 
     project: Project
     host: str
@@ -305,7 +306,7 @@ def _plan_row(
     request: SpawnRequest,
     ended: set[str],
 ) -> SpawnPlan | RowCommandFailure:
-    """Choose the new row's handle and label, or fail if they conflict with existing rows or the registry."""
+    """Choose a new agent terminal's address and label, or fail if they clash with other terminals or the registry."""
     project = owners.project
     host = rows.query_daemon_host(daemon)
     if isinstance(host, RowRequestFailure):
@@ -366,7 +367,7 @@ def _format_duplicate_row_error(project: Project, row: ListedRow) -> str:
 
 
 def preregister_row(home: CommHome, plan: SpawnPlan, row: str, agent: str) -> tuple[str, ...]:
-    """Add a registry entry for a new row before its agent joins. An existing entry is left alone.
+    """Add a registry entry for a new agent before it registers itself. An existing entry is left alone.
 
     `last_seen` stays empty: the session is not live until it or its daemon says so.
     """
@@ -414,7 +415,7 @@ def _spawn_failure(failure: RowRequestFailure, notes: tuple[str, ...] = ()) -> R
 
 
 def _find_target_row(existing_rows: list[ListedRow], target: str) -> ListedRow | RowRequestFailure:
-    """Find the single row that `target` names, trying it as a handle, then as an id, then as a slug or label."""
+    """Find the one agent terminal (row) that `target` names: by address, then by id, then by slug or label."""
     handle = user_input.parse_handle(target)
     matches = [row for row in existing_rows if row.handle == handle]
     if not target.startswith("@") and not matches:

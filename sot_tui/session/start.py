@@ -33,7 +33,7 @@ class SessionStartResult(NamedTuple):
 def start_session(
     home: CommHome, environ: Mapping[str, str], cwd: str, expertise: Sequence[str] = ()
 ) -> SessionStartResult:
-    """Join at session start. Errors are returned in the result, so that they never stop the session from starting."""
+    """Register a starting session in sot-comm. Errors are returned, not raised, so they never stop it from starting."""
     try:
         return _try_start_session(home, environ, cwd, expertise)
     except SotError as error:
@@ -63,7 +63,10 @@ def _try_start_session(
 
 
 def _is_self_file_taken(context: SessionIdentity) -> bool:
-    """Return whether the self file names another project's identity. Handles held by a row are treated separately."""
+    """Return whether the identity (self) file belongs to another project.
+
+    An address that an agent terminal (row) holds is treated separately.
+    """
     return (
         bool(context.self_file.handle) and not context.name and not context.held_by_row and not context.taken_by_project
     )

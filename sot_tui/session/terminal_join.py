@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 def auto_join(home: CommHome, environ: Mapping[str, str], cwd: str) -> tuple[str, ...]:
-    """Join if the session has no address; return lines for stderr. Raises SotError and OSError."""
+    """Give the session an address if it has none. Returns lines for stderr; raises SotError and OSError."""
     if environ.get("CLAUDE_CODE_SESSION_ATTENDED") != "1":
         return ()
     context = identity.resolve_identity(home, environ, cwd)
@@ -36,7 +36,7 @@ def auto_join(home: CommHome, environ: Mapping[str, str], cwd: str) -> tuple[str
 
 
 def auto_leave(home: CommHome, environ: Mapping[str, str], cwd: str) -> None:
-    """Release the handle that `auto_join` took. Unread mail is kept for the project's next session."""
+    """Release the address that `auto_join` registered. Unread mail is kept for the project's next session."""
     if terminal_self_files.find_private_self_file(home, environ, names.declared_host(environ, home.procs)):
         context = identity.resolve_identity(home, environ, cwd)
         is_own_slot = context.self_file.path == terminal_self_files.agent_self_file(home, environ, context.host)
@@ -60,7 +60,7 @@ def extend_path(home: CommHome, environ: Mapping[str, str]) -> None:
 
 
 def _has_address(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> bool:
-    """Return whether the user joined from this project's shell, and no other running agent uses that handle."""
+    """Return whether the user registered an address from this project's shell, and no other running agent uses it."""
     is_joined = (
         isinstance(context.registry_snapshot, registry.Registry)
         and context.registry_snapshot.entry(context.name) is not None

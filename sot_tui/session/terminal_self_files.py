@@ -1,4 +1,4 @@
-"""Private self files for sessions in plain terminals, for when the protocol's one shared file is not enough.
+"""Private identity files (self files) for sessions in plain terminals, when the one shared file is not enough.
 
 A file named after a process expires with that process. A project's file persists, like the shared one (decision 0058).
 """
@@ -28,17 +28,17 @@ _AGENT_PID_VARIABLE = "CLAUDE_PID"
 
 
 def terminals_folder(environ: Mapping[str, str], host: str) -> str:
-    """Return this machine's folder of private self files. Several machines may share a state root."""
+    """Return this machine's folder of private identity (self) files. Several machines may share a state root."""
     return f"{paths.tui_state_folder(environ)}/terminals/{names.sanitize_name(host, 64)}"
 
 
 def threads_folder(environ: Mapping[str, str]) -> str:
-    """Return the folder with the self files of the threads on Codex's shared server."""
+    """Return the folder with the identity (self) files of the threads on Codex's shared server."""
     return f"{paths.tui_state_folder(environ)}/threads"
 
 
 def agent_self_file(home: CommHome, environ: Mapping[str, str], host: str) -> str:
-    """Return the self file path for the agent that runs this process; empty if there is no such agent."""
+    """Return the identity (self) file path of the agent that runs this process; empty if no agent does."""
     pid, variable = handle_links.find_ancestor_agent(home.procs.pid())
     claude = environ.get(_AGENT_PID_VARIABLE, "") if variable == catalog.DEFAULT.session_variable else ""
     name = _process_key(home, claude) or _process_key(home, str(pid))
@@ -46,23 +46,23 @@ def agent_self_file(home: CommHome, environ: Mapping[str, str], host: str) -> st
 
 
 def is_under_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
-    """Return whether an agent runs this process, even one whose unknown start time means it has no self file."""
+    """Return whether an agent runs this process, even one with no identity file because its start time is unknown."""
     return _AGENT_PID_VARIABLE in environ or bool(handle_links.find_ancestor_agent(home.procs.pid())[0])
 
 
 def terminal_self_file(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
-    """Return the self file path for this terminal and a project; empty if the terminal is unknown."""
+    """Return the identity (self) file path for this terminal and a project; empty if the terminal is unknown."""
     name = _process_key(home, str(os.getsid(0)))
     return name and f"{terminals_folder(environ, host)}/{name}-{_project_key(home, root)}.txt"
 
 
 def project_self_file(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
-    """Return the path that stores a project's identity while another project has the shared self file."""
+    """Return the path that stores a project's identity while another project is using the shared identity file."""
     return f"{terminals_folder(environ, host)}/project-{_project_key(home, root)}.txt"
 
 
 def find_private_self_file(home: CommHome, environ: Mapping[str, str], host: str, root: str = "") -> str:
-    """Return the existing self file of the parent agent, or else of this terminal and project; empty if neither."""
+    """Return the existing identity file of the parent agent, or else of this terminal and project; empty if neither."""
     files = _list_files(home, environ, host)
     if not any(name[0].isdecimal() and name.endswith(".txt") for name in files):
         return ""

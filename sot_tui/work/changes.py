@@ -210,7 +210,7 @@ def _parse_status(status: bytes) -> Iterator[tuple[str, str, str]]:
 
 
 def _classify_entries(top: str, entries: list[tuple[str, str, str]]) -> tuple[set[str], list[str], list[ChangedFile]]:
-    """Split status entries into paths to remove from the index, paths to add, and files that are only listed."""
+    """Split `git status` entries into paths to remove from the index, paths to add, and files to list but not store."""
     removed: set[str] = set()
     to_add: list[str] = []
     omitted, bytes_left = [], MAX_TOTAL_BYTES

@@ -22,7 +22,7 @@ _CONTEXT_LINES, _MAX_WORDS = 3, 200
 
 
 class DiffLine(NamedTuple):
-    """One line of a diff, or a fold that hides unchanged lines. A fold has the numbers of its first hidden line."""
+    """One line of a diff, or a placeholder (fold) for hidden unchanged lines, numbered like the first of them."""
 
     sign: str
     text: str = ""
@@ -79,7 +79,7 @@ def _parse_patch(patch: str) -> list[DiffLine]:
 
 
 def expand_fold(fold: DiffLine, lines: list[str]) -> list[DiffLine]:
-    """Return the diff lines that a fold hides, given the lines of the new file."""
+    """Return the unchanged lines hidden behind a collapsed part of a diff, given the lines of the new file."""
     hidden = lines[fold.new - 1 :][: fold.hidden_count or None]
     return [
         DiffLine(SAME, text.removesuffix("\r"), fold.old + index, fold.new + index) for index, text in enumerate(hidden)

@@ -37,7 +37,7 @@ def is_installed() -> bool:
 
 
 def run(folder: str, *args: str, timeout: float = TIMEOUT_S) -> GitResult:
-    """Run gh in `folder`. The result's `error` is one of the messages above, or else the first line of gh's stderr."""
+    """Run gh in `folder`. On failure, `error` is one of this module's standard messages, or gh's first stderr line."""
     if not is_installed():
         return GitResult(ok=False, out=b"", error=MISSING)
     try:

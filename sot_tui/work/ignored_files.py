@@ -26,7 +26,10 @@ _MAX_LISTED_FILES = 3
 
 
 def copy_included_files(source: str, top: str) -> tuple[str, ...]:
-    """Copy the files that `.worktreeinclude` lists, and that the new worktree ignores, into it. Return any errors."""
+    """Copy the git-ignored files that `.worktreeinclude` lists into a new worktree. Return any errors.
+
+    Only files that the new worktree ignores are copied.
+    """
     import shutil  # noqa: PLC0415  (slow to import)
 
     if not os.path.isfile(f"{source}/{INCLUDE_FILE}"):

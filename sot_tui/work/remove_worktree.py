@@ -46,7 +46,7 @@ def read_removal_state(
 def find_hidden_blocker(path: str, ending: Collection[str] = ()) -> str:
     """Return a reason to keep a worktree that neither `git status` nor the registry shows, or "".
 
-    Processes of the `ending` rows are ignored.
+    Processes in the agent terminals listed in `ending` are ignored.
     """
     hidden = git.count_hidden_files(path)
     if hidden is None:

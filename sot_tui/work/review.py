@@ -65,7 +65,7 @@ class LastReviewed(NamedTuple):
 
 
 class ReviewDiff(NamedTuple):
-    """The changed files and diff lines of one review view."""
+    """The changed files and diff lines that one view of a code review shows."""
 
     snapshot: GitSnapshot
     old: str
@@ -84,7 +84,7 @@ def new_comment(path: str, rows: Sequence[diff.DiffLine]) -> ReviewComment:
 
 
 def find_comment_anchor(comment: ReviewComment, rows: Sequence[diff.DiffLine]) -> int | None:
-    """Return the index of the diff line to show a comment under: the nearest that matches its last quoted line."""
+    """Return the index of the diff line under which to show a comment: the nearest match for its last quoted line."""
     last = comment.quote.rpartition("\n")[2]
     signs = (diff.REMOVED,) if last.startswith(diff.REMOVED) else (diff.ADDED, diff.SAME)
     matches = [index for index, row in enumerate(rows) if row.text[:500] == last[1:] and row.sign in signs]

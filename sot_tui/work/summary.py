@@ -58,7 +58,7 @@ def describe_pull_request(
 
 
 def format_age(at: float, now: float) -> str:
-    """Format the age of a timestamp in whole minutes at best, so that an idle screen does not keep changing."""
+    """Format a timestamp's age no more precisely than in minutes, so that an idle screen does not keep changing."""
     return f"{format_duration(now - at)} ago" if now - at >= 60 else "just now"
 
 

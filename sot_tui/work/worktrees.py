@@ -100,7 +100,7 @@ class WorktreeState(NamedTuple):
 
 
 def is_shortname(text: str) -> bool:
-    """Return whether `text` is valid as a worktree name, a branch name and part of a handle."""
+    """Return whether `text` is valid as a worktree name, a branch name and part of an agent's address."""
     return bool(_SHORTNAME.fullmatch(text)) and ".." not in text and not text.endswith((".", ".lock"))
 
 
@@ -115,7 +115,7 @@ def branch_name(shortname: str) -> str:
 
 
 def worktree_shortname(main: str, tree: Worktree) -> str:
-    """Return a worktree's short name if its path and branch follow NAM-08, otherwise ""."""
+    """Return `<name>` for a worktree at `<repo>-wt-<name>` on the branch `wt/<name>` (NAM-08), otherwise ""."""
     name = tree.branch.removeprefix(BRANCH_PREFIX) if tree.branch.startswith(BRANCH_PREFIX) else ""
     return (
         name
@@ -175,14 +175,14 @@ def format_origin(origin: WorktreeOrigin) -> str:
 
 
 def parse_origin(text: str) -> WorktreeOrigin | None:
-    """Parse a worktree's origin file. Return None if it is incomplete."""
+    """Parse the file that records the branch and commit that a worktree was created from. None if it is incomplete."""
     fields = dict(line.partition("=")[::2] for line in text.splitlines())
     start = fields.get("start", "")
     return WorktreeOrigin(fields["base"], start) if "base" in fields and start and text.endswith("\n") else None
 
 
 def handles_joined_from(sessions: Registry, path: str) -> tuple[str, ...]:
-    """Return the handles of the sessions that joined from the folder `path`."""
+    """Return the addresses of the agent sessions that registered from the folder `path`."""
     root = os.fsencode(os.path.realpath(path)).decode("utf-8", "replace")
     return tuple(handle for handle in sessions.agents if (sessions.entry(handle) or {}).get("root") == root)
 

@@ -154,7 +154,7 @@ def find_keep_reason(
 ) -> str:
     """Return why `worktree-clean` would keep a worktree, or "".
 
-    With `ending`, assume that the merge is done and that those occupants have ended.
+    With `ending`, assume that the merge is done and that the agents and shells it lists have exited.
     """
     if all(tree.path != other.path for other in repo.linked):
         return "it is the project's main folder"

@@ -29,7 +29,7 @@ _MAX_BODY_CHARS = 30_000
 
 
 class MergeContext(NamedTuple):
-    """The comm home and callbacks that the dashboard or the CLI supplies to a merge. Each may raise SotError."""
+    """The messaging folder and callbacks that the dashboard or the CLI supplies to a merge. Each may raise SotError."""
 
     home: CommHome
     list_occupants: Callable[[], Sequence[FolderOccupant]]
