@@ -180,7 +180,10 @@ def _dispatch_command(args: list[str]) -> int:
 
 
 def _upgrade_daemon() -> str | None:
-    """Replace an older daemon, and return a message for the user. The usual case costs one small read."""
+    """Replace a running daemon of an older version, and return a message for the user.
+
+    Usually there is nothing to replace, and the check costs one small file read.
+    """
     if os.environ.get("SOT_WORKSPACE_ID"):
         return None
     from sot_tui.base import about, paths

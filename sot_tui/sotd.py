@@ -229,7 +229,10 @@ def _run_stdio_bridge(extra: list[str], values: dict[str, str]) -> int:
 
 
 def _bridge_socket_path(values: dict[str, str]) -> str:
-    """Return the socket path to bridge to. Raises UsageError if the host or endpoint is invalid or not local."""
+    """Return the path of the local daemon socket that the stdio bridge connects to.
+
+    Raises UsageError if the host or endpoint is invalid or not local.
+    """
     if "--host" in values:
         host = values["--host"]
         if not topology.PLAIN_NAME.fullmatch(host):
@@ -247,7 +250,10 @@ def _bridge_socket_path(values: dict[str, str]) -> str:
 
 
 def _find_hub_endpoint() -> str:
-    """Return this machine's endpoint for the hub. Raises SotError if the topology does not provide one."""
+    """Return the endpoint at which this machine reaches the hub, the daemon that relays between machines.
+
+    Raises SotError if the configured topology does not provide one.
+    """
     home = current_home()
     route = endpoints.read_route_to_hub(home, os.environ, names.declared_host(os.environ, home.procs))
     if isinstance(route, topology.NoRoute):

@@ -1,1 +1,1 @@
-"""Phone notifications: the notify control protocol, from an agent's hook to the push that is sent."""
+"""Phone notifications: turns events from agents' hooks into pushes (the notify control protocol)."""

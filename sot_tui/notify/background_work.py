@@ -22,7 +22,10 @@ _MAX_FILE_BYTES = 1 << 16
 
 
 def has_background_work(home: CommHome, path: str, payload: NotifyHookPayload) -> bool:
-    """Return whether the background tasks in a Stop payload still count as work. `path` is the session's file."""
+    """Return whether a finished turn's background tasks are still running, so that its push should wait.
+
+    The tasks come from the Stop hook's payload. `path` is the file that records when each was first seen.
+    """
     now = home.clock.now()
     file = JsonFile(home.disk, path, _MAX_FILE_BYTES)
     first_seen = file.fields_or_empty()

@@ -1,8 +1,8 @@
-"""Deduplicates completion events, so that each finished turn is pushed once.
+"""Deduplicates turn-finished (completion) events, so that each finished turn is pushed once.
 
-A claim is identified by harness, session, kind and completion (NCL-02). It lasts 24 hours (NCL-05), and a duplicate
-does not renew it (NCL-06). Up to 10,000 are kept (NCL-07). A job whose send finally fails releases only its own claim
-(NCL-09). Claims are kept in memory, so a restart forgets them (NCL-11).
+The first event for a turn records a claim, identified by harness, session, kind and completion id (NCL-02). It lasts 24
+hours (NCL-05), and a duplicate does not renew it (NCL-06). Up to 10,000 are kept (NCL-07). A job whose send finally
+fails releases only its own claim (NCL-09). Claims are kept in memory, so a restart forgets them (NCL-11).
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ class CompletionClaims:
             return len(self._claims)
 
     def claim(self, key: CompletionKey) -> int | None:
-        """Claim a completion and return a token for `release`. Return None if it is already claimed."""
+        """Mark a finished turn as being pushed, and return a token for `release`; None if it is a duplicate."""
         with self._lock:
             now = self._clock.monotonic()
             for old in _expired_keys(self._claims, now):
@@ -69,7 +69,7 @@ class CompletionClaims:
             return self._last_token
 
     def release(self, key: CompletionKey, token: int) -> None:
-        """Release a claim so that a later event can retry. Does nothing if the token does not match."""
+        """Forget a claimed turn, so that a later event can retry its push. Does nothing if the token does not match."""
         with self._lock:
             claim = self._claims.get(key)
             if claim is not None and claim.token == token:

@@ -54,7 +54,7 @@ _SECRET_PREFIXES = ("STEWARD_NTFY_", "LISTEN_")
 
 
 class ComposerConfig(NamedTuple):
-    """The helper program and the language model that it should use."""
+    """Which external program summarises finished turns, and which language model it should use."""
 
     program: str
     provider: str
@@ -63,7 +63,7 @@ class ComposerConfig(NamedTuple):
 
 
 class ComposeResult(NamedTuple):
-    """The push body that the helper generated, or an error."""
+    """The push body that the summary program generated, or an error."""
 
     body: str = ""
     label: str = ""
@@ -72,7 +72,7 @@ class ComposeResult(NamedTuple):
 
 
 def read_composer_config(environ: Mapping[str, str]) -> ComposerConfig | None:
-    """Read the helper's settings from the environment, with defaults. Return None if any is invalid."""
+    """Read the summary program's settings from the environment, with defaults. Return None if any is invalid."""
     program = environ.get("STEWARD_HELPER_BIN", "steward-pi-helper")
     provider = environ.get("STEWARD_MODEL_PROVIDER", "openai-codex")
     name = environ.get("STEWARD_MODEL_ID", "gpt-5.6-luna")
@@ -88,9 +88,9 @@ def read_composer_config(environ: Mapping[str, str]) -> ComposerConfig | None:
 def encode_request(
     model: ComposerConfig, event: NotifyEvent, label: str = "", *, refresh: bool = False
 ) -> bytes | None:
-    """Encode the JSON line for the helper's stdin. Return None if the text is invalid or too long.
+    """Encode the JSON line for the summary program's stdin. Return None if the text is invalid or too long.
 
-    `label` is the session's current label.
+    `label` is the session's current label (its push title).
     """
     try:
         event.user.encode("utf-8")
@@ -112,9 +112,10 @@ def encode_request(
 
 
 def parse_response(data: bytes, status: int, label: str = "", *, refresh: bool = False) -> ComposeResult:
-    """Parse the helper's output and exit status. Anything unexpected becomes an error result.
+    """Parse the summary program's output and exit status. Anything unexpected becomes an error result.
 
-    A label is allowed only if `refresh` asked for one. It may then be omitted if the session already has a label.
+    The output may hold a new session label only if `refresh` asked for one. It may omit it if the session already has a
+    label.
     """
     fields = frames.parse_json_line(data, len(data))
     if fields is None or type(fields.get("version")) is not int or fields["version"] != 1:
@@ -140,9 +141,9 @@ def parse_response(data: bytes, status: int, label: str = "", *, refresh: bool =
 def make_text_generator(
     composer: SummaryComposer | None, labels: SessionLabelStore
 ) -> Callable[[NotifyEvent], GeneratedPushText]:
-    """Return a function that looks up an event's session label and generates its push body.
+    """Return a function that gives an event's push its title (the session label) and a generated summary.
 
-    `composer` is None if its settings are invalid. Only composed completions update the label store.
+    `composer` is None if its settings are invalid. Stored labels change only when a finished turn is summarised.
     """
 
     def generate_text(event: NotifyEvent) -> GeneratedPushText:
@@ -184,7 +185,7 @@ class SummaryComposer:
         self._is_canceled = False
 
     def cancel(self) -> None:
-        """Stop all running helpers and refuse to start new ones."""
+        """Stop every running summary process, and refuse to start new ones."""
         if not self._is_canceled:
             self._is_canceled = True
             os.close(self._cancel)
@@ -223,7 +224,7 @@ class SummaryComposer:
     def _communicate(
         self, process: subprocess.Popen[bytes], line: bytes, deadline: float
     ) -> ComposeResult | tuple[bytes, int]:
-        """Send the request line and return the helper's output and exit status, or an error result."""
+        """Send one request to the summary process. Return its output and exit status, or an error result."""
         assert process.stdin is not None  # noqa: S101  (both were opened as pipes)
         assert process.stdout is not None  # noqa: S101
         stdin_fd, stdout_fd = process.stdin.fileno(), process.stdout.fileno()
@@ -261,7 +262,10 @@ class SummaryComposer:
 
 
 def _write_available(descriptor: int, data: bytes) -> bytes:
-    """Write as much as possible and return the rest. A closed pipe is no error: the helper may have answered."""
+    """Write as many bytes as the pipe accepts, and return the rest.
+
+    A closed pipe is not an error, because the summary process may already have answered.
+    """
     try:
         return data[os.write(descriptor, data) :]
     except BrokenPipeError:

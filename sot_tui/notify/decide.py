@@ -60,7 +60,7 @@ def decide_push(event: NotifyEvent) -> PushDecision:
 
 
 def is_claimable(event: NotifyEvent) -> bool:
-    """Return whether the event is a completion that will be pushed and has the ids needed to deduplicate it."""
+    """Return whether the event is a finished turn that will be pushed and has the ids needed to deduplicate it."""
     has_ids = bool(event.session_id and event.completion_id)
     return has_ids and event.kind == events.COMPLETION and decide_push(event).outcome == SEND
 

@@ -1,4 +1,4 @@
-"""Follows the decision log like `tail -F`, and describes new entries for the user.
+"""Follows the log of push decisions like `tail -F`, and describes new entries for the user.
 
 Entries from before the first poll are skipped. The file is kept open, so a rotated log is read to its end before any
 later one. A truncated log is read from the start. If the log grows too fast, only the newest part is shown. Skipped
@@ -30,7 +30,7 @@ _MAX_FIELD_CHARS = 120
 
 
 class DecisionFeedEntry(NamedTuple):
-    """A decision log entry, described for the user."""
+    """A description, for the user, of why one push notification was or was not sent."""
 
     message: str
     good: bool
@@ -50,7 +50,7 @@ class _OpenLogFile(NamedTuple):
 
 
 class DecisionLogFollower:
-    """Reads the entries added to the decision log since the last poll. The caller must close it."""
+    """Reads the entries added to the log of push decisions since the last poll. The caller must close it."""
 
     def __init__(self, home: CommHome, state_dir: str) -> None:
         self._home = home
@@ -144,7 +144,7 @@ def _regular_file_identity(status: os.stat_result) -> tuple[int, int]:
 
 
 def parse_feed_entry(line: bytes) -> DecisionFeedEntry | None:
-    """Describe one log line for the user. Return None if it is not a valid decision."""
+    """Describe one line of the log of push decisions for the user. Return None if the line is invalid."""
     decision = decision_outcome.parse_decision(line)
     if decision is None:
         return None

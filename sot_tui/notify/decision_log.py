@@ -1,4 +1,4 @@
-"""The decision log: one JSON line per event, so that the user can see why a push was or was not sent.
+"""The log of push decisions: one JSON line per event, to show the user why a push was or was not sent.
 
 An entry holds validated metadata, ids, and outcomes from a fixed vocabulary. Secrets, prompts, hook payloads and error
 texts are left out (NFA-09). The text of the push is logged; the user's own text never is. Delivery continues if the log
@@ -58,7 +58,7 @@ class SendResult(NamedTuple):
 
     @property
     def cause(self) -> str:
-        """The category of a failure that only the user can fix; empty for any other."""
+        """The category of a failed send that only the user can fix, or "" for any other result."""
         return self.tls_error or _REFUSALS.get(self.status, "")
 
     @property
@@ -69,14 +69,14 @@ class SendResult(NamedTuple):
 
     @property
     def log_suffix(self) -> str:
-        """The text to append to the reason in the decision log."""
+        """The text that describes this result in the log of push decisions, after the decision's reason."""
         if self.delivered or self.postponed:
             return self.postponed
         return f"{CAUSE_PREFIX}{self.cause}{NOT_SENT}" if self.cause else NOT_SENT
 
 
 class DecisionLogEntry(NamedTuple):
-    """A push decision to be written to the decision log."""
+    """A log entry that records whether an event was pushed, and why."""
 
     outcome: str
     reason: str
@@ -89,7 +89,7 @@ class DecisionLogEntry(NamedTuple):
 
 
 def append(home: CommHome, state_dir: str, event: NotifyEvent, entry: DecisionLogEntry) -> bool:
-    """Append an entry to the decision log. Return whether that succeeded."""
+    """Append an entry to the log of push decisions. Return whether that succeeded."""
     line = _encode_entry(home, event, entry)
     path = f"{state_dir}/{FILE_NAME}"
     try:
@@ -140,7 +140,7 @@ def _encode_entry(home: CommHome, event: NotifyEvent, entry: DecisionLogEntry) -
 
 
 def _rotate_if_large(home: CommHome, path: str) -> None:
-    """Rotate the log if it is too large. One concurrent writer does so while the others keep writing."""
+    """Rotate the log file if it is too large. Only one process rotates it; the others keep writing."""
     try:
         if home.disk.stat(path).st_size <= ROTATE_BYTES:
             return

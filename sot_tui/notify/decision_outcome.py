@@ -1,4 +1,4 @@
-"""Parses lines of the decision log. Every reader of the log uses this module.
+"""Parses lines of the log of push decisions. Every reader of the log uses this module.
 
 The log names outcomes from a fixed vocabulary (NFA-09). A dry run is never reported as a push. Any process can write to
 the log, so invalid lines are ignored and all fields are untrusted.
@@ -32,7 +32,7 @@ class PushOutcome(Enum):
 
 
 class LoggedDecision(NamedTuple):
-    """A parsed entry of the decision log."""
+    """A parsed log entry that says whether an event was pushed, and why."""
 
     outcome: PushOutcome
     timestamp: str
@@ -46,7 +46,7 @@ class LoggedDecision(NamedTuple):
 
 
 def parse_decision(line: bytes) -> LoggedDecision | None:
-    """Parse a log line. Return None if it is not a decision, such as the tail of a partly read line."""
+    """Parse a line of the log of push decisions. Return None if it is invalid, such as a partly read line."""
     try:
         fields = jsonline.decode_object(line)
     except jsonline.StrictJsonError:

@@ -52,7 +52,7 @@ class DeliveryContext(NamedTuple):
 
 
 class ServerDelivery(NamedTuple):
-    """The delivery setup of a process that serves the notify socket."""
+    """Everything that a process serving the notify socket needs to turn events into pushes."""
 
     channel: DeliveryContext
     cancel: Callable[[], None] | None
@@ -69,7 +69,7 @@ def create_server_delivery(
     say: Callable[[str], None],
     warn: Callable[[str], None],
 ) -> ServerDelivery:
-    """Build the delivery setup for `notifyd` or the engine, including the composer and session labels."""
+    """Set up push delivery for `notifyd` or the engine, including generated summaries and session labels."""
     from sot_tui.notify import composer, labels  # noqa: PLC0415  (a hook's fallback needs neither)
 
     model = composer.read_composer_config(environ)

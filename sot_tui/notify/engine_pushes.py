@@ -1,8 +1,9 @@
-"""Pushes that the engine originates: mail to the user, a stuck registry lock, and `unhooked_needs`.
+"""Push notifications that the daemon's engine sends itself, rather than for an agent's hook.
 
-These never pass through the notify socket, which is only for hooks. This module decides which inbox lines are new and
-words their pushes. Each push has a key that is recorded in a stored ledger, so nothing is pushed twice after a restart
-or hand-over. Mail from before the first start is not pushed. All functions are pure.
+They report mail to the user, a stuck registry lock, and waiting agents that no hook reports (`unhooked_needs`). They
+never pass through the notify socket, which is only for hooks. This module decides which inbox lines are new and words
+their pushes. Each push has a key that is recorded in a stored ledger, so nothing is pushed twice after a restart or
+hand-over. Mail from before the first start is not pushed. All functions are pure.
 """
 
 from __future__ import annotations
@@ -94,7 +95,7 @@ class QueuedPush(NamedTuple):
 
     @property
     def notice(self) -> PushNotification:
-        """This push in the form that the sender accepts."""
+        """This queued push as the `PushNotification` that `PushSender` sends."""
         return PushNotification(self.title, self.body, {NEED: BLOCKED, FINISHED: DONE}.get(self.about, INFO))
 
 
@@ -113,7 +114,7 @@ class PushLedger(NamedTuple):
 def find_unseen_lines(
     seen: Sequence[InboxLineMark], lines: Sequence[ScannedInboxLine]
 ) -> list[ScannedInboxLine] | None:
-    """Return the lines after the newest one seen before, or None if none of the seen lines is still present."""
+    """Return the inbox lines added since the last read, or None if no previously read line is still present."""
     present = {line.at for line in lines}
     last = max((mark.line for mark in seen if mark in present), default=0)
     if seen and not last:
@@ -129,7 +130,10 @@ def queue_mail_pushes(
     host: str,
     now: float,
 ) -> PushLedger:
-    """Return the ledger with pushes queued for new unread mail. The first scan of an inbox queues nothing."""
+    """Return the ledger with a push queued for new unread mail.
+
+    Mail that is already there when an inbox is read for the first time is not pushed.
+    """
     mail = {**ledger.mail, handle: tuple(marks[-MAX_MARKS:])}
     if handle not in ledger.mail:
         return ledger._replace(mail=mail)
@@ -142,7 +146,7 @@ def queue_mail_pushes(
 def queue_stuck_lock_push(
     ledger: PushLedger, lock: LockState, host: str, now: float, wedged_s: float = WEDGED_SECS
 ) -> PushLedger:
-    """Return the ledger with a push queued if the registry lock is stuck. Each stuck lock is pushed once."""
+    """Return the ledger with a push queued if the agent registry's lock is stuck. Each stuck lock is pushed once."""
     if lock.phase is LockPhase.FREE:
         return ledger._replace(lock="")
     key = f"{lock.phase.name}:{lock.record}"
@@ -165,7 +169,10 @@ def queue_stuck_lock_push(
 
 
 def queue_need_pushes(ledger: PushLedger, pushes: Iterable[QueuedPush], closed: set[str]) -> PushLedger:
-    """Return the ledger with the unseen `pushes` queued and the `closed` needs forgotten."""
+    """Return the ledger with pushes about waiting agents queued, skipping any that were queued before.
+
+    The keys in `closed` are forgotten, so that they can be pushed again.
+    """
     new = [push for push in pushes if push.key not in ledger.needs]
     needs = (*(key for key in ledger.needs if key not in closed), *(push.key for push in new))[-MAX_NEEDS:]
     return ledger._replace(needs=needs, waiting=(*ledger.waiting, *new)[-MAX_QUEUED:])
@@ -174,7 +181,10 @@ def queue_need_pushes(ledger: PushLedger, pushes: Iterable[QueuedPush], closed: 
 def record_pushed_dialogs(
     ledger: PushLedger, dialogs: Iterable[tuple[str, str, bool]], *, has_buttons: bool
 ) -> PushLedger:
-    """Return the ledger with both keys of a dialog recorded if it was pushed under either, or with buttons."""
+    """Return the ledger with already pushed dialogs recorded, so that none is pushed twice.
+
+    A dialog has two keys. Both are recorded if either is known, or if the dialog is due and is pushed with buttons.
+    """
     known = ledger.needs
     for *keys, is_due in dialogs:
         if (has_buttons and is_due) or any(key in known for key in keys):
@@ -217,7 +227,7 @@ def drop_interrupted_pushes(ledger: PushLedger) -> tuple[PushLedger, int]:
 
 
 def make_log_event(about: str, key: str) -> NotifyEvent:
-    """Build a placeholder event, used only to write an engine push to the decision log."""
+    """Build a placeholder hook event, so that a push from the engine can be logged like any other."""
     return events.NotifyEvent(1, HARNESS, "", events.IGNORED, about, "", key, "", "", "", "", "", "", goal_active=False)
 
 

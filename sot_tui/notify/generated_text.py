@@ -1,4 +1,4 @@
-"""Validates the push bodies and session labels that the composer's helper generates.
+"""Validates the push bodies and session labels that the external summary program generates.
 
 Generated text never affects whether or how urgently we push (NFA-07). It is accepted only if it is one line that is
 safe to show: no control characters, bidirectional overrides, or Markdown that a phone would show raw. Bodies and labels

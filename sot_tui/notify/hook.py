@@ -64,7 +64,10 @@ class NotifyHookPayload(NamedTuple):
 
 
 def validate_harness(name: str) -> str:
-    """Return the harness name from the command line, which may be empty. Raises InvalidHookPayload if unknown."""
+    """Return the name of the agent program (harness) given on the command line, which may be empty.
+
+    Raises InvalidHookPayload if the name is unknown.
+    """
     if name and name not in HARNESSES:
         raise InvalidHookPayload("unknown harness")
     return name

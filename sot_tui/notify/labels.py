@@ -61,7 +61,7 @@ class LabelRecord(NamedTuple):
 
 
 class LabelUpdatePlan(NamedTuple):
-    """A session's current label, and whether to ask the composer for a new one."""
+    """A session's current label (its push title), and whether to generate a new one."""
 
     label: str = ""
     refresh: bool = False
@@ -99,7 +99,10 @@ def read_label_record(home: CommHome, state_dir: str, harness: str, session: str
 
 
 class SessionLabelStore:
-    """The daemon's store of session labels. Call `begin_update` before composing and `finish_update` after."""
+    """Stores each session's label (its push title).
+
+    Call `begin_update` before generating a turn's summary, and `finish_update` afterwards.
+    """
 
     def __init__(self, home: CommHome, state_dir: str) -> None:
         self._home = home
@@ -115,9 +118,9 @@ class SessionLabelStore:
         return record.label if record else ""
 
     def begin_update(self, event: NotifyEvent) -> LabelUpdatePlan:
-        """Count a completion and decide whether its session needs a new label. Raises LabelsUnavailable.
+        """Count a finished turn, and decide whether its session needs a new label. Raises LabelsUnavailable.
 
-        A repeat of the latest completion is not counted and requests no label.
+        A repeat of the latest turn is not counted and requests no label.
         """
         with self._lock:
             previous = read_label_record(self._home, self._state_dir, event.harness, event.session_id)
@@ -155,7 +158,7 @@ class SessionLabelStore:
     def finish_update(self, plan: LabelUpdatePlan, label: str) -> str:
         """Store and return the new label, or the current one if `label` is empty. Raises LabelsUnavailable.
 
-        Nothing is written if a later completion has begun its own update in the meantime.
+        Nothing is written if a later turn has begun its own update in the meantime.
         """
         label = label or plan.label
         planned = plan.record

@@ -35,7 +35,7 @@ _PUSH_OUTCOMES = frozenset({PushOutcome.SENT, PushOutcome.FAILED, PushOutcome.HE
 
 
 class LastPushResult(NamedTuple):
-    """The result of the most recent push, from the decision log."""
+    """The result of the most recent push notification, as read from the log of push decisions."""
 
     at: str
     """The timestamp as written in the log. Untrusted text, like `reason`."""

@@ -29,7 +29,7 @@ class GeneratedPushText(NamedTuple):
 def build_notification(
     event: events.NotifyEvent, urgency: str, workspace: str, host: str, label: str = "", composed: str = ""
 ) -> PushNotification:
-    """Build the push for an event. `label` names the session, and `composed` is a generated body."""
+    """Build the push notification for an event. `label` names the session; `composed` is a generated summary."""
     location = host if event.notification_type == events.NEEDS_INPUT else workspace or host
     return PushNotification(f"{label or project_name(event.cwd)} · {location}", _build_body(event, composed), urgency)
 

@@ -34,7 +34,7 @@ class RateLimitPause(NamedTuple):
         return self.until - now if 0 < self.until - now <= PAUSES[-1] else 0.0
 
     def after_refusal(self, now: float, retry_after: str) -> RateLimitPause:
-        """Return the next pause. Requests that were sent together count as one refusal."""
+        """Return the longer pause that follows another HTTP 429. Requests sent together count as one refusal."""
         refusals = max(1, min(self.refusals + (not self.seconds_left(now)), len(PAUSES)))
         seconds = max(PAUSES[refusals - 1], _parse_retry_after(retry_after, now), self.seconds_left(now))
         return RateLimitPause(now + min(seconds, PAUSES[-1]), refusals)
@@ -59,7 +59,7 @@ class RateLimitFile:
         self._path = f"{state_dir}/pause-{crc32(ascii(tuple(target)).encode()) & 0xFFFF:04x}.json"
 
     def read(self) -> RateLimitPause:
-        """Return the stored pause, or an empty one if the file is missing or invalid."""
+        """Return the stored rate limit pause, or an empty one if the file is missing or invalid."""
         with suppress(OSError, jsonline.StrictJsonError):
             match jsonline.decode_object(self._home.disk.read_up_to(self._path, 256)):
                 case {"version": 1, "until": float(until) | int(until), "refusals": int(refusals)}:
@@ -67,7 +67,7 @@ class RateLimitFile:
         return RateLimitPause()
 
     def write(self, pause: RateLimitPause) -> bool:
-        """Store a pause. Return whether that succeeded."""
+        """Save the rate limit pause for other processes to read. Return whether that succeeded."""
         disk, procs = self._home.disk, self._home.procs
         data = jsonline.encode({"version": 1, "until": pause.until, "refusals": pause.refusals}).encode()
         with suppress(OSError):

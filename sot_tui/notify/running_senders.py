@@ -1,4 +1,4 @@
-"""Records which topic each running sender uses, so that the user can see when it is out of date.
+"""Records which ntfy topic each push-sending process uses, to warn the user if one uses an old topic.
 
 A long-running engine or `notifyd` keeps the topic from the environment it was started in. Each writes a private file
 with a fingerprint of its topic and the path of its settings file. The fingerprint is a hash, so the address and token
@@ -27,7 +27,10 @@ _RECORD_BYTES = 1 << 16
 
 
 class TopicComparison(Enum):
-    """How a process's push topic compares with this environment's. `info` prints the value."""
+    """Whether a running process pushes to the same ntfy topic as the current environment would.
+
+    `info` prints the value.
+    """
 
     AS_HERE = "as here"
     NOWHERE = "nowhere"
@@ -68,7 +71,7 @@ def record_notifyd_target(
 
 
 def list_running_senders(home: CommHome, environ: Mapping[str, str]) -> tuple[SenderProcess, ...]:
-    """Return the running sender processes, each compared with this environment's topic and settings."""
+    """Return the running processes that send pushes, and whether each uses the current topic and settings."""
     files = (
         f"{paths.tui_state_folder(environ)}/{_ENGINE_FILE}",
         f"{settings.notify_state_dir(environ)}/{_NOTIFYD_FILE}",
@@ -100,7 +103,7 @@ def _write_sender_record(
 def _read_sender_record(
     home: CommHome, path: str, environ: Mapping[str, str], our_target: PushTarget | None
 ) -> SenderProcess | None:
-    """Read a sender's record. Return None if it is invalid or its process has exited."""
+    """Read the file in which a push-sending process recorded its topic; None if it is invalid or the process exited."""
     record = JsonFile(home.disk, path, _RECORD_BYTES).fields_or_empty()
     pid, texts = record.get("pid"), [record.get(name) for name in ("start", "what", "mark", "settings")]
     if type(pid) is not int or pid <= 0 or not all(isinstance(text, str) for text in texts):

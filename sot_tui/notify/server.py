@@ -223,7 +223,7 @@ class _IncomingRequest:
 
 
 class _AcceptedEvent(NamedTuple):
-    """An accepted event that awaits delivery, with its connection and its claim."""
+    """An acknowledged event that has yet to be pushed, with its connection and its deduplication claim."""
 
     since: float
     peer: socket.socket
@@ -233,7 +233,7 @@ class _AcceptedEvent(NamedTuple):
 
 
 class NotifyServer:
-    """Serves the notify socket until stopped. Each instance starts with no claims.
+    """Serves the notify socket until stopped. Each instance starts with an empty record of pushed turns.
 
     One thread reads and acknowledges every request, so even 200 simultaneous clients never wait for each other's
     pushes. Each accepted event is delivered in its own thread.
@@ -362,7 +362,7 @@ class NotifyServer:
             self._wakeup_writer.send(b"x")
 
     def _drain(self) -> None:
-        """Cancel the composer, then wait for accepted events to be delivered, up to the drain timeout."""
+        """Stop generating summaries, then wait for accepted events to be pushed, up to the shutdown timeout."""
         self._stopping = True
         if self._cancel is not None:
             self._cancel()

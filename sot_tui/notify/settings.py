@@ -46,9 +46,10 @@ def read_saved_topic(home: CommHome, environ: Mapping[str, str]) -> str:
 
 
 def overriding_variable(environ: Mapping[str, str]) -> str:
-    """Return the name of the variable that overrides the saved topic, or "" if none is set.
+    """Return the name of the environment variable that overrides the saved topic, or "" if none is set.
 
-    Inside a row the saved topic is ignored, because the row's daemon decides and may have pushes off.
+    Inside an agent terminal (row) the saved topic is ignored, because that terminal's daemon decides and may have
+    pushes off.
     """
     names = ("STEWARD_NTFY_URL", "STEWARD_NTFY_URL_FILE", "SOT_WORKSPACE_ID")
     return next((name for name in names if environ.get(name)), "")
@@ -91,7 +92,7 @@ def socket_path(environ: Mapping[str, str]) -> str:
 
 
 def notify_state_dir(environ: Mapping[str, str]) -> str:
-    """Return the folder of the decision log and the session labels."""
+    """Return the folder that holds the log of push decisions and the session labels."""
     if state := environ.get("XDG_STATE_HOME", ""):
         return f"{state}/steward/notify"
     return f"{paths.home_folder(environ)}/.local/state/steward/notify"

@@ -71,7 +71,10 @@ def first_bytes(text: str, limit: int) -> str:
 
 
 def trim_to_shared_budget(user: str, assistant: str) -> tuple[str, str]:
-    """Trim the start of both texts to fit their shared byte budget. Either may use what the other leaves."""
+    """Cut the start off the user's and the assistant's text until together they fit one byte limit.
+
+    If one is short, the other may use the remaining bytes.
+    """
     for_user = BUDGET_BYTES - min(utf8_size(assistant), RESERVED_BYTES)
     for_assistant = BUDGET_BYTES - min(utf8_size(user), RESERVED_BYTES)
     return last_bytes(user, for_user), last_bytes(assistant, for_assistant)
@@ -107,7 +110,7 @@ def _keep_last_words(text: str, available: int) -> str:
 
 
 def normalize_message(text: str) -> str:
-    """Reduce an input event's message to plain text of at most 160 bytes. Idempotent."""
+    """Reduce the message of an agent that asks for input to plain text of at most 160 bytes. Idempotent."""
     text = _limit_input(text)
     while True:
         stripped = truncate_end(_strip_markdown_once(text), MESSAGE_BYTES)

@@ -34,7 +34,7 @@ _REMINDER = re.compile(r"<system-reminder>.*?</system-reminder>", re.DOTALL)
 
 
 class TranscriptScan(NamedTuple):
-    """The goal state, completion id and latest messages found in a transcript."""
+    """What a transcript scan found: whether a goal is active, the last response's id, and the latest messages."""
 
     goal_active: bool = False
     """Whether an active goal will continue after this turn. Valid even if the scan was aborted."""
@@ -45,7 +45,7 @@ class TranscriptScan(NamedTuple):
 
     @property
     def is_reliable(self) -> bool:
-        """Whether the completion id and the messages can be trusted."""
+        """Whether the last response's id and the latest messages were read reliably from the transcript."""
         return bool(self.completion_id)
 
 

@@ -1,6 +1,6 @@
-"""Finds the needs that no hook reports, so that the engine can push each of them once. No I/O.
+"""Finds agents that need the user but whose hooks will not say so, for the engine to push once. No I/O.
 
-These are crashes, failed turns, the dialogs and finished turns of agents whose hooks do not push or cannot reach us,
+This covers crashes, failed turns, the dialogs and finished turns of agents whose hooks do not push or cannot reach us,
 and finished turns whose push was held back for a background command that never ends.
 """
 
@@ -39,11 +39,11 @@ def build_need_pushes(
     read_marks: Callable[[], UserMarks] = UserMarks,
     started: float = 0.0,
 ) -> Iterator[engine_pushes.QueuedPush]:
-    """Yield a push for each need that no hook reports. The same need always gets the same key.
+    """Yield a push for each agent that needs the user and whose hooks will not report it.
 
-    `hooks_push` returns whether the hook for an event sends pushes. If `dialogs` is false, answerable dialogs are left
-    to the pushes with buttons. Dialogs are also delayed after the engine has `started`: only a dialog's request, which
-    arrives later than its state, shows that it was already pushed.
+    The same situation always gets the same push key. `hooks_push` returns whether the hook for an event sends pushes.
+    If `dialogs` is false, answerable dialogs are left to the pushes with buttons. Dialogs are also delayed after the
+    engine has `started`: only a dialog's request, which arrives later than its state, shows that it was already pushed.
     """
     for key in dict.fromkeys((*map(rules.row_key, fleet.rows), *fleet.sessions)):
         agent = rules.find_agent(fleet, key)
@@ -66,9 +66,10 @@ def build_need_pushes(
 
 
 def server_dialog_keys(fleet: Fleet, now: float) -> Iterator[tuple[str, str, bool]]:
-    """For each dialog on Codex's server, yield its push key, a key that survives restarts, and whether it is due.
+    """Yield the deduplication keys of each dialog that Codex's app server reports.
 
-    The server does not report when a dialog opened, so each engine gives it a new time.
+    Each item is the push key, a key that survives restarts, and whether the push is due. Two keys are needed because
+    the server does not report when a dialog opened, so each engine gives it a new time.
     """
     for key in dict.fromkeys((*map(rules.row_key, fleet.rows), *fleet.sessions)) if fleet.requests else ():
         agent = rules.find_agent(fleet, key)
@@ -90,7 +91,7 @@ def _push_key(fleet: Fleet, agent_key: str, agent: Agent, need: Need, now: float
 
 
 def shows_dialog(fleet: Fleet, agent: Agent) -> bool:
-    """Return whether the agent runs in a row that has a dialog open."""
+    """Return whether the agent runs in one of our terminals (rows) and has a dialog open there."""
     evidence = rules.collect_evidence(fleet, agent)
     return evidence.in_row and not evidence.ended and (evidence.best_report.is_blocked or evidence.screen.is_blocked)
 

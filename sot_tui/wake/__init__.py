@@ -1,1 +1,1 @@
-"""Emulates a row's terminal and decides what may be typed into it. No I/O; callers pass in the time."""
+"""Emulates an agent's terminal and decides what may be typed into it. No I/O; callers pass in the time."""

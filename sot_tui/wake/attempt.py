@@ -1,9 +1,9 @@
-"""The state machine for one attempt to wake a row: wait, type the wake line, verify it, then send Enter separately.
+"""The state machine for one attempt to wake an idle agent by typing a new-mail notice (the wake line).
 
-Typing waits for 1.5 s without a change on the screen (WAK-03), and Enter is sent once the input box contains only that
-line. The screen can change between steps, so each step is decided from a fresh snapshot and carries that snapshot's
-revision. It never sends any other key, never types the line twice, and stops when in doubt. No I/O: the engine's wake
-service supplies the snapshots and performs the steps.
+It waits for 1.5 s without a change on the screen (WAK-03), types the line, and sends Enter separately once the input
+box contains only that line. The screen can change between steps, so each step is decided from a fresh snapshot and
+carries that snapshot's revision. It never sends any other key, never types the line twice, and stops when in doubt. No
+I/O: the engine's wake service supplies the snapshots and performs the steps.
 """
 
 from __future__ import annotations
@@ -27,25 +27,25 @@ SENT_SECS = 1.5
 
 
 class WaitStep(NamedTuple):
-    """A step of a wake attempt: check the screen again shortly."""
+    """A step in waking an agent: send nothing yet, and check its screen again shortly."""
 
     reason: str
 
 
 class TypeLineStep(NamedTuple):
-    """A step of a wake attempt: type the wake line, if the screen is still at `revision`."""
+    """A step in waking an agent: type the new-mail notice, unless the screen has changed since `revision`."""
 
     revision: int
 
 
 class PressEnterStep(NamedTuple):
-    """A step of a wake attempt: send Enter, if the screen is still at `revision`."""
+    """A step in waking an agent: press Enter, unless the screen has changed since `revision`."""
 
     revision: int
 
 
 class StopStep(NamedTuple):
-    """The final step of a wake attempt."""
+    """The step that ends an attempt to wake an agent."""
 
     reason: str
     """Why the attempt stopped early. Empty if it succeeded."""
@@ -55,7 +55,7 @@ WakeStep: TypeAlias = WaitStep | TypeLineStep | PressEnterStep | StopStep
 
 
 class WakeGoal(Enum):
-    """What a wake attempt is allowed to send."""
+    """Which input an attempt to wake an agent is allowed to send to its terminal."""
 
     WAKE = "wake"
     """The wake line and Enter, or only Enter if the input box already contains the line."""
@@ -70,10 +70,10 @@ class _WakeStage(Enum):
 
 
 class WakeAttempt:
-    """One attempt to type the wake line into a row and submit it."""
+    """One attempt to wake an agent by typing the new-mail notice into its terminal and pressing Enter."""
 
     def __init__(self, goal: WakeGoal, row: RowWakeContext, now: float, rest: StillnessTracker = UNSEEN) -> None:
-        """`rest` carries over how long earlier attempts have seen the screen unchanged."""
+        """Start an attempt. `rest` holds how long earlier attempts saw the screen stay unchanged."""
         self._goal, self._row = goal, row
         self.rest = rest
         """How long the screen has been unchanged, across all attempts."""
@@ -88,7 +88,7 @@ class WakeAttempt:
         """Whether there was nothing to submit, because the input box was empty and idle."""
 
     def next_step(self, observation: TerminalObservation, now: float) -> WakeStep:
-        """Return the next step for a new observation.
+        """Decide from the terminal's current state whether to wait, type, press Enter or stop.
 
         Typing or Enter is assumed to happen unless `undo_step` is called.
         """

@@ -72,7 +72,7 @@ _IRREGULAR_WIDTHS = (
 
 
 class CellStyle(dict[str, Cell]):
-    """The cells that share one set of attributes, by character. A missing cell is created on demand."""
+    """A cache from character to screen cell, for one set of text attributes. Missing cells are created on demand."""
 
     __slots__ = ("_palette", "attributes", "erased", "transitions")
 
@@ -104,7 +104,7 @@ class CellPalette:
         self.plain = self.get_style(PLAIN)
 
     def add_transition(self, style: CellStyle, params: str, attributes: CellAttributes) -> CellStyle:
-        """Return the style for `attributes`, and cache it as the result of applying SGR `params` to `style`."""
+        """Return the style for `attributes`, and remember that the SGR codes `params` turn `style` into it."""
         self.record_allocation(style)
         target = style.transitions[params] = self.get_style(attributes)
         return target
@@ -117,7 +117,7 @@ class CellPalette:
         return self.get_style(attributes)
 
     def record_allocation(self, style: CellStyle, cells: int = 1) -> None:
-        """Record that cells were created for a style, and clear the caches if they have grown too large."""
+        """Count newly cached screen cells, and clear the caches if they have grown too large."""
         self.cells_created += cells
         self._cached_cells += cells
         if self._cached_cells > _MAX_CACHED_CELLS:

@@ -1,7 +1,8 @@
 """Parses a dialog's options, and the keys that select each: numbers, arrows and Enter, or keys named in its hints.
 
-Only used for rows that are known to be blocked, so a numbered menu counts even without a recognised frame. The whole
-dialog is returned, with a flag if the agent truncated it. A line of a command is never mistaken for the frame. No I/O.
+Only used for agents that are known to be waiting for an answer, so a numbered menu counts even without a recognised
+frame. The whole dialog is returned, with a flag if the agent truncated it. A line of a command is never mistaken for
+the frame. No I/O.
 """
 
 from __future__ import annotations
@@ -63,7 +64,7 @@ class ParsedDialog(NamedTuple):
 
     @property
     def effects(self) -> tuple[str, ...]:
-        """The effect of each option that has a number key."""
+        """What choosing each numbered option of the dialog would do."""
         return tuple(classify_dialog_option(self.kind, label) for label in self.labels[:_MAX_OPTIONS])
 
     @property

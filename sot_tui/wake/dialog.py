@@ -30,7 +30,7 @@ _INPUT_GLYPH = "❯\u00a0"
 
 
 class DialogKind(Enum):
-    """The subject of a dialog. The value is the word that is displayed."""
+    """What an agent's dialog asks about. The value is the word shown to the user."""
 
     PERMISSION = "permission"
     QUESTION = "question"
@@ -68,7 +68,7 @@ class DialogDebouncer(NamedTuple):
     last: OpenDialog | None = None
 
     def with_reading(self, seen: OpenDialog | None) -> DialogDebouncer:
-        """Return the state after another read of the screen."""
+        """Return the debouncer's new state, given the dialog detected in the latest read of the screen."""
         return DialogDebouncer(seen if seen == self.last else self.settled, seen)
 
 
@@ -156,7 +156,7 @@ def find_dialog_frame(lines: Sequence[str], columns: int) -> DialogFrame | None:
 
 
 def is_codex_approval(lines: Sequence[str]) -> bool:
-    """Return whether the lines end like a Codex approval dialog. A sub-agent's dialog lists one more key."""
+    """Return whether the lines end with the key hints of a Codex approval dialog, including a sub-agent's."""
     return bool(lines) and lines[-1].strip().startswith(APPROVAL)
 
 

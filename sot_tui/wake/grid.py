@@ -46,7 +46,7 @@ _NARROW = {1}
 
 
 class ScreenGrid(CursorMovements):
-    """A pyte screen with our own rows, cells and cursor movement."""
+    """The terminal emulator's screen buffer: a pyte screen with its own line storage and cursor movement."""
 
     def __init__(self, columns: int, lines: int, history: int) -> None:
         self.palette = CellPalette()
@@ -287,10 +287,10 @@ class ScreenGrid(CursorMovements):
         self.cursor.x = 0
 
     def append_log_line(self, line: str, text: str) -> bool:
-        """Fast path for log output: scroll, and store `line` as the last row without creating its cells.
+        """Fast path for log output: scroll up, and store `line` as the bottom row without creating its cells.
 
-        Returns False and does nothing unless that is all that CR LF and the line would do. The caller updates the
-        cursor's column and style.
+        Returns False and changes nothing if normal drawing is needed, for example if the cursor is not on the bottom
+        row or the line would wrap. The caller updates the cursor's column and style.
         """
         rows, style = self.rows, self.style
         if (
@@ -375,7 +375,7 @@ class ScreenGrid(CursorMovements):
             self.history[-1] = (*self.history[-1][:2], 0, self.history[-1][3])
 
     def _add_to_history(self, row: GridRow) -> None:
-        """Add a row to the history, and drop the oldest rows if they keep too many cells alive."""
+        """Add a row to the scrollback, and drop the oldest rows if the scrollback holds too many cells."""
         cells_created = self.palette.cells_created
         history = self.history
         history.append(to_history_entry(row, cells_created))

@@ -122,7 +122,10 @@ def has_left_box(screen: ScreenSnapshot, style: InputBoxStyle, text: str) -> boo
 
 
 def selected_menu_entry(screen: ScreenSnapshot, style: InputBoxStyle, before: ScreenSnapshot) -> str:
-    """Return the command that Enter would pick from a menu that has opened since the screen `before`, or ""."""
+    """Return the command that Enter would select in a newly opened menu, or "" if there is none.
+
+    `before` is an earlier snapshot of the screen, used to tell that the menu is new.
+    """
     box, old = find_input_box(screen, style), set(screen_lines(before))
     if box is None:
         return ""
@@ -259,7 +262,10 @@ def _cells_to_text(cells: Sequence[Cell]) -> str:
 
 
 def _normalize_for_comparison(text: str) -> str:
-    """Keep only the characters that all agents draw faithfully: no spaces, emoji, accents or right-to-left text."""
+    """Reduce text to the characters that every agent displays unchanged, for comparing with the screen.
+
+    Spaces, emoji, accents and right-to-left text are removed.
+    """
     return "".join(
         char
         for char in unicodedata.normalize("NFKD", text)

@@ -38,7 +38,7 @@ class SavedCursor(NamedTuple):
 
 
 class CursorMovements(Screen):
-    """A pyte screen with our own cursor movement."""
+    """A pyte screen that overrides cursor movement, margins and tab stops to behave like tmux."""
 
     palette: CellPalette
     style: CellStyle
@@ -79,7 +79,7 @@ class CursorMovements(Screen):
         self.cursor.x = min(self.cursor.x + (count or 1), self.columns - 1)
 
     def cursor_back(self, count: int | None = None) -> None:
-        """Move the cursor left. If a wrap is pending, count from just past the last column."""
+        """Move the cursor left. If it sits just past the last column, waiting to wrap, count from there."""
         self.cursor.x = max(0, self.cursor.x - (count or 1))
 
     def backspace(self) -> None:
@@ -109,7 +109,7 @@ class CursorMovements(Screen):
             self.cursor.y = min(y, self.lines - 1)
 
     def tab(self) -> None:
-        """Move the cursor to the next tab stop, or the last column. A pending wrap stays pending."""
+        """Move the cursor to the next tab stop, or the last column. A cursor that is about to wrap stays put."""
         cursor = self.cursor
         if cursor.x < self.columns - 1:
             following = [stop for stop in self.tabstops if cursor.x < stop < self.columns]

@@ -21,7 +21,10 @@ def sanitize_prompt(prompt: str) -> str:
 
 
 def menu_command_names(text: str, style: InputBoxStyle) -> set[str]:
-    """Return the names under which the agent's menu may list this command. Empty if the text opens no menu."""
+    """Return the names under which an agent's command menu may list the command in this prompt.
+
+    The result is empty if typing the prompt opens no menu.
+    """
     if not re.fullmatch(style.menu_for, text):
         return set()
     word = text.rsplit(maxsplit=1)[-1].removeprefix("/")

@@ -1,10 +1,10 @@
-"""Decides whether a row has mail that calls for a wake, and whether it is safe to type into it now.
+"""Decides whether an agent should be woken for unread mail, and whether typing into its terminal is safe.
 
-WAK-01 to WAK-12 require a Claude row with a free prompt, 1.5 s without a change above the input box's lower border, and
-no `stop_at` under a minute old. That is necessary but not sufficient: a streaming turn can show a free prompt for 19 s.
-So evidence of work is an additional veto, chosen by measuring false positives and negatives on every recording
-(docs/internals/terminals.md). A veto only makes the wake stricter, and evidence that can linger in an idle row expires.
-No I/O: the caller passes in the time and the screen.
+WAK-01 to WAK-12 require a Claude Code terminal (row) with a free prompt, 1.5 s without a change above the input box's
+lower border, and no `stop_at` under a minute old. That is necessary but not sufficient: a streaming turn can show a
+free prompt for 19 s. So evidence of work is an additional veto, chosen by measuring false positives and negatives on
+every recording (docs/internals/terminals.md). A veto only makes the wake stricter, and evidence that can linger in an
+idle terminal expires. No I/O: the caller passes in the time and the screen.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ _QUEUED_HINT = "edit queued messages"
 
 
 class WakeAction(Enum):
-    """What may be sent to a row to wake it. The value is the word that `sot-tui screen` prints."""
+    """What may be typed into an agent's terminal to wake it. The value is the word that `sot-tui screen` prints."""
 
     TYPE = "type"
     ENTER = "enter"
@@ -65,7 +65,7 @@ class WakeAction(Enum):
 
 
 class WakeDecision(NamedTuple):
-    """Whether a row may be typed into right now, and the reason if not."""
+    """Whether it is safe to type into an agent's terminal right now, and the reason if not."""
 
     action: WakeAction
     reason: str = ""
@@ -75,7 +75,7 @@ class WakeDecision(NamedTuple):
 
 
 class TerminalObservation(NamedTuple):
-    """A row's screen at one point in time, with the state of its input and output."""
+    """An agent terminal's screen at one point in time, with the state of its input and output."""
 
     screen: ScreenSnapshot
     lag: int = 0
@@ -91,7 +91,7 @@ class TerminalObservation(NamedTuple):
 
 
 class RowWakeContext(NamedTuple):
-    """What the wake policy knows about a row besides its screen."""
+    """The facts about an agent's terminal, other than its screen, that decide whether it may be woken."""
 
     agent: str = catalog.DEFAULT.key
     vim: bool = False
@@ -105,7 +105,7 @@ class RowWakeContext(NamedTuple):
 
 
 class StillnessTracker(NamedTuple):
-    """Tracks how long the relevant part of a screen has been unchanged."""
+    """Tracks how long an agent's screen, down to the bottom of its input box, has been unchanged."""
 
     part: object = None
     since: float = 0.0
@@ -139,7 +139,7 @@ def watched_screen_region(screen: ScreenSnapshot) -> object:
 
 
 def why_row_is_off_limits(row: RowWakeContext) -> str:
-    """Return why a row must not be typed into regardless of its screen, or ""."""
+    """Return why an agent's terminal must not be typed into, whatever its screen shows, or ""."""
     if not catalog.get_definition(row.agent).woken:
         return f"{row.agent}: never typed into"
     if row.vim:
@@ -152,7 +152,7 @@ def why_row_is_off_limits(row: RowWakeContext) -> str:
 def find_work_evidence(
     observation: TerminalObservation, row: RowWakeContext, prompt_state: PromptState, rest_s: float
 ) -> str:
-    """Return evidence that a turn is running although the prompt looks free, or "" if there is none."""
+    """Return a sign that the agent is still working although its input box looks idle, or "" if there is none."""
     screen, box = observation.screen, prompt_state.box
     if box is None:
         return ""
@@ -202,10 +202,10 @@ def has_background_agents(observation: TerminalObservation, prompt_state: Prompt
 def decide_wake(
     observation: TerminalObservation, row: RowWakeContext, still_s: float, rest_s: float = 0.0
 ) -> WakeDecision:
-    """Decide what may be typed into a row with unread mail, whose screen has been unchanged for `still_s` seconds.
+    """Decide what may be typed into the terminal of an agent that has unread mail.
 
-    `rest_s` is the same duration measured by polls that are seconds apart. That is enough to expire evidence of work,
-    but never to allow typing.
+    `still_s` is how many seconds its screen has been unchanged. `rest_s` is the same duration measured by polls that
+    are seconds apart. That is enough to expire evidence of work, but never to allow typing.
     """
     prompt_state = prompt.read_claude_prompt(observation.screen)
 
@@ -240,7 +240,7 @@ def decide_wake(
 
 
 class LastWake(NamedTuple):
-    """The daemon's in-memory record of the last wake of a handle."""
+    """The daemon's in-memory record of when it last woke the agent at one address (handle)."""
 
     newest: int
     """The 1-based inbox line number of the newest unread message when the wake line was typed."""
@@ -253,7 +253,7 @@ class LastWake(NamedTuple):
 
 
 class DueWakeAction(Enum):
-    """The wake action that a handle's unread mail calls for."""
+    """What the daemon should do next to wake an agent for its unread mail."""
 
     NOTHING = "nothing"
     FORGET = "forget"
@@ -265,10 +265,10 @@ class DueWakeAction(Enum):
 
 
 def due_action(unread: int, newest: int, last_wake: LastWake | None, now: float) -> DueWakeAction:
-    """Return the wake action for a handle with `unread` messages, the newest of which is on line `newest`.
+    """Return what to do next to wake an agent that has `unread` messages, the newest on inbox line `newest`.
 
-    A pending Enter takes priority, even if the mail has since been read (WAK-09). For ten minutes the line is then not
-    typed again, even if new mail arrives.
+    If the new-mail notice was typed but not submitted, pressing Enter takes priority, even if the mail has since been
+    read (WAK-09). For ten minutes the notice is then not typed again, even if new mail arrives.
     """
     if last_wake is not None and last_wake.enter_pending and now - last_wake.at < REMIND_SECS:
         return DueWakeAction.COMPLETE if now >= last_wake.not_before else DueWakeAction.NOTHING

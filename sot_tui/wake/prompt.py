@@ -1,4 +1,4 @@
-"""Checks whether one screen shows a free prompt, or an input box that contains exactly the wake line.
+"""Checks whether an agent's input box is free (empty), or holds exactly our new-mail notice (the wake line).
 
 WAK-02: the cursor is at the start of the input line, which is marked by the prompt glyph and a no-break space and lies
 between the input box's two horizontal rules. Dim text is not a draft; any other text is one, wherever the cursor is.
@@ -48,7 +48,10 @@ _OTHER_AGENT = re.compile(r"Message @\S")
 
 
 class PromptVerdict(Enum):
-    """Whether a prompt is free, contains the wake line, or neither. The value is what `sot-tui screen` prints."""
+    """Whether an agent's input box is empty, holds our new-mail notice (the wake line), or neither.
+
+    The value is what `sot-tui screen` prints.
+    """
 
     FREE = "free"
     HOLDS = "holds-wake-line"
@@ -171,7 +174,10 @@ def find_lower_border(screen: ScreenSnapshot) -> int | None:
 
 
 def wake_line_height(width: int) -> int:
-    """Return how many rows the wake line takes in a box of this width, using Claude Code's word wrapping."""
+    """Return how many screen rows the new-mail notice takes in an input box of this width.
+
+    It follows Claude Code's word wrapping.
+    """
     rows, used = 1, 0
     for word in WAKE_LINE.split(" "):
         if used and used + 1 + len(word) > width:
@@ -184,7 +190,10 @@ def wake_line_height(width: int) -> int:
 
 
 def _find_box(screen: ScreenSnapshot, lines: Sequence[str]) -> PromptBoxPosition | None:
-    """Return the input box around the cursor: the nearest rules above and below it, with the glyph on the first row."""
+    """Find the input box around the cursor.
+
+    It lies between the nearest horizontal rules above and below the cursor, and starts with the prompt symbol.
+    """
     cursor_row = screen.cursor_y
     upper = next((row for row in range(cursor_row - 1, -1, -1) if is_horizontal_rule(lines[row], screen.columns)), None)
     lower = next(

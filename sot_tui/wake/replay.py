@@ -1,8 +1,8 @@
-"""Replays a terminal recording through the wake and dialog checks, using the recording's own clock.
+"""Replays a terminal recording to show when the agent could be woken and when it showed a dialog.
 
 A recording is a version 2 asciicast whose events are output (`o`), input (`i`), resizes (`r`) and markers (`m`). It
-goes through the same terminal, prompt, dialog and policy code as a live row. Mail is assumed to be unread throughout,
-and input is assumed to be the user's. No I/O.
+goes through the same terminal, prompt, dialog and policy code as a live agent terminal, using the recording's own
+clock. Mail is assumed to be unread throughout, and input is assumed to be the user's. No I/O.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ _ANY_AGENT = terminal_status.ANY_AGENT._replace(progress=copilot.TABLE.progress)
 
 
 class ReplaySnapshot(NamedTuple):
-    """The screen and the results of all checks at one point in a recording."""
+    """The screen at one point in a recording, with its prompt state, open dialog and wake decision."""
 
     at: float
     screen: ScreenSnapshot
@@ -86,7 +86,7 @@ class RecordingPlayer:
         self._stillness = self._stillness.observe(self._terminal.snapshot(at), at)
 
     def snapshot_at(self, at: float) -> ReplaySnapshot:
-        """Return the screen and the results of all checks at time `at`."""
+        """Return the screen at time `at` of the recording, with its prompt state, open dialog and wake decision."""
         screen = self._terminal.snapshot(at)
         self._stillness = self._stillness.observe(screen, at)
         report, waiting = (

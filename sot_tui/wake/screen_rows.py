@@ -73,7 +73,7 @@ def erase_split_wide_char(cells: list[Cell], x: int) -> None:
 
 
 def freeze_row(row: GridRow, earlier: tuple[tuple[Cell, ...], ...], y: int) -> tuple[Cell, ...]:
-    """Return a row's cells as a tuple and cache it, reusing the object `earlier[y]` if it is equal."""
+    """Return a screen row's cells as a cached tuple. If `earlier[y]` is equal, that same object is reused."""
     frozen = tuple(row.cells)
     if y < len(earlier) and frozen == earlier[y]:
         frozen = earlier[y]
@@ -94,7 +94,7 @@ def resize_row(row: GridRow, columns: int) -> None:
 
 
 def to_history_entry(row: GridRow, cells_created: int) -> HistoryEntry:
-    """Convert a row to a history entry: its raw text, or its cells without most trailing spaces."""
+    """Convert a screen row to its compact scrollback form: raw text, or cells without most trailing spaces."""
     if isinstance(row, LazyGridRow) and row.line is not None:
         return cells_created, row.line, row.joined, row.attributes
     cells = row.cells
@@ -108,7 +108,7 @@ def to_history_entry(row: GridRow, cells_created: int) -> HistoryEntry:
 
 
 def from_history_entry(entry: HistoryEntry, palette: CellPalette) -> GridRow:
-    """Convert a history entry back to a screen row."""
+    """Convert a line stored in the scrollback back to a screen row."""
     _, line, joined, attributes = entry
     row = GridRow(line_to_cells(line, attributes, palette))
     row.wrapped, row.joined = joined > 0, joined

@@ -1,9 +1,9 @@
-"""The terminal emulator for a row's agent: bytes in, immutable screen snapshots out.
+"""The terminal emulator that an agent runs in: bytes in, immutable screen snapshots out.
 
 The prompt check, the dialog check and the dashboard's pane read these snapshots, so they show what the user would see:
 dim cells, the alternate screen, joined characters, and never half of a synchronized frame (mode 2026). The emulator
 never raises and never loses the text after an unknown sequence. Its title, status and history are bounded. The process
-that owns the row's pseudo-terminal feeds it and passes in the time; it does no I/O itself.
+that owns the agent's pseudo-terminal feeds it and passes in the time; it does no I/O itself.
 """
 
 from __future__ import annotations
@@ -73,7 +73,10 @@ class TerminalEmulator(SequenceInterpreter):
         self._tokenizer.feed(data)
 
     def is_drawing_only(self, data: bytes) -> bool:
-        """Return whether feeding `data` next would only draw: no queries, no reports, and no unfinished sequence."""
+        """Return whether the output in `data` would only draw on the screen if it were processed next.
+
+        That excludes terminal queries, title or status reports, and unfinished escape sequences.
+        """
         return not self._tokenizer.is_inside_sequence and not NON_DRAWING_SEQUENCE.search(data)
 
     def resize(self, columns: int, lines: int) -> None:
@@ -92,7 +95,7 @@ class TerminalEmulator(SequenceInterpreter):
         return self._snapshot.revision
 
     def is_synchronizing(self, now: float) -> bool:
-        """Return whether a synchronized frame is in progress and has not timed out."""
+        """Return whether the program is partway through a synchronized update (mode 2026) that has not timed out."""
         return self._frame_started_at is not None and now - self._frame_started_at < _SYNCHRONIZED_S
 
     def snapshot(self, now: float) -> ScreenSnapshot:
@@ -127,7 +130,7 @@ class TerminalEmulator(SequenceInterpreter):
         return rows
 
     def history_wrap_counts(self, start: int, stop: int) -> list[int]:
-        """For a range of history rows, return how many cells of each belong to a line that wraps onto the next row."""
+        """For each scrollback row in a range, return how many cells belong to a line that wraps onto the next row."""
         history, columns = self._grid.history, self._grid.columns
         joined = [history[index][2] for index in range(max(0, start), min(stop, len(history)))]
         return [count if count <= columns else 0 for count in joined]

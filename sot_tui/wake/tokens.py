@@ -163,7 +163,10 @@ class OutputTokenizer:
                 self._sink.handle_escape("".join(self._buffer))
 
     def _consume_string(self, text: str, offset: int) -> int:
-        """Consume a string sequence's payload until its terminator or the end of the text. Return the new offset."""
+        """Read the payload of an OSC, DCS or similar sequence, up to its terminator or the end of the text.
+
+        Return the new offset.
+        """
         is_command = self._state == "osc"
         match = _STRING_END.search(text, offset)
         stop = match.start() if match else len(text)

@@ -1,4 +1,4 @@
-"""Builds the text of a request's push and chooses which answers become buttons. No I/O.
+"""Builds the push for an agent's question or permission request, and chooses its buttons. No I/O.
 
 A permission can only be allowed once, and only if its full text reaches the phone. An answer that grants lasting
 rights, changes the mode or is not recognised gets no button.
@@ -46,7 +46,10 @@ class PushContent(NamedTuple):
 def build_push_content(
     request: Request, assessment: RiskAssessment, envelope: PushEnvelope, *, confirming: bool = False
 ) -> PushContent:
-    """Build the push for a request. With `confirming`, build its confirmation push if it needs one."""
+    """Build the push for an agent's question or permission request.
+
+    With `confirming`, build the second push that asks the user to confirm, if the request needs one.
+    """
     on_screen = request.door == KEYS
     options = {
         number: label
@@ -117,7 +120,10 @@ def _build_permission_pushes(
     assessment: RiskAssessment,
     envelope: PushEnvelope,
 ) -> tuple[PushContent, PushContent]:
-    """Return the initial push and the confirmation push. They are the same if no confirmation applies."""
+    """Return the push that asks for a permission, and the push that asks to confirm the answer.
+
+    They are the same if no confirmation applies.
+    """
     (allowing, refusing), (approval, reason) = options, assessment
     first_refusal = dict([*refusing.items()][:1])
     # A third button leaves less space for text, so drop it if the Yes button would otherwise be lost.
@@ -153,7 +159,7 @@ def _build_truncated_push(note: str, full_text: str, labels: dict[int, str], env
 
 
 def _join_visible_lines(lines: list[str]) -> str:
-    """Join lines, making control characters visible. Text that is cut here is too long for a push anyway."""
+    """Join lines, making control characters visible. Only text that is too long for any push is truncated."""
     return "\n".join(sanitize(line.expandtabs(4), TEXT_BYTES + 1) for line in lines[: TEXT_BYTES + 2])
 
 

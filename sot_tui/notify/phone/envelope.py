@@ -36,11 +36,11 @@ class PushEnvelope(NamedTuple):
 
     @property
     def heading(self) -> str:
-        """The title, prefixed with the tag."""
+        """The push's title, prefixed with the number (such as `#7`) that also appears on its buttons."""
         return f"{self.tag} {self.title}".lstrip()
 
     def actions_header(self, buttons: Iterable[tuple[str, str]]) -> str:
-        """Return ntfy's `Actions` header for labels and their codes."""
+        """Return ntfy's `Actions` header, which defines each button's label and the secret code that it posts."""
         actions = [self._build_action(label, code) for label, code in buttons]
         # ntfy decodes =?…?= words before it parses the JSON, so a label could add a button of its own.
         return json.dumps(actions).replace("=?", "=\\u003f") if actions else ""

@@ -81,7 +81,7 @@ class _CommandChecker:
                 return self._is_on_allow_list(words)
 
     def _strip_wrapper(self, words: list[str]) -> list[str] | None:
-        """Return the command without its first harmless wrapper or leading option; None if it has none."""
+        """Return the command without its leading harmless wrapper program or option; None if it has neither."""
         match words:
             case [first, *rest] if first in {"time", "env", "nice"} or ALLOWED_ASSIGNMENTS.fullmatch(first):
                 return rest

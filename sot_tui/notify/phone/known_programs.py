@@ -1,4 +1,4 @@
-"""The allow-list: programs that only read, test or build, with the options and operands under which that holds.
+"""The allow-list of programs that only read, test or build, and the arguments that keep them harmless.
 
 An option that is not listed makes a command unknown, so `sort -o` or `rg --pre` need no rule of their own.
 """
@@ -16,7 +16,10 @@ _FLAG, _PATH, _TEXT, _NUMBER = "", "=", ":", "#"
 
 
 class AllowedArguments(NamedTuple):
-    """The arguments allowed for one program. Operands are paths, unless `first` or `operands` is set."""
+    """The command-line arguments allowed for one program.
+
+    Positional arguments are treated as paths, unless the `first` or `operands` pattern is set.
+    """
 
     options: str = ""
     """`[abc]` lists one-letter flags. `-x=` takes a path inside the project, `-x:` any text and `-x#` a number."""
@@ -68,7 +71,10 @@ class AllowedArguments(NamedTuple):
 
 
 def _read_option(argument: str, remaining: Iterator[str], known: dict[str, str]) -> tuple[str, str] | None:
-    """Return an option's name and value, or None if it is not listed. Of a cluster like `-rnA3`, return the last."""
+    """Return a command-line option's name and value, or None if the option is not allowed.
+
+    For combined short options like `-rnA3`, return the last.
+    """
     if re.fullmatch(r"-[0-9]+", argument):
         return "", ""
     name, equals, value = argument.partition("=")

@@ -97,7 +97,7 @@ class TapListener(Thread):
 
 
 def probe_topic(topic: PushTarget) -> SendResult:
-    """Check with one request that a topic can be read."""
+    """Check with one HTTP request that an ntfy topic can be read."""
     try:
         with _subscribe(topic, "poll=1") as (_, response):
             return SendResult(response.status == http.client.OK, response.status)

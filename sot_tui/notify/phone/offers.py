@@ -31,7 +31,7 @@ INTERRUPTED = "The daemon stopped while it passed on your answer. If the agent s
 
 @dataclass(slots=True)
 class ButtonOffer:
-    """The stored record of one push with buttons."""
+    """The stored record of one push notification with answer buttons (an offer)."""
 
     need: str
     """A hash of the request's full content."""
@@ -73,7 +73,7 @@ class ButtonOfferLedger:
         return {"offers": [asdict(offer) for offer in self.all], "notes": list(self.notes)}
 
     def pushed_needs(self) -> set[str]:
-        """Return the needs that already have an active push and must not be pushed again."""
+        """Return the keys of the agent requests that already have an active push and must not be pushed again."""
         return {offer.need for offer in self.all if offer.stands or offer.under_way}
 
     def add(self, need: str, title: str, numbers: Iterable[int], now: float) -> tuple[ButtonOffer, list[str]]:
@@ -95,11 +95,11 @@ class ButtonOfferLedger:
             earlier.awaits_confirmation &= earlier is offer or earlier.need != offer.need
 
     def needs_to_confirm(self) -> set[str]:
-        """Return the needs whose next push is a confirmation."""
+        """Return the keys of the agent requests whose next push asks the user to confirm an answer."""
         return {offer.need for offer in self.all if offer.awaits_confirmation}
 
     def next_tag(self, need: str, waiting: Container[str]) -> int:
-        """Return a number to tag a push whose buttons could be confused with another's, otherwise 0."""
+        """Return a number to show on a push whose buttons could be confused with another push's, otherwise 0."""
         others = [
             offer
             for offer in self.all
@@ -113,17 +113,17 @@ class ButtonOfferLedger:
         return [offer for offer in self.all if offer.sequence and (offer.used or offer.need not in waiting)]
 
     def prune(self, waiting: Container[str]) -> None:
-        """Drop the oldest offers, except active ones whose request is still pending."""
+        """Forget the oldest pushes, except active ones whose request is still unanswered."""
         self.all[:-MAX_OFFERS] = [offer for offer in self.all[:-MAX_OFFERS] if offer.stands and offer.need in waiting]
 
     def find_tapped_offer(self, message_id: str, code: str) -> ButtonOffer | None:
-        """Return the offer that a button code belongs to, or None if the tap is unknown, replayed or over the limit."""
+        """Return the push whose button was tapped, or None if the tap is unknown, replayed or one too many."""
         code_hash = hash_secret(code)
         match = next((offer for offer in self.all if code_hash in offer.answers), None)
         return match if match and message_id not in match.taps and len(match.taps) < MAX_TAPS else None
 
     def accept_tap(self, offer: ButtonOffer, message_id: str, waiting: Container[str], now: float) -> str:
-        """Mark an offer as used. Return an error message if the tap is too late, otherwise "".
+        """Mark a push's buttons as used. Return an error message if the tap is too late, otherwise "".
 
         On success the caller must act on the tap and then call `finish_tap`.
         """

@@ -89,7 +89,7 @@ class ProjectPathChecker:
 
     @cached_property
     def _protected_targets(self) -> list[str]:
-        """Files with ordinary names that are protected because a protected file links to them or runs them."""
+        """The files that a protected file links to or runs, which are therefore protected too."""
         candidates = [paths.settings_file(self._environ), *filter(None, map(self._environ.get, _FOLDER_VARIABLES))]
         for folder in (self._real_root, self._home):
             candidates += [
@@ -120,6 +120,6 @@ def _glob_paths(folder: str, *patterns: str) -> list[str]:
 
 
 def _search_files(files: list[str], pattern: str) -> Iterator[str]:
-    """Yield the matches in each file; raises OSError for one that cannot be read."""
+    """Yield the pattern matches found in each file. Raises OSError if a file cannot be read."""
     for file in filter(os.path.isfile, files):
         yield from re.findall(pattern, Disk().read_up_to(file, _FILE_BYTES).decode(errors="replace"))

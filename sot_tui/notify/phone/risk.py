@@ -23,7 +23,7 @@ MAX_CHARS = 10_000
 
 
 class PhoneApproval(Enum):
-    """What it takes to allow a request from the phone."""
+    """How many taps it takes to allow an agent's request from the phone, or that it cannot be allowed there."""
 
     ONE_TAP = "one tap"
     CONFIRM = "confirming push"
@@ -46,7 +46,7 @@ _EDIT_DIALOG = re.compile(
 
 
 def assess_risk(request: Request, project: ProjectPathChecker, user_allow_list: Sequence[str] = ()) -> RiskAssessment:
-    """Assess a permission request. This reads the disk, so it may block."""
+    """Decide how risky it is to allow a permission request from the phone. Reads the disk, so it may block."""
     if sum(map(len, (request.command, *request.lines))) > MAX_CHARS:
         return RiskAssessment(PhoneApproval.DESK_ONLY)
     try:
@@ -95,7 +95,7 @@ def _assess_command(request: Request, project: ProjectPathChecker, user_allow_li
 
 
 def _assess_warning_signs(signs: list[str], *, is_outside: bool) -> RiskAssessment:
-    """Forbid approval from the phone if there is any warning sign. Otherwise require a confirmation."""
+    """Forbid approval from the phone if the request shows any sign of danger. Otherwise require a confirmation."""
     reasons = signs + [OUTSIDE] * is_outside
     return RiskAssessment(PhoneApproval.DESK_ONLY, ", ".join(reasons)) if reasons else _UNKNOWN
 

@@ -40,7 +40,7 @@ class ShellWord(NamedTuple):
 
 
 def parse(line: str) -> list[list[ShellWord]]:
-    """Return the words of each simple command; raises UnknownSyntax."""
+    """Split a command line into simple commands, and return the words of each. Raises UnsupportedShellSyntax."""
     if not line.replace("\n", " ").replace("\t", " ").isprintable():
         raise UnsupportedShellSyntax("invisible character")
     commands: list[list[ShellWord]] = [[]]

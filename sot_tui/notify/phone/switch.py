@@ -31,14 +31,14 @@ class PhoneAnswerSettings(NamedTuple):
     share_login: bool = False
 
     def answer_topic(self, pushes: PushTarget) -> PushTarget:
-        """Return the answer topic, which uses the push topic's server and credentials."""
+        """Return the ntfy topic that button taps are posted to. It uses the push topic's server and credentials."""
         parts = urlsplit(pushes.url)
         path = f"{parts.path.rstrip('/').rpartition('/')[0]}/{self.topic}"
         login = "&".join(pair for pair in parts.query.split("&") if pair.startswith("auth"))
         return pushes._replace(url=parts._replace(path=path, query=login, fragment="").geturl())
 
     def button_topic(self, pushes: PushTarget) -> PushTarget:
-        """Return the answer topic to embed in buttons.
+        """Return the ntfy topic for button taps, in the form that is embedded in a push's buttons.
 
         Anyone who reads a push can see it, so credentials are left out unless the user agreed to share them.
         """
