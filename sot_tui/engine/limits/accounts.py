@@ -1,4 +1,4 @@
-"""Copies a row's conversation to another account. A differing copy that is already there is backed up first."""
+"""Copies an agent's conversation to another account. A differing copy that is already there is backed up first."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 def check_account_change(row: Row, account: str, environ: Mapping[str, str]) -> str:
-    """Return why a row cannot switch to an account, or "" if it can."""
+    """Return why an agent cannot switch to an account, or "" if it can."""
     if not catalog.get_definition(row.agent).accounts:
         return f"Only {catalog.DEFAULT.name} can change its account here"
     if account not in dict(launch.list_accounts(environ)):
@@ -28,7 +28,7 @@ def check_account_change(row: Row, account: str, environ: Mapping[str, str]) -> 
 
 
 def copy_conversation(home: CommHome, row: Row, account: str, environ: Mapping[str, str]) -> None:
-    """Copy a stopped row's conversation, with its sub-agents and checkpoints, to another account. Raises OSError."""
+    """Copy a stopped agent's conversation, with its sub-agents and checkpoints, to another account. Raises OSError."""
     table, row_folder = catalog.get_definition(row.agent), paths.row_folder(environ, row.id)
     folders = dict(launch.list_accounts(environ))
     if account not in folders:

@@ -33,7 +33,7 @@ class UsageLimitHandler:
         """For each handle that was told to continue, the time at which it had stopped."""
 
     async def continue_stopped(self, rows: RowManager, command: ContinueStoppedAgents) -> CommandOutcome:
-        """Prompt the stopped agents that the command selects to continue."""
+        """Send "continue" to the stopped agents that the command selects."""
         fleet, now = self._core.fleet, self._core.home.clock.now()
         due = {
             agent: verdict.since
@@ -69,7 +69,7 @@ class UsageLimitHandler:
         return CommandOutcome(outcome.good, outcome.sentence.removeprefix("Not sent: "))
 
     async def change_account(self, rows: RowManager, command: ChangeAccount) -> CommandOutcome:
-        """Restart a row under another account, and tell it to continue if a usage limit had stopped it."""
+        """Restart an agent under another account, and tell it to continue if a usage limit had stopped it."""
         core, row = self._core, rows.find(command.row)
         if row is None:
             return CommandOutcome(good=False, sentence="That agent is gone")

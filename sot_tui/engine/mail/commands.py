@@ -47,7 +47,7 @@ async def _open_mail(context: CommandContext, command: mail.ReadInbox) -> mail.M
 
 
 async def _mark_announced(context: CommandContext, page: mail.MessagePage) -> mail.MessagePage:
-    """Mark the messages that were announced to the agent through an answer channel or a hook, rather than a wake."""
+    """Flag the messages that a hook or an answer channel has announced to the agent without waking it."""
     agent = context.core.fleet.agents.get(page.handle)
     if agent is None or (session := rules.find_session(context.core.fleet, agent)) is None:
         return page

@@ -82,21 +82,21 @@ async def refuse_without_links(request: FilingRequest) -> FilingSuccess | Filing
 
 @dataclass(frozen=True, slots=True)
 class _UnlistedRecipient:
-    """Routing result: the recipient is not in this comm home's registry."""
+    """Routing result: the recipient is not in the local session registry."""
 
     may_offer: bool
 
 
 @dataclass(frozen=True, slots=True)
 class _ForwardToHub:
-    """Routing result: the message must be forwarded to this comm home's hub."""
+    """Routing result: the message must be forwarded to the hub, the machine that relays mail."""
 
     wait_s: float
 
 
 @dataclass(frozen=True, slots=True)
 class _AppendLocally:
-    """Routing result: this daemon appends the message itself, under the given lock manager."""
+    """Routing result: this daemon appends the message to the inbox itself, using the given kind of file lock."""
 
     manager: str
     wait_s: float
@@ -106,7 +106,7 @@ _Outcome = FilingSuccess | FilingFailure | _UnlistedRecipient | _ForwardToHub
 
 
 class _PendingFiling(NamedTuple):
-    """A message waiting for the next batch."""
+    """A message waiting to be appended to an inbox with the next batch."""
 
     request: FilingRequest
     started_at: float
@@ -152,7 +152,10 @@ class MessageFiler:
         return outcome
 
     async def _submit_to_batch(self, request: FilingRequest, started_at: float) -> _Outcome:
-        """Add a message to the next batch for its route and await the result. An idle route starts immediately."""
+        """Add a message to the next batch for its destination and await the result.
+
+        If none is in progress, it starts now.
+        """
         route = request._replace(sender="", text="", broadcast=False)
         pending = _PendingFiling(request, started_at, asyncio.get_running_loop().create_future())
         if route in self._waiting:
@@ -185,7 +188,7 @@ class MessageFiler:
     # -- blocking steps, run in a thread -------------------------------------------------------------------------------
 
     def _file_batch(self, waiting: Sequence[_PendingFiling], notes: list[str]) -> list[_Outcome]:
-        """Append a batch of messages with the same route, or return the routing result if they go elsewhere."""
+        """Append a batch of messages to their inbox, or return where they must be sent instead."""
         route = self._choose_route(waiting[0].request)
         if not isinstance(route, _AppendLocally):
             return [route] * len(waiting)
@@ -198,7 +201,7 @@ class MessageFiler:
     def _choose_route(
         self, request: FilingRequest
     ) -> FilingFailure | _UnlistedRecipient | _ForwardToHub | _AppendLocally:
-        """Choose the route (docs/reference/socket.md, Filing)."""
+        """Decide whether to append a message locally, forward it or refuse it (docs/reference/socket.md, Filing)."""
         home = self._home
         unroutable = self._check_routable(request)
         if unroutable is not None:
@@ -225,7 +228,7 @@ class MessageFiler:
         return refused if isinstance(refused, FilingFailure) else _AppendLocally(own_manager, wait_s)
 
     def _check_routable(self, request: FilingRequest) -> FilingFailure | None:
-        """Refuse a message if there is no comm home, or if the hub offered it for a handle on another machine."""
+        """Refuse a message if the mail folder is missing, or if the hub sent it for another machine's agent."""
         with suppress(OSError):  # the next step reports the error
             if not self._home.disk.exists(self._home.path):
                 return _unknown_handle_failure(request.to)
@@ -243,7 +246,7 @@ class MessageFiler:
     def _check_recipient(self, to: str, *, local_only: bool = False) -> FilingFailure | str:
         """Check that the recipient is registered and live. Return "" if so, else `_UNLISTED` or a failure.
 
-        With `local_only`, a handle on another machine counts as unlisted.
+        With `local_only`, a recipient on another machine counts as not registered.
         """
         entries = registry.read(self._home)
         if isinstance(entries, registry.RegistryReadFailed):
@@ -277,7 +280,7 @@ class MessageFiler:
     def _forward_to_hub(
         self, request: FilingRequest, started_at: float, wait_s: float
     ) -> FilingSuccess | FilingFailure:
-        """Forward a message to this comm home's hub, without retrying, and return the hub's result."""
+        """Forward a message to the hub machine, without retrying, and return the hub's result."""
         late = self._check_deadline(FORWARD_DEADLINE_SECS, started_at)
         if late is not None:
             return late

@@ -1,8 +1,8 @@
-"""The hub's side of the links from other machines: offers them messages for unknown handles (RT2-03).
+"""The hub's side of its connections (links) from other machines: relays mail for recipients it does not know.
 
 A message for a handle that is not in the hub's registry is sent to all links at once, marked as forwarded, and their
-responses are combined into one result. A response counts only once, from the link that was asked, and before the
-timeout. The hub stops waiting for a link that disconnects. Messages are never stored or offered twice.
+responses are combined into one result (RT2-03). A response counts only once, from the link that was asked, and before
+the timeout. The hub stops waiting for a link that disconnects. Messages are never stored or offered twice.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ class MailHub:
         in_thread: ThreadRunner,
         log: Callable[[str, bool], None],
     ) -> None:
-        """`host` is the declared host name. `log` takes a message and whether it is good news."""
+        """`host` is this machine's configured name. `log` takes a log line and whether it reports a success."""
         self._home, self._environ, self._host = home, environ, host
         self._in_thread, self._log = in_thread, log
         self._links: dict[str, _LinkedMachine] = {}
@@ -76,7 +76,7 @@ class MailHub:
     # -- links ---------------------------------------------------------------------------------------------------------
 
     def add_link(self, connection: PeerConnection) -> None:
-        """Register a machine's link. An older link from the same machine is closed."""
+        """Register a machine's connection. An older connection from the same machine is closed."""
         link = _LinkedMachine(connection)
         older, self._links[link.host.lower()] = self._links.get(link.host.lower()), link
         if older is not None:
@@ -85,7 +85,7 @@ class MailHub:
         self._log(f"{_describe_machine(link)} is linked", True)
 
     def remove_link(self, connection: PeerConnection) -> None:
-        """Unregister a link and stop waiting for its responses."""
+        """Unregister a machine's connection and stop waiting for its responses."""
         host = connection.hello.host.lower()
         link = self._links.get(host)
         if link is None or link.connection is not connection:
@@ -111,7 +111,7 @@ class MailHub:
     # -- offers ------------------------------------------------------------------------------------------------------
 
     async def __call__(self, request: FilingRequest) -> FilingSuccess | FilingFailure:
-        """Offer a message to all links at once. Return at the first success, or else with the combined failure."""
+        """Ask all connected machines at once to deliver a message. Return the first success or combined failure."""
         seconds = (
             inbox_lock.timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, self._environ) + links.FORWARD_GRACE_SECS
         )
@@ -143,9 +143,11 @@ class MailHub:
     async def _offer_to_link(
         self, link: _LinkedMachine, payload: Mapping[str, object], seconds: float
     ) -> tuple[str, LinkFiled | LinkRefusal | LinkTimeout | None]:
-        """Offer a message to one link. Return its host and response, or None if it closed before anything was sent.
+        """Ask one machine to deliver a message.
 
-        A link that closes after receiving the offer may have filed it, so that counts as a timeout.
+        Return its host and response, or None if it disconnected before the send.
+
+        A machine that disconnects after receiving the message may have delivered it, so that counts as a timeout.
         """
         number = next(self._numbers)
         loop = asyncio.get_running_loop()
@@ -168,7 +170,10 @@ class MailHub:
         return link.host, answer
 
     def handle_response(self, connection: PeerConnection, frame: DaemonFrame) -> None:
-        """Resolve a pending offer with a link's response. Late, mismatched and malformed responses are ignored."""
+        """Pass a machine's response to the delivery that awaits it.
+
+        Late, mismatched and malformed responses are ignored.
+        """
         offer = self._pending_offers.get(frame.number)
         if offer is None or offer.link.connection is not connection or frame.op != OP or offer.answer.done():
             return

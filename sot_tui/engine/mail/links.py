@@ -59,7 +59,7 @@ class HubLink:
         log: Callable[[str, bool], None],
         on_failure: Callable[[str], None],
     ) -> None:
-        """`log` takes a message and whether it is good news. `on_failure` gets the reason whenever the link is lost."""
+        """`log` takes a log line and whether it reports a success. `on_failure` gets the reason for each disconnect."""
         self._home, self._environ, self._host = home, environ, host
         self._log, self._on_failure = log, on_failure
         self._pool = GrowingThreadPool("link", PENDING_LIMIT)
@@ -173,7 +173,7 @@ class HubLink:
             connection.drop("")
 
     async def _drain_offers(self, connection: PeerConnection) -> None:
-        """At shutdown, wait briefly for offers in progress to be filed and answered."""
+        """At shutdown, wait briefly until the messages received from the hub are in their inboxes and acknowledged."""
         if self._filing:
             await asyncio.wait(self._filing, timeout=SHUTDOWN_GRACE_SECS)
         with suppress(TimeoutError):
@@ -183,7 +183,7 @@ class HubLink:
     async def _serve_requests(
         self, connection: PeerConnection, pings: _LinkPinger, mark_healthy: Callable[[], None]
     ) -> str:
-        """Send the hello, then serve the hub's requests until the connection ends. Return the reason, or "" at EOF."""
+        """Send the handshake, then serve the hub's requests until disconnected. Return the reason, or "" at EOF."""
         hello = wire.encode_hello(
             wire.ClientIdentity(self._host, f"sotd-{self._host}", "link"), f"sotd-hub-link-{self._home.procs.pid()}"
         )
@@ -241,7 +241,7 @@ class HubLink:
 
 
 async def _await_hello_response(connection: PeerConnection) -> str | None:
-    """Wait for the hub's response to the hello. Return None if it accepted, else the reason ("" at EOF)."""
+    """Wait for the hub's response to the handshake. Return None if it accepted, else the reason ("" at EOF)."""
     while True:
         frame = await connection.read_frame(skip_banner=True)
         if frame is None:
@@ -264,7 +264,7 @@ class _LinkPinger:
         self._sent = self._answered = _HELLO_ID
 
     def start(self) -> None:
-        """Start pinging. Called once the hub has accepted the hello."""
+        """Start pinging. Called once the hub has accepted the handshake."""
         self._began.set()
 
     def handle_response(self, frame: DaemonFrame) -> None:

@@ -39,7 +39,7 @@ BROADCAST_TARGET = "--broadcast"
 
 
 class MailService:
-    """Counts, reads and sends messages in one comm home on behalf of the user."""
+    """Counts, reads and sends messages in one mail folder (comm home) on behalf of the user."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], store: WindowStateStore) -> None:
         self._home = home
@@ -58,9 +58,9 @@ class MailService:
     def count_changed_inboxes(
         self, handles: Collection[str], due: Collection[str], user_handle: str = ""
     ) -> dict[str, Mail]:
-        """Return the mail counts of the handles whose inbox or cursor has changed since the last call.
+        """Return the message counts of the inboxes whose contents or read position changed since the last call.
 
-        Only some handles are checked: the user's, those in `due`, those without a reliable count yet, and those with
+        Only some inboxes are checked: the user's, those in `due`, those without a reliable count yet, and those with
         unopened messages.
         """
         from sot_tui.fleet import open_questions  # noqa: PLC0415  (keeps it out of startup time)
@@ -91,7 +91,7 @@ class MailService:
         return counts
 
     def send(self, to: str, text: str) -> CommandOutcome:
-        """Send a message as the operator. The outcome's text is the protocol's result line."""
+        """Send a message from the user. The outcome's text is the result line that the mail protocol defines."""
         if not names.is_file_safe(to):
             return CommandOutcome(good=False, sentence=f"FAILED -> @{to}: {names.format_invalid_handle(to)}")
         sender = self._verify_sender(f"@{to}")
@@ -101,7 +101,7 @@ class MailService:
         return CommandOutcome(good=isinstance(outcome, routes.SendSuccess), sentence=outcome.message)
 
     def broadcast(self, command: SendBroadcast) -> BroadcastResult:
-        """Send a copy to every other handle as the operator, or only to those that an earlier attempt missed."""
+        """Send a message from the user to every other address, or only to those that an earlier attempt missed."""
         sender = self._verify_sender(BROADCAST_TARGET)
         if isinstance(sender, str) or isinstance(sender.registry_snapshot, registry.RegistryReadFailed):
             return BroadcastResult(good=False, sentence=str(sender), left=command.only)
@@ -130,7 +130,7 @@ class MailService:
         return BroadcastResult(not failed, summary, tuple(failed.values()), tuple(failed), reached)
 
     def _verify_sender(self, target: str) -> SessionIdentity | str:
-        """Verify the operator's identity and return it, or return a FAILED line with the reason."""
+        """Verify the user's sender identity and return it, or return a FAILED line with the reason."""
         if self.user is None:
             return f"FAILED -> {target}: you are not joined; nothing was sent"
         sender = operator.verify_operator(self._home, self._environ, self.user)
@@ -138,7 +138,7 @@ class MailService:
         return f"FAILED -> {target}: {error}" if error else sender
 
     def open_inbox(self, command: ReadInbox) -> MessagePage:
-        """Return a page of an inbox, either by polling it or by a peek that leaves its cursor alone."""
+        """Return a page of an inbox, either as its owner (a poll) or without affecting its read position (a peek)."""
         return self._poll_inbox(command) if command.poll else self._peek_inbox(command)
 
     def _peek_inbox(self, command: ReadInbox) -> MessagePage:
@@ -159,7 +159,7 @@ class MailService:
         )
 
     def _poll_inbox(self, command: ReadInbox) -> MessagePage:
-        """Read the operator's own inbox: the new batch of messages, preceded by already read ones."""
+        """Read the user's own inbox: the new messages, preceded by already read ones."""
         handle = command.handle
         error = self._check_poll_allowed(handle)
         if error:
@@ -202,9 +202,9 @@ class MailService:
         return "" if sender.name == handle else f"@{handle} is not yours here; nothing was read"
 
     def advance_cursor(self, batch: int) -> CommandOutcome:
-        """Advance the inbox cursor past a batch that is now on screen. Each batch moves it only once.
+        """Move the inbox's read position past a batch of messages that is now on screen, once per batch.
 
-        Messages addressed to the user are first stored as unopened, so they are not lost when the cursor passes them.
+        Messages addressed to the user are first stored as unopened, so they are not lost when the position passes them.
         """
         handle, read = self._batches.pop(batch, ("", inbox.UnreadBatch([])))
         before = self._store.get_unopened(handle)

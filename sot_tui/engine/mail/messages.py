@@ -40,7 +40,7 @@ def parse_message(store: WindowStateStore, inbox: str, number: int, line: bytes,
 
 
 def classify_message(frame: MessageFrame, inbox: str) -> MessageKind:
-    """Classify a message as a broadcast, as directed to the inbox's handle, or as neither."""
+    """Classify a message as a broadcast, as addressed to the inbox's owner, or as neither."""
     if frame.to == "":
         return MessageKind.BROADCAST
     return MessageKind.DIRECTED if frame.to == inbox and frame.sender != inbox else MessageKind.OTHER

@@ -69,7 +69,7 @@ def search_next_chunk(home: CommHome, store: WindowStateStore, command: SearchMa
 
 
 def list_inboxes(home: CommHome, first: str) -> list[str]:
-    """Return the handles that have an inbox: `first`, then the others by most recent modification."""
+    """Return the addresses that have an inbox: `first`, then the others by most recent modification."""
     handles = [
         name.removesuffix(_INBOX_SUFFIX) for name in home.disk.listdir(home.inboxes) if name.endswith(_INBOX_SUFFIX)
     ]

@@ -1,4 +1,4 @@
-"""Creates the comm home's missing files, and recovers state that was left behind when it moved."""
+"""Creates missing files in the shared mail folder (comm home), and recovers state left behind when it moved."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ if TYPE_CHECKING:
 
 
 class CommHomeInitializer:
-    """Keeps the comm home initialized. Sets the `initialized` event after the first attempt, even a failed one."""
+    """Keeps the mail folder (comm home) set up. Sets `initialized` after the first attempt, even a failed one."""
 
     def __init__(self, core: EngineCore, store: WindowStateStore, initialized: asyncio.Event, tick_s: float) -> None:
         self._core, self._home, self._environ = core, core.home, core.environ
         self._store, self._initialized, self._tick_s = store, initialized, tick_s
 
     def recover_after_move(self) -> list[FleetFieldsUpdated | ServiceFailed]:
-        """Adopt the drafts and marks that belong to this comm home after a move, and warn about other leftovers."""
+        """Migrate the drafts and marks saved under the mail folder's old path, and warn about other leftover data."""
         home, environ, now = self._home, self._environ, self._home.clock.now()
         events: list[FleetFieldsUpdated | ServiceFailed] = []
         try:
@@ -47,10 +47,10 @@ class CommHomeInitializer:
         return events
 
     async def keep_initialized(self, mark_healthy: Callable[[], None]) -> None:
-        """Initialize the comm home and record its inbox lock manager, and repeat that whenever the folder is replaced.
+        """Set up the mail folder (comm home) and record how its inboxes are locked. Repeat that if it is replaced.
 
-        A deleted comm home is not recreated here. When a session recreates it, it lacks the lock record that filing
-        requires, so it is initialized again.
+        A deleted comm home is not recreated here. When a session recreates it, it lacks the lock record that delivering
+        mail requires, so it is set up again.
         """
         while True:
             try:
@@ -67,7 +67,7 @@ class CommHomeInitializer:
                 current = await self._core.run_in_thread("look", self._folder_fingerprint)
 
     def _folder_fingerprint(self) -> tuple[int, int, bool] | None:
-        """Return the comm home's device and inode and whether it has the lock record, or None if it does not exist.
+        """Return the mail folder's device and inode and whether it has its inbox lock record, or None if it is missing.
 
         A new folder may reuse the old inode number, so the inode alone cannot detect a replacement.
         """

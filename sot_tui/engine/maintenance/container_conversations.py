@@ -1,4 +1,4 @@
-"""Tracks the conversation of each row that runs in a container, where our hooks do not run, for later resuming."""
+"""Records the conversation of each agent in a container, where our hooks do not run, so that it can be resumed."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ if TYPE_CHECKING:
 
 
 async def track_conversations(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
-    """Record conversation changes (as by `/clear`) until cancelled. A first match may be a guess and is skipped."""
+    """Record each switch to another conversation (as by `/clear`) until cancelled.
+
+    The first conversation seen for an agent may be a guess, so it is not recorded.
+    """
     changed = asyncio.Event()
     stop_listening = core.listen(changed.set)
     last_ids: dict[str, str] = {}

@@ -1,4 +1,4 @@
-"""Registry heartbeats that keep the user's handle and the running agents live (LIV-04).
+"""Refreshes the registry timestamps of the user and the running agents, so that they count as online (LIV-04).
 
 Heartbeats pause while a lock recovery dialog is open, because every registry write reclaims a dead holder's lock. For
 the same reason, they leave a dead lock alone for a while when a dashboard window is open (decision 0047).
@@ -33,7 +33,7 @@ _READ_SECS = 2.0
 
 
 class RegistryHeartbeats:
-    """The two heartbeat services: one for the user's handle and one for the agents."""
+    """Two services that refresh registry timestamps: one for the user and one for the agents."""
 
     def __init__(
         self, core: EngineCore, settings: Config, mailroom: MailService, home_initialized: asyncio.Event, stamp_s: float
@@ -54,18 +54,18 @@ class RegistryHeartbeats:
         self.set_phone_enabled(self._phone)
 
     def set_phone_enabled(self, enabled: bool) -> None:
-        """Record whether the user can answer from their phone, which also keeps their handle live (decision 0051)."""
+        """Record whether the user can answer from their phone, in which case they count as online (decision 0051)."""
         self._phone = enabled
         (self._reachable.set if self._window or enabled else self._reachable.clear)()
 
     def publish_absent_user(self) -> None:
-        """Publish the user's configured handle without joining, for when the user is absent."""
+        """Put the absent user's configured mail address in the engine's state, without registering it."""
         self._core.update(
             operator=from_registry.operator_handle(self._core.fleet.host, self._config) if self._core.fleet.host else ""
         )
 
     def on_registry_scanned(self) -> None:
-        """After a registry scan, record whether it is readable, and trigger a rejoin if the user's entry is gone."""
+        """Record whether the registry was readable, and register the user again if their entry is gone."""
         if self._core.fleet.registry.reading is not RegistryReadStatus.PRESENT:
             self._readable.clear()
             return
@@ -74,7 +74,7 @@ class RegistryHeartbeats:
             self._unlisted.set()
 
     async def keep_user_live(self, mark_healthy: Callable[[], None]) -> None:
-        """Join as the user's handle and refresh its timestamp each minute. Rejoin if the entry is removed."""
+        """Register the user's mail address and refresh its timestamp each minute. Re-register it if removed."""
         await self._home_initialized.wait()
         await _wait_while_healthy(self._reachable, mark_healthy)
         user = operator.get_operator(self._home, self._environ, self._config.get_str("operator"))
@@ -108,7 +108,10 @@ class RegistryHeartbeats:
                 mark_healthy()
 
     async def keep_agents_live(self, rows: RowManager, mark_healthy: Callable[[], None]) -> None:
-        """Refresh the timestamps of running rows and reachable sessions, except while a recovery dialog is open."""
+        """Refresh the registry timestamps of running agents and reachable sessions.
+
+        This pauses while a lock recovery dialog is open.
+        """
         passes = liveness.LastSeenSchedule(self._home.clock)
         while True:
             outside = (
@@ -127,7 +130,10 @@ class RegistryHeartbeats:
             await asyncio.sleep(liveness.TICK_SECS)
 
     async def _should_skip_for_dead_lock(self, handles: tuple[str, ...], next_s: float) -> bool:
-        """Return whether to skip a heartbeat because it would clear a dead lock. The next one is due in `next_s`."""
+        """Return whether to skip a heartbeat because it would clear a lock whose holder has died.
+
+        The next heartbeat is due in `next_s` seconds.
+        """
         if not self._window or self._config.get_str("clear_dead_locks") == "auto":
             return False
         current_lock = await self._core.run_in_thread("look", partial(scan.read_registry_lock, self._home))

@@ -108,7 +108,7 @@ class _FolderMove:
                 store.save(replace(row, root=root))
 
     def link_old_drafts(self) -> None:
-        """If the comm home moved too, create the symlink through which the next engine finds its drafts and marks."""
+        """If the mail folder moved too, create a symlink that lets the next engine find its drafts and marks."""
         comm = self._home.disk.real_path(self._home.path)
         if f"{comm}/".startswith(f"{self._new}/"):
             link = former_names.moved_link_path(

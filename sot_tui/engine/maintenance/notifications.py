@@ -1,4 +1,4 @@
-"""The engine's notification services: push hook and engine events, receive phone answers, and log each decision."""
+"""The engine's services that send push notifications, receive answers from the phone and log what was pushed."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ DECISIONS_SECS = 2.0
 
 
 class NotificationServices:
-    """The push notification services. They wait for the first scan, so that they do not delay the first frame."""
+    """The push notification services. They start after the agents are listed, to keep the dashboard's start fast."""
 
     def __init__(
         self,
@@ -52,7 +52,7 @@ class NotificationServices:
             await self._pusher.close(SHUTDOWN_SECS)
 
     async def _wait_for_pusher(self) -> PushService:
-        """Return this engine's pusher, waiting until the first scan is done and a push target is configured."""
+        """Return the service that sends push notifications, once agents are listed and a target is configured."""
         await self._first_scan_done.wait()
         from sot_tui.notify import running_senders  # noqa: PLC0415  (keeps it out of startup time)
 
@@ -77,10 +77,10 @@ class NotificationServices:
         return self._pusher
 
     async def follow_decisions(self, mark_healthy: Callable[[], None]) -> None:
-        """Copy new notifier decisions to the event log, whether made by this engine, a `notifyd` or a hook.
+        """Copy each decision to send or skip a push notification to the event log.
 
-        All of them write to one log file on this machine. Every engine follows it, even a read-only one, because the
-        user reads whichever window is open.
+        Engines, `notifyd` and hooks all write these decisions to one log file on this machine. Every engine follows it,
+        even a read-only one, because the user reads whichever window is open.
         """
         await self._first_scan_done.wait()
         from sot_tui.notify import decision_feed, settings  # noqa: PLC0415  (keeps it out of startup time)
@@ -108,7 +108,7 @@ class NotificationServices:
             feed.close()
 
     async def serve_hook_events(self, mark_healthy: Callable[[], None]) -> None:
-        """Receive events from hooks, if a sender is configured and no other process receives them."""
+        """Receive events from agents' hooks, if push notifications are on and no other process receives them."""
         await (await self._wait_for_pusher()).serve_hooks(mark_healthy)
 
     async def receive_phone_answers(self, mark_healthy: Callable[[], None]) -> None:
@@ -125,7 +125,7 @@ class NotificationServices:
             await pusher.switched.wait()
 
     async def push_engine_events(self, mark_healthy: Callable[[], None]) -> None:
-        """Push the events that concern the user and that no hook reports."""
+        """Send push notifications for the events that concern the user and that no agent hook reports."""
         pusher, changed = await self._wait_for_pusher(), asyncio.Event()
         stop_listening = self._core.listen(changed.set)
         try:

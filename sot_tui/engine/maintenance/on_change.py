@@ -41,7 +41,10 @@ PAUSE_SECS = 0.05
 async def run_change_commands(
     core: EngineCore, settings: Config, rows: Collection[str], mark_healthy: Callable[[], None]
 ) -> None:
-    """Run the configured command for each state change until cancelled. `rows` are those that predate this engine."""
+    """Run the user's configured command whenever an agent's state changes, until cancelled.
+
+    `rows` are the agent terminals that existed before this engine started.
+    """
     clock, changed, stopping = core.home.clock, asyncio.Event(), threading.Event()
     changes, pool = (
         state_changes.StateChangeTracker(core.fleet, clock.now(), rows),

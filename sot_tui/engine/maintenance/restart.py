@@ -1,4 +1,4 @@
-"""Starts, stops and replaces the daemon. Rows keep running throughout, and the next engine adopts them.
+"""Starts, stops and replaces the daemon. Agents keep running throughout, and the next engine reconnects to them.
 
 A process is signalled only while the kernel shows that it holds the engine's lock. A dashboard is never signalled, and
 a daemon that runs as a service is restarted by its service manager, so that it stays supervised (decision 0067).
@@ -150,7 +150,7 @@ def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockH
 
 
 def _count_open_requests(home: CommHome, environ: Mapping[str, str]) -> int:
-    """Count the requests waiting at a hook or a server. Return 0 if the daemon cannot be queried."""
+    """Count the agents' requests that await an answer at a hook or a server; 0 if the daemon cannot be queried."""
     with suppress(SotError, KeyError):
         return sum(
             need["door"] in {"hook", "server"}
@@ -162,7 +162,10 @@ def _count_open_requests(home: CommHome, environ: Mapping[str, str]) -> int:
 def _await_engine(
     home: CommHome, environ: Mapping[str, str], old: DaemonLockHolder, daemon: subprocess.Popen[bytes] | None
 ) -> DaemonLockHolder:
-    """Wait until an engine other than `old` listens, and return it. An open dashboard may get there before `daemon`."""
+    """Wait until an engine other than `old` listens on the socket, and return it.
+
+    That may be an open dashboard, if it takes over before the new `daemon` does.
+    """
 
     def has_changed() -> bool:
         pid = daemon_lock.find_current_holder(home, environ).pid
@@ -230,7 +233,7 @@ def _listener_pid(home: CommHome, environ: Mapping[str, str]) -> int | None:
 
 @contextmanager
 def _upgrade_lock(home: CommHome, environ: Mapping[str, str]) -> Iterator[None]:
-    """Hold the upgrade marker's lock. Other commands see the marker, and wait here until the new daemon is ready."""
+    """Lock the file that marks an upgrade in progress. Other commands wait on it until the new daemon is ready."""
     path = paths.upgrade_marker(environ)
 
     def has_lock() -> bool:

@@ -1,4 +1,4 @@
-"""The service behind the prompt commands. It runs a worker per queue, and turns orphaned queues into drafts."""
+"""The service behind the prompt commands. It runs a worker per queue, and saves a gone agent's prompts as drafts."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ class PromptDispatcher:
         work: ThreadRunner,
         forget_turn: Callable[[str], None],
     ) -> None:
-        """`forget_turn` is called with a row's id when its agent accepts a prompt, to clear any interrupted turn."""
+        """`forget_turn` gets a terminal's id when its agent accepts a prompt, to clear any interrupted turn."""
         self._forget_turn = forget_turn
         self._core, self._clock, self._sessions, self._drafts, self._work = (
             core,
@@ -89,7 +89,7 @@ class PromptDispatcher:
         self._routes: PromptRouter
 
     async def run(self, rows: RowManager, mark_healthy: Callable[[], None]) -> None:
-        """Serve the queues until cancelled."""
+        """Deliver queued prompts until cancelled."""
         await self._queues.load()
         self._rows, self._routes = rows, PromptRouter(self._core, rows, self._sessions, self.plugins, self._work)
         stop_listening = self._core.listen(self._changed.set)
@@ -281,7 +281,7 @@ class PromptDispatcher:
         return key.startswith(rules.row_key("")) and self._rows.find(key.removeprefix(rules.row_key(""))) is None
 
     async def _agent_identity(self, agent: Agent) -> str:
-        """Return an identity that changes when an agent is replaced: its row's creation time, or else its process."""
+        """Return a value that changes when an agent is replaced: its terminal's creation time, or else its process."""
         row_view, session = rules.find_row(self._core.fleet, agent), rules.find_session(self._core.fleet, agent)
         if row_view and row_view.is_agent:
             row = self._rows.find(row_view.id)

@@ -49,7 +49,7 @@ class FirstTaskSender:
             task.cancel()
 
     async def send_task(self, command: SendPrompt) -> PromptOutcome:
-        """Queue the task as a prompt, or store it as a draft until the agent has joined."""
+        """Queue the task as a prompt, or store it as a draft until the agent has registered for mail."""
         prompt = replace(command, id=command.id or os.urandom(16).hex())
         outcome = await self._dispatcher.send(prompt, wait=False)
         if outcome.good:

@@ -80,7 +80,7 @@ async def check_ready_for_prompt(rows: RowManager, row_id: str, agent: str) -> s
 
 
 async def type_prompt(rows: RowManager, row_id: str, agent: str, text: str) -> DeliveryResult:
-    """Type and submit a prompt in a row's terminal. `agent` is the agent's key in the catalog."""
+    """Type and submit a prompt in an agent's terminal. `agent` is its key in the catalog of supported agents."""
     try:
         style = await _detect_input_box_style(rows, row_id, agent)
         await _TypingAttempt(rows, row_id, agent, style, pastes.sanitize_prompt(text)).run()
@@ -103,7 +103,7 @@ async def close_limit_dialog(rows: RowManager, row_id: str) -> None:
 
 
 async def _detect_input_box_style(rows: RowManager, row_id: str, agent: str) -> InputBoxStyle:
-    """Return the input box style of a row's agent, waiting briefly in case a user's script starts a known agent."""
+    """Return which kind of input box the agent draws, waiting briefly in case a user's script starts a known agent."""
     if style := input_boxes.get_input_box_style(agent):
         return style
     async for snapshot in _poll_screens(rows, row_id, START_SECS, START_SECS):
@@ -181,7 +181,7 @@ class _TypingAttempt:
         await self._wait_until_submitted()
 
     def _build_writes(self) -> list[bytes]:
-        """Group the pastes into writes that fit a capsule's input buffer. A single longer paste is not split."""
+        """Group the pastes into writes that fit the terminal's input buffer. A single longer paste is not split."""
         writes = [b""]
         for paste in pastes.split_into_pastes(self._text, self._style):
             data = _encode_bracketed_paste(paste)
@@ -213,7 +213,7 @@ class _TypingAttempt:
         raise _TypingAborted(DeliveryStatus.NOT_NOW, CHANGING)
 
     async def _stream_paste(self, client: CapsuleClient) -> None:
-        """Send a paste too long for one write. The capsule blocks other input meanwhile, and always terminates it."""
+        """Send a paste too long for one write. The terminal blocks other input meanwhile, and always ends the paste."""
         try:
             if await client.paste("".join(pastes.split_into_pastes(self._text, self._style))):
                 raise _TypingAborted(DeliveryStatus.FAILED, "it did not read the whole prompt: check its input box")

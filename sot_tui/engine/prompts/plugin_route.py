@@ -52,7 +52,7 @@ class PluginRoute:
         return self.state.get("refusing") is True
 
     async def check_readiness(self) -> PromptReadiness:
-        """Return the agent's readiness according to the plugin's latest report."""
+        """Return whether the agent can accept a prompt, according to the plugin's latest report."""
         status = get_text(self.state, "status")
         if status != "idle":
             return PromptReadiness(status != "waiting", "a dialog is open in its terminal" * (status == "waiting"))
@@ -124,7 +124,7 @@ class PluginConnections:
         self._routes: dict[int, PluginRoute] = {}
 
     def route_for_pid(self, pid: int) -> PluginRoute | None:
-        """Return the route to a session, or None until its plugin has reported its state."""
+        """Return the plugin connection of a Claude Code process, or None until the plugin has reported its state."""
         plugin = self._routes.get(pid)
         return plugin if plugin and plugin.state else None
 

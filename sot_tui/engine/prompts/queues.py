@@ -68,7 +68,7 @@ class PromptQueueStore:
         )
 
     def set_waiting_reason(self, key: str, waiting: str, handle: str, *, stuck: bool = False) -> None:
-        """Publish why a queue is waiting, and the handle of the list entry that it belongs to."""
+        """Publish why a queue is waiting, and the address (handle) of the agent under which it is listed."""
         if self._notes.get(key) != (waiting, handle, stuck):
             self._notes[key] = (waiting, handle, stuck)
             self._publish()
@@ -91,7 +91,10 @@ class PromptQueueStore:
             self._publish()
 
     async def add(self, key: str, prompt: StoredPrompt, name: str, owner: str) -> None:
-        """Append a prompt, or put it first if it skips a pause. A prompt with a known id is not added again."""
+        """Append a prompt, or put it first if it may be sent during a pause.
+
+        A prompt with a known id is not added again.
+        """
 
         def change(queue: StoredQueue) -> StoredQueue:
             if self.find_queue_key(prompt.id) or self.was_delivered(prompt.id):

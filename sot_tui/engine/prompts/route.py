@@ -1,4 +1,4 @@
-"""The interface of a route that delivers prompts to an agent, and the reasons for which a turn pauses a queue."""
+"""The interface for ways (routes) to deliver prompts, and the rules for pausing a queue after an agent's turn."""
 
 from __future__ import annotations
 
@@ -41,14 +41,14 @@ class PromptRoute(Protocol):
         ...
 
     async def check_readiness(self) -> PromptReadiness:
-        """Return the agent's current readiness, without side effects."""
+        """Return whether the agent can accept a prompt now, without side effects."""
         ...
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult: ...
 
 
 def readiness_after_turns(turns: Iterable[tuple[str, str, str]]) -> PromptReadiness:
-    """Return an idle agent's readiness from its last turn and the last turn that the user started.
+    """Decide whether an idle agent should get its next prompt, from its last turn and the last one the user started.
 
     Each turn is (id, stop reason, answer). A turn started by mail or a background task does not end a pause. An answer
     that ends with a question also pauses the queue, because the agent would take the next prompt as the reply.

@@ -40,7 +40,7 @@ _NO_PLUGIN = "this Claude Code runs without the sot-tui plugin: run sot-tui setu
 
 @dataclass(frozen=True, slots=True)
 class TypingRoute:
-    """Delivers prompts by typing them into a row's terminal."""
+    """Delivers prompts by typing them into the agent's terminal."""
 
     rows: RowManager
     row: str
@@ -52,7 +52,7 @@ class TypingRoute:
     attempt: str = BY_KEYS
 
     async def check_readiness(self) -> PromptReadiness:
-        """Judge the agent's readiness from its reported state and its screen."""
+        """Return whether the agent can accept a prompt, judging by its reported state and its screen."""
         if self.report.state == WORKING:
             return PromptReadiness(busy=True)
         obstacle = await keyboard.check_ready_for_prompt(self.rows, self.row, self.agent)
@@ -84,7 +84,7 @@ class UnavailableRoute:
 
 
 class PromptRouter:
-    """Chooses the route for each prompt, and recovers the results of interrupted deliveries."""
+    """Chooses how to deliver each prompt, and recovers the results of interrupted deliveries."""
 
     def __init__(
         self,
@@ -122,7 +122,7 @@ class PromptRouter:
     def _choose_codex_route(
         self, session: Session, row: RowSnapshot | None, prompt: StoredPrompt
     ) -> PromptRoute | None:
-        """Return a direct route to Codex, or None if typing is better.
+        """Return a way to send the prompt directly to Codex, or None if typing it into the terminal is better.
 
         Typing supports every slash command, and always reaches the thread that is on screen.
         """

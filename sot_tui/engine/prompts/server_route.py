@@ -42,7 +42,7 @@ class CodexServerRoute:
         self.attempt = ATTEMPT_PREFIX + thread
 
     async def check_readiness(self) -> PromptReadiness:
-        """Query the server, which is more up to date than the fleet."""
+        """Ask the Codex server whether it can accept a prompt. It is more up to date than the engine's own state."""
         try:
             turns = await self._call_server(codex_turns.fetch_latest_turns)
         except OSError:
@@ -99,7 +99,7 @@ class CodexQueueRoute:
         self._session, self._blocking = session, blocking
 
     async def check_readiness(self) -> PromptReadiness:
-        """Judge readiness from the state in the session's log."""
+        """Return whether Codex can accept a prompt, judging by the state in its session log."""
         report = self._session.report
         if (report.state, report.kind) == (IDLE, INTERRUPTED):
             return PromptReadiness(

@@ -96,7 +96,7 @@ class PromptQueueWorker:
         )
 
     async def _check_readiness(self, agent: Agent, prompt_route: PromptRoute) -> PromptReadiness:
-        """Combine the route's readiness with the agent's state in the fleet."""
+        """Return whether the agent can accept a prompt, according to both its delivery route and the engine's state."""
         verdict = rules.get_verdict(self._core.fleet, agent, self._clock.now())
         is_text_question = verdict.fact == "question" or verdict.source == MAIL
         # Outside our terminals, rejecting Codex's plan leaves no trace. Only the next prompt clears the request.
@@ -111,7 +111,7 @@ class PromptQueueWorker:
         return replace(readiness, stop=stop, turn=(readiness.turn or f"{stop} at {verdict.since}") if stop else "")
 
     def _apply_pause_rules(self, queue: StoredQueue) -> StoredQueue:
-        """Pause the queue after a stopped turn, unless the user knew of the stop when queueing or resuming."""
+        """Pause the queue if the agent's turn was cut short, unless the user knew that when queueing or resuming."""
         readiness = self.readiness
         if readiness.busy and not queue.hold and any(prompt.id == self._left_in_box for prompt in queue.prompts):
             self._left_in_box = ""

@@ -177,7 +177,10 @@ class AgentProcess:
 
 
 def _become_subreaper() -> None:
-    """Become a child subreaper, so that a daemonized descendant cannot pass for the user's process (decision 0041)."""
+    """Become a child subreaper, so that the agent's daemonized descendants stay below this process.
+
+    Otherwise they could pass for processes that the user started (decision 0041).
+    """
     if sys.platform == "linux":
         with suppress(ImportError, OSError, AttributeError):
             import ctypes  # noqa: PLC0415  (Python may be built without ctypes)

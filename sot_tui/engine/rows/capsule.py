@@ -114,13 +114,13 @@ def read_initial_environment(disk: Disk) -> dict[str, str]:
 
 
 def main() -> None:
-    """Start a row and report the result. The forked child runs the agent until it exits."""
+    """Start an agent in a new terminal and print the result. The forked child runs until the agent exits."""
     args = parse_args(sys.argv[1:])
     _report_and_exit(args if isinstance(args, CapsuleStartReport) else start(args))
 
 
 def start(args: CapsuleArgs) -> CapsuleStartReport:
-    """Lock the row and fork. Returns only in the parent process."""
+    """Take the terminal's lock file and fork the process that runs the agent. Returns only in the parent."""
     disk = Disk()
     environ = read_initial_environment(disk)
     try:
@@ -211,8 +211,8 @@ def _start_agent(
 ) -> tuple[CapsuleLoop | None, str, CapsuleStartReport]:
     """Start the agent. Return the main loop (None on failure), the socket path and the start result.
 
-    The run record is written first, so that no agent runs unrecorded, and is then updated with the agent's pid. The
-    current-run pointer is written last, so that it never refers to a run that failed to start.
+    `run.json` is written first, so that no agent runs unrecorded, and is then updated with the agent's pid. The file
+    that names the current run is written last, so that it never refers to a run that failed to start.
     """
     recorded = lean_imports.evaluate_in_child_process(lambda: run_folder.is_recording_enabled(disk))
     clock, procs, run_writer = (

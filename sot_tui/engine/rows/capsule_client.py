@@ -1,8 +1,8 @@
-"""The asyncio client for a capsule's socket.
+"""The asyncio client for the socket of a capsule, the process that owns an agent's terminal.
 
 The protocol is private and versioned (see `capsule_protocol`), and the capsule must run as the same user. A timeout or
 a malformed response closes the connection; the capsule's state is then unknown, and the caller may reconnect. Screens
-are transferred as the rows changed since the last snapshot. A missing response is never treated as success.
+are transferred as the lines changed since the last snapshot. A missing response is never treated as success.
 """
 
 from __future__ import annotations
@@ -182,7 +182,7 @@ class CapsuleClient:
             raise self._abort_connection(f"a screen that cannot be read: {error}") from error
 
     async def history(self, start: int, count: int) -> ScrollbackPage:
-        """Return scrollback rows from index `start`, limited to those still stored and to one response."""
+        """Return scrollback lines from index `start`: those that are still stored and fit in one response."""
         parts = await self._request_or_disconnect(
             "history", start=start, count=min(count, capsule_protocol.HISTORY_ROWS)
         )
@@ -199,7 +199,7 @@ class CapsuleClient:
             raise self._abort_connection(f"history that cannot be read: {error}") from error
 
     def on_changed(self, callback: Callable[[], None]) -> None:
-        """Register a callback for screen changes. It fires once, and is re-armed by the next `snapshot`."""
+        """Register a callback for screen changes. After firing, it does not fire again until `snapshot` is called."""
         self._on_changed.append(callback)
         if len(self._on_changed) == 1:
             self._write_request("watch")
@@ -211,7 +211,10 @@ class CapsuleClient:
             self._write_request("copies")
 
     async def subscribe_to_status(self, callback: Callable[[terminal_status.TerminalStatus], None]) -> bool:
-        """Call `callback` with the foreground program's status, now and on each change. False for older capsules."""
+        """Call `callback` with the foreground program's status, now and on each change.
+
+        Returns False if the capsule process is too old to support this.
+        """
         self._on_signs = callback
         return not await self._send_command("follow")
 

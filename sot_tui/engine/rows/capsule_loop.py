@@ -96,7 +96,7 @@ class AgentRun:
 
     @property
     def phase(self) -> str:
-        """The run's phase as the capsule protocol names it."""
+        """The run's lifecycle state, as reported to clients."""
         if self.child.exit_status is not None:
             return "ended"
         if self._stop_requested_at is not None:
@@ -166,7 +166,10 @@ class AgentRun:
     # -- loop steps ----------------------------------------------------------------------------------------------------
 
     def read_output(self, *, unseen: bool = False) -> bool:
-        """Read the agent's output. Return whether emulating it was deferred, which `unseen` (no viewers) allows."""
+        """Read the agent's output, and return whether passing it to the terminal emulator was postponed.
+
+        It may be postponed only with `unseen`, which means that nobody is viewing the terminal.
+        """
         data = self.child.read(once=unseen)
         now = self.clock.monotonic()
         if data is None:

@@ -1,9 +1,10 @@
-"""Starts, adopts, monitors, restarts and stops the capsule process of each row (docs/reference/socket.md).
+"""Starts, monitors, restarts and stops the process (capsule) that owns each agent terminal (row).
 
-Capsules outlive the engine, so each is polled over its socket every two seconds, and immediately when the socket
-closes. A run has ended when its record on disk says so. A capsule that disappears without that record has crashed, and
-is restarted with backoff up to a limit. A live capsule that does not respond is marked unreachable and never replaced.
-A run started by another implementation is marked foreign and left alone.
+Capsules outlive the engine, which reconnects to them at startup. Each is polled over its socket every two seconds, and
+immediately when the socket closes. A run has ended when its record on disk says so. A capsule that disappears without
+that record has crashed, and is restarted with backoff up to a limit. A live capsule that does not respond is marked
+unreachable and never replaced. A run started by another implementation is marked foreign and left alone. See
+docs/reference/socket.md.
 """
 
 from __future__ import annotations
@@ -48,7 +49,7 @@ _PHASES = {"starting": RowPhase.STARTING, "ready": RowPhase.READY, "ending": Row
 
 @dataclass(slots=True)
 class ManagedRow:
-    """A row and the engine's runtime state for its capsule."""
+    """An agent terminal (row), with the engine's runtime state for the process that owns it."""
 
     row: Row
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
@@ -98,7 +99,10 @@ class CapsuleManager:
         )
 
     async def _start_capsule(self, managed: ManagedRow, *, resumes: bool) -> RowRefusal | None:
-        """Start a row's capsule, and return the refusal if that fails. The caller holds the row's lock."""
+        """Start the process that owns an agent's terminal, and return the error if that fails.
+
+        The caller holds the row's lock.
+        """
         row = managed.row
         self._update_row(managed, phase=RowPhase.STARTING, activation_error="")
         run = new_run_id(self._home.clock.now(), secrets.token_bytes(10))
@@ -138,7 +142,10 @@ class CapsuleManager:
     # -- monitoring ----------------------------------------------------------------------------------------------------
 
     async def _adopt_or_resume(self, managed: ManagedRow) -> None:
-        """At engine startup, reconnect to a row's capsule or resume its interrupted run. Ended rows stay ended."""
+        """At engine startup, reconnect to an agent that is still running, or restart one that was interrupted.
+
+        An agent that has ended is not restarted.
+        """
         async with managed.lock:
             folder = self._row_folder(managed)
             if self._rows.get(managed.row.id) is not managed:
@@ -226,7 +233,10 @@ class CapsuleManager:
                 await self._start_capsule(managed, resumes=True)
 
     async def _ensure_connected(self, managed: ManagedRow) -> bool:
-        """Connect to the capsule if needed, and return whether connected. A version mismatch marks the row foreign."""
+        """Connect to the capsule process if needed, and return whether connected.
+
+        If it uses another protocol version, its row is marked as foreign and left alone.
+        """
         if managed.client is not None and not managed.client.closed.is_set():
             return True
         await self._disconnect(managed)
@@ -258,7 +268,10 @@ class CapsuleManager:
         return True
 
     async def _apply_run_record(self, managed: ManagedRow) -> bool:
-        """Update the row from its run record. Return whether it must not be restarted (ended, foreign, unreadable)."""
+        """Update an agent terminal's state from its `run.json`, and return whether it must not be restarted.
+
+        That is so if the run has ended, another implementation started it, or the file is unreadable.
+        """
         row = managed.row
         folder = paths.row_folder(self._environ, row.id)
         try:
@@ -296,7 +309,7 @@ class CapsuleManager:
     # -- stopping ------------------------------------------------------------------------------------------------------
 
     async def _stop_run(self, managed: ManagedRow, reason: str) -> str:
-        """Stop a row's run and verify that it has ended. Return an error message, or "" on success.
+        """Stop a terminal's agent and verify that it has exited. Return an error message, or "" on success.
 
         The caller holds the row's lock.
         """

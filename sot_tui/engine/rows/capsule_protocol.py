@@ -120,7 +120,7 @@ class CellStyleTable:
         return index
 
     def build_part(self, rows: dict[str, list[list[object]]]) -> dict[str, object]:
-        """Return a message part with the encoded rows and their style and link tables."""
+        """Return one part of a screen message: the encoded lines, with their style and hyperlink tables."""
         return {"looks": self.table, "rows": rows, **({"links": self.links} if self.links else {})}
 
 
@@ -139,7 +139,7 @@ def encode_row(row: Sequence[Cell], styles: CellStyleTable) -> list[list[object]
 
 
 def encode_rows(rows: Iterable[tuple[int, Sequence[Cell]]]) -> Iterator[dict[str, object]]:
-    """Encode numbered rows into one or more parts, each with its own style table and small enough for one line."""
+    """Encode numbered screen rows as one or more messages, each with its own style table and within the size limit."""
     styles, changed, length = CellStyleTable(), {}, 0
     for number, row in rows:
         changed[str(number)] = encoded = encode_row(row, styles)
@@ -158,7 +158,7 @@ def _count_characters(cells: object) -> int:
 
 
 def decode_rows(message: Mapping[str, Any], columns: int) -> dict[int, CellRow]:
-    """Decode the rows of one message part, by row number. Raises MalformedCapsuleMessage."""
+    """Decode the screen rows in one message, keyed by row number. Raises MalformedCapsuleMessage."""
     try:
         links = message.get("links", {})
         styles = [_decode_style(links.get(str(index), ""), *style) for index, style in enumerate(message["looks"])]

@@ -40,7 +40,7 @@ _REASON_LIMIT = 500
 
 
 class CapsuleIdentity(NamedTuple):
-    """The row and process of a capsule, as reported to its clients."""
+    """Identifies a capsule process and its agent terminal (row) to clients."""
 
     row: str
     """The row's folder."""
@@ -130,7 +130,7 @@ class CapsuleRequestHandler:
         return handler
 
     def _may_send_input(self, pid: int) -> bool:
-        """Return whether a process may send input: it must be the engine, or run outside every row."""
+        """Return whether a process may send input: it must be the engine, or run outside all agent terminals."""
         if sys.platform != "linux" or not pid:  # pid 0 is outside this pid namespace, so in none of its rows
             return True
         with suppress(OSError), open(f"{self._identity.row}/../../daemon.lock", "rb") as lock:

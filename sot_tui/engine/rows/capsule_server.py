@@ -50,9 +50,9 @@ class CapsuleListenFailure(NamedTuple):
 
 
 def listen(disk: Disk, row: str) -> tuple[socket.socket, str] | CapsuleListenFailure:
-    """Create a row's listening socket, and return it with its path. The caller holds the row's lock.
+    """Create a capsule's listening socket, and return it with its path. The caller holds the row's lock.
 
-    An existing socket file is replaced: the lock was free, so its capsule is gone.
+    An existing socket file is replaced: the lock was free, so the process that created the file is gone.
     """
     path = paths.capsule_socket_path(row)
     folder = os.path.dirname(path)
@@ -156,7 +156,7 @@ class CapsuleServer:
         return min([*stalls, *(at for at in (self._accepts_at, self._signs_at) if at is not None)], default=None)
 
     def tick(self, now: float) -> None:
-        """Resume accepting if that is due, drop stalled clients and handle buffered requests."""
+        """Resume accepting connections if that is due, drop stalled clients and handle buffered requests."""
         if self._accepts_at is not None and now >= self._accepts_at:
             self._start_accepting()
         for viewer in list(self._viewers.values()):

@@ -115,9 +115,10 @@ def _parse_start_report(stdout: bytes, stderr: bytes, status: int) -> CapsuleSta
 
 
 def is_row_locked(disk: Disk, folder: str) -> bool:
-    """Return whether a live capsule holds the row's lock. Raises OSError if that cannot be determined.
+    """Return whether the process that owns an agent's terminal (its capsule) still holds its lock file.
 
-    A capsule holds the lock for its whole life, and the kernel releases it when the process exits.
+    A capsule holds the lock for its whole life, and the kernel releases it when the process exits. Raises OSError if
+    the answer cannot be determined.
     """
     try:
         descriptor = disk.open(f"{folder}/supervisor.lock", os.O_RDWR)
@@ -133,7 +134,7 @@ def is_row_locked(disk: Disk, folder: str) -> bool:
 
 
 def remove_unused_row_folder(disk: Disk, folder: str) -> None:
-    """Remove the folder of a row that never ran. Only the files that a start creates are deleted."""
+    """Remove the state folder of an agent that never ran. Only the files that a start creates are deleted."""
     for name in ("supervisor.lock", *(name for name in disk.listdir(folder) if name.startswith(conversations.FILE))):
         with suppress(FileNotFoundError):
             disk.unlink(f"{folder}/{name}")

@@ -46,14 +46,14 @@ _STILL_DRAWING = "its screen is still changing; try again"
 
 
 class TerminalDialogs:
-    """Reads and answers the dialogs that agents show in their terminals, one operation per row at a time."""
+    """Reads and answers the dialogs that agents show, one operation per terminal at a time."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def read(self, rows: RowManager, key: str, *, enlarge: bool = False) -> RowDialog:
-        """Return the dialog that a row shows. With `enlarge`, make the terminal taller if the dialog is cut off."""
+        """Return the dialog on an agent's screen. With `enlarge`, make the terminal taller if the dialog is cut off."""
         dialog = await self.read_options(rows, key, enlarge=enlarge)
         if isinstance(dialog, str):
             return RowDialog(fault=dialog)
@@ -62,7 +62,7 @@ class TerminalDialogs:
         )
 
     async def read_options(self, rows: RowManager, key: str, *, enlarge: bool) -> ParsedDialog | str:
-        """Return a row's parsed dialog with all of its options, or an error message."""
+        """Return the dialog on an agent's screen, parsed with all of its options, or an error message."""
         client = _client_for_row(rows, key)
         if isinstance(client, str):
             return client
@@ -131,7 +131,7 @@ class TerminalDialogs:
     async def _locked_dialog(
         self, row: str, client: CapsuleClient, *, enlarge: bool
     ) -> AsyncIterator[ParsedDialog | str]:
-        """Yield a row's dialog or an error message, while holding the row's dialog lock."""
+        """Yield the dialog on an agent's screen or an error message, while holding that terminal's dialog lock."""
         lock = self._locks.setdefault(row, asyncio.Lock())
         async with lock:
             dialog = await _read_stable_dialog(client)

@@ -77,7 +77,10 @@ class QueuedEmulator:
         self.lag += len(data)
 
     def defer_output(self, data: bytes, now: float) -> bool:
-        """Defer output that only draws, up to one batch, until `feed_deferred`. Return whether it was deferred."""
+        """Hold back output that only draws on the screen until `feed_deferred`. Return whether it was held back.
+
+        At most one batch is held.
+        """
         if self._queue or self.lag + len(data) > BATCH_BYTES or not self._model.is_drawing_only(data):
             return False
         self._deferred.append((data, now))
@@ -85,7 +88,10 @@ class QueuedEmulator:
         return True
 
     def feed_deferred(self) -> None:
-        """Feed the deferred output with its original timestamps. Call this before any other use of the emulator."""
+        """Pass the held-back output to the emulator, with its original timestamps.
+
+        Call this before any other use of the emulator.
+        """
         for data, received_at in self._deferred:
             self.lag -= len(data)
             self._call_or_reset(partial(self._model.feed, data, received_at), None)
@@ -100,7 +106,7 @@ class QueuedEmulator:
         return bool(self._queue)
 
     def feed(self, now: float) -> bytes:
-        """Feed one batch of queued output, and return the emulator's replies to terminal queries."""
+        """Pass one batch of queued output to the emulator, and return its replies to terminal queries."""
         remaining = BATCH_BYTES
         replies = b""
         while self._queue and remaining > 0:

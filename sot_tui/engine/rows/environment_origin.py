@@ -1,4 +1,4 @@
-"""Chooses a new row's environment, which normally comes from the process that requested the row.
+"""Chooses a new agent's environment variables, which normally come from the process that requested the agent.
 
 The daemon's own environment may be days old, so it is used only when no local process made the request. Under a service
 manager it is completed from the login shell. Environments hold secrets, so they are never sent, logged or stored.
@@ -32,7 +32,7 @@ _OUTPUT_LIMIT = 1 << 22
 
 
 def resolve_environment(home: CommHome, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
-    """Return the environment for a row requested by process `caller_pid`, or by the engine itself if that is 0."""
+    """Return the environment for an agent requested by process `caller_pid`, or by the engine itself if that is 0."""
     resolved = _read_caller_environment(home, engine_env, caller_pid) or dict(engine_env)
     if _is_service(resolved):
         resolved = _read_login_environment(home, resolved)
@@ -73,7 +73,10 @@ def read_process_environment(home: CommHome, pid: int) -> dict[str, str]:
 
 
 def _read_caller_environment(home: CommHome, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
-    """Return the caller's environment. If an agent ran the caller, use the agent's, which lacks its tool variables."""
+    """Return the requesting process's environment.
+
+    If an agent ran that process, return the agent's own, which lacks the variables that it sets for its tools.
+    """
     resolved = read_process_environment(home, caller_pid)
     if not _has_same_home(resolved, engine_env):
         return {}

@@ -52,7 +52,10 @@ class ForegroundTracker:
 
     @property
     def _poll_delay(self) -> float:
-        """The poll delay after activity. It is longer when the agent is the row's own process, which rarely changes."""
+        """The delay between terminal activity and the next check of the foreground program.
+
+        It is longer if the terminal runs the agent directly, because the foreground program then rarely changes.
+        """
         return (
             JOB_POLL_SECS
             if self._job == self._child.pid and not self._running.at_prompt and self._running.program
@@ -60,7 +63,7 @@ class ForegroundTracker:
         )
 
     def record_activity(self) -> None:
-        """Schedule a poll after terminal input or output."""
+        """Schedule a check of the foreground program after terminal input or output."""
         self._had_activity = True
         soon = self._clock.monotonic() + self._poll_delay
         self.due = soon if self.due is None else min(self.due, soon)
@@ -71,7 +74,7 @@ class ForegroundTracker:
         self._publish_status()
 
     def tick(self, reports: Sequence[tuple[str, str]]) -> None:
-        """Apply new reports from the terminal, and poll the foreground job if that is due."""
+        """Apply the titles and statuses that programs have reported, and check the foreground job if that is due."""
         is_due = self.due is not None and self._clock.monotonic() >= self.due
         if not reports and not is_due:
             return

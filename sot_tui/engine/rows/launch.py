@@ -99,7 +99,7 @@ class AgentUnavailable(Exception):
 
 @dataclass(frozen=True, slots=True)
 class EnginePaths:
-    """The paths and host name of the engine, which are passed to every row that it starts."""
+    """The engine's paths and host name, which are passed to every agent that it starts."""
 
     home: str
     """The comm home."""
@@ -138,9 +138,9 @@ class LaunchPlan:
 def plan_launch(
     home: CommHome, row: Row, environ: Mapping[str, str], engine_info: EnginePaths, *, resumes: bool
 ) -> LaunchPlan:
-    """Work out how to start a row's agent, without writing anything. Raises AgentUnavailable.
+    """Work out how to start an agent, without writing anything. Raises AgentUnavailable.
 
-    With `resumes`, the row's previous conversation is continued, or a new one is started if that was empty.
+    With `resumes`, the terminal's previous conversation is continued, or a new one is started if that was empty.
     """
     known = custom_agents.load_agents(home.disk, environ)
     table = known.tables.get(row.agent)
@@ -193,7 +193,7 @@ def plan_launch(
 
 
 def _conversation_arguments(table: AgentDefinition, extra: Argv, *, is_old: bool, resumes: bool, forks: bool) -> Argv:
-    """Return the arguments that select the conversation; none if the user's own arguments do."""
+    """Return the command-line arguments that select a conversation; empty if the user's arguments select one."""
     needs_no_id = resumes and table.resume and not any("{id}" in word for word in (*table.start, *table.resume))
     if is_old or needs_no_id:
         return table.fork if forks else table.resume
@@ -215,7 +215,10 @@ def _must_run_without_server(table: AgentDefinition, argv: Argv) -> bool:
 
 
 def _private_server_option(table: AgentDefinition, program: str, options: Argv, environ: Mapping[str, str]) -> Argv:
-    """Return the table's `private_server` option if this version has it and the user has not chosen a server."""
+    """Return the command-line option that gives the agent a server of its own (`private_server`).
+
+    Empty if the installed version lacks the option, or the user has chosen a server.
+    """
     option = table.private_server
     if not option or arguments.has_any_option(table, options, f"{option} {table.options.local}"):
         return ()
@@ -223,7 +226,10 @@ def _private_server_option(table: AgentDefinition, program: str, options: Argv, 
 
 
 def default_handle(row: Row, joins_as: str, engine_info: EnginePaths) -> str:
-    """Return the handle for a row that was created without one and whose agent has no join hook (NAM-09)."""
+    """Return the default mail address (handle) for an agent that was given none and has no hook to register one.
+
+    See NAM-09.
+    """
     return (
         f"{names.sanitize_name(os.path.basename(row.root), names.BASE_LIMIT)}-"
         f"{joins_as}-{names.host_suffix(engine_info.host)}"
@@ -313,7 +319,7 @@ def build_environment(
 
 
 def self_file_path(engine_info: EnginePaths, row_id: str) -> str:
-    """Return the path of the self file, which stores the handle that a row has joined as."""
+    """Return the path of the file that stores an agent's mail address (the self file)."""
     return f"{engine_info.home}/self/{engine_info.host}__{row_id}.txt"
 
 

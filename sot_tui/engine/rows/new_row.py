@@ -1,4 +1,4 @@
-"""Plans a row that the user requests: names it after its project and picks a free handle.
+"""Plans a new agent terminal (row): names it after its project and picks a free mail address (handle).
 
 The rules are those of `session.spawning` (NAM-02, NAM-17): a label that looks like a task is refused, and so is a
 handle that is already in the registry. A shell or a plain command is not a session until something in it joins, so it
@@ -55,7 +55,7 @@ def detect_agent_command(home: CommHome, environ: Mapping[str, str], request: Cr
 def plan_row(
     home: CommHome, environ: Mapping[str, str], request: CreateRow, present: Iterable[Row] = ()
 ) -> spawning.SpawnPlan | RowRefusal:
-    """Choose the project, label and handle for a new row, or return the first reason to refuse it."""
+    """Choose the project, label and mail address for a new agent terminal, or return the first reason to refuse it."""
     folder = expand_home(request.root.strip(), environ)
     if refused := start_checks.check_folder(folder):
         return refused
@@ -116,7 +116,10 @@ def build_row_spec(planned: spawning.SpawnPlan, request: CreateRow) -> RowSpec:
 
 
 def complete_folders(environ: Mapping[str, str], fleet: Fleet, prefix: str) -> FolderSuggestions:
-    """Return the folder completions for a typed path, plus recent projects without a row, accounts and agents."""
+    """Return the folder completions for a typed path, with the accounts and agents to choose from.
+
+    Recent projects that have no agent terminal (row) are included too.
+    """
     typed = expand_home(prefix.strip(), environ)
     result = FolderSuggestions(
         (), tuple(_recent_projects(fleet)), tuple(name for name, _ in launch.list_accounts(environ))

@@ -29,7 +29,10 @@ _POLL_SECS = 0.02
 
 
 def stop_orphan(disk: Disk, clock: Clock, procs: ProcessInfo, row: str) -> str:
-    """Stop the last run's agent if it has outlived its capsule. Return an error message if it survives, else ""."""
+    """Stop an agent that is still running after its terminal's process (capsule) has died.
+
+    Returns an error message if the agent survives, else "".
+    """
     try:
         record = run_folder.read_record(disk, row, run_folder.read_current_run_id(disk, row))
     except UnreadableError:
@@ -56,9 +59,10 @@ def stop_orphan(disk: Disk, clock: Clock, procs: ProcessInfo, row: str) -> str:
 
 
 def stop_orphan_and_record_exit(disk: Disk, clock: Clock, procs: ProcessInfo, row: str, reason: str) -> str:
-    """Stop the agent that a killed capsule left behind, and record the run's end. Return an error message or "".
+    """Stop an agent whose terminal's process (capsule) was killed, and record its exit on disk.
 
-    Unlike `stop_orphan`, this fails if the agent cannot be identified: it counts as alive until proven dead.
+    Returns an error message or "". Unlike `stop_orphan`, this fails if the agent cannot be identified: it counts as
+    alive until proven dead.
     """
     try:
         run = run_folder.read_current_run_id(disk, row)

@@ -1,7 +1,7 @@
-"""Starts a row in a past conversation, or in a fork of it (decision 0052).
+"""Starts an agent that resumes a past conversation, or a fork of it (decision 0052).
 
-A folder has at most one row, so an existing row is kept and switches its conversation. All possible checks run before a
-running agent is stopped or a worktree is created.
+A folder has at most one agent terminal (row), so an existing one is kept and switches its conversation. All possible
+checks run before a running agent is stopped or a worktree is created.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def complete_resume_request(
     request: CreateRow,
     present: Iterable[Row],
 ) -> CreateRow | RowRefusal:
-    """Validate a request to resume a conversation, and fill in its folder, account, arguments and a free handle."""
+    """Validate a request to resume a conversation, and fill in its folder, account, arguments and mail address."""
     past, table = request.past, catalog.get_definition(request.agent)
     if past is None or not conversations.is_valid_id(past.id) or not past.folder.isprintable():
         return RowRefusal("no_conversation", "That is no conversation's id")
@@ -72,7 +72,7 @@ def complete_resume_request(
 
 
 async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowResult:
-    """Stop the agent of the row `instead_of`, and restart that row in the requested conversation."""
+    """Stop the agent in the terminal `instead_of`, and restart it in the requested conversation."""
     row = await rows.end(request.instead_of, "another conversation was taken up")
     if not isinstance(row, RowRefusal):
         folder = "" if request.root == row.root else request.root

@@ -61,7 +61,10 @@ def strip_other_projects(environ: Mapping[str, str], root: str) -> dict[str, str
 
 
 def _belongs_to_project(python: str, root: str, cwd: str) -> bool:
-    """Return whether a Python environment belongs to a project. A centrally stored one is judged by the user's cwd."""
+    """Return whether a Python environment belongs to a project.
+
+    For an environment in a central location, the user's working directory decides.
+    """
     is_central = os.path.dirname(python).endswith("envs") and "/.pixi/" not in python
     return _is_inside(cwd if is_central and not _is_inside(python, root) else python, root)
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class RowPhase(Enum):
-    """The lifecycle state of a row's run. The values are those used on the wire."""
+    """The lifecycle state of an agent terminal (row). The values are those of the socket protocol."""
 
     STOPPED = "stopped"
     """Never started, or not polled yet."""
@@ -90,7 +90,7 @@ class Row:
         return self.folder or self.root
 
     def is_obsolete_side_shell(self, ids: Container[str]) -> bool:
-        """Return whether this is a side shell that has stopped, or whose agent's row is not in `ids`."""
+        """Return whether this is a shell opened next to an agent, and it has stopped or that agent is not in `ids`."""
         is_orphan = not self.beside.startswith("/") and self.beside not in ids
         return bool(self.beside) and (is_orphan or self.phase in FINAL_PHASES or self.phase is RowPhase.STOPPED)
 
@@ -111,7 +111,7 @@ def new_run_id(now: float, random: bytes) -> str:
 
 @frozen
 class RowRefusal:
-    """The result of a row request that was refused before anything changed."""
+    """The reason why a request about an agent terminal (row) was refused. Nothing was changed."""
 
     code: str
     sentence: str
@@ -121,7 +121,7 @@ class RowRefusal:
 
 @frozen
 class RowSpec:
-    """The parameters for creating a row (docs/reference/socket.md)."""
+    """The parameters for creating an agent terminal (docs/reference/socket.md)."""
 
     label: str
     root: str

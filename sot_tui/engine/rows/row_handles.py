@@ -1,6 +1,7 @@
-"""Reads and removes the handles of this machine's rows in the comm home: self files and registry entries.
+"""Reads and removes the mail addresses (handles) of this machine's agent terminals (rows).
 
-Every function blocks on disk I/O, so `RowManager` calls them in a thread.
+They are stored in the registry and in one file per agent (its self file). Every function blocks on disk I/O, so
+`RowManager` calls them in a thread.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
 
 
 def read_self_file_handles(home: CommHome, engine_info: launch.EnginePaths, ids: Iterable[str]) -> dict[str, str]:
-    """Return the handle in each row's self file, by row id."""
+    """Return the mail address (handle) stored in each agent's identity file, keyed by row id."""
     handles: dict[str, str] = {}
     for row_id in ids:
         with suppress(SotError):
@@ -34,7 +35,7 @@ def read_self_file_handles(home: CommHome, engine_info: launch.EnginePaths, ids:
 
 
 def read_registered_row_ids(home: CommHome, host: str, rows: Iterable[Row]) -> dict[str, str]:
-    """Return the row id that the registry stores for each handle declared by these rows on this host."""
+    """Map each mail address (handle) that these terminals claim on this host to its row id in the registry."""
     current = registry.read(home)
     if not isinstance(current, Registry):
         return {}
@@ -47,7 +48,7 @@ def read_registered_row_ids(home: CommHome, host: str, rows: Iterable[Row]) -> d
 
 
 def remove_registry_entries(home: CommHome, host: str, row: Row) -> str:
-    """Remove a row's entries from the registry. Return an error message, or "" on success."""
+    """Remove an agent terminal's entries from the session registry. Return an error message, or "" on success."""
     written = registry.update(
         home, lambda current: registry.remove_row_entries(current, row.id, row.agent_name, host), RegistryTimeout.RULED
     )

@@ -1,7 +1,7 @@
-"""Creates, finds, types into, resumes, stops and removes this machine's rows (docs/reference/socket.md).
+"""Creates, finds, types into, resumes, stops and removes this machine's agent terminals (rows).
 
 `capsule_manager` handles each row's process. Every change to a row is made under that row's lock. The registry lock is
-only taken inside a row's lock, never the other way round.
+only taken inside a row's lock, never the other way round. See docs/reference/socket.md.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ CRASH_PAUSES = (1.0, 3.0, 7.0, 15.0, 30.0)
 
 @dataclass(frozen=True, slots=True)
 class RowInputResult:
-    """The result of typing into a row: the number of bytes, and whether Enter was sent."""
+    """The result of typing into an agent's terminal: the number of bytes, and whether Enter was sent."""
 
     count: int
     enter: str
@@ -59,13 +59,13 @@ class RowInputResult:
 
 @dataclass(frozen=True, slots=True)
 class RowRemoved:
-    """The result of removing a row."""
+    """The result of removing an agent terminal (row)."""
 
     row: Row
 
 
 class RowManager(CapsuleManager):
-    """Manages all rows on this machine. Usable between `begin` and `close`."""
+    """Manages all agent terminals (rows) on this machine. Usable between `begin` and `close`."""
 
     def __init__(
         self,
@@ -91,7 +91,10 @@ class RowManager(CapsuleManager):
     # -- lifecycle -----------------------------------------------------------------------------------------------------
 
     async def load(self) -> None:
-        """Load the saved rows. They hold their handles from now on, although their runs have not been polled yet."""
+        """Load the saved agent terminals.
+
+        Their mail addresses count as taken at once, before their processes are checked.
+        """
         rows, errors = await self._blocking(self._store.load)
         for error in errors:
             self._log(error, False)
@@ -104,7 +107,7 @@ class RowManager(CapsuleManager):
         self._loaded = True
 
     async def begin(self) -> None:
-        """Adopt or resume the capsule of every row, a few at a time."""
+        """Reconnect to every agent that is still running and restart the interrupted ones, a few at a time."""
         if not self._loaded:
             await self.load()
         semaphore = asyncio.Semaphore(STARTUP_CONCURRENCY)
@@ -119,15 +122,15 @@ class RowManager(CapsuleManager):
         self.has_started = True
 
     async def close(self) -> None:
-        """Stop monitoring and disconnect from all capsules. They keep running."""
+        """Stop monitoring the agent terminals and disconnect from them. They keep running."""
         await cancel_and_wait(*(managed.monitor_task for managed in self._rows.values() if managed.monitor_task))
         for managed in self._rows.values():
             await self._disconnect(managed)
 
     def listen(self, callback: Callable[[str, Row], None]) -> Callable[[], None]:
-        """Register a callback that gets each row action and its row. Return an unsubscribe function.
+        """Register a callback for changes to agent terminals, and return an unsubscribe function.
 
-        See docs/reference/socket.md.
+        The callback gets the action and the row. See docs/reference/socket.md.
         """
         self._listeners.append(callback)
         return lambda: self._listeners.remove(callback)
@@ -135,16 +138,16 @@ class RowManager(CapsuleManager):
     # -- queries -------------------------------------------------------------------------------------------------------
 
     def list_rows(self) -> tuple[Row, ...]:
-        """Return all rows, sorted by slug."""
+        """Return all agent terminals, sorted by short name (slug)."""
         return tuple(sorted((managed.row for managed in self._rows.values()), key=lambda row: row.slug))
 
     def find(self, key: str) -> Row | None:
-        """Return the row with this id or slug."""
+        """Return the agent terminal with this id or short name (slug)."""
         managed = self._find_managed_row(key)
         return managed.row if managed else None
 
     def status(self, key: str) -> CapsuleStatus | None:
-        """Return the last status of a row's capsule, or None if it did not respond."""
+        """Return the last status that an agent terminal's process reported, or None if it did not respond."""
         managed = self._find_managed_row(key)
         return managed.status if managed else None
 
@@ -153,7 +156,10 @@ class RowManager(CapsuleManager):
         return managed.client if managed else None
 
     def row_handle(self, row: Row) -> str:
-        """Return a row's handle: the declared one, else the one in its self file, else the one assigned at creation."""
+        """Return an agent's mail address (handle).
+
+        This is the one that it declared, else the one in its identity file, else the one assigned at creation.
+        """
         if row.agent_handle:
             return row.agent_handle
         name = self._self_file_handles.get(row.id, "") or row.agent_name
@@ -161,9 +167,9 @@ class RowManager(CapsuleManager):
         return "" if any(other.agent_handle == name for other in others) else name
 
     def find_handle_holder(self, handle: str) -> str:
-        """Return the id of the row that holds a handle, or "" (docs/reference/socket.md).
+        """Return the id of the agent terminal (row) that uses a mail address, or "" (docs/reference/socket.md).
 
-        A loaded row that has not been polled yet counts as a holder, because its session may still be running.
+        A loaded row that has not been polled yet is included, because its session may still be running.
         """
         for managed in self._rows.values():
             if managed.row.phase not in FINAL_PHASES and handle and self.row_handle(managed.row) == handle:
@@ -171,7 +177,10 @@ class RowManager(CapsuleManager):
         return ""
 
     async def live_handles(self) -> tuple[str, ...]:
-        """Return the handles of the running rows, after rereading their self files (docs/reference/socket.md)."""
+        """Return the mail addresses of the running agents, after rereading their identity files.
+
+        See docs/reference/socket.md.
+        """
         await self._read_self_files()
         running = [managed.row for managed in self._rows.values() if managed.row.phase in RUNNING_PHASES]
         return tuple(sorted({handle for row in running if (handle := self.row_handle(row))}))
@@ -179,7 +188,7 @@ class RowManager(CapsuleManager):
     # -- creating and stopping -----------------------------------------------------------------------------------------
 
     async def create(self, spec: RowSpec) -> Row | RowRefusal:
-        """Create a row and start its agent. A refusal changes nothing (docs/reference/socket.md)."""
+        """Create a terminal and start its agent. A refused request changes nothing (docs/reference/socket.md)."""
         environ = await self._resolve_environment(spec.asker)
         async with self._create_lock:
             present = self.list_rows()
@@ -209,7 +218,10 @@ class RowManager(CapsuleManager):
         return managed.row
 
     async def _remove_ended_row(self, old: Row) -> RowRefusal | None:
-        """Remove an ended row. Its side shell may hold unsaved work, so that is kept and attached to the folder."""
+        """Remove the terminal of an agent that has ended.
+
+        A shell opened next to it may hold unsaved work, so that is kept and attached to the folder.
+        """
         for shell in self.list_rows():
             if shell.beside == old.id and (refused := await self.reconfigure(shell.id, beside=old.cwd)):
                 return refused
@@ -217,7 +229,7 @@ class RowManager(CapsuleManager):
         return result if isinstance(result, RowRefusal) else None
 
     async def destroy(self, key: str, *, only_if_ended: bool = False) -> RowRemoved | RowRefusal:
-        """Stop a row's run, verify that it has ended, and remove the row (docs/reference/socket.md)."""
+        """Stop an agent, verify that it has exited, and remove its terminal (docs/reference/socket.md)."""
         if (managed := self._find_managed_row(key)) is None:
             return _unknown_row_refusal(key)
         async with managed.lock:
@@ -255,7 +267,7 @@ class RowManager(CapsuleManager):
         return RowRemoved(row)
 
     async def end(self, key: str, reason: str) -> Row | RowRefusal:
-        """Stop a row's run but keep the row."""
+        """Stop an agent but keep its terminal (row) in the list."""
         if (managed := self._find_managed_row(key)) is None:
             return _unknown_row_refusal(key)
         async with managed.lock:
@@ -271,7 +283,7 @@ class RowManager(CapsuleManager):
                 await self.destroy(shell.id)
 
     async def resume(self, key: str, caller_pid: int = 0, size: tuple[int, int] | None = None) -> Row | RowRefusal:
-        """Restart a row's agent in its previous conversation, with the environment of process `caller_pid`."""
+        """Restart an agent in its previous conversation, with the environment of process `caller_pid`."""
         if (managed := self._find_managed_row(key)) is None:
             return _unknown_row_refusal(key)
         async with managed.lock:
@@ -288,9 +300,9 @@ class RowManager(CapsuleManager):
     async def change_account(
         self, key: str, account: str, caller_pid: int, copy_conversation: Callable[[Mapping[str, str]], None]
     ) -> RowRefusal | None:
-        """Stop a row, copy its conversation to another account, and resume it there.
+        """Stop an agent, copy its conversation to another account, and resume it there.
 
-        If copying or saving fails, the row is resumed under its old account.
+        If copying or saving fails, the agent is resumed under its old account.
         """
         managed, refused = self._find_managed_row(key), None
         if managed is None:
@@ -312,7 +324,7 @@ class RowManager(CapsuleManager):
             return await self._start_capsule(managed, resumes=True) or refused
 
     async def reconfigure(self, key: str, **changes: Any) -> RowRefusal | None:
-        """Change and save the settings that a row uses at its next start."""
+        """Change and save the settings that an agent uses at its next start."""
         if (managed := self._find_managed_row(key)) is None:
             return _unknown_row_refusal(key)
         async with managed.lock:
@@ -323,7 +335,7 @@ class RowManager(CapsuleManager):
         return None
 
     def resume_command(self, key: str, caller_pid: int = 0) -> ResumeCommandLine:
-        """Return the command that resuming a row would run, for display, or an error message."""
+        """Return the command that would resume an agent, for display, or an error message."""
         if (managed := self._find_managed_row(key)) is None:
             return ResumeCommandLine("", _unknown_row_refusal(key).sentence)
         try:
@@ -338,7 +350,10 @@ class RowManager(CapsuleManager):
     # -- requests from sessions and screens ----------------------------------------------------------------------------
 
     async def declare_handle(self, row_id: str, handle: str) -> RowRefusal | None:
-        """Assign a handle to a row, and remove it from any other row (docs/reference/socket.md)."""
+        """Assign a mail address (handle) to an agent terminal, and remove it from any other.
+
+        See docs/reference/socket.md.
+        """
         if not names.is_file_safe(handle):
             return RowRefusal("bad_handle", f'invalid handle: "{handle}"')
         managed = self._rows.get(row_id)
@@ -361,7 +376,7 @@ class RowManager(CapsuleManager):
         return None
 
     async def mark_viewed(self, key: str) -> str:
-        """Clear the `done` state of a row that the user is viewing. Return its id, or "" if unknown.
+        """Clear the `done` state of an agent that the user is viewing. Return its row id, or "" if unknown.
 
         See docs/reference/socket.md.
         """
@@ -376,7 +391,7 @@ class RowManager(CapsuleManager):
         return managed.row.id
 
     async def type(self, key: str, data: bytes, *, enter: bool) -> RowInputResult | RowRefusal:
-        """Type bytes into a row. With `enter`, press Enter once the screen has stopped changing.
+        """Type bytes into an agent's terminal. With `enter`, press Enter once the screen has stopped changing.
 
         See docs/reference/socket.md.
         """
@@ -411,7 +426,7 @@ class RowManager(CapsuleManager):
             return RowRefusal("capsule_screen_failed", error.message)
 
     async def type_if_unchanged(self, key: str, data: bytes, snapshot: TerminalSnapshot) -> str | None:
-        """Type bytes into a row only if its screen still matches a snapshot.
+        """Type bytes into an agent's terminal only if its screen still matches a snapshot.
 
         Returns "" on success, an error message on refusal, or None if the capsule did not respond and the outcome is
         unknown.
@@ -456,7 +471,7 @@ class RowManager(CapsuleManager):
             managed.monitor_task = asyncio.create_task(self._monitor_row(managed), name=f"sot-row-{managed.row.slug}")
 
     async def _monitor_row(self, managed: ManagedRow) -> None:
-        """Poll a row's capsule for as long as the row exists. Errors are reported and polling continues."""
+        """Poll an agent terminal's process until the terminal is removed. Errors are reported and polling continues."""
         while True:
             steady = managed.client is not None and managed.row.phase is RowPhase.READY
             await wait_for_event(managed.poll_now, HEALTHY_POLL_SECS if steady else POLL_SECS)
@@ -482,7 +497,7 @@ class RowManager(CapsuleManager):
         )
 
     async def _save_changes(self, managed: ManagedRow, **changes: Any) -> None:
-        """Save a row with these changes, and apply them in memory only if that succeeds."""
+        """Save changes to an agent terminal's settings, and apply them in memory only if that succeeds."""
         updated = replace(managed.row, **changes)
         await self._blocking(lambda: self._store.save(updated))
         managed.row = replace(managed.row, **changes)

@@ -114,7 +114,7 @@ def is_recording_enabled(disk: Disk) -> bool:
 
 
 def read_current_run_id(disk: Disk, row: str) -> str:
-    """Return the id of a row's current run, or "" if it has never run. Raises UnreadableError."""
+    """Return the id of an agent terminal's current run, or "" if it has never run. Raises UnreadableError."""
     path = f"{row}/{_POINTER}"
     try:
         text = disk.read_up_to(path, _POINTER_LIMIT).decode("ascii", "replace").strip()
@@ -128,7 +128,7 @@ def read_current_run_id(disk: Disk, row: str) -> str:
 
 
 def read_record(disk: Disk, row: str, run: str) -> RunRecord | None:
-    """Return a run's record, or None if it has none. Raises UnreadableError."""
+    """Return a run's parsed `run.json`, or None if it has none. Raises UnreadableError."""
     return JsonFile(disk, f"{run_path(row, run)}/{_RECORD}", _RECORD_LIMIT).load(_parse_record, None)
 
 
@@ -143,9 +143,9 @@ def _parse_record(fields: dict[str, Any]) -> RunRecord:
 
 
 def mark_end_reported(disk: Disk, row: str, ended: RunRecord) -> bool:
-    """Mark a run's end as reported, and return whether this is the first time.
+    """Record that an agent's exit has been reported, and return whether this is the first time.
 
-    Every engine rediscovers ended runs at startup. If the mark cannot be written, the end is reported again rather than
+    Every engine rediscovers ended runs at startup. If this cannot be written, the exit is reported again rather than
     lost.
     """
     path, content = f"{run_path(row, ended.run)}/{_REPORTED}", f"{ended.ended}\n"
@@ -224,7 +224,7 @@ class RunWriter:
             self.disk.flush_folder(path)
 
     def make_current(self) -> None:
-        """Make this the row's current run. Raises OSError."""
+        """Record this run as the agent terminal's current one. Raises OSError."""
         _write_atomically(self.disk, f"{self.row}/{_POINTER}", self._run + "\n")
         self.disk.flush_folder(self.row)
 
@@ -296,7 +296,10 @@ class AsciicastRecorder:
         """Characters that could not be recorded since the last successful write."""
 
     def record_output(self, data: bytes, *, later: bool = False) -> None:
-        """Record output now, or with `later` at the next `flush`. A split UTF-8 character waits for its rest."""
+        """Record output now, or with `later` at the next `flush`.
+
+        An incomplete UTF-8 character is held until it is whole.
+        """
         if text := self._decode(data):
             self._buffer.append((self._clock.monotonic(), "o", text))
         if not later:

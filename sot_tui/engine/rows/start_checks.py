@@ -1,4 +1,4 @@
-"""Validates a new row, checking the reasons for refusal in the order that docs/reference/socket.md lists.
+"""Validates a request for a new agent terminal (row), in the order that docs/reference/socket.md lists.
 
 All checks run before anything changes, so a refusal leaves no file, folder or process behind. They read the disk, so
 call them in a thread.
@@ -32,7 +32,7 @@ _SLUG_CHARS = 200
 def validate_new_row(
     home: CommHome, environ: Mapping[str, str], engine_info: launch.EnginePaths, existing: Sequence[Row], spec: RowSpec
 ) -> Row | RowRefusal:
-    """Return the row to create, or the first reason to refuse it."""
+    """Return the agent terminal (row) to create, or the first reason to refuse it."""
     if refused := check_folder(spec.root) or _check_subfolder(spec):
         return refused
     if spec.beside:
@@ -74,20 +74,20 @@ def validate_new_row(
 
 
 def find_ended_row(existing: Iterable[Row], root: str) -> Row | None:
-    """Return the project's row if its agent has ended, in which case a new row may replace it."""
+    """Return the project's terminal (row) if its agent has ended, in which case a new one may replace it."""
     ended = (row for row in existing if row.phase in FINAL_PHASES and not row.beside)
     return next((row for row in ended if os.path.realpath(row.root) == os.path.realpath(root)), None)
 
 
 def _build_side_shell(home: CommHome, environ: Mapping[str, str], existing: Sequence[Row], spec: RowSpec) -> Row:
-    """Build the row for a shell next to an agent. It claims no folder, label or handle, so it is never refused."""
+    """Describe a shell to open next to an agent. It claims no folder, label or mail address, so it is never refused."""
     row_id = _new_row_id(home, environ, names.slugify(spec.label), {row.id for row in existing}, SIDE_SHELL_SUFFIX)
     row = Row(row_id, row_id, f"{spec.label} shell", spec.root, int(home.clock.now()))
     return replace(row, folder=spec.folder, beside=spec.beside, phase=RowPhase.STARTING)
 
 
 def _choose_slug(spec: RowSpec, existing: Sequence[Row]) -> str:
-    """Return a row's slug. If another repository has the same name, append the parent folder, or else a hash."""
+    """Return a terminal's short name. If another repository has that name, append the parent folder or a hash."""
     real, plain = os.path.realpath(spec.root), names.slugify(spec.label)[:_SLUG_CHARS]
     if spawning.row_label_error(spec.label, os.path.basename(real)):
         return plain
@@ -100,7 +100,10 @@ def _choose_slug(spec: RowSpec, existing: Sequence[Row]) -> str:
 def _resolve_handle_conflict(
     row: Row, others: Sequence[Row], engine_info: launch.EnginePaths, raw_host: str
 ) -> Row | RowRefusal:
-    """Keep a new row from taking another row's derived handle. Only here are concurrent spawns serialized."""
+    """Keep a new agent from taking the mail address (handle) that was derived for another agent.
+
+    This is checked here because concurrent starts are serialized nowhere else.
+    """
     tiers = [names.derive_handle(os.path.realpath(row.root), raw_host, tier) for tier in names.TIERS]
     if row.agent_name in tiers and any(row.agent_name in {other.agent_name, other.agent_handle} for other in others):
         return RowRefusal("handle_in_use", f"@{row.agent_name} {spawning.HANDLE_TAKEN_SUFFIX}")

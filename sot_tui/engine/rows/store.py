@@ -28,7 +28,7 @@ _OWN_TABLE = "tui"
 
 
 class RowStore:
-    """The TOML files that store this machine's rows."""
+    """The TOML files that store the settings of this machine's agent terminals (rows)."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], host: str) -> None:
         self._home = home
@@ -37,7 +37,7 @@ class RowStore:
         """The TOML tables written by other programs, by slug."""
 
     def load(self) -> tuple[list[Row], list[str]]:
-        """Return the rows of all valid files, sorted by slug, and an error message for each invalid file."""
+        """Return the agent terminals of all valid files, sorted by slug, and an error message for each invalid file."""
         try:
             file_names = sorted(self._home.disk.listdir(self._folder))
         except FileNotFoundError:
@@ -64,7 +64,7 @@ class RowStore:
         return rows, errors
 
     def save(self, row: Row) -> None:
-        """Write a row's file durably. Raises OSError, in which case the old file is unchanged."""
+        """Write an agent terminal's file durably. Raises OSError, in which case the old file is unchanged."""
         disk = self._home.disk
         paths.make_folder(disk, self._folder)
         path = self._path(row.slug)
@@ -73,7 +73,7 @@ class RowStore:
         disk.flush_folder(self._folder)
 
     def remove(self, row: Row) -> None:
-        """Remove a row's file, if it exists."""
+        """Remove an agent terminal's file, if it exists."""
         try:
             self._home.disk.unlink(self._path(row.slug))
         except FileNotFoundError:
@@ -82,7 +82,7 @@ class RowStore:
         self._home.disk.flush_folder(self._folder)
 
     def has_file(self, slug: str) -> bool:
-        """Return whether a file exists for this slug. An invalid file still reserves the slug."""
+        """Return whether a file exists for this short name (slug). An invalid file still reserves the name."""
         try:
             self._home.disk.stat(self._path(slug))
         except FileNotFoundError:
@@ -94,7 +94,7 @@ class RowStore:
 
 
 def parse_row(text: str, slug: str) -> Row:
-    """Parse a row file. Raises ValueError if it is invalid."""
+    """Parse an agent terminal's TOML file. Raises ValueError if it is invalid."""
     data = config.parse_toml(text)
     own = data.get(_OWN_TABLE)
     own = own if isinstance(own, dict) else {}
@@ -142,7 +142,7 @@ def parse_row(text: str, slug: str) -> Row:
 
 
 def format_row(row: Row, other_tables: str = "") -> str:
-    """Format a row as TOML: the keys in the order of docs/reference/socket.md, then other programs' tables."""
+    """Format an agent terminal as TOML: our keys as in docs/reference/socket.md, then other programs' tables."""
     keys: list[tuple[str, str | bool | int]] = [
         ("workspace_id", row.id),
         ("slug", row.slug),
@@ -182,7 +182,7 @@ def extract_other_tables(text: str) -> str:
 
 
 def resolve_duplicate_handles(rows: list[Row], registered: Mapping[str, str]) -> list[Row]:
-    """Resolve handles that several rows declare: only the row named in the registry keeps the handle.
+    """If several agent terminals (rows) claim one mail address (handle), let only the registered one keep it.
 
     `registered` maps each handle on this host to its row id in the registry. If it names none of the rows, they all
     lose the handle, because its owner is unknown.

@@ -1,4 +1,4 @@
-"""Puts each row in its own systemd scope, because systemd-oomd kills whole cgroups.
+"""Puts each agent terminal (row) in its own systemd scope, because systemd-oomd kills whole cgroups.
 
 The capsule moves itself before it starts the agent, so all of the row's processes are in the scope. If there is no user
 manager, or it refuses or does not respond, the row stays in the cgroup where it was started.
@@ -55,7 +55,7 @@ def _request_scope(name: str, pid: int, environ: Mapping[str, str]) -> bool:
 
 
 def _keep_login_session_open() -> None:
-    """Leave a `cat` in the login session until this process ends.
+    """Keep the login session from becoming empty, by running an idle `cat` in it until this process ends.
 
     Without lingering, logind stops the user manager and all its scopes once the last session is empty.
     """

@@ -1,4 +1,4 @@
-"""Two helpers that run in the capsule: one undoes Ctrl+Z, the other records the agent's permission mode."""
+"""Resumes an agent that Ctrl+Z has suspended, and records its permission mode. Both run in the capsule process."""
 
 from __future__ import annotations
 

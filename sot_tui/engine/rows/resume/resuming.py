@@ -1,4 +1,4 @@
-"""Determines which conversation a row resumes, and that conversation's last permission mode."""
+"""Determines which conversation a restarted agent resumes, and that conversation's last permission mode."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _UNFLUSHED_SECS = 60.0
 def find_row_conversation(
     home: CommHome, row: Row, table: AgentDefinition, agent_env: dict[str, str], row_folder: str
 ) -> str:
-    """Return the id of the row's newest conversation, or "" if it has none. Raises OSError.
+    """Return the id of an agent terminal's newest conversation, or "" if it has none. Raises OSError.
 
     `agent_env` is modified to point at the folder that stores the conversation.
     """
@@ -45,7 +45,7 @@ def find_row_conversation(
 def last_permission_mode(
     home: CommHome, table: AgentDefinition, agent_env: Mapping[str, str], conversation: str, row_folder: str
 ) -> str | None:
-    """Return a conversation's last permission mode. `row_folder` is empty if it did not run in this row."""
+    """Return a conversation's last permission mode. `row_folder` is empty if it ran in another terminal."""
     if not table.modes:
         return None
     transcripts = conversations.find_transcript_files(table, table.config_folder(agent_env), conversation)
