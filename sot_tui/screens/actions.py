@@ -1,8 +1,8 @@
 """The table of all user actions and their keys.
 
-Key bindings, the key line, the help and the palette are all built from this table, so they cannot disagree. A key has
-the same meaning everywhere. Each action is implemented on its screen as `action_<name>`. Before it runs,
-`BaseScreen.refusal_reason` is checked, and any reason is shown instead.
+Key bindings, the line of key hints, the help and the command palette are all built from this table, so they cannot
+disagree. A key has the same meaning everywhere. Each action is implemented on its screen as `action_<name>`. It runs
+only if `BaseScreen.refusal_reason` is empty; otherwise that reason is shown.
 """
 
 from __future__ import annotations
@@ -537,11 +537,11 @@ def format_key(key: str) -> str:
 
 
 def format_keys(action: UserAction) -> str:
-    """Return how all keys of an action are called on the screen."""
+    """Return the display names of all keys of an action."""
     # 0 is not one of the numbered answers; the action's text explains it.
     return "1-9" if action.takes_key else " ".join(map(format_key, action.keys))
 
 
 def format_primary_key(action: UserAction) -> str:
-    """Return the key to show in the key line: the action's first key, or both arrows for `left`."""
+    """Return the key to show in an action's key hint: its first key, or both arrows for `left`."""
     return "←→" if action.keys[0] == "left" else format_key(action.keys[0])

@@ -1,9 +1,9 @@
 """Alerts: a toast for each push notification, and a terminal notification when an agent needs the user.
 
-A need is new if it was absent from the last complete scan. Needs that existed at startup, are snoozed, or were hidden
-by a failed scan do not count, so each need is announced once. Pushes are identified by time and text, so a window that
-switches engines does not repeat them. Notification text is untrusted: it is cut to one short line without control
-characters.
+A "need" is a reason why an agent is waiting for the user. It is announced once, when it appears in the agent list.
+Needs that existed at startup, are snoozed, or were only hidden by a failed read of the agents are not new. Pushes are
+identified by time and text, so a window that switches engines does not repeat them. Notification text is untrusted: it
+is cut to one short line without control characters.
 """
 
 from __future__ import annotations
@@ -51,13 +51,16 @@ class ToastNotification(Notification):
 
 
 class NewNeedDetector:
-    """Detects when an agent starts to need the user, by comparing each scan with the previous one."""
+    """Detects when an agent starts to need the user, by comparing each state of the agents with the previous one."""
 
     def __init__(self) -> None:
         self._known: frozenset[tuple[str, NeedReason]] | None = None
 
     def take_new_needs(self, fleet: Fleet, now: float) -> tuple[Need, ...]:
-        """Return the needs that appeared since the last call. The first complete scan only sets the baseline."""
+        """Return the agents that have started to need the user since the last call.
+
+        The first complete list of agents only sets the baseline.
+        """
         if fleet.registry.missing and self._known is None:
             self._known = frozenset()  # without a registry there are no needs, so the first one is new
         is_complete = fleet.registry.reading is RegistryReadStatus.PRESENT and fleet.mail.keys() >= fleet.agents.keys()
@@ -69,7 +72,7 @@ class NewNeedDetector:
 
 
 def _need_key(need: Need) -> tuple[str, NeedReason]:
-    """Return the key that identifies a need. A usage limit is one need, whichever agent reports it."""
+    """Return a key that identifies why an agent needs the user. Agents stopped by one usage limit share a key."""
     return "" if need.why is NeedReason.LIMITED else need.handle, need.why
 
 
@@ -95,7 +98,7 @@ class ShownPushes:
 
 
 def format_notification(fleet: Fleet, need: Need, now: float, marks: UserMarks | None = None) -> str:
-    """Return the notification text for a need: the agent's name, the reason and its summary."""
+    """Return the notification text for an agent that needs the user: its name, the reason and its summary."""
     agent = rules.find_agent(fleet, need.handle)
     summary = (
         rules.display_status(fleet, agent, now).summary
@@ -119,7 +122,7 @@ def notification_sequence(osc: str, text: str, environ: Mapping[str, str]) -> st
 
 
 def format_toasts(events: Iterable[EventLogEntry]) -> list[tuple[str, bool]]:
-    """Return a (text, succeeded) pair for each toast. Many pushes are merged into one summary."""
+    """Return a (text, succeeded) pair for each toast. Many push notifications are merged into one summary."""
     pushes = [(sanitize(event.text), event.good) for event in events]
     if len(pushes) <= MAX_TOASTS:
         return pushes

@@ -1,4 +1,4 @@
-"""The Textual app: it holds the window's state, passes fleet changes on to the screens, and ends cleanly.
+"""The Textual app: it holds the window's state, tells the screens when the agents change, and exits cleanly.
 
 `main` is the only place that makes a `Connection`. The engine and every screen but the list are loaded after the first
 frame. SIGTERM, SIGHUP and SIGINT restore the terminal and end the app. A crash is raised from `main`.
@@ -76,7 +76,7 @@ _SAVE_TITLE, _RESTORE_TITLE = "\x1b[22;2t", "\x1b]2;\x07\x1b[23;2t"
 
 
 class FleetChanged(Message):
-    """Posted when the engine has a newer fleet snapshot. The handler reads the latest one."""
+    """Posted when the engine has a newer snapshot of all agents (the fleet). The handler reads the latest one."""
 
     def can_replace(self, message: Message) -> bool:
         """Merge with a pending message of the same type."""
@@ -154,7 +154,7 @@ class SotApp(App[None]):
         return super().get_css_variables() if hasattr(self, "window_state") else {}
 
     def get_theme_variable_defaults(self) -> dict[str, str]:
-        """Return the state colours for themes that do not define them."""
+        """Return the default colours of the agent states, for themes that do not define them."""
         return themes.state_colours(self.current_theme)
 
     def get_default_screen(self) -> Screen[None]:
@@ -186,7 +186,7 @@ class SotApp(App[None]):
         self.shown.set()
 
     def _display(self, screen: Screen[object], renderable: RenderableType | None) -> None:
-        """Skip frames that the terminal cannot take. The driver repaints everything when it can again."""
+        """Skip frames while the terminal is not reading output. The driver repaints everything once it catches up."""
         skip = renderable is not None and isinstance(self._driver, TerminalDriver) and self._driver.should_skip_frame()
         super()._display(screen, None if skip else renderable)
 
@@ -203,7 +203,7 @@ class SotApp(App[None]):
         self.panic()
 
     async def on_unmount(self) -> None:
-        """Stop listening to the engine, save drafts and marks, and restore the window title."""
+        """Stop listening to the engine, save drafts and marks on agents, and restore the window title."""
         self.shown.set()  # saving needs the engine, so let it start even on an early exit
         if self._unsubscribe is not None:
             self._unsubscribe()
@@ -212,7 +212,7 @@ class SotApp(App[None]):
         self._write_to_terminal(_RESTORE_TITLE)
 
     def _load_drafts(self) -> None:
-        """Load the drafts at startup, and again when this dashboard's role changes."""
+        """Load the unsent drafts at startup, and again when this dashboard's role (such as read-only) changes."""
         if self.window_state.fleet.stance is not self._drafts_loaded_as:
             self._drafts_loaded_as = self.window_state.fleet.stance
             self.run_worker(self._reload_drafts(), group="drafts", exit_on_error=False)
@@ -276,7 +276,7 @@ class SotApp(App[None]):
             screen.update_status_lines()
 
     def _tick(self) -> None:
-        """Run once a second. Time-based state changes are shown at once; ages can wait (decision 0055)."""
+        """Redraw what depends on time, once a second. State changes show at once; ages can wait (decision 0055)."""
         self._ticks += 1
         self._awake -= 1
         previous, self._last_overview = self._last_overview, self.window_state.overview
@@ -302,7 +302,7 @@ class SotApp(App[None]):
             self._write_to_terminal(f"\x1b]2;{title}\x07")
 
     def _announce_new_needs(self) -> None:
-        """Send a terminal notification or bell for each new need, as configured. Does nothing in a browser."""
+        """Send the configured terminal notification or bell when an agent starts to need the user. Not in a browser."""
         if not isinstance(self._driver, TerminalDriver) or (self._osc == alerts.OFF and not self._bell):
             return
         now = self.window_state.now()
@@ -314,7 +314,7 @@ class SotApp(App[None]):
             self._write_to_terminal(alerts.BELL)
 
     def _check_for_pushes(self) -> None:
-        """Show toasts for new pushes if the event log has changed."""
+        """Show toasts for new push notifications if the event log has changed."""
         if self.window_state.fleet.events != self._event_count:
             self._event_count = self.window_state.fleet.events
             if self.window_state.drafts.list_unsent():  # another window may have sent one of them
@@ -397,7 +397,10 @@ class SotApp(App[None]):
 
 
 def main(*, readonly: bool = False) -> int:
-    """Open the dashboard on this environment's comm home, with the engine in this process; return the exit code."""
+    """Run the dashboard, with the engine in this process, and return the exit code.
+
+    The environment selects the shared data directory (comm home).
+    """
     for name in () if os.environ.get("TEXTUAL_DRIVER") else ("COLUMNS", "LINES"):
         # A size exported by the shell goes stale on resize, so ask the terminal instead.
         os.environ.pop(name, None)
@@ -450,7 +453,7 @@ async def _run_dashboard(*, readonly: bool) -> int:
 
 
 async def _exit_when_terminal_closes(app: SotApp) -> None:
-    """Exit when the terminal is gone. The kernel signals only the session leader, such as `make run`."""
+    """Exit when the terminal closes. SIGHUP is not enough: only the session leader, such as `make run`, gets it."""
     if os.isatty(0):
         while os.isatty(0):  # noqa: ASYNC110  (there is no event for this, so poll)
             await asyncio.sleep(_TERMINAL_POLL_SECS)
@@ -482,7 +485,7 @@ async def _finish_start(app: SotApp, connection: EngineConnection, home: CommHom
 
 
 async def _paint_preview(app: SotApp, connection: EngineConnection) -> None:
-    """Paint the registry's names before the engine's imports compete for the interpreter, unless the disk is slow."""
+    """Draw the agents' names early, before importing the engine slows the interpreter. Skipped if the disk is slow."""
     painted = asyncio.Event()
     with suppress(TimeoutError):
         async with asyncio.timeout(_PREVIEW_SECS):

@@ -1,7 +1,7 @@
 """Base classes for all screens and dialogs: shared window state, key bindings and update hooks.
 
-A screen is notified that the fleet changed, and reads it itself. It is also notified that time has passed: every
-second, or every five while the list is idle. It redraws only the parts that changed.
+A screen is notified when the snapshot of all agents (the fleet) changes, and reads it itself. It is also notified that
+time has passed: every second, or every five while the list is idle. It redraws only the parts that changed.
 """
 
 from __future__ import annotations
@@ -112,7 +112,7 @@ class BaseScreen(Screen[T]):
 
     @property
     def active_context(self) -> KeyContext:
-        """The key context whose bindings are active now."""
+        """The group of key bindings that is active now."""
         return self.WHERE
 
     def _extend_compose(self, widgets: list[Widget]) -> None:
@@ -211,11 +211,11 @@ class BaseScreen(Screen[T]):
     """Whether the key line shows only the actions that are possible now. A dialog's key line is fixed."""
 
     def typing_context(self) -> KeyContext | None:
-        """Return the key context of the focused text field, or None if no field has focus."""
+        """Return the group of key bindings for the focused text field, or None if no field has focus."""
         return KeyContext.FILTER if self.focused is not None and self.focused.id == FILTER_INPUT_ID else None
 
     def should_show_key(self, name: str) -> bool:
-        """Return whether the key line should show an action. By default it shows those that are possible now."""
+        """Return whether to show an action's key hint. By default, hints are shown for actions that are possible now."""
         return not self.refusal_reason(name)
 
     def update_key_line(self) -> None:
@@ -235,11 +235,11 @@ class BaseScreen(Screen[T]):
             )
 
     def label_for_action(self, action: actions.UserAction) -> str:
-        """Return an action's current label in the key line."""
+        """Return the current label of an action's key hint."""
         return action.label
 
     def leading_keys(self) -> list[tuple[Content, str]]:
-        """Return extra (content, action) items for the start of the key line."""
+        """Return extra (content, action) items to show before the key hints."""
         return []
 
     def on_descendant_focus(self) -> None:
@@ -250,7 +250,7 @@ class BaseScreen(Screen[T]):
         self.update_key_line()
 
     def action_typed(self, name: str) -> None:
-        """Accept or clear the filter after a click on the key line."""
+        """Accept or clear the list filter after a click on a key hint."""
         for line in self.query(FilterLine):
             if line.display:
                 (line.focus_list if name == "keep" else line.clear)()
@@ -258,7 +258,7 @@ class BaseScreen(Screen[T]):
     # -- updates -------------------------------------------------------------------------------------------------------
 
     def fleet_changed(self) -> None:
-        """Called when there is a newer fleet snapshot. Subclasses redraw the parts that changed."""
+        """Called when there is a newer snapshot of the agents. Subclasses redraw the parts that changed."""
 
     def time_passed(self) -> None:
         """Called periodically so that subclasses can update the ages they show."""
@@ -269,7 +269,7 @@ class BaseScreen(Screen[T]):
             self.window_state.show_error(format_worker_error(event.worker))
 
     def update_status_lines(self) -> None:
-        """Update the top bar, the lock banner, the message line and the key line."""
+        """Update the top bar, the stuck-lock banner, the status message and the key hints."""
         # A dialog has only the top bar, and an unmounted screen has none of them.
         for line in (
             self.query_one_optional(TopBar),

@@ -125,7 +125,7 @@ class EventsScreen(BaseScreen[None]):
         return lines.selected is None or lines.selected == (lines.keys[-1] if lines.keys else None)
 
     def show_push_inline(self, words: str, *, good: bool) -> bool:
-        """Use the message line, unless the push is already the selected event. A toast would hide the log."""
+        """Show a push notification as a status message, unless it is the selected event. A toast would hide the log."""
         if not self._is_at_end() or self._filter.text:
             self.window_state.show_outcome(CommandOutcome(good, words))
         return True

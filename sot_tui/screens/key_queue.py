@@ -26,7 +26,7 @@ _QUICK_ROUNDS = 200
 
 
 class KeyQueue:
-    """Queues input events. `deliver` receives each in turn; `blockers` returns the tasks that delay the next."""
+    """Queues input events and passes them to `deliver` one at a time, waiting for the tasks from `blockers`."""
 
     def __init__(
         self, app: App[None], deliver: Callable[[Event], Awaitable[None]], blockers: Callable[[], Iterable[object]]

@@ -53,7 +53,7 @@ class LockListEntry(NamedTuple):
 
 
 class LocksScreen(BaseScreen[None]):
-    """Lists every lock in the comm home, as of the last inspection."""
+    """Lists the registry and inbox locks, as of the last inspection."""
 
     WHERE = KeyContext.LOCKS
     OFFERS = True
@@ -85,12 +85,12 @@ class LocksScreen(BaseScreen[None]):
         self._show_locks()
 
     def fleet_changed(self) -> None:
-        """Inspect again, because the registry lock may have changed."""
+        """Read the locks again, because the registry lock may have changed."""
         if self.is_open:
             self._inspect_locks()
 
     def time_passed(self) -> None:
-        """Inspect again, because inbox locks produce no change events."""
+        """Read the locks again, because inbox locks produce no change events."""
         if self.is_open:
             self._inspect_locks()
 
@@ -188,7 +188,7 @@ class LocksScreen(BaseScreen[None]):
         return super().refusal_reason(name)
 
     def should_show_key(self, name: str) -> bool:
-        """Suggest recovery only if this machine can prove the holder dead. Otherwise the dialog says who can."""
+        """Offer to clear the lock only if this machine can prove its holder dead. Otherwise the dialog says who can."""
         return super().should_show_key(name) and (name != "recover" or self.window_state.fleet.lock.dead)
 
     def symbol_legend(self) -> tuple[tuple[str, str], ...]:

@@ -1,4 +1,4 @@
-"""Loads the screens that the first frame does not need, and opens those that their callers cannot import.
+"""Loads screens lazily after the first frame, and opens screens for code that cannot import them.
 
 A screen normally opens another by importing it and calling `push_screen` or `wait_for`. A base class cannot import its
 own subclasses, so it opens them through `window_state.open`.
@@ -80,7 +80,7 @@ class ScreenOpener:
         return self._app.push_screen(SentMessagesScreen(self._window_state, owner))
 
     def open_history(self, terminal: tuple[int, int], go_to: Callable[[str], None], *, finished: bool) -> AwaitMount:
-        """Open past conversations, or finished work."""
+        """Open the screen that lists past conversations or finished work."""
         from sot_tui.screens.history.conversations import ConversationsScreen
         from sot_tui.screens.history.finished import FinishedWorkScreen
 

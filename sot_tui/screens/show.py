@@ -75,7 +75,7 @@ def sanitize(text: str) -> str:
 
 @lru_cache(2048)
 def _sanitize_cached(text: str) -> str:
-    """Sanitise with a cache, since handles, summaries and host names recur on every refresh."""
+    """Sanitise with a cache, since addresses, summaries and host names recur on every refresh."""
     return _normalize_widths(sanitize_line(text))
 
 
@@ -167,7 +167,7 @@ def titled_rule(name: str, cells: int) -> Content:
 
 
 def copied_message(what: str) -> str:
-    """Return the message shown after a copy. The terminal never confirms one, and may ignore it (tmux)."""
+    """Return the message shown after copying to the clipboard. Terminals never confirm a copy; tmux may ignore it."""
     return f"Copied {what} (if your terminal allows it)"
 
 

@@ -65,7 +65,7 @@ def _in_background(descriptor: int) -> bool:
 
 
 def _ignore_signal(*_: object) -> None:
-    """Do nothing. Unlike SIG_IGN, a handler is not inherited by an editor."""
+    """A signal handler that does nothing. Unlike SIG_IGN, it is not inherited by a child process such as an editor."""
 
 
 class TerminalOutput:
@@ -104,7 +104,7 @@ class TerminalOutput:
 
 
 class _RemappedKeyEvent(events.Key):
-    """A key event that Textual maps to a different key. It keeps the real key, in case it ends up at an agent."""
+    """A key event that Textual reports as a different key. It keeps the real key, for forwarding to an agent."""
 
     def __init__(self, named: events.Key, pressed: KeyPress) -> None:
         super().__init__(named.key, named.character)
@@ -145,7 +145,7 @@ class KeyParser(XTermParser):
 
     @property
     def input_timeout(self) -> float | None:
-        """Seconds to wait for more input before the parser must be ticked. None if nothing is pending."""
+        """Seconds to wait for more input before the parser's timeout must be checked. None if nothing is pending."""
         if self._timeout_time is None:
             return None
         if not self.exact:
@@ -207,7 +207,7 @@ class TerminalDriver(LinuxDriver):
             signal.signal(number, _ignore_signal)
 
     def stop_application_mode(self) -> None:
-        """Restore the terminal. In the background it is the shell's, so only stop reading."""
+        """Restore the terminal's settings. In a background job the shell owns the terminal, so only stop reading."""
         if not _in_background(self.fileno):
             super().stop_application_mode()
         elif self._key_thread is not None:
@@ -215,7 +215,7 @@ class TerminalDriver(LinuxDriver):
             self._key_thread.join()
 
     def disable_input(self) -> None:
-        """Stop reading, and discard pending input unless that is the shell's."""
+        """Stop reading keys, and discard pending input unless it belongs to the shell."""
         if not _in_background(self.fileno):
             super().disable_input()
 
@@ -299,9 +299,9 @@ class TerminalDriver(LinuxDriver):
                 parser = self._dispatch_parsed(parser, parser.tick())
 
     def _dispatch_parsed(self, parser: KeyParser, messages: Iterable[Message]) -> KeyParser:
-        """Dispatch parsed messages, and return the parser to use next: a new one if this one raised.
+        """Dispatch parsed input messages, and return the parser to use next: a new one if this one raised.
 
-        It raises on a key code beyond Unicode, or on a key with the event type that some terminals append.
+        The parser raises on a key code beyond Unicode, or on a key with the event type that some terminals append.
         """
         iterator = iter(messages)
         while True:

@@ -1,7 +1,7 @@
 """State shared by all screens of one dashboard: the engine client, the drafts and the last status message.
 
-It outlives any screen: a draft stays here until its message is filed, and an outcome that arrives after its screen has
-closed is still shown.
+It outlives any screen: a draft stays here until its message is in the recipient's inbox, and a command's result is
+shown even if its screen has closed.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ class _CachedOverview(NamedTuple):
 
 
 def _without_poll_times(fleet: Fleet) -> Fleet:
-    """Return a copy of the fleet without the poll timestamps, which change on every tick."""
+    """Return a copy of the agents' snapshot without the poll timestamps, which change on every tick."""
     return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=fleet.lock._replace(looked_at=0.0))
 
 
@@ -137,7 +137,7 @@ class WindowState:
 
     @property
     def overview(self) -> Overview:
-        """The current sorted overview of agents. If it will be unchanged a while ahead, it is cached until then."""
+        """The sorted overview of all agents. It is cached for as long as the passing of time will not change it."""
         fleet, now, last = self.fleet, self.now(), self._cached_overview
         second = int(now)
         if last and last.fleet is not fleet and _without_poll_times(last.fleet) == _without_poll_times(fleet):
@@ -181,14 +181,16 @@ class WindowState:
         return agent and self.overview.entries.get(agent.handle)
 
     def update_marks(self, key: str, **values: object) -> None:
-        """Change the user's marks on an entry at once, and save them unless this window is read-only."""
+        """Change the user's marks (such as pinned or unseen) on an agent, and save them unless this window is
+        read-only.
+        """
         self.marks = self.marks.with_values(key, values)
         self._unsaved.append((key, values))
         self.on_marks()
         self.sync_marks()
 
     def sync_marks(self) -> None:
-        """Save this window's marks in the background, and load those made in other windows."""
+        """Save the marks that this window put on agents in the background, and load those from other windows."""
         if self.marks_file is not None and (self._saving is None or self._saving.done()):
             self._saving = asyncio.create_task(self._save_and_load_marks(self.marks_file))
 
@@ -225,7 +227,7 @@ class WindowState:
             self.on_answered(handle)
 
     def answered_at(self, handle: str) -> float | None:
-        """Return when the user answered an agent, or None if they have not or its verdict has changed since."""
+        """Return when the user answered an agent, or None if they have not or the agent's status has changed since."""
         answer, agent = self.answered.get(handle), self.fleet.agents.get(handle)
         return (
             answer[1]
@@ -236,7 +238,7 @@ class WindowState:
         )
 
     def show_outcome(self, outcome: CommandOutcome) -> None:
-        """Show an outcome on the message line of the open screen."""
+        """Show a command's result as the status message of the open screen."""
         if outcome.sentence:
             self.last_outcome, self.last_outcome_at = outcome, self.now()
             if self.on_outcome is not None:
@@ -251,11 +253,11 @@ class WindowState:
         self.show_outcome(CommandOutcome(good=True, sentence=success_text) if outcome.good else outcome)
 
     async def wait_until_listed(self, row: str) -> bool:
-        """Wait until a newly started row is in the list, so that the next key press goes to it."""
+        """Wait until a newly started agent terminal (row) is in the list, so that the next key press goes to it."""
         return await self.wait_until(lambda: row in self.fleet.rows)
 
     async def wait_until(self, condition: Callable[[], bool]) -> bool:
-        """Wait briefly for the fleet to reflect a command, and return whether it did."""
+        """Wait briefly for a command's effect to appear in the agents' snapshot, and return whether it did."""
         for _ in range(_WAIT_POLLS):
             if condition():
                 return True
@@ -267,7 +269,7 @@ class WindowState:
         self.show_outcome(CommandOutcome(good=False, sentence=reason))
 
     def current_status(self, *, in_list: bool) -> CommandOutcome | None:
-        """Return the outcome for the message line: a recent one, else an engine error, else a setup hint."""
+        """Return the status message to show: a recent command result, else an engine error, else a setup hint."""
         if self.last_outcome is not None and 0 <= self.now() - self.last_outcome_at < MESSAGE_SECS:
             return self.last_outcome
         if self.fleet.faults:

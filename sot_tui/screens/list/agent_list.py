@@ -1,7 +1,8 @@
 """The agent list widget: agents that need the user come first, then working ones, then quiet ones.
 
-Entries do not move while the user is aiming at them. An entry whose need was handled keeps its position until the
-cursor leaves it. Any other entry keeps it briefly after being selected, and all do while the pointer moves over them.
+Entries do not move while the user may be about to pick one. An agent that no longer needs the user keeps its position
+until the cursor leaves it. Any other entry keeps it briefly after being selected, and all do while the pointer moves
+over them.
 """
 
 from __future__ import annotations
@@ -108,11 +109,11 @@ class AgentList(LineList):
 
     @property
     def has_held_entries(self) -> bool:
-        """Whether any entry is being held away from its sorted position."""
+        """Whether any entry is temporarily kept in place instead of moving to its sorted position."""
         return any(line.sort_key != self._sort_keys[key] for key, line in self._lines.items())
 
     def release_held_entries(self) -> None:
-        """Let held entries move to their sorted positions, after the user has asked for a reorder."""
+        """Let entries that were kept in place move to their sorted positions, after the user has asked for a reorder."""
         self._stepped_at = self._pointed_at = float("-inf")
 
     # -- rows ----------------------------------------------------------------------------------------------------------
@@ -140,7 +141,10 @@ class AgentList(LineList):
         return {key: height for key, line in self._lines.items() if (height := self._entry_height(line))}
 
     def _entry_height(self, line: AgentListEntry) -> EntryHeight | None:
-        """Return an entry's height, or None for one row. Only a need's summary counts: others change too often."""
+        """Return an entry's height, or None for one row.
+
+        Only an agent that needs the user gets rows for its summary, because other summaries change too often.
+        """
         label, room = line.label, self.size.width - 4
         if not label.title and not line.why:
             return None
@@ -290,7 +294,7 @@ class AgentList(LineList):
         self._pointed_at = monotonic()
 
     def on_leave(self) -> None:
-        """Stop holding entries in place for the pointer."""
+        """Let entries move again once the mouse pointer has left the list."""
         self._pointed_at = float("-inf")
 
     on_key = on_leave

@@ -1,7 +1,8 @@
 """Answers the selected agent's question: through its hook or server if it has one, else by keys in its terminal.
 
-Nothing is approved before all of it has been on the screen, and no key acts on a question that has only just appeared
-by itself. An answer that outlasts the request is confirmed first. Afterwards the selection moves to the next need.
+A request cannot be approved until all of it has been on the screen, and keys are ignored for a question that has only
+just appeared by itself. An answer that also applies to later requests is confirmed first. Afterwards the next agent
+that needs the user is selected.
 """
 
 from __future__ import annotations
@@ -61,7 +62,7 @@ class QuestionAnswerer:
     # -- what the keys would do ----------------------------------------------------------------------------------------
 
     def key_hints(self) -> list[tuple[Content, str]]:
-        """Return the answer keys for the key line."""
+        """Return the key hints for the question's answers."""
         line, asked = self._selection.line, self._pane.shown_question
         if line is None or self._window_state.fleet.stance is not EngineRole.HOST or self._why_no_question(line):
             return []
@@ -82,7 +83,7 @@ class QuestionAnswerer:
 
     @property
     def free_text_label(self) -> str:
-        """The key line label for a free-text answer to the shown request. Empty if it accepts none."""
+        """The label of the key hint for a free-text answer. Empty if the shown request accepts none."""
         request = self._pane.shown_question.request
         if request is None or not request.words:
             return ""

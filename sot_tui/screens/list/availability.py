@@ -1,4 +1,4 @@
-"""Decides which main screen actions are possible now, which the key line suggests, and how it labels them."""
+"""Decides which main screen actions are possible now, which of them get a key hint, and how hints are labelled."""
 
 from __future__ import annotations
 
@@ -131,7 +131,7 @@ class ActionAvailability:
         )
 
     def is_suggested(self, name: str) -> bool:  # noqa: PLR0911  (one case for each action)
-        """Return whether a possible action is useful enough to show in the key line."""
+        """Return whether a possible action is useful enough to get a key hint."""
         window_state, line, outside = self._window_state, self._selection.line, self._selection.outside_session
         match name:
             case "open" if self._answerer.has_ticks:
@@ -165,7 +165,7 @@ class ActionAvailability:
         return name != "account" or (line is not None and line.state is State.LIMITED)
 
     def label_for_action(self, action: UserAction) -> str:
-        """Return an action's key line label, adapted to its effect on the selected agent."""
+        """Return the label of an action's key hint, adapted to its effect on the selected agent."""
         if action.name in {"open", "type"} and self._selection.outside_session:
             return "go to pane"
         if action.name == "switch_view" and self._pane.shows_conversation:

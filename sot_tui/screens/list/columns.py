@@ -49,7 +49,7 @@ class EntryHeight(NamedTuple):
 
 
 def split_title(heading: EntryHeading, room: int, *, keep_whole: bool) -> tuple[EntryHeading, str]:
-    """Return the part of a heading that fits in one row, and the rest of its title, which may be all of it."""
+    """Split an agent's heading into the part that fits in one row and the rest of its title (possibly all of it)."""
     if keep_whole and show.cell_width(heading.title) <= room:
         return heading._replace(title=""), heading.title
     start, rest = wrap_into_rows(heading.title, room - show.cell_width(heading.name) - len(SEPARATOR), 2)
@@ -86,7 +86,10 @@ def shared_heading_width(longest: int, width: int, *, titled: bool) -> int:
 
 
 def heading_cells(heading: EntryHeading, summary: str, column: int, room: int, *, narrow: bool) -> int:
-    """Return a heading's width: the shared column, unless heading or summary can use space that the other leaves."""
+    """Return the width for an agent's heading.
+
+    This is the shared column width, adjusted if the heading or the summary needs space that the other leaves free.
+    """
     free = room - show.cell_width(summary) - 2
     if heading.width >= column:
         return max(column, min(heading.width + 1, free))

@@ -29,7 +29,7 @@ def can_jump_to_pane(app: App[None], session: Session) -> bool:
 
 
 async def jump_to_pane(app: App[None], name: str, session: Session) -> CommandOutcome:
-    """Go to a session's pane. Outside tmux this attaches, and returns when the user detaches."""
+    """Switch to a session's tmux pane. Outside tmux this attaches, and returns when the user detaches."""
     from sot_tui.screens.messages import editor  # noqa: PLC0415  (too slow for the first frame)
 
     is_same_server = tmux_jump.is_same_server(session, os.environ)

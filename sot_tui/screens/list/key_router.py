@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class _TerminalExit(NamedTuple):
-    """Records how the user left a terminal. Pressing the same key again at once goes back and sends it to the agent."""
+    """Records which key left an agent's terminal. A quick second press returns and sends that key to the agent."""
 
     key: KeyPress
     at: float

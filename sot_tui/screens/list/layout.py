@@ -1,8 +1,8 @@
 """Pure layout: divides the window between list and terminal, and assigns list entries to rows.
 
 When space is short, the list drops in this order: extra rows of quiet agents, blank rows, second rows of working agents
-and then of needs, quiet agents, working agents. Needs collapse last, and stay on top while the rest scrolls. Each
-collapsed group is one row that counts the hidden entries.
+and then of agents that need the user, quiet agents, working agents. Agents that need the user collapse last, and stay
+on top while the rest scrolls. Each collapsed group is one row that counts the hidden entries.
 """
 
 from __future__ import annotations
@@ -57,7 +57,10 @@ class WindowSplit(NamedTuple):
 
 
 def choose_split(width: int, height: int, lines: int, needs: int) -> WindowSplit:
-    """Choose the layout for a window with `lines` list entries. A short pane shrinks to fit `needs` of them."""
+    """Choose the window layout for a list of `lines` entries.
+
+    In a short window, the terminal pane shrinks to make room for the `needs` agents that are waiting for the user.
+    """
     if width >= BESIDE_FROM:
         cells = max(_LIST_CELLS[0], min(_LIST_CELLS[1], width - _TERMINAL_CELLS - 2))
         return WindowSplit("beside", cells, panel=height >= _PANEL_FROM and cells >= BELOW_FROM)

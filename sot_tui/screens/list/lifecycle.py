@@ -67,7 +67,7 @@ async def end_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:
 
 
 async def run_again(screen: BaseScreen[None], line: AgentListEntry, size: Callable[[], tuple[int, int]]) -> None:
-    """Run an ended agent again, after showing its command. The window may be resized meanwhile."""
+    """Restart an agent that has ended, after showing its command. The window may be resized while that is shown."""
     window_state = screen.window_state
     if row := rules.find_row(window_state.fleet, line.agent):
         command = await window_state.client.run_command(GetResumeCommand(row.id))

@@ -20,9 +20,9 @@ if TYPE_CHECKING:
 
 
 async def continue_agents(screen: BaseScreen[None], line: AgentListEntry | None, identity: str) -> None:
-    """Continue the selected agent if it is interrupted, else all that can go on.
+    """Continue the selected agent if it is interrupted, else all stopped agents that can continue.
 
-    Asks first if that would start agents that the user has not selected, or if no limit has reset.
+    Asks first if that would start agents that the user has not selected, or if no usage limit has reset.
     """
     window_state, now = screen.window_state, screen.window_state.now()
     limited = rules.local_limited_agents(window_state.fleet, now)
@@ -49,7 +49,7 @@ async def continue_agents(screen: BaseScreen[None], line: AgentListEntry | None,
 
 
 async def change_account(screen: BaseScreen[None], line: AgentListEntry, identity: str) -> None:
-    """Move an agent to another account, alone or with all that the same limit has stopped."""
+    """Move an agent to another account, alone or with all agents stopped by the same usage limit."""
     accounts = (await screen.window_state.client.run_command(ListFolders(""))).accounts
     if len(accounts) > 1:  # use a second worker, because keys wait for this one and a move is slow
         screen.start_worker(lambda: _move_to_account(screen, line, identity, accounts))

@@ -1,6 +1,6 @@
-"""The main screen: the agent list, and the pane beside it.
+"""The main screen: the agent list, and beside it the pane that shows the selected agent.
 
-It passes Textual's events and the keys' actions to the objects that it owns. An unreadable registry is shown as a
+It delegates Textual's events and key actions to the other classes in this package. An unreadable registry is shown as a
 banner above the last good list, never as an empty list. Other screens are imported late, to keep the first frame fast.
 """
 
@@ -50,7 +50,7 @@ if TYPE_CHECKING:
 
 
 class NavScreen(BaseScreen[None]):
-    """The screen at the bottom of the stack. Its actions are described in `actions.TABLE`."""
+    """The main screen, which shows the agent list. Its actions are described in `actions.TABLE`."""
 
     WHERE = KeyContext.NAV
     OFFERS = BLANK = True
@@ -141,7 +141,7 @@ class NavScreen(BaseScreen[None]):
         self.answerer.pane_updated()
 
     def show_push_inline(self, words: str, *, good: bool) -> bool:
-        """Use the message line while a toast would hide a question or the user's typing."""
+        """Show a push notification as a status message if a toast would hide a question or the user's typing."""
         would_hide = self.pane.shown_question.fully_visible or self._is_typing()
         if would_hide:
             self.window_state.show_outcome(CommandOutcome(good, words))
@@ -201,7 +201,7 @@ class NavScreen(BaseScreen[None]):
 
     @on(LineList.Clicked, "#fleet")
     def _entry_clicked(self, event: LineList.Clicked) -> None:
-        """A click marks finished work as seen. Moving by keys does not."""
+        """Mark the clicked agent's finished work as seen. Selecting it by keyboard does not."""
         self._seen.mark_seen(self.window_state.find_entry(event.key))
 
     @on(LineList.Opened, "#fleet")
@@ -214,7 +214,7 @@ class NavScreen(BaseScreen[None]):
         self.show_counted_items(event.section.name.lower())
 
     def show_counted_items(self, what: str) -> None:
-        """Show the items behind a count: the user's messages, the drafts, or one section of the list."""
+        """Show the items that a clicked count refers to: the user's messages, the drafts, or one section of the list."""
         self.go_to("")
         if what == "messages":
             self._open_mail(self.window_state.fleet.operator)
@@ -225,7 +225,7 @@ class NavScreen(BaseScreen[None]):
 
     @on(DescendantFocus)
     def _focus_moved(self, event: DescendantFocus) -> None:
-        """A click outside the prompt box closes it, and one outside the pane leaves the terminal."""
+        """Close the prompt box when focus leaves it, and stop typing to the agent when focus leaves its pane."""
         if event.widget is self.focused and self.prompt_bar not in event.widget.ancestors:
             self.prompt_bar.run_box_action("back")
         if event.widget is self.focused and self.pane not in event.widget.ancestors:

@@ -1,4 +1,4 @@
-"""Decides what `r` writes to the marked agents, or else to the selected one: a prompt, an answer or a message."""
+"""Decides whether the reply key (`r`) writes a prompt, an answer or a message to the marked or selected agents."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def make_message_dialog(window_state: WindowState, selection: AgentSelection) ->
 
 
 def _question_answerable_by_mail(window_state: WindowState, line: AgentListEntry) -> str:
-    """Return the question that a message to this agent would answer. No message answers a dialog in a terminal."""
+    """Return the question that a message to this agent would answer. A dialog in its terminal does not count."""
     if line.why is not rules.NeedReason.BLOCKED or line.agent.label:
         return ""
     verdict = rules.get_verdict(window_state.fleet, line.agent, window_state.now())

@@ -29,12 +29,12 @@ class SeenMarks:
 
     @property
     def can_undo(self) -> bool:
-        """Whether the agent that was marked last is still listed."""
+        """Whether the agent most recently marked as seen is still listed."""
         return bool(self._history and self._window_state.find_entry(self._history[-1]))
 
     @property
     def is_latest_message(self) -> bool:
-        """Whether the message line has shown nothing else since the last mark."""
+        """Whether no other status message has been shown since an agent was last marked as seen."""
         return self._window_state.last_outcome is self._last_message
 
     def mark_seen(self, line: AgentListEntry | None, *, explicit: bool = True) -> None:
@@ -67,7 +67,7 @@ class SeenMarks:
         self._screen.update_key_line()
 
     def undo(self) -> str:
-        """Undo the last mark, and return the agent's identity. The registry's `done` is never set again."""
+        """Undo the last "seen" mark, and return the agent's identity. Its `done` state in the registry is not restored."""
         identity = self._history.pop()
         self._window_state.update_marks(identity, unseen=True)
         return identity

@@ -24,7 +24,7 @@ PAUSE_SECS = 0.7
 
 
 class ReturnTarget(NamedTuple):
-    """Where to go on leaving a terminal: the entry that a shell was opened from, or the wall with these agents."""
+    """Where to return on leaving a terminal: the agent that a shell was opened from, or the terminal grid (wall)."""
 
     line: str = ""
     wall: tuple[str, ...] = ()
@@ -55,7 +55,7 @@ class TerminalFocus:
         return self._pane.view.typing and self._screen.is_active
 
     def ignore_keys_until_pause(self) -> None:
-        """Ignore keys until the user pauses. Their terminal is gone, and in the list they would be commands."""
+        """Ignore keys until the user stops typing: the terminal has closed, and the list would run them as commands."""
         self.ignores_keys_until = monotonic() + PAUSE_SECS
 
     def enter_terminal(
@@ -98,7 +98,7 @@ class TerminalFocus:
             self._screen.update_status_lines()
 
     def leave_terminal(self) -> None:
-        """Leave the terminal, and return to the entry or wall that the user came from."""
+        """Leave the terminal, and return to the list entry or terminal grid (wall) that the user came from."""
         origin = self.origin
         self.focus_list()
         self._selection.select(origin.line)
@@ -136,7 +136,7 @@ class TerminalFocus:
         )
 
     def pane_updated(self) -> None:
-        """Leave a terminal that is gone, else keep it focused and sized to the pane."""
+        """Leave the focused terminal if it has closed; otherwise keep it focused and sized to the pane."""
         if not self.agent:
             return
         screen, selection, pane, view = self._screen, self._selection, self._pane, self._pane.view

@@ -1,6 +1,7 @@
-"""Pure functions that build the text shown for an agent in the list and the pane.
+"""Pure functions that build the text shown for an agent in the list and in the pane beside it.
 
-Commands and `--json` keep the protocol's terms. An agent's own text is shown unchanged.
+The wording is for the dashboard only: CLI commands and `--json` keep the protocol's terms. An agent's own text is shown
+unchanged.
 """
 
 from __future__ import annotations
@@ -196,7 +197,7 @@ def format_terminal_note(fleet: Fleet, line: AgentListEntry, now: float) -> Cont
 
 
 def format_terminal_placeholder(fleet: Fleet, line: AgentListEntry, now: float, reason: str) -> Content:
-    """Return the text shown instead of a terminal. `reason` explains why a row has none."""
+    """Return the text shown instead of an agent's terminal. `reason` explains why it is unavailable."""
     if line.state is State.YOU:
         advice = "Press enter to open your messages"
     elif line.state is State.STALE:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class AgentPicker(Dialog[str]):
-    """Returns the chosen agent's queue key, or an empty string if cancelled."""
+    """A dialog that returns the key of the chosen agent's prompt queue, or an empty string if cancelled."""
 
     WHERE = KeyContext.PICK_AGENT
     DEFAULT_CSS = """

@@ -32,7 +32,7 @@ _CHANGES_PROMPT = frozenset({"edit", "earlier", "later", "delete"})
 
 
 class QueueDialog(Dialog[None]):
-    """Manages the queue with the key `target`.
+    """A dialog for managing one agent's prompt queue, identified by `target`.
 
     It stays open when the queue becomes empty, so that keys meant for it do not reach the agent list.
     """
@@ -211,7 +211,7 @@ class QueueDialog(Dialog[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def _move_prompt(self, prompt_id: str, position: int) -> None:
-        """Move a prompt, and hold back further keys until the new order arrives so that they do not repeat the move."""
+        """Move a prompt within the queue. Further keys wait for the new order, so that they do not repeat the move."""
         outcome = await self.window_state.client.run_command(MovePrompt(prompt_id, position))
         if outcome.good:
             await self.window_state.wait_until(lambda: self._selected_index in {position, None})

@@ -1,7 +1,8 @@
 """Pure functions that map between agents in the list and the recipients of the user's text.
 
-A recipient is a queue key (`fleet.prompts.queue_key`) for an agent that takes prompts, and a handle for one that only
-has an inbox. A queue key belongs to one agent, whereas a handle passes on to the next agent in the same folder.
+A recipient is a prompt queue's key (`fleet.prompts.queue_key`) for an agent that takes prompts, and an address (handle)
+for one that only has an inbox. A queue key belongs to one agent, whereas an address passes on to the next agent in the
+same folder.
 """
 
 from __future__ import annotations
@@ -20,12 +21,12 @@ if TYPE_CHECKING:
 
 
 def recipient_for_agent(fleet: Fleet, line: AgentListEntry) -> str:
-    """Return an agent's queue key or handle, or an empty string if it can receive neither prompts nor mail."""
+    """Return the key of an agent's prompt queue, else its mail address. Empty if it can receive neither."""
     return queue_key(fleet, line.agent) or ("" if line.agent.label else line.agent.handle)
 
 
 def is_mail_recipient(recipient: str) -> bool:
-    """Return whether a recipient is a handle rather than a queue key, which always contains a colon."""
+    """Return whether a recipient is a mail address (handle). A prompt queue's key always contains a colon."""
     return is_handle(recipient)
 
 

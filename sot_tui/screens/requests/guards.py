@@ -1,4 +1,4 @@
-"""The checks that a key or click must pass before it answers, in the list and on the full screen alike."""
+"""Checks that a key or click must pass before it answers an agent's question, in the list or full screen."""
 
 from __future__ import annotations
 

@@ -53,7 +53,7 @@ def render_plan(source: str, width: int) -> list[Content]:
 
 
 def _text(segment: Segment) -> str:
-    """Give a list item's number its dot back, so that a step of the plan does not look like an answer."""
+    """Restore the dot after a list item's number, so that a plan step does not look like a numbered answer."""
     return f"{segment.text[1:-1]}. " if _ITEM_NUMBER.fullmatch(segment.text) else segment.text
 
 

@@ -1,4 +1,4 @@
-"""One pure data model for all questions: requests from a hook or server, and dialogs read from a screen."""
+"""The data model for an agent's question, whether sent by its hook or server or read from its terminal."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _OPTION_KEYS = "123456789r"
 
 
 class AnswerOption(NamedTuple):
-    """A key, the label shown beside it, and its effect."""
+    """One possible answer to a question: its key, its label and its effect."""
 
     key: str
     label: str
@@ -36,7 +36,7 @@ class AnswerOption(NamedTuple):
 
 
 class AgentQuestion(NamedTuple):
-    """The text and answers of a request or a dialog. All text is untrusted."""
+    """An agent's question and its possible answers. All text is untrusted."""
 
     lines: tuple[str, ...]
     answers: tuple[AnswerOption, ...]
@@ -62,7 +62,7 @@ class AgentQuestion(NamedTuple):
 
 
 def from_request(request: Request) -> AgentQuestion:
-    """Return the question for a request. The key after its last option opens the text field."""
+    """Build the question for an agent's request. The key after the last option opens the free-text field."""
     if not request.options and not request.words:
         return AgentQuestion(request.lines or (request.title,), (), request)
     is_question = request.kind == QUESTION
@@ -85,7 +85,7 @@ def _option_effect(request: Request, index: int) -> str:
 
 
 def from_dialog(dialog: RowDialog) -> AgentQuestion:
-    """Return the question for a dialog on a screen. Each of its lines ends up in the text or in a label."""
+    """Build the question for a dialog in an agent's terminal. Every line is kept, in the text or in an answer's label."""
     lines, labels = (dialog.lines, dialog.labels) if dialog.labels else _split_numbered(dialog)
     known = dialog.effects or [effects.classify_label(label.partition("\n")[0]) for label in labels]
     answers = map(AnswerOption, dialog.keys, labels, known)

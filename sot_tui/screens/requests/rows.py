@@ -132,7 +132,7 @@ def _prefix_with_key(key: str, label: Content) -> Content:
 
 
 def render_footer(question: AgentQuestion, width: int) -> list[QuestionRow]:
-    """Render the rows below an agent's own dialog: the keys it lacks, and which answers need confirmation."""
+    """Render the rows below an agent's own dialog: extra answer keys, and which answers need confirmation."""
     if question.dialog and question.dialog.labels:
         return render_answers(question, width)
     rows = render_answers(question._replace(answers=question.answers[-1:]), width)
@@ -160,7 +160,7 @@ def render_rule(text: str, width: int, style: str) -> QuestionRow:
 def key_hints(
     question: AgentQuestion | None, next_step: str = "", *, can_submit: bool = False
 ) -> list[tuple[Content, str]]:
-    """Return the answer keys for the key line. `next_step` says what a number does while it cannot answer yet."""
+    """Return the key hints for the answers. `next_step` labels the number keys while they cannot answer yet."""
     if question is not None and not question.answers:
         return []
     groups: list[tuple[tuple[str, ...], str]]

@@ -1,4 +1,4 @@
-"""Sends an answer, and reports the outcome under the name that the list shows."""
+"""Sends the user's answer to an agent, and reports the result using the agent's name in the list."""
 
 from __future__ import annotations
 

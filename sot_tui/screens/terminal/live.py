@@ -28,7 +28,7 @@ class LiveTerminal(TerminalPicture):
     """A read-only view of an agent's terminal that connects and reconnects by itself."""
 
     class Copied(Message):
-        """The program has copied a text while the user was typing to it."""
+        """Posted when the program in the terminal copies text to the clipboard while the user is typing to it."""
 
         def __init__(self, text: str) -> None:
             super().__init__()
@@ -54,12 +54,12 @@ class LiveTerminal(TerminalPicture):
         viewer.on_copied(lambda text: self._offer_copy(viewer, text))
 
     def _offer_copy(self, viewer: TerminalViewer, text: str) -> None:
-        """Forward a clipboard request only while the user is typing here. A watched program must not copy."""
+        """Forward the program's clipboard request, but only while the user is typing to it rather than watching."""
         if viewer is self._viewer and self.typing and self.app.app_focus and self.app.focused is self:
             self.post_message(self.Copied(text))
 
     def follow_row(self, row: RowSnapshot | None) -> None:
-        """Show this row's terminal, connecting if needed. None disconnects."""
+        """Show this agent terminal (row), connecting if needed. None disconnects."""
         previous, self.row = self.row, row
         if (previous and previous.id) != (row and row.id):
             self.workers.cancel_group(self, "open")

@@ -1,8 +1,8 @@
 """The pane beside the list: the selected agent's header, its terminal or conversation, and its question.
 
-A question is shown once. A request that came through a hook or server replaces the agent's own dialog, except in a
-terminal that the user has entered. Any other dialog stays as the agent drew it if it fits, and is rewrapped if not. The
-divider is thick beside a question only once all of it has been on the screen.
+A question is never shown twice. A request that came through a hook or server replaces the agent's own dialog, except in
+a terminal that the user has entered. Any other dialog stays as the agent drew it if it fits, and is rewrapped if not.
+The divider beside a question turns thick once the whole question has been on the screen.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ class ShownQuestion(NamedTuple):
 
     @property
     def request(self) -> Request | None:
-        """The question's request. None for a dialog that is answered by keys."""
+        """The hook or server request behind the question. None for a terminal dialog that is answered by keys."""
         return self.question.request if self.question else None
 
 
@@ -118,7 +118,7 @@ class Pane(Horizontal):
         self.screen.screen_layout_refresh_signal.subscribe(self, lambda _: self._redraw_pane())
 
     def show_agent(self, line: AgentListEntry | None, placeholder: Content, *, watched: bool) -> None:
-        """Show an agent, or `placeholder` if there is none. Its terminal is followed only while `watched`."""
+        """Show an agent, or `placeholder` if there is none. Its terminal is connected only while `watched` is true."""
         self._line, self._placeholder, self._watched = line, placeholder, watched
         self.view.follow_row(rules.find_row(self._window_state.fleet, line.agent) if line and watched else None)
         self._choose_view()
@@ -292,7 +292,7 @@ class Pane(Horizontal):
         return ShownQuestion(None if dialog else request), range(0)
 
     def _show_dialog(self, dialog: ScreenDialog, width: int) -> tuple[ShownQuestion, range]:
-        """Show a dialog that only keys can answer."""
+        """Show a dialog from the agent's terminal that can only be answered by sending it keys."""
         view, asked = self.view, dialog.question
         footer = rows.render_footer(asked, width)
         room = self._available_rows() - len(footer)
@@ -369,7 +369,7 @@ class Pane(Horizontal):
 
     @on(TerminalView.Clicked)
     def _answer_by_click(self, event: TerminalView.Clicked) -> None:
-        """A click on an option of the agent's own dialog answers. Any other click enters the terminal."""
+        """Answer with the clicked option of the agent's own dialog. Any other click focuses the terminal."""
         key = self._keys_by_row.get(event.screen_row)
         if key and event.on_text and not self.view.typing:
             event.stop()

@@ -185,7 +185,7 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
         return self._hit + 1, len(self._hits)
 
     async def _poll_snapshots(self, viewer: TerminalViewer) -> None:
-        """Fetch a snapshot whenever the terminal changes, rate-limited by how closely the user is watching."""
+        """Fetch a snapshot whenever the terminal changes, at a limited rate that depends on how the view is being used."""
         clock = asyncio.get_running_loop().time
         self._streak = 0
         try:
@@ -241,7 +241,7 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
 
     @property
     def _rows_cut_off(self) -> int:
-        """How many rows are cut off at the top of the screen: as few as keep the last drawn row visible."""
+        """How many top rows of the terminal are hidden: the fewest that keep its last drawn row visible."""
         screen, height = self._screen, self.outer_size.height  # it has no border, and `size` is slow
         if screen is None or screen.lines <= height:
             return 0

@@ -32,7 +32,7 @@ class ScreenDialog(NamedTuple):
 
 
 def find_dialog(screen: ScreenSnapshot) -> ScreenDialog | None:
-    """Return the dialog on a screen, found by the same rule with which the engine checks an answer."""
+    """Return the dialog on a terminal's screen. It uses the same detection as the engine does to check an answer."""
     from sot_tui.wake import choices, prompt  # noqa: PLC0415  (not in the first frame)
 
     offer = choices.parse_dialog(screen)

@@ -71,7 +71,7 @@ class RemoteRowScreen(BaseScreen[None]):
             await asyncio.sleep(POLL_SECS)
 
     def time_passed(self) -> None:
-        """Update the age of the shown screen."""
+        """Update the label that says how long ago the remote screen was fetched."""
         if self.is_open:
             self._show_header()
 

@@ -58,7 +58,7 @@ def _can_show_on_wall(fleet: Fleet, line: AgentListEntry) -> bool:
 
 
 def choose_wall_agents(window_state: WindowState, previous: Sequence[str], capacity: int, selected: str) -> list[str]:
-    """Return the identities of the agents to show on the wall, in tile order. `selected` keeps its tile."""
+    """Return the identities of the agents to show in the terminal grid, in tile order. `selected` keeps its tile."""
     fleet = window_state.fleet
     lines = (line for line in window_state.overview.entries.values() if _can_show_on_wall(fleet, line))
     sections = {overview.identity(fleet, line.agent): line.sort_key[0] for line in lines}
@@ -90,7 +90,7 @@ class _ConversationTile(ConversationView, can_focus=False):
 
 
 class WallScreen(BaseScreen[tuple[str, list[str]]]):
-    """A grid of agent terminals. It is dismissed with the agent to enter, and the list of all agents shown."""
+    """A grid of agent terminals. Its result is the agent that the user picked, and the list of all agents shown."""
 
     WHERE = KeyContext.WALL
     OFFERS = BLANK = True

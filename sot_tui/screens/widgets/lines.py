@@ -46,7 +46,7 @@ class LineSpan(NamedTuple):
 
 
 class NumberedKeys(Sequence[str]):
-    """The keys `"1"` to `str(count)`, generated lazily."""
+    """A lazy sequence of the line keys `"1"` to `str(count)`."""
 
     def __init__(self, count: int) -> None:
         self._numbers = range(1, count + 1)
@@ -360,7 +360,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         self.refresh()
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
-        """Record the new layout. Scrolling is the user's own action, so it does not block clicks."""
+        """Record which line is on which row after a scroll. The user caused this move, so clicks are not ignored."""
         super().watch_scroll_y(old_value, new_value)
         self._layout_snapshot = self._snapshot_layout()
 
@@ -369,7 +369,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         return _LayoutSnapshot(self.region.y, self.scroll_offset.y, self._row_keys if self.region.height else ())
 
     def _record_layout_change(self, old_layout: _LayoutSnapshot) -> None:
-        """Remember the previous layout for as long as a click may still be aimed at it."""
+        """Remember briefly which line was on which row, to detect clicks aimed at a line that has just moved."""
         layout = self._layout_snapshot = self._snapshot_layout()
         if old_layout.keys and old_layout != layout:
             now = monotonic()

@@ -81,7 +81,7 @@ class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
         self._wrap_next_chunk(self._generation)
 
     def _wrap_next_chunk(self, generation: int) -> None:
-        """Wrap the next chunk, unless the text or width has changed since this run started."""
+        """Wrap the next chunk of text, unless the text or width has changed since wrapping started."""
         if generation != self._generation:
             return
         chunk = next(self._pending_chunks, None)

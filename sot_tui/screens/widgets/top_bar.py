@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class TopBar(show.Buttons):
-    """The top bar. `has_list` returns whether the agent list has focus, whose key hints already show the "next" key."""
+    """The top bar. `has_list` returns whether the agent list has focus; if so, the "next" key hint is not repeated."""
 
     DEFAULT_CSS = "TopBar { dock: top; height: 1; background: $panel; text-wrap: nowrap; text-overflow: clip; }"
 
