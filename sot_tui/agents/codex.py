@@ -1,4 +1,4 @@
-"""The definition of Codex, which reports its state to the terminal without text and picks its own conversation ids."""
+"""The definition of Codex, which reports its state to the terminal but no message, and picks its conversation ids."""
 
 from sot_tui.agents.definition import DAY_S, AgentDefinition, CliOptions, HookSpec
 

@@ -1,4 +1,4 @@
-"""Tracks each row's current conversation, and whether it can be resumed.
+"""Tracks the current conversation of each agent terminal (row), and whether it can be resumed.
 
 The id is stored in `conversation.<agent>` in the row's folder. It is written at start, and replaced when a hook or the
 engine sees a newer one. The config folder that the running agent used is stored next to it, because a wrapper script
@@ -28,7 +28,7 @@ _HEAD_BYTES = 1 << 17
 
 
 class PastConversation(NamedTuple):
-    """An existing conversation that a new row should resume or fork."""
+    """An existing conversation that a newly started agent should resume or fork."""
 
     id: str
     folder: str
@@ -42,7 +42,7 @@ def is_valid_id(text: str) -> bool:
 
 
 def read_conversation_id(home: CommHome, row_folder: str, agent: str) -> str | None:
-    """Read a row's conversation id. Raises OSError.
+    """Read the conversation id stored for an agent terminal (row). Raises OSError.
 
     Returns "" if the row has no conversation yet, and None if no id was ever stored.
     """
@@ -54,7 +54,10 @@ def read_conversation_id(home: CommHome, row_folder: str, agent: str) -> str | N
 
 
 def store_conversation_id(home: CommHome, row_folder: str, agent: str, conversation: str) -> None:
-    """Store a row's conversation id, and associate the run's extra arguments with it. Raises OSError."""
+    """Store the conversation id of an agent terminal (row). Raises OSError.
+
+    The extra command-line arguments of the current run are associated with that conversation.
+    """
     if read_conversation_id(home, row_folder, agent) != conversation:
         _write_row_file(home, row_folder, f"{FILE}.{agent}", f"{conversation}\n")
         with suppress(FileNotFoundError):
@@ -64,7 +67,10 @@ def store_conversation_id(home: CommHome, row_folder: str, agent: str, conversat
 
 
 def store_arguments(home: CommHome, row_folder: str, agent: str, conversation: str, argv: Sequence[str]) -> None:
-    """Store a run's extra arguments for its current conversation and any later ones in that run. Raises OSError."""
+    """Store the extra command-line arguments that an agent was started with. Raises OSError.
+
+    They apply to its current conversation and to any later ones in the same run.
+    """
     name = f"{_ARGUMENTS}.{agent}"
     if argv or os.path.lexists(f"{row_folder}/{name}"):
         for file in (name, f"{name}.{conversation}")[: 1 + bool(conversation)]:
@@ -72,7 +78,10 @@ def store_arguments(home: CommHome, row_folder: str, agent: str, conversation: s
 
 
 def read_last_arguments(home: CommHome, rows_folder: str, agent: str, conversation: str) -> tuple[str, ...]:
-    """Return the extra arguments with which a conversation last ran in any row, even a removed one; raises OSError."""
+    """Return the extra command-line arguments with which a conversation last ran. Raises OSError.
+
+    It may have run in any agent terminal (row), even a removed one.
+    """
     from glob import escape, glob  # noqa: PLC0415  (slow to import, and hooks do not need it)
 
     files = glob(f"{escape(rows_folder)}/*/{_ARGUMENTS}.{escape(agent)}.{conversation}")
@@ -81,7 +90,7 @@ def read_last_arguments(home: CommHome, rows_folder: str, agent: str, conversati
 
 
 def read_config_folder(home: CommHome, row_folder: str, agent: str) -> str:
-    """Read the config folder that a row's agent was seen to use, or "" if none is stored. Raises OSError."""
+    """Read the stored path of the config folder of a terminal's agent, or "" if there is none. Raises OSError."""
     try:
         return os.fsdecode(home.disk.read_up_to(f"{row_folder}/{FILE}-folder.{agent}", 8192)).replace("\0", "")
     except FileNotFoundError:
@@ -95,7 +104,7 @@ def _write_row_file(home: CommHome, row_folder: str, name: str, text: str) -> No
 
 
 def record_reported_conversation(home: CommHome, row_folder: str, agent: str, reported: str, folder: str = "") -> None:
-    """Store the conversation id that a row's agent reported. Errors are ignored, since the next report retries."""
+    """Store the conversation id that an agent reported. Errors are ignored, since the next report retries."""
     if is_valid_id(reported) and os.path.isdir(row_folder):
         with suppress(OSError):
             store_conversation_id(home, row_folder, agent, reported)
@@ -136,10 +145,10 @@ def set_config_folder(table: AgentDefinition, environ: dict[str, str], folder: s
 
 
 def find_legacy_conversation(table: AgentDefinition, folder: str, root: str, created: float) -> str:
-    """Find the conversation of a row in stored format 1, which recorded no id. Returns "" if there is none.
+    """Find the conversation of an agent terminal (row) saved in the old format 1, which recorded no id.
 
     It is the newest conversation in the row's directory that was written after the row was created and began with that
-    format's first prompt.
+    format's first prompt. Returns "" if there is none.
     """
     cwd_fields = [f'"cwd":{jsonline.encode(path).rstrip()}'.encode() for path in (root, os.path.realpath(root))]
     candidates = []

@@ -1,8 +1,9 @@
 """Loads custom agents and overrides from `<config folder>/agents/NAME.toml`.
 
-The keys are fields of `AgentDefinition`, and only the engine reads the files. A file cannot enable typed wakes or
-hooks, or make its agent count in the search of a process's ancestors. A file with an error is rejected entirely and its
-agent does not start, because a partial command line is never what the user intended.
+The keys are fields of `AgentDefinition`, and only the engine reads the files. A file cannot enable hooks or mail
+notifications typed into the terminal, nor make its program count as an agent when a process's ancestors are searched
+for one. A file with an error is rejected entirely and its agent does not start, because a partial command line is never
+what the user intended.
 """
 
 from __future__ import annotations
@@ -79,7 +80,7 @@ def _find_file_error(disk: Disk, path: str, key: str, fields: dict[str, Any]) ->
 
 
 def _find_value_error(field: str, value: Any) -> str:
-    """Return an error to print after the field's name, or "" if the value is valid."""
+    """Validate one field of an agent file. Returns the error to print after the field's name, or "" if it is valid."""
     if field in _LISTS:
         is_valid = isinstance(value, list) and all(map(_is_valid_string, value))
         return "" if is_valid else 'must be a list of strings, like ["--model", "small"]'

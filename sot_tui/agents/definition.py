@@ -59,7 +59,11 @@ class CliOptions(NamedTuple):
     long_short_options: bool = False
     """Whether `-nt` is one option, and not `-n` with the value `t`."""
     takes_prompt: bool = True
-    """Whether a positional argument is a prompt."""
+    """Describes how to start one kind of agent, read its state and install its hooks.
+
+    In arguments, `{id}` is replaced by a conversation id and `{path}` by the PATH of the agent's terminal. Patterns are
+    regexes.
+    """
 
 
 class AgentDefinition(NamedTuple):

@@ -60,7 +60,7 @@ _VIM_MODES = (_VIM, r"-- (?:NORMAL|VISUAL|REPLACE)\b")
 
 
 def _last_entry_pattern(entry: str, later: str) -> str:
-    """Return a pattern for a line that starts with `entry`, when no line below it starts with `later`."""
+    """Return a regex that matches a line starting with `entry`, unless a line below it starts with `later`."""
     return rf"(?m)^(?:{entry}).*(?:\n(?!{later}).*)*\Z"
 
 

@@ -1,4 +1,7 @@
-"""Describes an agent or shell that works in a folder. `fleet` lists them so that merges in `work` can avoid them."""
+"""Describes an agent or shell that works in a folder, so that a git merge can avoid disturbing it.
+
+The `fleet` package lists them, and the `work` package uses the list.
+"""
 
 from __future__ import annotations
 

@@ -1,8 +1,9 @@
 """Finds a conversation's last permission mode, so that resuming it does not change the mode.
 
 Codex, Copilot CLI and opencode restore the mode themselves. Claude Code records it only with a prompt and on a clean
-exit, and lets the settings override its default mode. Gemini CLI does not record it. So for these two, the capsule also
-stores the mode shown on screen in `conversation-mode.<agent>` in the row's folder.
+exit, and lets the settings override its default mode. Gemini CLI does not record it. So for these two, the process that
+hosts the terminal (the capsule) also stores the mode shown on screen, in `conversation-mode.<agent>` in the row's
+folder.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ def read_mode_from_screen(table: AgentDefinition, lines: Sequence[str]) -> str |
 
 
 def store_mode(disk: Disk, row_folder: str, table: AgentDefinition, mode: str) -> None:
-    """Store the permission mode that a row's agent shows. Raises OSError."""
+    """Store the permission mode that an agent shows on its screen. Raises OSError."""
     path = _mode_file_path(row_folder, table)
     disk.replace(f"{path}.draft", path, f"{mode}\n".encode())
 

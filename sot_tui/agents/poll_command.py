@@ -15,7 +15,7 @@ BY_NAME = (f"{program.NAME} poll", SCRIPT)
 
 
 def absolute_poll_command(environ: Mapping[str, str]) -> str:
-    """Return the poll command with the program's full path, so that it does not depend on PATH."""
+    """Return the `sot-tui poll` command with the program's full path, so that it does not depend on PATH."""
     return f"{program.shell_quote(program.stable_executable_path(environ))} poll"
 
 
@@ -26,9 +26,10 @@ def is_poll_command(line: str, environ: Mapping[str, str]) -> bool:
 
 
 def safe_poll_commands(environ: Mapping[str, str], workspace: str) -> list[str]:
-    """Return the forms of the poll command that an agent cannot hijack with files in its workspace or a temp folder.
+    """Return the spellings of `sot-tui poll` that are safe to run without asking the user.
 
-    Used for agents that cannot be made to run `absolute_poll_command`.
+    An agent cannot hijack them with files in its workspace or a temp folder. Used for agents that cannot be made to run
+    `absolute_poll_command`.
     """
     writable = [os.path.realpath(folder) for folder in (workspace, "/tmp", environ.get("TMPDIR") or "/tmp")]  # noqa: S108
     own_path = program.stable_executable_path(environ)

@@ -1,4 +1,4 @@
-"""The definition used for a row that runs a shell or the user's own command, until an agent is started in it."""
+"""The agent definition for a terminal that runs a shell or the user's own command, until an agent is started in it."""
 
 from sot_tui.agents.definition import AgentDefinition
 

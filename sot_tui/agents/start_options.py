@@ -15,7 +15,10 @@ Version = tuple[int, ...]
 
 
 class StartOptions(NamedTuple):
-    """An agent's options for per-run setup. An empty field means that the agent has no such option."""
+    """The options that make an agent load our hooks, skills and policies for one run.
+
+    An empty field means that the agent has no such option.
+    """
 
     summary: str = ""
     """A description of the setup, for `doctor`."""
@@ -90,7 +93,7 @@ _OPTIONS = {
 
 
 def get_start_options(table: AgentDefinition) -> StartOptions:
-    """Return an agent's options for per-run setup. A custom agent has none."""
+    """Return the options that make an agent load our hooks, skills and policies. A custom agent has none."""
     return _OPTIONS.get(table.key, StartOptions())
 
 
@@ -106,5 +109,5 @@ def setup_folder(environ: Mapping[str, str]) -> str:
 
 
 def skills_folder(environ: Mapping[str, str]) -> str:
-    """Return the folder with one subfolder per skill. Its parent folder is a plugin."""
+    """Return the folder of the skills that we pass to agents, one subfolder each. Its parent folder is a plugin."""
     return f"{setup_folder(environ)}/sot-skills/skills"

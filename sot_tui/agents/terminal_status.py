@@ -1,7 +1,7 @@
-"""Collects a program's title, progress and status escape sequences, and interprets them for its agent. No I/O.
+"""Collects a program's title, progress and status escape sequences, and derives the agent's state from them. No I/O.
 
-A row's capsule only collects the raw values, because it keeps running across upgrades and does not read the user's
-agent definitions.
+The process that hosts a terminal (the capsule) only collects the raw values, because it keeps running across upgrades
+and does not read the user's agent definitions.
 """
 
 from __future__ import annotations
@@ -63,7 +63,10 @@ def update_terminal_status(previous: TerminalStatus, source: str, text: str, now
 
 
 def terminal_status_from_json(data: Any) -> TerminalStatus:
-    """Decode a terminal status that a capsule sent as a JSON list. Raises TypeError or LookupError if malformed."""
+    """Decode a terminal status that the terminal's host process (capsule) sent as a JSON list.
+
+    Raises TypeError or LookupError if it is malformed.
+    """
     return TerminalStatus(report.report_from_json(data[0]), *data[1 : len(TerminalStatus._fields)])
 
 
@@ -92,7 +95,10 @@ def read_state_from_screen(lines: Sequence[str], table: AgentDefinition, now: fl
 
 
 def _normalize_report(status: StatusReport) -> StatusReport:
-    """Apply agent-specific rules to a report: flag background commands, and end the turn if only they still run."""
+    """Apply agent-specific rules to a status report.
+
+    Background commands are marked as such, and the turn counts as ended if nothing else is still running.
+    """
     table = catalog.find_by_app_name(status.app) or catalog.SHELL
     parts = tuple(part._replace(command=_matches_pattern(table.command_part, part.id)) for part in status.parts)
     parts = tuple(part._replace(says="") if part.says in table.generic else part for part in parts)

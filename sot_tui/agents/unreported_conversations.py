@@ -1,7 +1,7 @@
 """Finds the last conversation of a Gemini CLI, pi or opencode run. These agents do not report when they start one.
 
-Each prints the id when it exits. After a crash or reboot, the conversation is taken to be the one in the row's
-directory that was written last while the agent ran. The agents' files are never modified.
+Each prints the id when it exits. After a crash or reboot, the conversation is taken to be the one in the agent's
+working directory that was written last while the agent ran. The agents' files are never modified.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Serializes the fleet for `--json` output and daemon responses (docs/reference/json.md).
+"""Serializes all agents' status for `--json` output and daemon responses (docs/reference/json.md).
 
-States and needs come from `fleet.state`, as they do for the dashboard. Keys are never omitted: an unknown value is
-null, and so is a count that failed (never 0).
+States and reasons for needing the user come from `fleet.state`, as they do for the dashboard. Keys are never omitted:
+an unknown value is null, and so is a count that failed (never 0).
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
 
 
 def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | None = None) -> dict[str, Any]:
-    """Serialize one agent. `handle` is null for a row or session that is not in the registry."""
+    """Serialize one agent. Its address (`handle`) is null if it is not in the agent registry."""
     row = rules.find_row(fleet, agent)
     status, verdict, session = (
         rules.display_status(fleet, agent, now),

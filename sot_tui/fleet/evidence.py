@@ -54,7 +54,10 @@ class StateEvidence(NamedTuple):
 
     @property
     def note(self) -> str:
-        """The registry's status note, or "" if there is a transcript: a note can be left over from an earlier turn."""
+        """The status note in the agent's registry entry, or "" if the agent has a transcript.
+
+        The transcript is preferred because a note can be left over from an earlier turn.
+        """
         return "" if self.session.transcript else self.entry.note
 
     @property
@@ -151,7 +154,7 @@ def _derive_base_verdict(evidence: StateEvidence, now: float) -> StateVerdict:
 
 
 def main_turn_state(report: StatusReport) -> State:
-    """Return the state of the main turn, ignoring background work, which does not delay a wake."""
+    """Return the state of the agent's main turn, ignoring background work, which does not delay mail notifications."""
     return _derive_base_verdict(StateEvidence(report=report._replace(parts=())), report.since).state
 
 
@@ -161,9 +164,9 @@ def active_background_tasks(report: StatusReport, now: float) -> list[Background
 
 
 def _copy_ports(report: StatusReport, session_report: StatusReport) -> StatusReport:
-    """Copy listening ports from the session's report to the terminal report.
+    """Copy the ports of background commands from the session file's status to the status sent to the terminal.
 
-    The terminal report has no pids, so the ports are assigned to its oldest commands.
+    The latter has no pids, so the ports are assigned to its oldest commands.
     """
     ports = [part.port for part in session_report.parts if part.port]
     if not ports:
@@ -199,9 +202,9 @@ def _working_verdict(evidence: StateEvidence, report: StatusReport, busy: list[B
 
 
 def _verdict_after_turn(evidence: StateEvidence, report: StatusReport) -> StateVerdict:
-    """Derive the state after a turn has ended.
+    """Derive an agent's state after its turn has ended.
 
-    Without registry facts, the state is DONE if the agent reports that or its answer is unseen.
+    If its registry entry sets no state, it is DONE if the agent reports that or the user has not seen its answer.
     """
     session = evidence.session
     state = State.DONE if (report.state == DONE or session.unseen) and evidence.entry.state is None else State.IDLE
@@ -217,9 +220,10 @@ def _verdict_after_turn(evidence: StateEvidence, report: StatusReport) -> StateV
 
 
 def _verdict_from_lasting_facts(evidence: StateEvidence, source: str) -> StateVerdict | None:
-    """Derive a state from the registry facts that outlast a turn, or return None if there are none.
+    """Derive an agent's state from the registry fields that outlast a turn, such as an open question.
 
-    A question that was asked in a dialog is ignored once the dialog has closed, answered or not.
+    Returns None if none is set. A question that was asked in a dialog is ignored once the dialog has closed, answered
+    or not.
     """
     entry, since = evidence.entry, parse_timestamp(evidence.entry.status_at)
     if entry.question is not None and (
@@ -236,7 +240,7 @@ def _verdict_from_lasting_facts(evidence: StateEvidence, source: str) -> StateVe
 
 
 def _verdict_after_exit(evidence: StateEvidence) -> StateVerdict:
-    """Derive the state of a handle whose agent has exited, either outside a row or in a row that still runs."""
+    """Derive the state of a registered agent that has exited, in another terminal or in one of ours still open."""
     ended = StateVerdict(State.ENDED, SESSION_ENDED, PROCESS, parse_timestamp(evidence.entry.last_seen))
     return _verdict_from_lasting_facts(evidence, REGISTRY) or (
         _verdict_without_facts(evidence) if evidence.in_row else ended

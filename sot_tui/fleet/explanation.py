@@ -107,12 +107,15 @@ def explain_agent(fleet: Fleet, agent: Agent, now: float) -> tuple[ExplanationLi
 
 
 def display_label(label: str) -> str:
-    """Return the name that users see for a reason's label. The labels themselves are fixed, as `--json` prints them."""
+    """Return the user-facing name for the label of an explanation line.
+
+    The labels themselves cannot change, because `--json` prints them.
+    """
     return _DISPLAY_LABELS.get(label, label)
 
 
 def has_session_ended(fleet: Fleet, handle: str, now: float) -> bool:
-    """Return whether the session that reads a handle's mail is known to have ended."""
+    """Return whether the agent session that reads the mail of an address (handle) is known to have ended."""
     return handle in fleet.agents and get_verdict(fleet, fleet.agents[handle], now).state is State.ENDED
 
 

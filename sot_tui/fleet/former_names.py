@@ -1,8 +1,8 @@
-"""Finds data stored under a previous host name or comm home path (decision 0042).
+"""Finds data stored under a previous host name or path of the shared mail folder (comm home); decision 0042.
 
-Rows are stored by host name; drafts and marks by the comm home's path. A missing path may be another comm home on an
-unmounted disk, so nothing is guessed. Its data is migrated once a symlink points from it to this comm home, and until
-then the user is shown how to create that link.
+Agent terminals (rows) are stored by host name; drafts and marks by the comm home's path. A missing path may be another
+comm home on an unmounted disk, so nothing is guessed. Its data is migrated once a symlink points from it to this comm
+home, and until then the user is shown how to create that link.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _PATH_BYTES = 1 << 13
 
 
 def find_orphaned_data(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[tuple[str, str]]:
-    """Yield a description of each kind of orphaned data, with the shell command that recovers it."""
+    """Yield each kind of data left under an old host name or path, with the shell command that recovers it."""
     for old in _find_previous_hosts(home, environ, host):
         problem = f"the agents from when this machine was called {old} are not shown, and may still run"
         yield (
@@ -56,7 +56,7 @@ def find_orphaned_data(home: CommHome, environ: Mapping[str, str], host: str) ->
 
 
 def find_window_state_folders(home: CommHome, state: str) -> dict[str, str]:
-    """Map each folder that holds drafts or read markers to the path of its comm home."""
+    """Map each folder of drafts or read markers to the path of the mail folder (comm home) it belongs to."""
     home_by_folder = {}
     for folder in _list_folder(home, state):
         with suppress(OSError):
@@ -67,7 +67,7 @@ def find_window_state_folders(home: CommHome, state: str) -> dict[str, str]:
 
 
 def resolves_to_current_home(home: CommHome, state: str, old: str) -> bool:
-    """Return whether an old path resolves to this comm home, directly or through the user's "moved" symlink."""
+    """Return whether an old path leads to this mail folder (comm home), directly or through a "moved" symlink."""
     with suppress(OSError, ValueError):
         return old.startswith("/") and home.disk.real_path(_current_path_for(home, state, old)) == home.disk.real_path(
             home.path
@@ -76,7 +76,7 @@ def resolves_to_current_home(home: CommHome, state: str, old: str) -> bool:
 
 
 def migrate_marks(home: CommHome, environ: Mapping[str, str]) -> bool:
-    """Migrate snoozes and unopened-mail lists from this comm home's old paths.
+    """Migrate snoozes and unopened-mail lists that are stored under old paths of the mail folder (comm home).
 
     Returns whether any were migrated. Raises OSError.
     """
@@ -100,7 +100,7 @@ def migrate_marks(home: CommHome, environ: Mapping[str, str]) -> bool:
 
 
 def _find_previous_hosts(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[str]:
-    """Yield other host names under which a row has run on this machine.
+    """Yield the other host names that this machine had while it ran agent terminals.
 
     Machines may share their config folder, but never their state root.
     """
@@ -146,13 +146,16 @@ def _find_previous_homes(home: CommHome, environ: Mapping[str, str], host: str) 
 
 
 def _mark_files(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
-    """Map the snooze and unopened-mail files to the key that each uses for this comm home."""
+    """Map the snooze file and the unopened-mail file to the key that each uses for this mail folder (comm home)."""
     unopened = f"{paths.tui_state_folder(environ)}/{unopened_mail.FILE}"
     return {paths.snooze_file(environ): home.path, unopened: home.disk.real_path(home.path)}
 
 
 def _read_marks(home: CommHome, path: str) -> dict[str, dict[str, Any]]:
-    """Return a file's marks by comm home. A damaged file yields none, so migration never overwrites it."""
+    """Read a snooze or unopened-mail file, keyed by mail folder (comm home).
+
+    A damaged file yields nothing, so migration never overwrites it.
+    """
     file = JsonFile(home.disk, path, snoozes.FILE_LIMIT)
     return file.read_or(lambda fields: {key: expect_type(dict, marks) for key, marks in fields.items()}, {})
 
@@ -162,7 +165,7 @@ def _current_path_for(home: CommHome, state: str, old: str) -> str:
 
 
 def moved_link_path(state: str, old: str) -> str:
-    """Return the path of the symlink that records where a comm home has moved."""
+    """Return the path of the symlink that records where a mail folder (comm home) has moved."""
     from hashlib import sha256  # noqa: PLC0415  (only after a move)
 
     return f"{state}/moved-{sha256(old.encode(errors='backslashreplace')).hexdigest()[:16]}"

@@ -1,4 +1,7 @@
-"""Builds a fleet from the registry alone. Every scan starts with it, and the dashboard shows it during startup."""
+"""Builds a snapshot of all agents (a fleet) from the agent registry alone.
+
+Every full snapshot is built on it, and the dashboard shows it during startup.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +46,7 @@ def parse_agents(snapshot: Registry, previous: ParsedAgents = _NO_AGENTS) -> Par
 
 
 def operator_handle(host: str, settings: Config) -> str:
-    """Return the user's own handle on this machine, or "" if the configured one is invalid."""
+    """Return the user's own mail address (handle) on this machine, or "" if the configured one is invalid."""
     try:
         return names.operator_handle(host, settings.get_str("operator"))
     except RefusedError:
@@ -51,7 +54,7 @@ def operator_handle(host: str, settings: Config) -> str:
 
 
 def build_fleet(home: CommHome, environ: Mapping[str, str], settings: Config, snapshot: Registry) -> Fleet:
-    """Build a fleet from the registry.
+    """Build a snapshot of all agents from the agent registry.
 
     Raises UsageError for an invalid environment variable, and RefusedError if the machine has no host name.
     """
@@ -68,7 +71,7 @@ def build_fleet(home: CommHome, environ: Mapping[str, str], settings: Config, sn
 
 
 def build_startup_fleet(home: CommHome, environ: Mapping[str, str], settings: Config) -> Fleet | None:
-    """Build the fleet to show while the engine starts.
+    """Build the snapshot of all agents that the dashboard shows while the engine starts.
 
     Returns None if an engine is already running, or on any error, which the engine will report.
     """

@@ -63,7 +63,10 @@ class AgentLabel(NamedTuple):
 
 
 def build_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None) -> AgentLabel:
-    """Build an agent's label. Without `marks`, a name that the user assigned is ignored."""
+    """Build the name, title, kind and location shown for an agent.
+
+    A name that the user assigned is only used if `marks` is given.
+    """
     row, session = rules.find_row(fleet, agent), rules.find_session(fleet, agent)
     own_name = marks.for_agent(stable_key(fleet, agent)).name if marks else ""
     kind = session.agent if session else (row.runs or row.agent * row.is_agent) if row else ""
@@ -77,7 +80,7 @@ def build_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None) -> A
 
 
 def stable_key(fleet: Fleet, agent: Agent) -> str:
-    """Return a key for the agent that does not change when sessions join or leave its row."""
+    """Return a key for the agent that does not change when sessions in its terminal register or unregister."""
     row = rules.find_row(fleet, agent) if fleet.rows else None
     return rules.row_key(row.id) if row else agent.handle
 
@@ -134,7 +137,10 @@ def project_name(fleet: Fleet, agent: Agent) -> str:
 
 @lru_cache(8192)
 def _strip_host(handle: str, host: str) -> str:
-    """Strip the host suffix from a handle. A long or unusual host name appears truncated and followed by a hash."""
+    """Strip the host suffix from an agent's address (handle).
+
+    A long or unusual host name appears there truncated and followed by a hash.
+    """
     pieces = {names.sanitize_name(name, names.HOST_LIMIT) for name in (host, host.partition(".")[0])}
     endings = "|".join(map(re.escape, sorted({host, host.partition(".")[0], *pieces})))
     match = re.fullmatch(rf"(.+?)-(?:{endings})(?:-[0-9a-f]{{6}})?", handle, re.IGNORECASE) if host else None
@@ -143,7 +149,7 @@ def _strip_host(handle: str, host: str) -> str:
 
 @lru_cache(8192)
 def _is_generated_handle(handle: str, host: str, root: str) -> bool:
-    """Return whether a handle was generated from its folder name rather than chosen by the user."""
+    """Return whether an agent's address (handle) was generated from its folder name rather than chosen by the user."""
     stem = _strip_host(handle, host)
     parent, base = (
         names.sanitize_name(os.path.basename(path), names.BASE_LIMIT) for path in (os.path.dirname(root), root)
@@ -190,9 +196,10 @@ def _disambiguate_names(fleet: Fleet, project: str, group: list[Agent]) -> dict[
 
 
 def _name_precedence(fleet: Fleet, agent: Agent, name: str) -> int:
-    """Rank an agent's claim to the unqualified name; lower wins.
+    """Rank agents that share a name, to decide which keeps it without a suffix. The lowest rank wins.
 
-    The order is: a matching handle, one of our terminals, a running session, a leftover registry entry.
+    The order is: an agent with a matching address (handle), one of our terminals, a running session, a leftover
+    registry entry.
     """
     claims = (
         agent.handle in {name, fleet.operator},

@@ -1,4 +1,4 @@
-"""Builds the output of `sot-tui needs`: each need with its id, full text and possible answers. No I/O."""
+"""Builds the output of `sot-tui needs`: all that awaits the user, with ids, full text and possible answers. No I/O."""
 
 from __future__ import annotations
 
@@ -30,12 +30,12 @@ UNLISTED_SECS = 86400
 
 
 def make_need_id(*facts: object) -> str:
-    """Hash the identifying facts into a short id that is stable across engine restarts."""
+    """Return a short id for an item that awaits the user. It is a hash, so it is stable across engine restarts."""
     return sha256(ascii(facts).encode()).hexdigest()[:8]
 
 
 def request_subject(command: str, paths: Sequence[str]) -> str:
-    """Return the text that identifies a request on screen: its command, its first file's name, or ""."""
+    """Return the text that identifies a permission request on screen: its command, its first file's name, or ""."""
     return command[:_SUBJECT_CHARS] or (os.path.basename(paths[0]) if paths else "")
 
 
@@ -45,7 +45,10 @@ def dialog_mentions(lines: Sequence[str], subject: str) -> bool:
 
 
 def list_needs(fleet: Fleet, by_keys: Mapping[str, Request], now: float) -> list[dict[str, Any]]:
-    """Return all needs as JSON objects, answerable ones first. `by_keys` maps agent keys to on-screen dialogs."""
+    """Return everything that awaits the user as JSON objects, answerable items first.
+
+    `by_keys` maps agent keys to the dialogs on their screens.
+    """
     needs = []
     for need in rules.collect_needs(fleet, now):
         agent = rules.find_agent(fleet, need.handle)

@@ -1,7 +1,8 @@
-"""Chooses how an idle session is notified of mail. Shared by the engine and `explain`. No I/O.
+"""Chooses how an idle agent session is notified of mail. Shared by the engine and `explain`. No I/O.
 
-Rows that support it get the protocol's typed wake line. Other sessions are notified through their agent's own channel
-(mail signal file, server or queue). So is such a row once its prompt has been busy for a minute.
+In our own terminals (rows), the protocol's wake line is typed at the prompt if the agent supports that. Other sessions
+are notified through their agent's own channel (mail signal file, server or queue). So is such a row once its prompt has
+been busy for a minute.
 """
 
 from __future__ import annotations
@@ -22,23 +23,23 @@ _CHANNEL_LABELS = {BY_SIGNAL_FILE: "a hook", BY_SERVER: "its server", BY_QUEUE: 
 
 
 def uses_typed_wake(fleet: Fleet, agent: Agent) -> bool:
-    """Return whether the agent is notified primarily by typing the wake line into its terminal."""
+    """Return whether the agent is notified of mail primarily by typing a line into its terminal."""
     row = rules.find_row(fleet, agent)
     return catalog.get_definition(row.agent).woken if row else False
 
 
 def notifiable_sessions(fleet: Fleet) -> dict[str, Session]:
-    """Return, by handle, the sessions that have a channel for mail notifications."""
+    """Return the sessions that can be notified of mail without typing, by address (handle)."""
     pairs = ((agent, rules.find_session(fleet, agent)) for agent in (fleet.agents.values() if fleet.sessions else ()))
     return {agent.handle: session for agent, session in pairs if session and session.door}
 
 
 def can_start_turn(session: Session, *, in_turn: bool) -> bool:
-    """Return whether a mail notification may start a new turn.
+    """Return whether a mail notification may start a new turn in an agent session.
 
     The main turn must have ended without interruption, the user must not have left the session, and no dialog may be
-    open. `in_turn` is the marker next to the mail signal file. It is authoritative because Claude Code's session file
-    also reports `busy` while only sub-agents run.
+    open. `in_turn` is the flag file next to the mail signal file. It is authoritative because Claude Code's session
+    file also reports `busy` while only sub-agents run.
     """
     report = session.report
     is_over = report.state in {IDLE, ERROR} or catalog.get_definition(session.agent).woken

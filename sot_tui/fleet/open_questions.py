@@ -1,6 +1,6 @@
-"""Adds the questions in the user's inbox to its mail count.
+"""Adds the questions that agents have mailed to the user to the user's mail count.
 
-Each question is shown as a need of its sender, so it is not also counted as a new message.
+Each question is shown as its sender waiting for the user, so it is not also counted as a new message.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ def add_open_questions(
 
 
 def question_to_request(question: questions.MailQuestion) -> Request:
-    """Convert a mailed question to a `Request`, the type that also represents dialogs."""
+    """Convert a question that an agent mailed to the user to a `Request`, the type that also represents dialogs."""
     lines = tuple(question.text.split("\n"))
     return Request(
         question.id, question.asker, MAIL, question.since, QUESTION, question.title, lines, question.choices, OWN_WORDS

@@ -1,7 +1,7 @@
 """Builds the overview: the sorted agent list, with each entry's label, state and section. No I/O.
 
-Needs come first: questions, then crashes, then finished work, each oldest first. The rest is sorted by project, so that
-entries do not move when their summary or age changes.
+Agents that need the user come first: questions, then crashes, then finished work, each oldest first. The rest is sorted
+by project, so that entries do not move when their summary or age changes.
 """
 
 from __future__ import annotations
@@ -120,12 +120,15 @@ def describe_need(why: NeedReason) -> str:
 
 
 def format_needs_count(count: int) -> str:
-    """Format a count as "2 need you", or "Nobody needs you"."""
+    """Format the number of agents waiting for the user as "2 need you", or "Nobody needs you"."""
     return f"{count} need{'s' if count == 1 else ''} you" if count else "Nobody needs you"
 
 
 def format_window_title(fleet: Fleet, overview: Overview) -> str:
-    """Return the terminal window's title: the host, and the numbers of needs, messages and working agents."""
+    """Return the terminal window's title.
+
+    It shows the host and the numbers of agents waiting for the user, of messages, and of working agents.
+    """
     name = f"sot {fleet.host}".rstrip()
     if fleet.registry.reading is RegistryReadStatus.NOT_YET:
         return name

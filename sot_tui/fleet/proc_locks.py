@@ -1,9 +1,9 @@
 """Finds the processes that hold or wait for inbox locks, using /proc/locks (Linux).
 
 Locks are never probed by acquiring them, because that could block a writer. /proc/locks lists the process, device,
-inode and waiters but no time, so a lock's age is measured from our own scans. Blind spots are reported: other operating
-systems, holders on other machines, and other pid namespaces. This module takes no lock, opens no lock file and writes
-nothing.
+inode and waiters but no time, so a lock's age is measured from our own scans. The result says which locks cannot be
+detected: those on other operating systems, on other machines, and in other pid namespaces. This module takes no lock,
+opens no lock file and writes nothing.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class InboxLocks(NamedTuple):
 
 
 def scan_inbox_locks(home: CommHome) -> InboxLocks:
-    """Find the processes that hold or wait for a comm home's inbox locks."""
+    """Find the processes that hold or wait for the inbox locks in a mail folder (comm home)."""
     mono = home.clock.monotonic()
     if sys.platform != "linux":
         return InboxLocks(unknown="this system does not tell who holds a file lock", mono=mono)
@@ -83,7 +83,7 @@ def scan_inbox_locks(home: CommHome) -> InboxLocks:
 
 
 def keep_first_seen_times(previous: InboxLocks, current: InboxLocks) -> InboxLocks:
-    """Copy first-seen times from the previous scan for locks whose holders have not changed."""
+    """Carry over the time at which each inbox lock was first seen, if the same processes still hold it."""
     previous_by_handle = {lock.handle: lock for lock in previous.held}
     locks = []
     for lock in current.held:

@@ -20,7 +20,8 @@ NO_QUEUE = PromptQueue()
 def queue_key(fleet: Fleet, agent: Agent) -> str:
     """Return the key of an agent's prompt queue, or "" if it only accepts mail.
 
-    Unlike the agent's list key, this key does not change when the agent joins or clears its conversation.
+    Unlike the agent's list key, this key does not change when the agent registers an address or clears its
+    conversation.
     """
     row, session = rules.find_row(fleet, agent), rules.find_session(fleet, agent)
     if row is not None:

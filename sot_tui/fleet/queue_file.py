@@ -46,7 +46,7 @@ class StoredQueue(NamedTuple):
     """The displayed reason for the pause, whether it comes from `hold` or from a stopped turn."""
 
     def to_prompt_queue(self, waiting: str = "", line: str = "", stuck: bool = False) -> PromptQueue:
-        """Convert to the `PromptQueue` that is published in the fleet."""
+        """Convert to a `PromptQueue`, the read-only form that the dashboard shows."""
         prompts = tuple(
             QueuedPrompt(prompt.id, prompt.text, prompt.queued_at, bool(prompt.attempt)) for prompt in self.prompts
         )

@@ -1,8 +1,8 @@
-"""Reads the comm home's registry, inboxes and registry lock into fleet values.
+"""Reads the agent registry, its lock and the inboxes from the shared mail folder (comm home).
 
-The engine scans repeatedly and a verb scans once. Both use these functions, so `sot-tui list --json` and the dashboard
-cannot disagree. A scan moves no cursor, takes no registry lock and writes nothing. Counting mail holds a shared lock on
-the inbox while reading it.
+The engine scans repeatedly and a CLI command scans once. Both use these functions, so `sot-tui list --json` and the
+dashboard cannot disagree. A scan marks no mail as read, takes no registry lock and writes nothing. Counting mail holds
+a shared lock on the inbox while reading it.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ def to_lock_state(home: CommHome, inspection: lock_inspection.LockSnapshot) -> L
 
 
 def count_mail(home: CommHome, handle: str, *, locked: bool = True) -> Mail:
-    """Count a handle's unread mail. A failure is reported in `Mail.trust`, never as a count of 0.
+    """Count the unread mail of an address (handle). A failure is reported in `Mail.trust`, never as a count of 0.
 
     Locking creates the lock file if it is missing. Without it, a line that a writer later rolls back may be counted.
     """
@@ -92,7 +92,7 @@ def count_mail(home: CommHome, handle: str, *, locked: bool = True) -> Mail:
 
 
 def read_fleet(home: CommHome, environ: Mapping[str, str], settings: Config) -> Fleet | RegistryReadFailed:
-    """Read the whole fleet once, as the dashboard would show it, or return the error if the registry is unreadable.
+    """Read a snapshot of all agents, as the dashboard would show it, or return the error if the registry is unreadable.
 
     Raises UsageError for an invalid environment variable, and RefusedError if the machine has no host name.
     """
@@ -122,7 +122,7 @@ def read_fleet(home: CommHome, environ: Mapping[str, str], settings: Config) -> 
 
 
 def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Config, snapshot: Registry) -> Fleet:
-    """Read only what determines agents' states: registry entries, rows and sessions. Raises like `read_fleet`."""
+    """Read only what determines agents' states: registry entries, terminals and sessions. Raises like `read_fleet`."""
     from sot_tui.fleet import open_questions, prompts, queue_file, state as rules  # noqa: PLC0415  (as above)
 
     scanned = from_registry.build_fleet(home, environ, settings, snapshot)
@@ -158,7 +158,10 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
 
 
 def fetch_rows(home: CommHome, environ: Mapping[str, str], host: str) -> tuple[RowSnapshot, ...] | None:
-    """Request the local daemon's rows. Returns () if no daemon runs, and None if it gives no usable answer."""
+    """Ask the local daemon for its agent terminals (rows).
+
+    Returns () if no daemon runs, and None if it gives no usable answer.
+    """
     endpoint = endpoints.find_running_engine(home, environ)
     if not endpoint:
         return ()
@@ -175,7 +178,7 @@ def fetch_rows(home: CommHome, environ: Mapping[str, str], host: str) -> tuple[R
 
 
 def _has_local_rows(environ: Mapping[str, str], scanned: Fleet) -> bool:
-    """Return whether any registered agent is in a row whose capsule socket exists on this machine."""
+    """Return whether any registered agent runs in a terminal (row) whose socket exists on this machine."""
     row_ids = (agent.workspace_id for agent in scanned.agents.values() if names.is_file_safe(agent.workspace_id))
     return any(os.path.exists(paths.capsule_socket_path(paths.row_folder(environ, row))) for row in row_ids)
 

@@ -1,9 +1,9 @@
-"""Matches each session to a list entry: its row's, its handle's, or a new one. No I/O.
+"""Matches each discovered agent session to an entry of the agent list. No I/O.
 
-A handle's link identifies its session. Without a matching link (no hooks, and a new session id since the join), a
-session that is alone in its project belongs to that project's only live handle, since it would act as that handle. A
-session in a container cannot be traced to its row by pid, so it is matched by conversation id, or else by folder and
-time.
+The entry is that of its terminal (row), that of its address (handle), or a new one. A handle's link identifies its
+session. Without a matching link (no hooks, and a new session id since the join), a session that is alone in its project
+belongs to that project's only live handle, since it would act as that handle. A session in a container cannot be traced
+to its row by pid, so it is matched by conversation id, or else by folder and time.
 """
 
 from __future__ import annotations
@@ -74,7 +74,10 @@ def match_sessions(
 def _match_container_sessions(
     fleet: Fleet, matched: Mapping[str, Session], unmatched: list[Session], conversations: Mapping[str, str], now: float
 ) -> list[tuple[RowSnapshot, Session]]:
-    """Pair rows that have no session with sessions in containers. `conversations` maps row ids to conversation ids."""
+    """Pair agent terminals (rows) that have no session with sessions that run in containers.
+
+    `conversations` maps row ids to conversation ids.
+    """
     rows = [row for row in fleet.rows.values() if rules.row_key(row.id) not in matched]
     candidates = [
         (session.id != conversations.get(row.id), abs(session.report.since - row.report.since), row, session)
@@ -91,7 +94,7 @@ def _match_container_sessions(
 
 
 def _could_run_in_row(fleet: Fleet, row: RowSnapshot, session: Session, conversation: str, now: float) -> bool:
-    """Return whether a session in a container could be the one running in `row`.
+    """Return whether a session in a container could be the one running in the terminal `row`.
 
     A wrong match would hide a session, so a session that waits for an answer while the row does not is never matched by
     folder.

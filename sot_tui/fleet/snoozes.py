@@ -1,8 +1,8 @@
-"""Stores snoozed needs in a file under the state root, outside the comm home.
+"""Stores which agents the user has snoozed, in a file under the state root, outside the mail folder (comm home).
 
-The file is one JSON object: comm home path, then handle, then the need's facts when it was snoozed
-(`fleet.values.Snooze`). It is replaced atomically. If it is unreadable, nothing counts as snoozed, so no need stays
-hidden. It is then never overwritten, because it may hold the user's data.
+The file is one JSON object: comm home path, then handle, then the agent's state when it was snoozed
+(`fleet.values.Snooze`). It is replaced atomically. If it is unreadable, nothing counts as snoozed, so no waiting agent
+stays hidden. It is then never overwritten, because it may hold the user's data.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ FILE_LIMIT = 1 << 22
 
 
 class StoredSnoozes(NamedTuple):
-    """The snoozed needs of one comm home."""
+    """The agents that the user has snoozed, for one mail folder (comm home)."""
 
     by_handle: Mapping[str, Snooze]
     error: str = ""
@@ -33,7 +33,7 @@ class StoredSnoozes(NamedTuple):
 
 
 def read(home: CommHome, environ: Mapping[str, str]) -> StoredSnoozes:
-    """Read this comm home's snoozed needs."""
+    """Read which agents the user has snoozed."""
     try:
         stored = _snooze_file(home, environ).load(lambda fields: fields.get(home.path), None)
     except UnreadableError as error:
@@ -43,7 +43,10 @@ def read(home: CommHome, environ: Mapping[str, str]) -> StoredSnoozes:
 
 
 def write(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, Snooze]) -> str:
-    """Store this comm home's snoozes, preserving those of others. Returns an error message, or "" on success."""
+    """Store which agents the user has snoozed. Returns an error message, or "" on success.
+
+    The snoozes stored for other mail folders (comm homes) are preserved.
+    """
     file = _snooze_file(home, environ)
     try:
         by_home: dict[str, object] = file.load(dict, {})

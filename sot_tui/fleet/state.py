@@ -1,8 +1,8 @@
-"""Derives the agent list from a fleet: its entries, their status, their needs, their order and the counts.
+"""Derives the agent list: its entries, their status and order, which of them need the user, and the counts.
 
 The list, header, window title, notifications and all `--json` output use this module; `evidence.derive_verdict` decides
-the state itself. Liveness depends only on `last_seen`: a handle that is not live is `stale`, unless its session or row
-provides evidence. No state defaults to idle. No I/O: the current time is an argument.
+the state itself. Liveness depends only on `last_seen`: a registered agent that is not live is `stale`, unless its
+session or terminal (row) provides evidence. No state defaults to idle. No I/O: the current time is an argument.
 """
 
 from __future__ import annotations
@@ -98,7 +98,7 @@ class FleetCounts(NamedTuple):
 
 
 def label_or_handle(agent: Agent) -> str:
-    """Return the agent's handle, or the label of its row or session if it has no handle."""
+    """Return the agent's address (handle), or the label of its terminal or session if it has no address."""
     return agent.label or agent.handle
 
 
@@ -112,7 +112,7 @@ def format_agent_name(agent: Agent) -> str:
 
 
 def find_row(fleet: Fleet, agent: Agent) -> RowSnapshot | None:
-    """Return the local row in which an agent runs, or None.
+    """Return the local terminal (row) in which an agent runs, or None.
 
     The row is found by the entry's `workspace_id` or, if that is empty, by its handle.
     """
@@ -124,9 +124,9 @@ def find_row(fleet: Fleet, agent: Agent) -> RowSnapshot | None:
 
 
 def find_agent(fleet: Fleet, key: str) -> Agent | None:
-    """Return the agent with this list key, or None if it is gone.
+    """Return the agent with this key in the agent list, or None if it is gone.
 
-    A row's key keeps working after a session joins in that row: it then returns the session's registry entry.
+    A terminal's key keeps working after a session in it has registered: it then returns the session's registry entry.
     """
     agent = fleet.agents.get(key)
     if agent is None and key.startswith(_SESSION_KEY) and key in fleet.sessions:
@@ -140,7 +140,7 @@ def find_agent(fleet: Fleet, key: str) -> Agent | None:
 
 
 def list_agents(fleet: Fleet) -> tuple[Agent, ...]:
-    """Return every entry of the list: each handle, plus each local row and session that has no handle."""
+    """Return every entry of the agent list: registered agents, plus unregistered local terminals and sessions."""
     registered_rows = _registered_row_ids(fleet) if fleet.rows else set()
     rows = (row for row in fleet.rows.values() if not _has_registry_entry(fleet, row, registered_rows))
     sessions = (_agent_from_session(fleet, key) for key in fleet.sessions if key.startswith(_SESSION_KEY))
@@ -148,17 +148,17 @@ def list_agents(fleet: Fleet) -> tuple[Agent, ...]:
 
 
 def row_key(row: str) -> str:
-    """Return the list key for a row that has no registry entry."""
+    """Return the key in the agent list for a terminal (row) that has no registry entry."""
     return f"{_ROW_KEY}{row}"
 
 
 def session_key(session: Session) -> str:
-    """Return the list key for a session that has neither a row nor a registry entry."""
+    """Return the key in the agent list for a session that is neither registered nor in one of our terminals."""
     return f"{_SESSION_KEY}{session.agent}:{session.id}"
 
 
 def is_standalone_session(agent: Agent) -> bool:
-    """Return whether a list entry is a session with neither a row nor a registry entry."""
+    """Return whether an entry of the agent list is a session that is neither registered nor in one of our terminals."""
     return bool(agent.label) and agent.handle.startswith(_SESSION_KEY)
 
 
@@ -170,7 +170,10 @@ def find_session(fleet: Fleet, agent: Agent) -> Session | None:
 
 
 def pending_requests(fleet: Fleet, agent: Agent) -> list[Request]:
-    """Return an agent's pending requests, oldest first, except permissions answered by keystrokes in our terminal."""
+    """Return an agent's unanswered requests, oldest first.
+
+    Permission requests that are answered by sending keystrokes to one of our terminals are left out.
+    """
     requests = all_pending_requests(fleet, agent)
     if requests and find_row(fleet, agent):
         return [request for request in requests if request.door or request.kind != "permission"]
@@ -220,7 +223,7 @@ def _agent_from_session(fleet: Fleet, key: str) -> Agent:
 
 
 def live_handle_in_row(fleet: Fleet, row: str, now: float) -> str:
-    """Return the handle of the live session that has joined in a row, or "" if there is none.
+    """Return the address (handle) of the live agent registered in a terminal (row), or "" if there is none.
 
     An entry with status `spawning` does not count, even though the daemon keeps its heartbeat fresh.
     """
@@ -236,12 +239,12 @@ def live_handle_in_row(fleet: Fleet, row: str, now: float) -> str:
 
 
 def _registered_row_ids(fleet: Fleet) -> set[str]:
-    """Return the ids of the rows that local registry entries refer to."""
+    """Return the ids of the terminals (rows) that this machine's registry entries refer to."""
     return {agent.workspace_id for agent in fleet.agents.values() if agent.workspace_id and is_local(fleet, agent)}
 
 
 def _has_registry_entry(fleet: Fleet, row: RowSnapshot, registered_rows: set[str]) -> bool:
-    """Return whether a registry entry refers to a row, either by row id or, lacking one, by the row's handle."""
+    """Return whether a registry entry refers to a terminal (row), by its id or, lacking one, by its address."""
     own = fleet.agents.get(row.handle) if row.handle else None
     return row.id in registered_rows or (own is not None and is_local(fleet, own) and not own.workspace_id)
 
@@ -251,18 +254,18 @@ def _agent_from_row(fleet: Fleet, row: RowSnapshot) -> Agent:
 
 
 def program_name(row: RowSnapshot | None) -> str:
-    """Return the display name of a row's program: the agent's key, `shell`, or the command's name."""
+    """Return the display name of the program in a terminal: the agent's key, `shell`, or the command's name."""
     return "" if row is None else catalog.SHELL.name if row.agent == catalog.SHELL.key else row.agent
 
 
 def program_kind(row: RowSnapshot | None) -> str:
-    """Return whether a row runs an "agent", a "shell" or a "command"."""
+    """Return whether a terminal (row) runs an "agent", a "shell" or a "command"."""
     program = program_name(row)
     return "shell" if program == "shell" else "agent" if program in {"", *catalog.BUILT_IN} else "command"
 
 
 def describe_row_end(row: RowSnapshot | None) -> str:
-    """Describe how a row's run ended. Returns "" if it is not known to have ended."""
+    """Describe how the program in a terminal (row) ended. Returns "" if it is not known to have ended."""
     if row is None or row.phase not in _ENDED_PHASES:
         return ""
     why = row.error or row.ended
@@ -282,18 +285,18 @@ def is_local(fleet: Fleet, agent: Agent) -> bool:
 
 
 def is_remote_row(fleet: Fleet, agent: Agent) -> bool:
-    """Return whether the agent runs in a row on another machine, whose screen can be requested."""
+    """Return whether the agent runs in one of our terminals on another machine, so that its screen can be requested."""
     return bool(agent.workspace_id) and not is_local(fleet, agent)
 
 
 def is_done_on_other_machine(fleet: Fleet, handle: str) -> bool:
-    """Return whether a handle has a `done` flag that only another machine can clear."""
+    """Return whether an agent has a `done` flag that only another machine can clear."""
     agent = fleet.agents.get(handle)
     return agent is not None and agent.done and not is_local(fleet, agent)
 
 
 def collect_evidence(fleet: Fleet, agent: Agent) -> StateEvidence:
-    """Collect the evidence about an agent's state from its registry entry, row, session and requests."""
+    """Collect the evidence about an agent's state from its registry entry, terminal, session and pending requests."""
     row, session = find_row(fleet, agent), find_session(fleet, agent)
     link = fleet.links.get(agent.handle, NO_LINK) if is_local(fleet, agent) else NO_LINK
     session_report, usage = (NO_REPORT, NO_USAGE) if session is None else (session.report, session.usage)
@@ -324,7 +327,10 @@ def collect_evidence(fleet: Fleet, agent: Agent) -> StateEvidence:
 
 
 def _reports_done(row: RowSnapshot, session: Session) -> bool:
-    """Return whether a row's agent reports finished turns. Agents with screen hints only do so in newer versions."""
+    """Return whether the agent in a terminal reports when it finishes a turn.
+
+    Agents whose state is otherwise read from the screen only do so in newer versions.
+    """
     table = catalog.get_definition(session.agent)
     return table.reports_done and (row.report.source == REPORT or not table.screen)
 
@@ -416,7 +422,10 @@ def is_working_uncertain(fleet: Fleet, derived: StateVerdict, now: float) -> boo
 
 
 def has_unseen_result(fleet: Fleet, agent: Agent, now: float) -> bool:
-    """Return whether viewing the agent would clear a `done` fact or, if it has no facts, an unseen finished turn."""
+    """Return whether the agent has a result that viewing it would mark as seen.
+
+    That is the `done` flag in its registry entry or, if that sets no state, a finished turn.
+    """
     return agent.done or (agent.state is None and get_verdict(fleet, agent, now).state is State.DONE)
 
 
@@ -440,7 +449,7 @@ def _stale_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
 
 
 def get_need(fleet: Fleet, agent: Agent, now: float) -> Need | None:
-    """Return why an agent needs the user, or None if it does not or the need is snoozed."""
+    """Return why an agent needs the user, or None if it does not or the user has snoozed it."""
     agent_need = get_need_ignoring_snooze(fleet, agent, now)
     if agent_need and agent_need.why is NeedReason.LIMITED and get_verdict(fleet, agent, now).has_reset(now):
         return agent_need  # snoozing a limit only lasts until it resets
@@ -463,7 +472,7 @@ def is_snoozed(fleet: Fleet, agent: Agent) -> bool:
 
 
 def get_need_ignoring_snooze(fleet: Fleet, agent: Agent, now: float) -> Need | None:
-    """Return why an agent needs the user, even if the need is snoozed."""
+    """Return why an agent needs the user, even if the user has snoozed it."""
     mail = fleet.get_mail(agent.handle)
     if agent.handle == fleet.operator:
         return (
@@ -493,9 +502,10 @@ _last_limited: list[tuple[Fleet, int, dict[UsagePlan, list[tuple[Agent, StateVer
 
 
 def limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[UsagePlan, list[tuple[Agent, StateVerdict]]]:
-    """Group the agents stopped by a usage limit by plan. Only the first of each group is shown as a need.
+    """Group the agents that are stopped by a usage limit by their subscription plan.
 
-    The last result is cached, because this is called once per agent.
+    Only the first of each group is shown as needing the user. The last result is cached, because this is called once
+    per agent.
     """
     for cached_fleet, second, plans in _last_limited:
         if cached_fleet is fleet and second == int(now):
@@ -544,7 +554,7 @@ def _is_first_to_hit_limit(fleet: Fleet, agent: Agent, now: float) -> bool:
 
 
 def collect_needs(fleet: Fleet, now: float) -> tuple[Need, ...]:
-    """Return everything that needs the user: a stuck registry lock first, then the oldest need first."""
+    """Return everything that needs the user's attention: a stuck registry lock first, then the rest, oldest first."""
     needs = [agent_need for agent in list_agents(fleet) if (agent_need := get_need(fleet, agent, now))]
     needs.sort(key=_oldest_first)
     if fleet.lock.is_stuck:
@@ -559,7 +569,7 @@ def _oldest_first(agent_need: Need) -> tuple[float, str]:
 
 
 def sorted_agent_keys(fleet: Fleet, now: float) -> tuple[str, ...]:
-    """Return the agents' keys in list order: needs first (oldest first), then by state and name."""
+    """Return the agents' keys in list order: those that need the user (oldest first), then by state and name."""
     needed = [agent_need.handle for agent_need in collect_needs(fleet, now) if agent_need.handle]
     needed_keys = set(needed)
     rest = [agent for agent in list_agents(fleet) if agent.handle not in needed_keys]
@@ -575,7 +585,7 @@ def sorted_agent_keys(fleet: Fleet, now: float) -> tuple[str, ...]:
 
 
 def count_fleet(fleet: Fleet, now: float) -> FleetCounts:
-    """Count the needs, the agents in each state and the user's unopened mail."""
+    """Count the items that need the user, the agents in each state and the user's unopened mail."""
     by_state = dict.fromkeys(State, 0)
     doubted = 0
     for agent in list_agents(fleet):

@@ -45,7 +45,7 @@ class UsageLimitNotice(NamedTuple):
 
 
 def find_new_limits(fleet: Fleet, now: float, reported_keys: Collection[str]) -> Iterator[UsageLimitNotice]:
-    """Yield the usage limits not reported yet.
+    """Yield the usage limits that agents have hit and that have not been reported yet.
 
     An agent that stops before a reported limit resets is part of that limit.
     """
@@ -87,7 +87,10 @@ def _is_summary_pending(verdict: StateVerdict, session: Session | None) -> bool:
 
 
 class StateChangeTracker:
-    """Detects state changes of local agents by comparing successive fleets. Earlier changes are ignored."""
+    """Detects state changes of local agents by comparing successive snapshots.
+
+    Changes from before the tracker was created are ignored.
+    """
 
     def __init__(self, fleet: Fleet, now: float, rows: Collection[str]) -> None:
         self._started_at, self._unread_rows = now, set(rows)

@@ -1,8 +1,8 @@
-"""Tracks messages to the user that a poll has listed but the user has not opened yet.
+"""Tracks messages to the user that `sot-tui poll` has listed but the user has not opened yet.
 
-The protocol's cursor advances past a whole batch once it is listed, so it cannot track single messages. This file does,
-as one JSON object: the comm home's real path, then handle, then inbox lines. It is stored under the state root, outside
-the comm home. If it is unreadable, mail is still accessible.
+The protocol's read position (cursor) advances past a whole batch once it is listed, so it cannot track single messages.
+This file does, as one JSON object: the comm home's real path, then handle, then inbox lines. It is stored under the
+state root, outside the comm home. If it is unreadable, mail is still accessible.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class UnopenedMessage(NamedTuple):
 
 
 def read(home: CommHome, own_state: str) -> dict[str, tuple[UnopenedMessage, ...]]:
-    """Read this comm home's unopened messages by handle, in inbox order."""
+    """Read the messages that were listed but not opened, by recipient address and in inbox order."""
     stored = _unopened_file(home, own_state).fields_or_empty().get(home.disk.real_path(home.path))
     if not isinstance(stored, dict):
         return {}
@@ -51,7 +51,10 @@ def read(home: CommHome, own_state: str) -> dict[str, tuple[UnopenedMessage, ...
 
 
 def write(home: CommHome, own_state: str, by_handle: Mapping[str, Sequence[UnopenedMessage]]) -> None:
-    """Store this comm home's unopened messages, preserving those of others. Raises UnreadableError."""
+    """Store the messages that were listed but not opened. Raises UnreadableError.
+
+    Those stored for other mail folders (comm homes) are preserved.
+    """
     file = _unopened_file(home, own_state)
     unopened = {
         handle: [list(message) for message in rows[-MAX_MESSAGES:]] for handle, rows in by_handle.items() if rows

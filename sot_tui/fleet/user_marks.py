@@ -32,7 +32,7 @@ class AgentMarks(NamedTuple):
 
 
 class UserMarks(NamedTuple):
-    """All of the user's marks, by agent key."""
+    """The names, notes and flags (marks) that the user has set on agents, by agent key."""
 
     by_key: Mapping[str, Mapping[str, object]] = MappingProxyType({})
     error: str = ""
@@ -50,12 +50,12 @@ class UserMarks(NamedTuple):
         )
 
     def get_string(self, name: str, key: str = SCREEN) -> str:
-        """Return a string-valued mark, or "" if it is missing or not a string."""
+        """Return a stored preference as a string, or "" if it is missing or not a string."""
         value = self.by_key.get(key, {}).get(name)
         return value if isinstance(value, str) else ""
 
     def with_values(self, key: str, values: Mapping[str, object]) -> UserMarks:
-        """Return a copy with `values` merged into the marks for `key`. Empty values are dropped."""
+        """Return a copy with `values` merged into the preferences stored for `key`. Empty values are dropped."""
         merged = {name: value for name, value in {**self.by_key.get(key, {}), **values}.items() if value}
         return UserMarks({name: fields for name, fields in {**self.by_key, key: merged}.items() if fields})
 
@@ -64,7 +64,7 @@ _NO_MARKS = AgentMarks()
 
 
 class MarksFile:
-    """Reads and updates `marks.json`."""
+    """Reads and updates `marks.json`, which holds the user's names, pins, notes and theme."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str]) -> None:
         self.path = f"{paths.tui_state_folder(environ)}/marks.json"
@@ -83,7 +83,7 @@ class MarksFile:
             return UserMarks(error=f"{self.path} could not be read: {error.strerror}")
 
     def update(self, key: str, values: Mapping[str, object]) -> str:
-        """Merge `values` into the stored marks for `key`. Returns an error message, or "" on success."""
+        """Merge `values` into the preferences stored for `key`. Returns an error message, or "" on success."""
         try:
             with self._file.locked():
                 marks = self.read()

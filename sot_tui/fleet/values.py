@@ -1,4 +1,4 @@
-"""Defines `Fleet` and its parts: an immutable snapshot of the registry, inboxes, lock, rows and sessions."""
+"""Defines `Fleet` and its parts: an immutable snapshot of the agent registry, inboxes, terminals and sessions."""
 
 from __future__ import annotations
 
@@ -355,7 +355,7 @@ class Snooze(NamedTuple):
 
 
 class WakeFailure(NamedTuple):
-    """Why a row with unread mail has not been woken, and since when."""
+    """Why an agent with unread mail has not been notified of it, and since when."""
 
     reason: str
     since: float
@@ -363,7 +363,7 @@ class WakeFailure(NamedTuple):
 
 
 class EngineRole(Enum):
-    """Whether an engine runs the services that write to the comm home, or only reads."""
+    """Whether an engine runs the services that write to the shared mail folder (comm home), or only reads."""
 
     HOST = "host"
     """Runs the services: sends the operator's heartbeat, polls, files messages and clears flags."""
@@ -416,7 +416,7 @@ class Fleet(NamedTuple):
     """The non-empty prompt queues, by `fleet.prompts.queue_key`."""
 
     def get_mail(self, handle: str) -> Mail:
-        """Return a handle's mail counts, or an empty `Mail` if its inbox has not been counted."""
+        """Return the mail counts of an address (handle), or an empty `Mail` if its inbox has not been counted."""
         return self.mail.get(handle, _NO_MAIL)
 
 

@@ -1,4 +1,4 @@
-"""Stores why rows with unread mail have not been woken, so that `explain` can show it without asking the daemon.
+"""Stores why agents with unread mail have not been notified, so that `explain` can show it without the daemon.
 
 The daemon writes one JSON object under the state root: comm home path, then handle, then the reason and its start time.
 A file older than a few daemon ticks is ignored as abandoned. The file is informational only, and is not part of the
@@ -27,7 +27,7 @@ REWRITE_SECS = 10.0
 
 
 def read(home: CommHome, environ: Mapping[str, str]) -> dict[str, WakeFailure]:
-    """Return, by handle, why rows have not been woken. Empty if the file is missing or out of date."""
+    """Return why each agent has not been notified of its mail, by address. Empty if the file is missing or stale."""
     contents = JsonFile(home.disk, paths.wakes_file(environ), FILE_LIMIT).fields_or_empty()
     stored, at = contents.get(home.path), contents.get("at")
     if not isinstance(stored, dict) or not isinstance(at, (int, float)) or home.clock.now() - at > FRESH_SECS:
@@ -36,7 +36,7 @@ def read(home: CommHome, environ: Mapping[str, str]) -> dict[str, WakeFailure]:
 
 
 def write(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, WakeFailure]) -> None:
-    """Store why each handle's row has not been woken. Raises UnreadableError."""
+    """Store why each agent has not been notified of its unread mail. Raises UnreadableError."""
     contents = {"at": home.clock.now(), home.path: {handle: value._asdict() for handle, value in by_handle.items()}}
     JsonFile(home.disk, paths.wakes_file(environ)).save(contents)
 

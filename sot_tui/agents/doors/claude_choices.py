@@ -1,7 +1,7 @@
 """Maps the options of Claude Code's permission dialogs to hook decisions, in the dialog's order. No I/O.
 
 A hook's input does not include the dialog's options. They are read from the screen if possible, and predicted
-otherwise. A prediction has a Yes at a position only if every variant of that dialog has one there (decision 0062).
+otherwise. A predicted option is a Yes only if every variant of that dialog has a Yes at that position (decision 0062).
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ def deny_decision(event: Mapping[str, Any]) -> dict[str, object]:
 
 
 def ends_with_refusal(labels: Sequence[str]) -> bool:
-    """Return whether the last label is a refusal. If it is not, the dialog may be only partly drawn."""
+    """Return whether a dialog's last option is a refusal. If it is not, the dialog may be only partly drawn."""
     return bool(labels and _REFUSING_LABEL.match(labels[-1]))
 
 
@@ -118,7 +118,10 @@ def _choice_for_label(label: str, event: Mapping[str, Any], dialog: DialogContex
 
 
 def _prefix_rule(label: str, event: Mapping[str, Any]) -> list[Any]:
-    """Return the command prefix rule in an option's label (`python3 *`), which may be broader than suggested."""
+    """Extract the allowed command prefix (`python3 *`) from the label of a permission option.
+
+    It may be broader than the rule that the request suggested.
+    """
     match = _PREFIX_LABEL.fullmatch(label)
     if not match or not f"{as_text(get_nested(event, 'tool_input', 'command'))} ".startswith(f"{match[1]} "):
         return []

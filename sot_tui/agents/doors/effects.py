@@ -1,4 +1,7 @@
-"""Classifies an answer by its effect, so that the dashboard and the phone apply the same precautions. Pure."""
+"""Classifies the answers to an agent's dialog by their effect, such as granting a lasting permission. No I/O.
+
+The dashboard and the phone both use this, so that they apply the same precautions.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,7 @@ _ONCE = re.compile(
 
 
 def classify_label(label: str) -> str:
-    """Classify an option by its label alone. A Yes with unrecognised conditions counts as a lasting permission."""
+    """Classify a dialog option by its label alone. A Yes with unrecognised conditions is a lasting permission."""
     if _DENY.match(label):
         return DENY
     if _MODE.search(label):

@@ -1,4 +1,7 @@
-"""Converts a hook's input to a request form, including the hook's output for each answer. No I/O."""
+"""Converts the request that an agent passes to a hook into a form that the user can answer. No I/O.
+
+The form includes the hook's output for each answer.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,7 @@ _NO_DIALOG = DialogContext()
 def build_hook_form(
     agent: str, event: Mapping[str, Any], dialog: DialogContext = _NO_DIALOG, file: FileSnapshot | None = None
 ) -> RequestForm | None:
-    """Build the form for a hook's request, or return None if the input is not recognised.
+    """Build the form that shows a hook's request to the user, or return None if the input is not recognised.
 
     For an edit, `file` is a snapshot of the file named by `edited_path`.
     """

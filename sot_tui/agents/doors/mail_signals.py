@@ -1,7 +1,7 @@
-"""A session's mail signal file, an empty file that its agent watches, and the flag files that hooks put next to it.
+"""Notifies an agent session of mail by touching an empty file that the agent watches (its mail signal file).
 
 The file carries no data: touching it makes the session's hook check for mail. It is created when the hook requests the
-watch, so its existence also proves that the session can be notified this way.
+watch, so its existence also proves that the session can be notified this way. Hooks put flag files next to it.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ class MailSignalFile(NamedTuple):
         return os.path.exists(f"{self.path}.{mark}")
 
     def set_flag(self, mark: str) -> None:
-        """Create a flag file, but only if the signal file exists."""
+        """Create an empty flag file next to the mail signal file, but only if the signal file exists."""
         if self.exists:
             with suppress(OSError):
                 self._touch(f"{self.path}.{mark}")

@@ -1,4 +1,4 @@
-"""Starts a private agent server for one row, then execs the agent's terminal client.
+"""Starts a private agent server for one terminal (row), then execs the agent's terminal client.
 
 Usage: `python -m sot_tui.agents.doors.own_server AGENT SOCKET PROGRAM ARGUMENTS...`.
 

@@ -1,6 +1,6 @@
-"""Forms: an agent's permission request or question, with the reply for each answer. No I/O; all text is untrusted.
+"""Forms that show an agent's permission request or question to the user, with the reply for each answer.
 
-A form omits nothing. Unknown fields are shown like any other.
+A form omits nothing: unknown fields are shown like any other. No I/O; all text is untrusted.
 """
 
 from __future__ import annotations
@@ -86,7 +86,10 @@ def build_permission_form(
     options: Mapping[str, Mapping[str, object]],
     refusal: Callable[[str], FormReply],
 ) -> RequestForm:
-    """Build a permission form. `options` maps each label to its reply data, and answer 0 sends `refusal("")`."""
+    """Build the form for a permission request.
+
+    `options` maps each option's label to the reply that it sends. Pressing 0 refuses, and sends `refusal("")`.
+    """
     replies = list(options.values())
     first = next((value for value in fields.values() if isinstance(value, str) and value), "")
     return RequestForm(

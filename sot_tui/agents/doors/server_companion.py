@@ -1,10 +1,11 @@
-"""A helper process for a row's private Codex server. It adds our skills and approves the agent's mail polls.
+"""A helper process for one terminal's private Codex server. It adds our skills and lets the agent read its mail.
 
 Usage: `python -m sot_tui.agents.doors.server_companion SOCKET PARENT`. It exits with its parent, the terminal client.
 Until then it holds open the pipe that keeps the server alive, because npm's launcher closes the client's end.
 
-Codex accepts neither rules nor skills on its command line, and its sandbox blocks `sot-tui poll`. This process replaces
-that one rule. It answers no other request, and not even that one if the user has a rule for it.
+Codex accepts neither rules nor skills on its command line, and its sandbox blocks `sot-tui poll`. So this process
+approves that command, as a rule would. It answers no other request, and not even that one if the user has a rule for
+it.
 """
 
 from __future__ import annotations

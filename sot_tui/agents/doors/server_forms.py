@@ -1,4 +1,4 @@
-"""Converts the requests of a Codex server to request forms. No I/O.
+"""Converts the requests of a Codex server to forms that the user can answer. No I/O.
 
 Options are in the same order as in Codex's own dialog, so a digit means the same in both. Any option that its dialog
 lacks is a refusal, and comes last.
@@ -46,7 +46,7 @@ _CANCEL = _CodexOption(STOP, DENY, {"decision": "cancel"})
 def build_server_form(
     method: str, params: Mapping[str, Any], changes: Sequence[Any] = (), folder: str = ""
 ) -> RequestForm | None:
-    """Build the form for a server request, or return None if the request is not meant for the user.
+    """Build the form for a Codex server's request, or return None if the request is not meant for the user.
 
     An edit needs its item's `changes` and its thread's `folder`. A change may hold the text that it would overwrite
     under `replaces`.
@@ -104,7 +104,7 @@ def _build_command_form(fields: Mapping[str, Any], decisions: Sequence[object]) 
 
 
 def _is_hidden_decision(decision: object) -> bool:
-    """Return whether Codex's dialog hides a decision that the server offers, namely a rule with a line break."""
+    """Return whether Codex's own dialog omits this approval option, as it does for a rule with a line break."""
     argv = as_list(get_nested(decision, "acceptWithExecpolicyAmendment", "execpolicy_amendment"))
     return any(char in as_text(arg) for arg in argv for char in "\r\n")
 

@@ -32,11 +32,14 @@ class BackgroundCommandFinder:
         """By pid: when the turn ended, when the next inspection is due, and the commands found."""
 
     def keep_only(self, pids: set[int]) -> None:
-        """Drop the cached results of all sessions except those in `pids`."""
+        """Drop the cached background commands of all sessions except those in `pids`."""
         self._current = {pid: cached for pid, cached in self._current.items() if pid in pids}
 
     def find_commands(self, pid: int, turn_ended: float) -> tuple[BackgroundTask, ...]:
-        """Return a session's background commands. Each is dated from the first turn end at which it was running."""
+        """Return a session's background commands.
+
+        A command's start time is taken to be the first end of a turn at which it was still running.
+        """
         ended, due, parts = self._current.get(pid, (0.0, 0.0, ()))
         if ended != turn_ended or self._clock.monotonic() >= due:
             first_seen = {part.id: part.since for part in parts}

@@ -190,7 +190,7 @@ def _parse_usage(data: bytes) -> tuple[str, SessionUsage] | None:
 
 
 def with_command_on_screen(report: StatusReport, screen: str) -> StatusReport:
-    """If the screen shows a command approval dialog, put that command into the report's text."""
+    """Add the command awaiting approval to the status report's text, if the screen shows such a dialog."""
     match = _COMMAND_DIALOG.search(screen)
     if match is None:
         return report
@@ -234,7 +234,10 @@ def _parse_status(fields: dict[str, Any]) -> StatusReport:
 
 
 def _is_local_pid_domain(domain: str, procs: ProcessInfo) -> bool:
-    """Tell whether a pid means the same here; a domain is the system, on Linux with machine and pid namespace."""
+    """Return whether a session file's pid refers to a process that is visible from here.
+
+    `domain` names the operating system and, on Linux, the machine and pid namespace.
+    """
     system, _, rest = domain.partition(":")
     if system != "linux":
         return system in {"", sys.platform}

@@ -1,4 +1,7 @@
-"""Detects from a Claude Code sub-agent's transcript that its request was resolved. No hook runs on a refusal."""
+"""Detects that a Claude Code sub-agent's permission request has been answered.
+
+This reads the sub-agent's transcript, because no hook runs on a refusal.
+"""
 
 from __future__ import annotations
 

@@ -80,7 +80,7 @@ class CodexThreadReader:
             yield summary.apply_to_session(session, opened - 1)
 
     def _find_locked_threads(self) -> Iterator[tuple[str, int, float]]:
-        """Yield the id, holder pid and lock creation time of each locked thread."""
+        """Yield each open Codex thread's id, the pid that holds its lock file, and when that file was created."""
         threads = [name.removesuffix(".lock") for name in self._files.list_folder(f"{self._folder}/{FOLDER}")]
         threads = list(filter(conversations.is_valid_id, threads))
         if not threads or not os.path.exists("/proc/locks"):

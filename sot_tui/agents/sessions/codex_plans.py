@@ -34,7 +34,10 @@ class PlanFinder:
         self._files, self._environ = CachedFileReader(disk), environ
 
     def find_plans(self, sessions: Iterable[Session]) -> list[ProposedPlan]:
-        """Return the plans whose menu may be open. For one of our terminals, the caller has to check its screen."""
+        """Return the plans for which Codex may still be asking "Implement this plan?".
+
+        For an agent in one of our terminals, the caller has to confirm this on its screen.
+        """
         self._files.start_scan()
         plans = []
         for session in sessions:

@@ -1,8 +1,9 @@
-"""An additional client of a Codex server (shared or per-row), which lists its threads and their pending requests.
+"""Connects to a Codex server as an extra client, to list its threads and their pending requests.
 
-The socket can run any command, so this client sends only the calls in this module and `codex_turns`: list, read, answer
-an open request, queue a notification, and start a turn with the user's prompt. It subscribes to a thread only while
-that is blocked, because a thread with a subscriber is never closed.
+The server is either shared or private to one terminal. Its socket can run any command, so this client sends only the
+calls in this module and `codex_turns`: list, read, answer an open request, queue a notification, and start a turn with
+the user's prompt. It subscribes to a thread only while that is blocked, because a thread with a subscriber is never
+closed.
 """
 
 from __future__ import annotations
@@ -126,7 +127,7 @@ class CodexClient:
             self.requests = {number: request for number, request in self.requests.items() if request.thread != name}
 
     def _register_request(self, number: int | str) -> None:
-        """Build the form for a new request.
+        """Build the form with which the user can answer a new request from the server.
 
         An edit request has only an item id, so its changes are fetched from the turn.
         """

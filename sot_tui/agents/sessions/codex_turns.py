@@ -65,7 +65,10 @@ def start_turn(server: CodexClient, thread: str, text: str, message_id: str) -> 
 
 
 def was_message_delivered(server: CodexClient, thread: str, message_id: str) -> bool | None:
-    """Return whether the message with this id started a recent turn, or None if a running turn may still receive it."""
+    """Return whether the message with this id started one of the thread's recent turns.
+
+    Returns None if a running turn may still receive it.
+    """
     state = get_nested(server.call("thread/read", threadId=thread), "thread")
     if any(turn.message_id == message_id for turn in _fetch_turns(server, state)):
         return True

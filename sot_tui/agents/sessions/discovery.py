@@ -140,7 +140,7 @@ class SessionScanner:
         return [session._replace(unseen=True) if seen.has_unseen_turn(session) else session for session in top_level]
 
     def _add_location(self, session: Session) -> Session:
-        """Add a session's terminal, tmux pane, row and notification channel."""
+        """Add to a session where it runs (terminal, tmux pane or our own row) and how it can be notified of mail."""
         _, terminal, pane, socket, row = self._locations[session.id, session.pid]
         has_signal_file = (
             not session.door
@@ -220,7 +220,10 @@ class SessionScanner:
         return sessions
 
     def _has_surplus_threads(self, key: tuple[str, str | int], threads: list[str], terminals: int) -> bool:
-        """Return whether a folder or process recently came to have more threads than terminals."""
+        """Return whether a folder or process has more open Codex threads than terminals to show them.
+
+        This is only true for `THREAD_CLOSE_SECS` after the threads or the number of terminals changed.
+        """
         now, signature = self._home.clock.monotonic(), (frozenset(threads), terminals)
         if self._doubts.get(key, (None,))[0] != signature:
             self._doubts[key] = (signature, now)
@@ -248,7 +251,7 @@ class SessionScanner:
     def _add_client_pid(
         self, folder: str, session: Session, served: list[Session], known_pids: Iterable[int]
     ) -> Session:
-        """Add the pid of the client that shows a server thread.
+        """Add to a session the pid of the Codex terminal client that displays it.
 
         The server does not report it, so it is inferred if there is only one candidate in the thread's folder.
         """
@@ -320,14 +323,17 @@ class SessionScanner:
 
 
 def _clients_resumed_thread(clients: list[int], thread: str) -> bool:
-    """Return whether all clients, except at most the thread's creator, have this thread's id on their command line."""
+    """Return whether these Codex clients all show the same thread.
+
+    All but at most one, the thread's creator, must have its id on their command line.
+    """
     return sum(thread not in processes.read_cmdline(pid) for pid in clients) <= 1
 
 
 def _merge_log_details(served: Session, logged: Session | None) -> Session:
-    """Add usage, title and text from a thread's log to its session from the server, which reports no text.
+    """Complete a session reported by a Codex server with the usage, title and status text from its log.
 
-    The log's status text is only used if it describes the same state.
+    The server reports no text. The log's status text is only used if it describes the same state.
     """
     report = served.report
     if logged is None:

@@ -1,8 +1,8 @@
-"""Links each handle to the session and process that use it, in one small file per handle under the state root.
+"""Records which session and process use each mail address (handle), in one small file per handle.
 
-The registry may only hold the protocol's facts, so joins and hooks store the link separately. It is used to list a
-joined session once, to detect that a handle's process has exited, to distinguish a question in a dialog from one that
-ended a turn, and to route mail notifications. Write errors are ignored.
+The files are under the state root: the registry may only hold the protocol's facts, so joins and hooks store the link
+separately. It is used to list a joined session once, to detect that a handle's process has exited, to distinguish a
+question in a dialog from one that ended a turn, and to route mail notifications. Write errors are ignored.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ QUESTION_CHARS = 200
 
 
 class HandleLink(NamedTuple):
-    """The session and process that use a handle."""
+    """The agent session and process that use a mail address (handle)."""
 
     session: str = ""
     asked: str = ""
@@ -52,9 +52,10 @@ def record_link(
     *,
     joins: bool = False,
 ) -> None:
-    """Link a handle to the agent that is this process's ancestor. If `asked` is None, the stored question is kept.
+    """Record that the agent that started this process uses a mail address (handle).
 
-    Terminals outside rows share one self file, so only a join may take a handle from an agent that is still running.
+    If `asked` is None, the stored question is kept. Terminals that we do not manage share one file that names their
+    handle (the self file), so only a join may take a handle from an agent that is still running.
     """
     if not joins and is_used_by_other_agent(home, environ, handle):
         return
@@ -78,7 +79,10 @@ def record_link(
 
 
 def is_used_by_other_agent(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
-    """Return whether a handle is used by a running agent that is not this process's ancestor. Always False in a row."""
+    """Return whether an address (handle) belongs to a running agent other than the one that started this process.
+
+    Always False in one of our terminals (a row).
+    """
     stored = {} if environ.get("SOT_WORKSPACE_ID") else _read_link_file(home, f"{links_folder(environ)}/{handle}.json")
     pid = stored.get("pid")
     if (
@@ -94,14 +98,14 @@ def is_used_by_other_agent(home: CommHome, environ: Mapping[str, str], handle: s
 
 
 def is_used_by_this_session(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
-    """Return whether a handle is already linked to the session in which this process runs."""
+    """Return whether an address (handle) is already linked to the agent session in which this process runs."""
     pid = find_ancestor_agent(home.procs.pid())[0]
     link = _read_link_file(home, f"{links_folder(environ)}/{handle}.json")
     return bool(pid) and link.get("pid") == pid and not is_used_by_other_thread(home, environ, handle)
 
 
 def is_used_by_other_thread(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
-    """Return whether a handle belongs to another open thread of the shared Codex server that runs this process."""
+    """Return whether an address (handle) belongs to another open thread of the Codex server that runs this process."""
     pid, variable = find_ancestor_agent(home.procs.pid())
     link = _read_link_file(home, f"{links_folder(environ)}/{handle}.json")
     if not pid or link.get("pid") != pid or codex.SHARED not in processes.read_cmdline(pid):
@@ -110,13 +114,15 @@ def is_used_by_other_thread(home: CommHome, environ: Mapping[str, str], handle: 
 
 
 def _is_thread_open(server: int, thread: object) -> bool:
-    """Read the links of the given handles. In a container no hook runs, so the row's conversation id is used."""
     config_folder = codex.TABLE.config_folder(processes.read_env_vars(server, ("HOME", codex.TABLE.folder_variable)))
     return os.path.exists(f"{config_folder}/{codex.LOCKS}/{thread}.lock")
 
 
 def read_links(home: CommHome, environ: Mapping[str, str], handles: Mapping[str, object]) -> dict[str, HandleLink]:
-    """Read the links of the given handles. No hook runs in a container, so there the row's conversation id is used."""
+    """Read which session and process use each of the given addresses (handles).
+
+    No hook runs in a container, so there the conversation id stored for the terminal (row) is used.
+    """
     links, directory, domain = {}, links_folder(environ), ""
     with suppress(OSError):
         for name in home.disk.listdir(directory):
@@ -138,7 +144,7 @@ def read_links(home: CommHome, environ: Mapping[str, str], handles: Mapping[str,
 
 
 def _read_row_conversation(home: CommHome, environ: Mapping[str, str], row: object) -> str:
-    """Return the id of a row's current conversation, or "" if it has none."""
+    """Return the id of the current conversation in an agent terminal (row), or "" if it has none."""
     if isinstance(row, str) and names.is_file_safe(row):
         with suppress(OSError):
             row_folder = paths.row_folder(environ, row)
@@ -154,7 +160,10 @@ def _read_link_file(home: CommHome, path: str) -> dict[str, object]:
 
 
 def find_ancestor_agent(pid: int) -> tuple[int, str]:
-    """Return the pid of the nearest ancestor that is an agent (0 if none), and its session id variable's name."""
+    """Find the nearest ancestor process that is an agent.
+
+    Returns its pid (0 if none) and the name of the environment variable that holds its session id.
+    """
     for other in processes.iter_ancestors(pid):
         program = catalog.program_name_from_argv(processes.read_cmdline(other))
         if program == "sot-capsule":

@@ -33,7 +33,10 @@ class SeenTurns(NamedTuple):
 
 
 def read(home: CommHome, environ: Mapping[str, str]) -> SeenTurns:
-    """Read which turns the user has seen. A missing or damaged file is treated as a first start."""
+    """Read which finished turns the user has seen.
+
+    If the file is missing or damaged, all turns older than `FIRST_START_SECS` count as seen.
+    """
     return _seen_file(home, environ).read_or(
         lambda fields: SeenTurns(
             float(fields["before"]), {key: float(time) for key, time in fields["sessions"].items()}

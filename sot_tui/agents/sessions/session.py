@@ -85,7 +85,7 @@ class CachedFileReader:
         self._previous: dict[tuple[str, bool], tuple[tuple[int, int, int], Any]] = {}
 
     def start_scan(self) -> None:
-        """Start a new scan, evicting the cached files that the previous scan did not read."""
+        """Begin a new pass over the agents' files, evicting the cached files that the previous pass did not read."""
         self._previous, self._current = self._current, {}
 
     def list_folder(self, folder: str) -> list[str]:
@@ -114,7 +114,7 @@ class CachedFileReader:
         return value
 
     def modified_at(self, path: str) -> float:
-        """Return the modification time of a file whose start was read in this scan, or 0 for any other file."""
+        """Return a file's modification time, or 0 unless its beginning has been read since `start_scan`."""
         cached = self._current.get((path, False))
         return parse_timestamp(cached[0][2], 10**9) if cached else 0.0
 
@@ -141,7 +141,10 @@ def records_newest_first(data: bytes) -> Iterator[dict[str, Any]]:
 
 
 def records_containing(data: bytes, marker: bytes) -> Iterator[dict[str, Any]]:
-    """Yield the records of a JSON Lines log whose line contains a marker, last first. Other lines are not parsed."""
+    """Yield the records of a JSON Lines log whose line contains the bytes `marker`, last first.
+
+    Other lines are not parsed.
+    """
     start = len(data)
     while (index := data.rfind(marker, 0, start)) >= 0:
         start, end = data.rfind(b"\n", 0, index) + 1, data.find(b"\n", index)

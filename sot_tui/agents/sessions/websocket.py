@@ -1,4 +1,7 @@
-"""A minimal WebSocket client for JSON over a Unix socket, because verbs may only import the standard library."""
+"""A minimal WebSocket client for JSON over a Unix socket.
+
+It exists because the command-line subcommands may only import the standard library.
+"""
 
 from __future__ import annotations
 

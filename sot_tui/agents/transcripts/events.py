@@ -62,11 +62,11 @@ def extract_texts(content: object) -> list[str]:
 
 
 def prompt_event(parts: list[str]) -> Event:
-    """Return a USER event with the text that the user typed, or a WOKEN event if all of it was injected."""
+    """Return a USER event with the text that the user typed, or a WOKEN event if software inserted the whole prompt."""
     typed = "\n".join([part for part in parts if not _NOT_TYPED.match(part)])
     return (USER if typed else WOKEN), typed
 
 
 def mail_events(output: str) -> list[Event]:
-    """Return a MAIL event if a tool's output is that of a mail poll, otherwise no events."""
+    """Return a MAIL event if a tool's output comes from `sot-tui poll`, otherwise no events."""
     return [(MAIL, _MAIL.sub("", output))] if _MAIL.match(output) else []

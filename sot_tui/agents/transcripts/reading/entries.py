@@ -87,7 +87,7 @@ class InMemoryTranscript(TranscriptReader):
 
 
 def finalize_entries(entries: Iterable[TranscriptEntry], position: int, at: float) -> list[TranscriptEntry]:
-    """Set the key and time on one record's entries, truncate long text, and drop empty messages."""
+    """Prepare the entries of one log record for display: set key and time, truncate long text, drop empty messages."""
     return [
         entry._replace(
             text=_truncate_middle(entry.text, TOOL_CHARS if entry.kind in {CALL, RESULT} else MESSAGE_CHARS),

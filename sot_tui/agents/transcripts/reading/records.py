@@ -1,4 +1,4 @@
-"""Turns one record of each agent's log into entries. A record of an unknown shape yields nothing."""
+"""Converts a record of an agent's log to transcript entries for display. Unrecognised records yield nothing."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Summarises Codex's rollout file, including its usage figures."""
+"""Summarises Codex's session log (rollout file), including its usage figures."""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ class TranscriptFollower:
         self._previous: dict[str, _ReadPosition] = {}
 
     def start_scan(self) -> None:
-        """Start a new scan, evicting the transcripts that the previous scan did not request."""
+        """Begin a new pass over the transcripts, forgetting those that the previous pass did not request."""
         self._previous, self._current = self._current, {}
 
     def read_summary(self, path: str, log: SummaryFormat) -> ConversationSummary | None:

@@ -64,9 +64,9 @@ class ConversationSummary(NamedTuple):
         return self.turn in {ERROR, INTERRUPTED} or (self.turn == DONE and bool(self.answer))
 
     def apply_to_session(self, session: Session, started_at: float) -> Session:
-        """Copy the title, activity and answer to a session.
+        """Copy the conversation's title, current activity and last answer to a session.
 
-        A turn older than its process counts as neither running nor new.
+        A turn that predates the session's process counts as neither running nor new.
         """
         is_current = self.since >= int(started_at) or not self.since
         return session._replace(
