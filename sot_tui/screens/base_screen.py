@@ -215,7 +215,7 @@ class BaseScreen(Screen[T]):
         return KeyContext.FILTER if self.focused is not None and self.focused.id == FILTER_INPUT_ID else None
 
     def should_show_key(self, name: str) -> bool:
-        """Return whether to show an action's key hint. By default, hints are shown for actions that are possible now."""
+        """Return whether to show an action's key hint. By default, only actions that are possible now get one."""
         return not self.refusal_reason(name)
 
     def update_key_line(self) -> None:

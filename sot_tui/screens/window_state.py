@@ -181,9 +181,7 @@ class WindowState:
         return agent and self.overview.entries.get(agent.handle)
 
     def update_marks(self, key: str, **values: object) -> None:
-        """Change the user's marks (such as pinned or unseen) on an agent, and save them unless this window is
-        read-only.
-        """
+        """Change the user's marks on an agent, such as its pin, and save them unless this window is read-only."""
         self.marks = self.marks.with_values(key, values)
         self._unsaved.append((key, values))
         self.on_marks()

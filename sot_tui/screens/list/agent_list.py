@@ -113,7 +113,7 @@ class AgentList(LineList):
         return any(line.sort_key != self._sort_keys[key] for key, line in self._lines.items())
 
     def release_held_entries(self) -> None:
-        """Let entries that were kept in place move to their sorted positions, after the user has asked for a reorder."""
+        """Let entries that were kept in place move to their sorted positions, when the user asks for a reorder."""
         self._stepped_at = self._pointed_at = float("-inf")
 
     # -- rows ----------------------------------------------------------------------------------------------------------

@@ -214,7 +214,7 @@ class NavScreen(BaseScreen[None]):
         self.show_counted_items(event.section.name.lower())
 
     def show_counted_items(self, what: str) -> None:
-        """Show the items that a clicked count refers to: the user's messages, the drafts, or one section of the list."""
+        """Show what a clicked count refers to: the user's messages, the drafts, or one section of the list."""
         self.go_to("")
         if what == "messages":
             self._open_mail(self.window_state.fleet.operator)

@@ -67,7 +67,7 @@ class SeenMarks:
         self._screen.update_key_line()
 
     def undo(self) -> str:
-        """Undo the last "seen" mark, and return the agent's identity. Its `done` state in the registry is not restored."""
+        """Undo the last "seen" mark, and return the agent's identity. The registry's `done` state is not restored."""
         identity = self._history.pop()
         self._window_state.update_marks(identity, unseen=True)
         return identity

@@ -85,7 +85,7 @@ def _option_effect(request: Request, index: int) -> str:
 
 
 def from_dialog(dialog: RowDialog) -> AgentQuestion:
-    """Build the question for a dialog in an agent's terminal. Every line is kept, in the text or in an answer's label."""
+    """Build the question for a dialog in an agent's terminal. Every line is kept, as text or as an answer label."""
     lines, labels = (dialog.lines, dialog.labels) if dialog.labels else _split_numbered(dialog)
     known = dialog.effects or [effects.classify_label(label.partition("\n")[0]) for label in labels]
     answers = map(AnswerOption, dialog.keys, labels, known)

@@ -73,7 +73,7 @@ class RequestView(show.SafeText):
         *,
         gap: int = 0,
     ) -> None:
-        """Show a question in at most `room` rows, below `gap` empty ones. `waiting` is how many more requests are open."""
+        """Show a question in at most `room` rows, below `gap` empty ones. `waiting` counts other open requests."""
         text, answers = self._text_rows(question, width), rows.render_answers(question, width, ticks)
         if room - 1 - len(answers) < min(len(text), _MIN_TEXT_ROWS):
             text, answers = (*text, rows.render_rule("", width, ""), *answers), []
@@ -112,7 +112,7 @@ class RequestView(show.SafeText):
         return self._question is not None and all(answer.key in shown for answer in self._question.answers)
 
     def mark_seen(self) -> None:
-        """Record the question's visible rows as read, unless rows above them were skipped. Call after they are drawn."""
+        """Record the question's visible rows as read, unless rows above them were skipped. Call after drawing."""
         end = self.top + self.page_rows
         if self._question and self.top <= self._seen_rows < end and not self.all_seen:
             self._seen_rows, self.seen_at = end, monotonic()

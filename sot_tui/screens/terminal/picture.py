@@ -185,7 +185,7 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
         return self._hit + 1, len(self._hits)
 
     async def _poll_snapshots(self, viewer: TerminalViewer) -> None:
-        """Fetch a snapshot whenever the terminal changes, at a limited rate that depends on how the view is being used."""
+        """Fetch a snapshot whenever the terminal changes, at a limited rate that depends on how the view is used."""
         clock = asyncio.get_running_loop().time
         self._streak = 0
         try:
