@@ -1,8 +1,8 @@
-"""The engine as a screen sees it: the newest fleet, change notifications, and commands with their results.
+"""The interface from the UI to the engine: a snapshot of all agents (the fleet), and commands.
 
-Only frozen values cross this interface, so an engine in another process can serve the same screens. A notification
-carries no data: a listener reads `fleet`. An expected failure, such as a refused send or a busy inbox, is a result and
-not an exception. Everything in `engine/command_types/` is exported from here.
+Only frozen values cross this interface, so an engine in another process can serve the same screens. A change
+notification carries no data: a listener reads `fleet`. An expected failure, such as a refused send or a busy inbox, is
+a result and not an exception. Everything in `engine/command_types/` is exported from here.
 """
 
 from __future__ import annotations
@@ -42,11 +42,11 @@ _T = TypeVar("_T")
 
 
 class TerminalViewer(Protocol):
-    """A row's live terminal: its screen and its input. Requests raise once the terminal is gone."""
+    """A live view of an agent's terminal: its screen and input. Requests raise once the terminal is gone."""
 
     @property
     def has_ended(self) -> bool:
-        """Return whether the row has reported that its process ended."""
+        """Return whether the terminal has reported that its process ended."""
         ...
 
     @property
@@ -91,13 +91,13 @@ class TerminalViewer(Protocol):
         ...
 
     async def close(self) -> None:
-        """Disconnect; the row keeps running."""
+        """Disconnect from the terminal; its agent keeps running."""
         ...
 
 
 @frozen
 class TerminalUnavailable:
-    """Returned instead of a viewer when a row has no live terminal on this machine."""
+    """Returned instead of a viewer when an agent has no live terminal on this machine."""
 
     sentence: str
     """Why there is no terminal, or how the row's last run ended."""
@@ -118,7 +118,7 @@ class EngineClient(Protocol):
         ...
 
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
-        """Call `changed` after each visible change; return a function that unsubscribes."""
+        """Call `changed` after each visible change to the agents' state; return a function that unsubscribes."""
         ...
 
     async def run_command(self, command: Command[_T]) -> _T:
@@ -126,12 +126,12 @@ class EngineClient(Protocol):
         ...
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
-        """Open the live terminal of a row on this machine, by its id."""
+        """Open a live view of an agent terminal (row) on this machine, by its id."""
         ...
 
 
 class LocalEngine(EngineClient, Protocol):
-    """The interface of an engine in the same process, where a command can be given an origin."""
+    """The interface of an engine in the same process, whose caller can say who sent each command."""
 
     async def run_command(self, command: Command[_T], origin: CommandOrigin = IN_PROCESS) -> _T:
         """Run a command. The caller's permission to send it must already have been checked."""

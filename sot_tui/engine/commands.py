@@ -38,7 +38,7 @@ C = TypeVar("C", bound=Command[Any])
 
 
 class CommandHandler(NamedTuple):
-    """A command's handler function, with its log topic and whether to rescan the comm home afterwards."""
+    """A command's handler function, its log topic, and whether to reread the registry and inboxes after it."""
 
     run: Callable[[CommandContext, Any], Awaitable[Any]]
     log: EventTopic | None
@@ -71,7 +71,7 @@ class EngineUnavailable(RefusedError):
 
 
 class RunningServices(NamedTuple):
-    """The parts of an engine that exist only while its services run."""
+    """Gives command handlers the parts of the engine that exist only while its background services run."""
 
     rows: Callable[[], RowManager | None]
     wakes: Callable[[], WakeService | None]
@@ -116,7 +116,7 @@ class CommandContext:
         return context
 
     def require_rows(self) -> RowManager:
-        """Return the row supervisor. Raises EngineUnavailable if it is not running."""
+        """Return the supervisor of agent terminals (rows). Raises EngineUnavailable if it is not running."""
         if (rows := self.running.rows()) is None:
             raise EngineUnavailable(self.core.fleet.stance_why or "the agents on this machine are not known yet")
         return rows

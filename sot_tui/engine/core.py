@@ -1,6 +1,7 @@
-"""The state that an engine's services and command handlers share: the fleet, the event log and the worker threads.
+"""State shared by the engine's services and command handlers: the fleet, event log and threads.
 
-The fleet changes only through `update` and `apply_event`, and no service keeps a copy of its own.
+The fleet is the snapshot of all agents. It changes only through `update` and `apply_event`, and no service keeps a copy
+of its own.
 """
 
 from __future__ import annotations
@@ -56,12 +57,12 @@ class EngineCore:
     # -- fleet changes -------------------------------------------------------------------------------------------------
 
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
-        """Call `changed` after each visible change; return a function that unsubscribes."""
+        """Call `changed` after each visible change to the agents' state; return a function that unsubscribes."""
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
     def update(self, **fields: object) -> None:
-        """Replace fields of the fleet, and call the listeners if anything changed. Mappings are copied."""
+        """Replace fields of the state snapshot (fleet), and call the listeners if it changed. Mappings are copied."""
         self.apply_event(FleetFieldsUpdated(fields))
 
     def apply_event(self, event: FleetEvent) -> None:
@@ -92,7 +93,7 @@ class EngineCore:
         return await self._executors[executor].run(function)
 
     async def write_registry(self, description: str, function: Callable[[], T]) -> T:
-        """Run a registry write in its thread. If it reclaims a dead holder's lock, log that with `description`."""
+        """Run a registry write in its thread. If it clears a dead process's lock, log that with `description`."""
         cleared: list[ProcessRecord] = []
 
         def work() -> T:
@@ -109,7 +110,7 @@ class EngineCore:
             self._log_reclaimed(cleared, description)
 
     def log_other_reclaims(self) -> None:
-        """Log locks that were reclaimed by other writes, unless `write_registry` is running and will log its own."""
+        """Log the dead processes' locks that other writes cleared, unless a running `write_registry` will log them."""
         if not self._writing:
             self._log_reclaimed(registry_lock.pop_reclaimed_holders(), "a write of our own")
 
@@ -119,7 +120,7 @@ class EngineCore:
             self.apply_event(LogEvent(EventTopic.LOCK, message))
 
     async def wait_for_join(self) -> None:
-        """Wait until the operator has finished joining, if a join is in progress."""
+        """Wait until the user's own address has been registered, if that is in progress."""
         async with self.joining:
             pass
 

@@ -1,8 +1,8 @@
 """`sotd run`: runs the engine without a window, in the foreground, until it is told to stop.
 
-Only one engine runs per state root. The daemon waits briefly for one that is shutting down, and never runs beside
-another. It notifies the service manager when it is ready, alive and stopping; rows do not inherit the manager's
-address. On a signal, work in progress gets a limited time to finish, and the rows keep running.
+Only one engine runs per state directory. The daemon waits briefly for one that is shutting down, and never runs beside
+another. It notifies the service manager when it is ready, alive and stopping; agent terminals do not inherit the
+manager's address. On a signal, work in progress gets a limited time to finish, and the agents keep running.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ def main(home: CommHome, socket: str = "", *, while_rows: bool = False, replace:
 
 
 def _replace_older_daemon(home: CommHome, hosting: HostLock) -> None:
-    """Stop an older daemon and take its lock, polling fast enough to beat an older dashboard to it."""
+    """Stop an older daemon and take its lock, polling quickly so that an older dashboard does not take it first."""
     old = daemon_lock.find_current_holder(home, os.environ)
     for signum in (signal.SIGTERM, signal.SIGKILL):
         if (
@@ -84,7 +84,7 @@ def _replace_older_daemon(home: CommHome, hosting: HostLock) -> None:
 
 
 def _acquire_daemon_lock(home: CommHome, hosting: HostLock) -> str:
-    """Take the state root's lock, waiting for a previous engine to exit. Return the error, or "" on success."""
+    """Take the daemon lock, waiting for a previous engine to exit. Return the error, or "" on success."""
     deadline = home.clock.monotonic() + PREDECESSOR_SECS
     while True:
         role = hosting.try_to_host()
@@ -141,7 +141,7 @@ async def _stop_when_lock_lost(hosting: HostLock, stop: asyncio.Event) -> None:
 
 
 async def stop_when_idle(engine: Engine, stop: asyncio.Event, idle_secs: float = IDLE_EXIT_SECS) -> None:
-    """Set `stop` after `idle_secs` without a running row, an open window or away mode."""
+    """Set `stop` after `idle_secs` with no running agent terminal, no open window, and away mode off."""
     clock = asyncio.get_running_loop().time
     last_needed = clock()
     while clock() - last_needed < idle_secs:
@@ -173,7 +173,7 @@ class SystemdNotifier:
     """Sends sd_notify(3) status messages to the service manager, if there is one."""
 
     def __init__(self, environ: MutableMapping[str, str]) -> None:
-        """Read the manager's variables and remove them from the environment, so that rows do not inherit them."""
+        """Read systemd's variables and remove them from the environment, so that agents do not inherit them."""
         address = environ.pop("NOTIFY_SOCKET", "")
         period, pid = environ.pop("WATCHDOG_USEC", ""), environ.pop("WATCHDOG_PID", "")
         self._address = "\0" + address[1:] if address.startswith("@") else address

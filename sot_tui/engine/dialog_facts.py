@@ -1,9 +1,9 @@
-"""Writes the `dialog` and `resumed` facts to the registry for sessions whose hooks do not.
+"""Records in the registry when an agent's dialog opens or closes, if the agent's hooks do not.
 
-The local list does not need these facts, but other machines and clients have no other source. A dialog in a working
-Claude Code row is recorded, as the contract requires. The end of a dialog is recorded for every session where it is
-detected, because no hook runs after "No" or Esc. Each change must persist briefly first, because a hook fires before
-its dialog is drawn.
+These are the `dialog` and `resumed` facts. The local list does not need them, but other machines and clients have no
+other source. A dialog in a working Claude Code terminal is recorded, as the contract requires. The end of a dialog is
+recorded for every session where it is detected, because no hook runs after "No" or Esc. Each change must persist
+briefly first, because a hook fires before its dialog is drawn.
 """
 
 from __future__ import annotations
@@ -40,9 +40,9 @@ RETRY_SECS = 5.0
 
 
 def find_missing_facts(fleet: Fleet, waited: set[str]) -> dict[Agent, StatusUpdate]:
-    """Return the `dialog` and `resumed` facts that registry entries are missing.
+    """Return the status updates (dialog opened, agent resumed) that the registry has not recorded yet.
 
-    `waited` is updated in place: it holds the handles whose agents were seen waiting at the recorded dialog.
+    `waited` is updated in place: it holds the addresses of agents that were seen waiting at the recorded dialog.
     """
     missing: dict[Agent, StatusUpdate] = {}
     waited &= {handle for handle in waited if handle in fleet.agents and fleet.agents[handle].fact == "dialog"}
@@ -66,7 +66,7 @@ def find_missing_facts(fleet: Fleet, waited: set[str]) -> dict[Agent, StatusUpda
 
 
 async def record_dialog_facts(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
-    """Write missing dialog facts to the registry whenever the fleet changes, until cancelled."""
+    """Record opened and closed dialogs in the registry whenever an agent's state changes, until cancelled."""
     changed, waited = asyncio.Event(), set[str]()
     unsubscribe = core.listen(changed.set)
     try:

@@ -68,7 +68,7 @@ class LogMessage(NamedTuple):
 
 
 def describe_event(before: Fleet, event: FleetEvent, after: Fleet) -> LogMessage | None:
-    """Return the log line for an event, given the fleets before and after it, or None if it needs no line."""
+    """Return the log line for an event, given the state before and after it, or None if it needs no line."""
     match event:
         case LogEvent(topic, text, good):
             return LogMessage(topic, text, good)

@@ -1,4 +1,4 @@
-"""Fleet events, and the pure function that applies one.
+"""Events that change the snapshot of all agents (the fleet), and the pure function that applies one.
 
 Most changes only replace fields: call `core.update(away=True)`. An event class exists where a change needs logic or a
 line in the event log. The revision rises only with a visible change, and listeners are called only then. An unreadable
@@ -95,7 +95,7 @@ class LogEvent:
 
 @frozen
 class EngineRoleDecided:
-    """The engine became the host, or is read-only for the given reason. A change is logged."""
+    """Event: this engine now runs the services that write, or is read-only for a reason. A change is logged."""
 
     role: EngineRole
     reason: str = ""

@@ -1,9 +1,9 @@
-"""Hands the engine's work to a background daemon when the hosting dashboard closes.
+"""Starts a background daemon to take over when the dashboard that runs the engine closes.
 
-Rows keep running on their own, but without an engine nothing delivers their mail, wakes them or keeps their handles
-live. The daemon is started detached before the lock is released, and waits for the lock itself. The dashboard then
-checks whether it came up, and reports that in one line. Nothing here ends a row, and the dashboard exits even if it
-cannot start a daemon.
+Agents keep running on their own, but without an engine nothing delivers their mail, wakes them or marks them as alive.
+The daemon is started detached before the lock is released, and waits for the lock itself. The dashboard then checks
+whether it came up, and reports that in one line. Nothing here stops an agent, and the dashboard exits even if it cannot
+start a daemon.
 """
 
 from __future__ import annotations
@@ -36,12 +36,12 @@ RUNNING_PHASES = frozenset(
 
 
 def count_running_rows(fleet: Fleet) -> int:
-    """Return how many rows have, or may have, a running agent."""
+    """Return how many terminals (rows) have, or may have, a running agent."""
     return sum(row.phase in RUNNING_PHASES for row in fleet.rows.values())
 
 
 def needs_daemon(fleet: Fleet) -> bool:
-    """Return whether an engine is needed without a window: for running agents, or for pushes while the user is away."""
+    """Return whether a daemon must run after the window closes: for running agents, or phone pushes in away mode."""
     return fleet.away or count_running_rows(fleet) > 0
 
 
@@ -66,7 +66,10 @@ class DaemonHandover:
         """The message to print once the terminal is restored; empty if there is none."""
 
     async def start_daemon_if_needed(self, fleet: Fleet, on_leave: str) -> None:
-        """Start the daemon if `on_leave` calls for one. The value `rows` does so if a row runs or the user is away."""
+        """Start a daemon if the `on_leave` setting says so.
+
+        Its value `rows` means: if an agent runs or the user is away.
+        """
         running = count_running_rows(fleet)
         self._status_text = "Away mode stays on" if fleet.away and not running else _describe_running_agents(running)
         if on_leave == "never" or (on_leave == "rows" and not needs_daemon(fleet)):

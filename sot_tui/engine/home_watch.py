@@ -1,9 +1,9 @@
-"""Watches the comm home for file changes. Without these events, polling finds a change within two seconds.
+"""Watches the folder that holds the registry and inboxes (the comm home) for file changes.
 
-Folders are watched rather than files, because a watch on a file is lost when the file is replaced. The watch is not
-recursive, because a comm home can contain project trees and stray files. Lock temp files and markers change with every
-write and are ignored. A folder that was removed and recreated sends no more events, so the watch ends when that
-happens.
+Without these events, polling finds a change within two seconds. Folders are watched rather than files, because a watch
+on a file is lost when the file is replaced. The watch is not recursive, because a comm home can contain project trees
+and stray files. Lock temp files and markers change with every write and are ignored. A folder that was removed and
+recreated sends no more events, so the watch ends when that happens.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ _WATCHED_SUFFIXES = {"inbox": ".jsonl", "read": ".cursor"}
 
 
 def affects_fleet(home: CommHome, path: str) -> bool:
-    """Return whether a change to this path can change the fleet."""
+    """Return whether a change to this path can affect the state that the dashboard shows."""
     folder, name = os.path.split(path)
     if folder == home.path:
         return name in _WATCHED_NAMES
@@ -50,7 +50,7 @@ def affects_fleet(home: CommHome, path: str) -> bool:
 
 
 class MailboxChangeTracker:
-    """Tracks which mailboxes a scan must check: all, unless the kernel reliably reports every write (decision 0055)."""
+    """Tracks which mailboxes may have changed: all of them, unless file events are reliable (decision 0055)."""
 
     def __init__(self) -> None:
         self._events_reliable = False
@@ -66,7 +66,7 @@ class MailboxChangeTracker:
         self._unchanged -= {os.path.basename(path).rpartition(".")[0] for path in paths}
 
     def take_handles_to_check(self, handles: Collection[str]) -> set[str]:
-        """Return the handles whose mailboxes must be checked now, and mark them as checked."""
+        """Return the addresses (handles) whose mailboxes must be checked now, and mark them as checked."""
         self._rotation_offset = (
             self._rotation_offset + MAILBOXES_PER_SCAN
             if self._rotation_offset + MAILBOXES_PER_SCAN < len(handles)
@@ -87,7 +87,7 @@ async def watch_comm_home(
     mark_healthy: Callable[[], None],
     mailboxes: MailboxChangeTracker | None = None,
 ) -> None:
-    """Call `changed` after each change. Returns, to be restarted, when a folder is replaced or the watcher ends."""
+    """Call `changed` after each file change. Returns if a folder is replaced or the watcher ends; call it again."""
     folders, mailboxes, started = (home.path, home.inboxes, home.cursors), mailboxes or MailboxChangeTracker(), False
     folder_ids, local = await disk.run(
         lambda: (_get_folder_ids(folders), all(_is_on_local_disk(home, folder) for folder in folders))

@@ -1,9 +1,9 @@
-"""Decides whether this engine hosts the services that write, or is read-only, and why.
+"""Decides whether this engine is the host, which runs the services that write, or is read-only.
 
-One engine hosts per state root and machine; a kernel lock decides which. Any other engine on that state root is
-read-only until the host exits: it updates no `last_seen`, moves no cursor and writes no file. A dashboard that was
-opened read-only, inside a row or under an agent never tries for the lock. Commands that would write are then refused
-with the reason.
+One engine hosts per state directory and machine; a kernel lock decides which. Any other engine on that directory is
+read-only until the host exits: it updates no `last_seen`, moves no inbox cursor and writes no file. A dashboard that
+was opened read-only, inside an agent terminal or under an agent never tries for the lock. Commands that would write are
+then refused with the reason.
 """
 
 from __future__ import annotations
@@ -34,9 +34,9 @@ READ_ONLY = "this dashboard was opened read-only (--readonly)"
 
 
 def get_read_only_reason(home: CommHome, *, requested: bool) -> str:
-    """Return why a dashboard in this process must be read-only; empty if it may host.
+    """Return why a dashboard in this process must be read-only; empty if it may write.
 
-    A dashboard started by an agent is read-only, because it would otherwise act as the operator without the user's
+    A dashboard started by an agent is read-only, because it would otherwise act in the user's name without their
     consent (SUB-03).
     """
     if requested:
@@ -62,7 +62,7 @@ class HostLock:
         *,
         what: str = "dashboard",
     ) -> None:
-        """`what` is "dashboard" or "daemon". Other processes see it when they find the lock held."""
+        """`what` names this process: "dashboard" or "daemon". Other processes see it when they find the lock held."""
         self._home = home
         self._environ = environ
         self._read_only_reason = read_only_reason
@@ -81,7 +81,7 @@ class HostLock:
         return bool(self._other_daemon)
 
     def try_to_host(self) -> EngineRoleDecided:
-        """Try once to take the daemon lock, and return this engine's resulting role."""
+        """Try once to take the daemon lock, and return the resulting role: host or read-only."""
         if self._read_only_reason:
             return EngineRoleDecided(EngineRole.READ_ONLY, self._read_only_reason)
         if self._held is None:
@@ -108,10 +108,10 @@ class HostLock:
         return EngineRoleDecided(EngineRole.HOST)
 
     def _check_for_other_daemon(self) -> str:
-        """Describe a daemon that serves the socket without holding the lock; empty if there is none.
+        """Describe a daemon that serves the control socket without holding the lock; empty if there is none.
 
-        That is another program's daemon, or one with another state root. It was there first and has its own rows, so
-        this engine does not host beside it.
+        That is another program's daemon, or one with another state directory. It was there first and has its own agent
+        terminals, so this engine stays read-only.
         """
         try:
             state = listener.probe_socket(self._home, self.path)
@@ -128,7 +128,7 @@ class HostLock:
         return self._held is not None and daemon_lock.is_still_valid(self._home, self._environ, self._held)
 
     def release(self) -> None:
-        """Release the daemon lock, so that another dashboard can host."""
+        """Release the daemon lock, so that another dashboard can take it."""
         if self._held is not None:
             daemon_lock.release(self._home, self._held)
             self._held = None
@@ -149,7 +149,7 @@ def get_daemon_label(environ: Mapping[str, str]) -> str:
 
 
 def _describe_other_daemon(home: CommHome, environ: Mapping[str, str], path: str) -> str:
-    """Ask the daemon at a socket who it is and describe it, with advice if it serves another comm home."""
+    """Ask the daemon at a socket who it is and describe it, with advice if it uses another mail folder (comm home)."""
     try:
         caller = wire.ClientIdentity(names.declared_host(environ, home.procs), "", "cli")
     except SotError:

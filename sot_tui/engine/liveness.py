@@ -1,9 +1,9 @@
-"""Keeps the handles of running rows live by updating their `last_seen` once a minute (LIV-04).
+"""Marks running agents as alive by updating `last_seen` in the registry once a minute (LIV-04).
 
-A row's session may be idle for hours and stays live while it runs. Only `last_seen` of existing entries is updated: no
-entry is created, and work-state facts and other machines' entries are not touched. If locking, reading or writing the
-registry fails, the pass is skipped (LIV-05). A warning with the handles and the lock's message is then logged each
-minute, because sends to a row start failing once its `last_seen` is ten minutes old.
+An agent may be idle for hours and counts as alive while it runs. Only `last_seen` of existing entries is updated: no
+entry is created, and status fields and other machines' entries are not touched. If locking, reading or writing the
+registry fails, the update is skipped (LIV-05). A warning with the addresses (handles) and the lock's message is then
+logged each minute, because messages to an agent start failing once its `last_seen` is ten minutes old.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ UPDATE_FAILED_WARNING = (
 
 
 class LastSeenSchedule:
-    """Decides when to update `last_seen`: when the set of handles changes, or after a minute.
+    """Decides when to update agents' `last_seen` times: when the set of agents changes, or after a minute.
 
     Both clocks are checked, because the monotonic one stops while the machine sleeps, and ages use the wall clock.
     """
@@ -45,24 +45,24 @@ class LastSeenSchedule:
         self._last_monotonic = self._last_wall_time = float("-inf")
 
     def is_due(self, handles: tuple[str, ...]) -> bool:
-        """Return whether `last_seen` should be updated now for these handles."""
+        """Return whether `last_seen` should be updated now for these agent addresses."""
         if not handles and not self._handles:
             return False
         elapsed = max(self._clock.monotonic() - self._last_monotonic, abs(self._clock.now() - self._last_wall_time))
         return handles != self._handles or elapsed >= PASS_SECS
 
     def record_pass(self, handles: tuple[str, ...]) -> None:
-        """Record an update pass. A failed pass counts too, and is retried when the next one is due."""
+        """Record an attempt to update `last_seen`. A failed one counts too, and is retried when the next is due."""
         self._handles, self._last_monotonic, self._last_wall_time = handles, self._clock.monotonic(), self._clock.now()
 
 
 def find_sessions_awaiting_answer(fleet: Fleet) -> list[str]:
-    """Return the handles of running sessions outside rows that are waiting for the user to answer a question."""
+    """Return the addresses of running agents outside our terminals that wait for the user to answer a question."""
     return sorted({question.session for question in fleet.get_mail(fleet.operator).questions} & fleet.sessions.keys())
 
 
 def update_last_seen(home: CommHome, handles: Sequence[str], host: str) -> str:
-    """Update `last_seen` for those of the handles that belong to this machine. Return a warning, or "" on success."""
+    """Update `last_seen` for those of the addresses that belong to this machine. Return a warning, or "" on success."""
 
     def change(contents: Registry) -> bool:
         now = format_timestamp(home.clock.now())

@@ -1,8 +1,9 @@
-"""The operator: the dashboard user's own identity in the comm home, outside any row.
+"""The operator: the identity under which the dashboard's user sends and receives messages.
 
-It joins through the same code and follows the same rules as any session. Its self file is private, and its name avoids
-the form `<host>__<id>.txt`, which would claim a row (ROW-09). The operator's project is the comm home itself, and its
-entry has no facts, because a user has no work state.
+It registers (joins) through the same code and follows the same rules as any agent session. Its identity file (self
+file) is private, and its name avoids the form `<host>__<id>.txt`, which would claim an agent terminal (ROW-09). The
+operator's project is the comm home itself, and its registry entry has no status fields, because a user has no work
+state.
 """
 
 from __future__ import annotations
@@ -23,16 +24,16 @@ if TYPE_CHECKING:
 
 
 class OperatorIdentity(NamedTuple):
-    """The user's handle, and the self file and project that it is pinned to."""
+    """The user's address (handle), with the identity file and project folder that it is tied to."""
 
     handle: str
     pin: PinnedIdentity
 
 
 def get_operator(home: CommHome, environ: Mapping[str, str], configured_handle: str) -> OperatorIdentity:
-    """Return this machine's operator, with the handle from the settings or else `operator-<host>`.
+    """Return the user's messaging identity, with the address from the settings or else `operator-<host>`.
 
-    Raises RefusedError if the configured name is not a valid handle.
+    Raises RefusedError if the configured name is not a valid address (handle).
     """
     host = names.declared_host(environ, home.procs)
     host_part = names.host_suffix(host)
@@ -47,7 +48,7 @@ def get_operator(home: CommHome, environ: Mapping[str, str], configured_handle: 
 
 
 def join_as_operator(home: CommHome, environ: Mapping[str, str], operator: OperatorIdentity) -> str:
-    """Join as the operator and return the handle. Raises RefusedError with the join's error message."""
+    """Register the user's address (handle) and return it. Raises RefusedError with the reason on failure."""
     # The self file belongs to sot-tui and is inside the comm home. If it names another root, the comm home has moved,
     # so it is overwritten.
     request = joining.JoinRequest(name=operator.handle, repin=True)
@@ -60,7 +61,7 @@ def join_as_operator(home: CommHome, environ: Mapping[str, str], operator: Opera
 def remove_stale_handle(
     home: CommHome, environ: Mapping[str, str], operator: OperatorIdentity, handle: str
 ) -> CommandOutcome:
-    """Remove the registry entry of a handle that is not live, as the `leave` verb does for an orphan."""
+    """Remove the registry entry of an address (handle) that is no longer alive, as the `leave` command does."""
     caller = verify_operator(home, environ, operator)
     if caller.refusal:
         return CommandOutcome(good=False, sentence=caller.refusal)
@@ -76,5 +77,5 @@ def remove_stale_handle(
 
 
 def verify_operator(home: CommHome, environ: Mapping[str, str], operator: OperatorIdentity) -> SessionIdentity:
-    """Resolve the operator's identity again, because a message may only be sent under a verified handle."""
+    """Check the user's identity again, because a message may only be sent from a verified address."""
     return identity.resolve_identity(home, environ, home.path, operator.pin)

@@ -1,8 +1,8 @@
-"""Push notifications inside the engine: serves the hooks' socket, pushes engine events, and ends quiet hours.
+"""Sends phone notifications from the engine: for agents' hooks, engine events and the end of quiet hours.
 
-A hook whose event is accepted relies on the daemon to deliver it (docs/reference/notifier.md), so the socket is opened
-only if a sender is configured, and never beside a `notifyd`. `notify.engine_pushes` decides which engine events to
-push. They are sent as finished notifications, never as frames, and each is recorded on disk before it is sent. All
+A hook whose event is accepted relies on the daemon to deliver it (docs/reference/notifier.md), so the hooks' socket is
+opened only if a sender is configured, and never beside a `notifyd`. `notify.engine_pushes` decides which engine events
+to push. They are sent as finished notifications, never as frames, and each is recorded on disk before it is sent. All
 pushes share one sender, so a topic's rate limit applies to all of them. Blocking work runs in threads.
 """
 
@@ -71,10 +71,10 @@ _LOGGED_ERRORS = ("notify handler failed", "notify frame rejected", "notify ack 
 
 
 class PushService:
-    """Sends the hosting engine's push notifications. It exists only if a sender is configured.
+    """Sends the engine's push notifications. It exists only if a way to send them is configured.
 
-    Its services are `serve_hooks` and `push_engine_events`. The result of each push goes to the decision log, which
-    every engine follows, or to the event log if the decision log cannot be written.
+    Its services are `serve_hooks` and `push_engine_events`. The result of each push goes to the log of push decisions,
+    which every engine follows, or to the event log if that log cannot be written.
     """
 
     def __init__(  # noqa: PLR0913  (dependencies, and overrides for tests)
@@ -127,7 +127,7 @@ class PushService:
     # -- the hooks' socket -------------------------------------------------------------------------------------------
 
     async def serve_hooks(self, mark_healthy: Callable[[], None]) -> None:
-        """Accept push requests from hooks, unless a `notifyd` already does."""
+        """Accept push requests from agents' hooks, unless a standalone notification daemon (`notifyd`) already does."""
         listening = await self._bind_hook_socket(mark_healthy)
         loop = asyncio.get_running_loop()
 
@@ -166,7 +166,7 @@ class PushService:
         return work.result()
 
     async def _bind_hook_socket(self, mark_healthy: Callable[[], None]) -> NotifySocket:
-        """Bind the hooks' socket, waiting while another daemon has it. That daemon is logged once."""
+        """Bind the socket for hooks' push requests. If another daemon has it, log that once and wait."""
         while True:
             # Pass no environment: a socket inherited from the service manager is for the control socket.
             bind = partial(server.listen, self._home, {}, self._path, self._what)
@@ -200,11 +200,11 @@ class PushService:
         return self.budget.send_or_queue(notice) if self._buttons_enabled else self.sender.send(notice)
 
     def is_quiet_for_needs(self) -> bool:
-        """Return whether quiet hours currently delay pushes about needs. Reads the settings."""
+        """Return whether quiet hours currently delay pushes about agents waiting for the user. Reads the settings."""
         return self._gate.should_hold(BLOCKED)
 
     async def send_now(self, about: str, notice: PushNotification, actions: str, sequence: str = "") -> bool:
-        """Send a push that the budget has already allowed.
+        """Send a push notification that has already passed the rate limit.
 
         Its buttons and body, which may hold a command, are not logged.
         """
@@ -219,13 +219,13 @@ class PushService:
         return await self._push_thread.run(send)
 
     async def remove_notification(self, sequence: str) -> bool:
-        """Remove a notification from the phone, if the budget allows. Return False if this should be retried."""
+        """Remove a notification from the phone, if the rate limit allows. Return False if this should be retried."""
         return await self._push_thread.run(lambda: self.budget.try_acquire(need=False) and self.sender.remove(sequence))
 
     # -- engine events, and the end of quiet hours ---------------------------------------------------------------------
 
     async def push_engine_events(self, changed: asyncio.Event, mark_healthy: Callable[[], None]) -> None:
-        """Push new fleet events, and the digest after quiet hours. Runs when `changed` is set, and on every tick."""
+        """Push new engine events, and the digest after quiet hours. Runs periodically and when `changed` is set."""
         while True:
             changed.clear()
             if (current_switch := await self._push_thread.run(self._reload_topic)) != self.switch:
@@ -248,7 +248,10 @@ class PushService:
             await wait_for_event(changed, self._tick_s)
 
     def _reload_topic(self) -> switch.PhoneAnswerSettings | None:
-        """Switch to a topic that was changed in a dashboard. Return its settings for phone answers, if they are on."""
+        """Switch to the push topic last saved in a dashboard.
+
+        Return the settings for answering by phone, if that is on.
+        """
         saved_topic = settings.read_saved_topic(self._home, self._environ)
         if saved_topic and (target := running_senders.resolve_engine_target(self._home, self._environ, self._what)):
             self.sender.switch_target(self._home, self._base, target)
@@ -267,7 +270,7 @@ class PushService:
             raise
 
     def _load_record(self) -> list[str]:
-        """Load the push record on the first call. Return warnings to log about interrupted pushes."""
+        """Load the file of queued and sent pushes, once. Return warnings to log about interrupted pushes."""
         if self._record is not None:
             return []
         stored = self._read_record_file().get(self._get_home_key())
@@ -282,7 +285,7 @@ class PushService:
         return [f"{lost} of our own pushes were under way when the engine ended; none is sent twice"] if lost else []
 
     def _queue_new_pushes(self, fleet: Fleet) -> None:
-        """Add pushes for new fleet events to the push record, which is saved before any of them is sent."""
+        """Queue pushes for new engine events. The queue is saved to disk before any of them is sent."""
         record, now = self._require_record(), self._home.clock.now()
         handle, mail = fleet.operator, fleet.get_mail(fleet.operator)
         counted = bool(handle) and mail.trust is MailCountStatus.COUNTED
@@ -327,7 +330,10 @@ class PushService:
     def _find_new_inbox_lines(
         self, record: PushLedger, handle: str, total: int
     ) -> tuple[list[ScannedInboxLine], list[engine_pushes.InboxLineMark]]:
-        """Return the inbox lines that no scan has seen, and the marks to remember. `total` counts complete lines."""
+        """Return the inbox lines not yet checked for pushes, and marks to recognise them later.
+
+        `total` counts the inbox's complete lines.
+        """
         seen = record.mail.get(handle, ())
         first = seen[0].line if seen else 0
         back = total - first + 1 if first <= total else total
@@ -403,7 +409,7 @@ class PushService:
             raise
 
     def _save_record(self, record: PushLedger) -> None:
-        """Save this comm home's part of the push record, and use the new record once it is written."""
+        """Save the queued and sent pushes for this comm home, and use the new record once it is written."""
         path, by_home = self._get_record_path(), self._read_record_file()
         by_home[self._get_home_key()] = engine_pushes.encode_ledger(record)
         JsonFile(self._home.disk, path).save(by_home)

@@ -1,9 +1,9 @@
-"""`sot-tui record`: save a scrubbed recording of a row's or a program's terminal, for use in wake tests.
+"""`sot-tui record`: save an anonymised recording of a terminal, for testing how idle agents are woken.
 
-A row's capsule already records its agent's output; that recording is copied up to the current time. A program is run in
-a new child terminal. The user name, host name and home folder are replaced by placeholders of the same length, so that
-columns stay aligned. Read the file before committing it. The command writes one new file, and types nothing into any
-row.
+For an agent terminal (row), its own process (capsule) already records the output; that recording is copied up to the
+current time. A program is run in a new child terminal. The user name, host name and home folder are replaced by
+placeholders of the same length, so that columns stay aligned. Read the file before committing it. The command writes
+one new file, and types nothing into any agent terminal.
 """
 
 from __future__ import annotations
@@ -95,7 +95,7 @@ def main(argv: list[str]) -> int:
 
 
 def scrub_events(events: Iterable[RecordedEvent], words: Iterable[str]) -> list[RecordedEvent]:
-    """Replace each word with a placeholder of the same length, even where a word is split across two events."""
+    """Replace each private word in a recording with a placeholder of the same length, even if it spans two events."""
     originals = list(events)
     longest_first = sorted({word for word in words if len(word) >= _MIN_WORD_CHARS}, key=len, reverse=True)
     pattern = re.compile("|".join([*map(re.escape, longest_first), _SECRETS.pattern]), re.IGNORECASE)
@@ -135,7 +135,7 @@ def _list_identifying_names(home: CommHome, environ: Mapping[str, str]) -> list[
 
 
 def _read_row_recording(home: CommHome, handle: str) -> _TerminalRecording:
-    """Return the recording that a row's capsule has made of its current run."""
+    """Return the output that an agent terminal (row) has recorded since its process last started."""
     contents = registry.read(home)
     handle = handle_spelling.resolve_spelling(home, contents, handle)
     entry = contents.entry(handle) if isinstance(contents, Registry) else None

@@ -1,7 +1,7 @@
-"""Reads the registry and its lock into fleet events, and recovers a dead holder's lock on request.
+"""Reads the agent registry and its lock, and on request clears a lock whose holder has died.
 
-Reading takes no lock and writes nothing. A recovery verifies again that the holder is dead, and then reclaims the lock
-through `registry_lock.clear_stale_lock` (FLD-12).
+Reading takes no lock and writes nothing; the results are fleet events. A recovery verifies again that the holder is
+dead, and then reclaims the lock through `registry_lock.clear_stale_lock` (FLD-12).
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class RegistryObserver:
-    """Reads the registry and the locks of one comm home."""
+    """Reads the agent registry, and inspects the registry and inbox locks."""
 
     def __init__(self, home: CommHome) -> None:
         self._home = home
@@ -50,7 +50,7 @@ class RegistryObserver:
         return event
 
     def _check_home_exists(self) -> str:
-        """Return an error message if the comm home is missing or is not a folder; otherwise ""."""
+        """Return an error message if the registry's folder (comm home) is missing or not a folder; otherwise ""."""
         try:
             mode = self._home.disk.target_stat(self._home.path).st_mode
         except FileNotFoundError:
@@ -60,7 +60,7 @@ class RegistryObserver:
         return "" if stat.S_ISDIR(mode) else f"{self._home.path} is no folder, and has to be moved aside first"
 
     def inspect_all_locks(self) -> AllLockStates:
-        """Inspect the registry lock, its reclaim markers and the inbox locks."""
+        """Inspect the registry lock, the marker files left by clearing it, and the inbox locks."""
         inspection = lock_inspection.inspect_lock(self._home)
         self._inboxes = proc_locks.keep_first_seen_times(self._inboxes, proc_locks.scan_inbox_locks(self._home))
         markers = lock_inspection.inspect_markers(self._home, inspection.record)
@@ -79,7 +79,7 @@ class RegistryObserver:
         return LockInspected(fleet_scan.to_lock_state(self._home, inspection), self._home.clock.monotonic(), cleared)
 
     def _find_who_cleared_lock(self, dead: ProcessRecord) -> LockCleared:
-        """Work out who cleared a dead holder's lock, from the last marker in its reclaim chain (RCL-06)."""
+        """Work out who cleared a dead process's lock, from the last marker file left by clearing it (RCL-06)."""
         chain, record = lock_inspection.inspect_markers(self._home, dead).chain, dead.line.rstrip("\n")
         if not chain:
             by = "hand"

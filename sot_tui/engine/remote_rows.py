@@ -1,8 +1,8 @@
-"""Rows on other machines: fetches their screens from their own daemons, and marks their turns as seen.
+"""Fetches the screens of agent terminals (rows) on other machines, and marks finished turns as seen.
 
-Only an entry's own machine clears its `done` (WRK-18). Replies from other machines are untrusted. A machine that does
-not reply within a few seconds is reported as unresponsive, and nothing blocks the event loop. Nothing is ever typed
-into a remote row.
+Only an agent's own machine clears its `done` flag (WRK-18). Replies from other machines are untrusted. A machine that
+does not reply within a few seconds is reported as unresponsive, and nothing blocks the event loop. Nothing is ever
+typed into a remote terminal.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ LINES_LIMIT, LINE_CHARS = 500, 1000
 
 
 class RemoteRowClient:
-    """Sends requests about rows to the daemons on other machines."""
+    """Sends requests about agent terminals (rows) to the daemons on other machines."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str]) -> None:
         self._home, self._environ = home, environ
@@ -43,7 +43,7 @@ class RemoteRowClient:
         self._work.close()
 
     async def fetch_screen(self, fleet: Fleet, handle: str, *, viewed: bool) -> RemoteScreen:
-        """Fetch the screen of a handle's row. `viewed` means that the user opened it, which marks its turn as seen."""
+        """Fetch a remote agent's screen. `viewed` means the user opened it, which marks its finished turn as seen."""
         agent = fleet.agents.get(handle)
         if agent is None:
             return RemoteScreen(fault=f"@{handle} is not in the registry any more")
@@ -63,7 +63,7 @@ class RemoteRowClient:
         return RemoteScreen(tuple(line[:LINE_CHARS] for line in lines[:LINES_LIMIT]))
 
     async def mark_turn_seen(self, fleet: Fleet, handle: str) -> CommandOutcome:
-        """Ask a handle's machine to clear its `done` flag, by reporting that the user has viewed the row."""
+        """Ask a remote agent's machine to clear its `done` flag, by reporting that the user has viewed its terminal."""
         agent = fleet.agents[handle]
         reply = await self._request_in_thread(fleet, agent, "workspace.activate", {"read": True})
         if not isinstance(reply, str):
@@ -81,7 +81,7 @@ class RemoteRowClient:
 def _send_request(
     home: CommHome, environ: Mapping[str, str], host: str, agent: Agent, op: str, payload: dict[str, object]
 ) -> wire.DaemonResponse | str:
-    """Send a request about an agent's row to the daemon on its machine. Return the reply, or an error message."""
+    """Send a request about an agent's terminal to the daemon on its machine. Return the reply, or an error message."""
     if not agent.workspace_id:
         return f"it was not started from a dashboard, so {_format_host(agent)} has nothing to show of it"
     endpoint = endpoints.read_route_to_machine(home, environ, host, agent.host)

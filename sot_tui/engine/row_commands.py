@@ -1,4 +1,4 @@
-"""Handlers for the commands that start, end, resume and view rows, and that list folders to start a row in."""
+"""Handlers for the commands that start, end, resume and view agent terminals (rows), and list folders."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ async def _create_row(context: CommandContext, command: CreateRow) -> StartRowRe
 
 
 async def _prepare_and_start_row(context: CommandContext, rows: RowManager, command: CreateRow) -> StartRowResult:
-    """Look up the past conversation and create the worktree, if the command asks for them; then start the row."""
+    """Start an agent terminal (row), first finding its past conversation and creating its worktree if requested."""
     home, environ = context.home, context.environ
     if command.past:
         complete = partial(

@@ -1,7 +1,8 @@
-"""Tracks the state of each local row, from the terminal signals that its capsule sends and from its screen.
+"""Tracks the state of each local agent terminal (row), from its terminal signals and its screen.
 
-A screen is read at most every five seconds, as the contract specifies for Claude Code. It is read sooner while a dialog
-is open, or if the screen is the only source of state. A change counts only after two identical reads. Nothing is typed.
+The signals come from the terminal's own process (capsule). A screen is read at most every five seconds, as the contract
+specifies for Claude Code. It is read sooner while a dialog is open, or if the screen is the only source of state. A
+change counts only after two identical reads. Nothing is typed.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ _NO_DIALOG = StatusReport(source=SCREEN)
 
 @dataclass(slots=True)
 class _TrackedRun:
-    """The latest signals and screen state of one run of a row."""
+    """The latest terminal signals and screen state of one agent process."""
 
     id: str
     table: AgentDefinition = ANY_AGENT
@@ -58,7 +59,7 @@ class _TrackedRun:
 
 
 class RowStateTracker:
-    """Tracks every row whose capsule socket is open, and calls `changed` when the state of one changes."""
+    """Tracks the state of every connected agent terminal (row), and calls `changed` when one changes."""
 
     def __init__(
         self,
@@ -77,12 +78,12 @@ class RowStateTracker:
         rows.on_connected = self._start_tracking
 
     async def close(self) -> None:
-        """Stop tracking all rows."""
+        """Stop tracking all agent terminals."""
         await cancel_and_wait(*self._tasks)
         await self.turns.close()
 
     def get_row_states(self) -> tuple[RowSnapshot, ...]:
-        """Return the current state of every row, in the form that the fleet stores."""
+        """Return a snapshot of the current state of every agent terminal (row)."""
         rows = self._rows.list_rows()
         for row_id in self._runs.keys() - {row.id for row in rows if not row.ended}:
             del self._runs[row_id]
@@ -145,7 +146,7 @@ class RowStateTracker:
                     await wait_for_event(run.urgent, READ_SECS - RECHECK_SECS)
 
     def _apply_signals(self, row: Row, run: _TrackedRun, signs: TerminalStatus) -> None:
-        """Update a run's state from the terminal signals that its capsule reported."""
+        """Update an agent's tracked state from the signals that its terminal reported."""
         is_agent = row.agent != catalog.SHELL.key
         table = self._tables.get(row.agent) if is_agent else catalog.find_by_program(signs.program, self._tables)
         report = terminal_status.interpret_terminal_status(signs, table or ANY_AGENT)
@@ -166,7 +167,7 @@ class RowStateTracker:
             self._changed()
 
     def _apply_snapshot(self, run: _TrackedRun, snapshot: TerminalSnapshot) -> bool:
-        """Update a run's state from a screen snapshot. Return whether the screen must be read again soon."""
+        """Update an agent's tracked state from a screen snapshot. Return whether the screen must be read again soon."""
         if not (snapshot.lag or snapshot.synchronizing):
             open_dialog, now = dialog.detect_dialog(snapshot.screen), self._home.clock.now()
             run.dialog_reads = (
@@ -195,7 +196,7 @@ def _get_dialog_key(report: StatusReport) -> tuple[object, ...]:
 
 
 def _needs_screen_read(row: Row, run: _TrackedRun) -> bool:
-    """Return whether a row's screen can reveal more than its terminal signals do."""
+    """Return whether reading an agent's screen can reveal more about its state than its terminal signals do."""
     if run.report.source == REPORT:
         # Codex reports the end of a turn, but not the menu that follows a plan.
         may_show_plan = run.report.state != WORKING and "plan" in dict(run.table.headings)

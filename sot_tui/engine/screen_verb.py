@@ -1,7 +1,8 @@
-"""`sot-tui screen`: replay a recording through the code that watches live rows, and print the detected state.
+"""`sot-tui screen`: replay a terminal recording, and print the agent state that is detected in it.
 
-Use it when adding a screen recording, or to find out why a row was or was not woken. It reads one file and writes
-nothing. It is not in `verbs/` because it imports the terminal emulator, which session verbs must not.
+It uses the code that watches live terminals. Use it when adding a screen recording, or to find out why an agent was or
+was not woken. It reads one file and writes nothing. It is not in `verbs/` because it imports the terminal emulator,
+which the commands that agents run must not.
 """
 
 from __future__ import annotations

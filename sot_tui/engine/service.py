@@ -1,8 +1,8 @@
 """The engine: starts the services in order and wires up their dependencies. Shared state is in `core`.
 
-The comm home is polled every 2 s, and immediately after a file event. Events can be lost, so the poll is authoritative.
-Every read and write is a `comm` function that runs in a named thread; the event loop does no disk I/O. An engine that
-does not host only reads, and writes nothing at all.
+The folder with the registry and inboxes (comm home) is polled every 2 s, and immediately after a file event. Events can
+be lost, so the poll is authoritative. Every read and write is a `comm` function that runs in a named thread; the event
+loop does no disk I/O. An engine without the daemon lock only reads, and writes nothing at all.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ WAKE_THREADS = 4
 
 
 class Engine:
-    """Runs the services for one comm home in this process. Use it as an async context manager."""
+    """Runs the background services in this process, for one comm home. Use it as an async context manager."""
 
     def __init__(  # noqa: PLR0913  (dependencies, and overrides for tests)
         self,
@@ -108,9 +108,9 @@ class Engine:
     ) -> None:
         """Set up the engine without starting its services.
 
-        `hosting` is an existing claim on the daemon lock. While no window is open, there is no operator. `last` is the
-        fleet of the engine that this one replaces: its entries stay listed until they are read again, so that the
-        user's selection does not move.
+        `hosting` is an existing claim on the daemon lock. While no window is open, the user has no address (operator).
+        `last` is the state of the engine that this one replaces: its agents stay listed until they are read again, so
+        that the user's selection does not move.
         """
         self._home, self._environ = home, environ
         self._tick_s = tick_s
@@ -229,7 +229,7 @@ class Engine:
         return self._home.clock.now()
 
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
-        """Call `changed` after each visible change; return a function that unsubscribes."""
+        """Call `changed` after each visible change to the agents' state; return a function that unsubscribes."""
         return self.core.listen(changed)
 
     async def run_command(self, command: Command[T], origin: CommandOrigin = IN_PROCESS) -> T:
@@ -242,7 +242,7 @@ class Engine:
             self.core.apply_event(LogEvent(*line))
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
-        """Open a row's live terminal. The viewer connects directly to the capsule, bypassing the engine."""
+        """Open a live view of an agent terminal (row). It connects to the terminal's process, bypassing the engine."""
         from sot_tui.engine.rows.open_terminal import open_row_terminal  # noqa: PLC0415  (not needed to draw the first list)
 
         return await open_row_terminal(self._home.disk, self._environ, row, self._row_work.run)
@@ -250,7 +250,7 @@ class Engine:
     # -- hosting -----------------------------------------------------------------------------------------------------
 
     async def _try_to_host(self) -> None:
-        """Try to become the host. If that succeeds, start the services that write; otherwise run read-only."""
+        """Try to take the daemon lock. If that succeeds, start the services that write; otherwise run read-only."""
         await away.load(self.core)
         role = await self.core.run_in_thread("registry", self._hosting.try_to_host)
         if role.role is EngineRole.HOST:  # before a window learns of the role and loads the drafts
@@ -292,7 +292,7 @@ class Engine:
         self._stamps.set_window_open(bool(self._window or count))
 
     async def _poll_daemon_rows(self, mark_healthy: Callable[[], None]) -> None:
-        """While this engine is read-only, poll the rows that this machine's daemon runs."""
+        """While this engine is read-only, poll this machine's daemon for its agent terminals (rows)."""
         while not self._is_host():
             rows = await self._row_work.run(lambda: scan.fetch_rows(self._home, self._environ, self.fleet.host))
             if rows is not None and not self._is_host() and rows != tuple(self.fleet.rows.values()):
@@ -308,7 +308,7 @@ class Engine:
         return self.fleet.stance is EngineRole.HOST
 
     async def _wait_to_host(self, mark_healthy: Callable[[], None]) -> None:
-        """Take over the services when the hosting dashboard exits."""
+        """Take over the services when the dashboard that holds the daemon lock exits."""
         while self.fleet.stance is EngineRole.VIEWER:
             await asyncio.sleep(HOST_TRY_SECS)
             await self._try_to_host()
@@ -353,7 +353,7 @@ class Engine:
             await wait_for_event(self.core.rescan_requested, self._tick_s if free else HELD_TICK_SECS)
 
     async def _count_mail(self, mark_healthy: Callable[[], None]) -> None:
-        """Count the unread mail of every handle whose inbox or cursor has changed."""
+        """Count the unread messages in every inbox whose contents or read position have changed."""
         while True:
             await self._mail_hint.wait()
             self._mail_hint.clear()
@@ -368,7 +368,7 @@ class Engine:
             mark_healthy()
 
     async def _watch_comm_home(self, mark_healthy: Callable[[], None]) -> None:
-        """Request a scan after each file change. If a watched folder is replaced, watch the new one."""
+        """Trigger a reread of the registry and inboxes after each file change. A replaced folder is watched again."""
         await self._first_scan_done.wait()
         while True:
             if self.fleet.stance is not EngineRole.HOST:
@@ -385,13 +385,13 @@ class Engine:
             )
 
     async def _wait_for_home(self, mark_healthy: Callable[[], None]) -> None:
-        """Wait until another process has created the comm home. A missing one is no error for a read-only engine."""
+        """Wait until another process has created the registry's folder (comm home). A read-only engine never does."""
         while not await self.core.run_in_thread("watch", lambda: os.path.isdir(self._home.inboxes)):
             mark_healthy()
             await asyncio.sleep(self._tick_s)
 
     async def _supervise_rows(self, mark_healthy: Callable[[], None]) -> None:
-        """Supervise this machine's rows and keep their handles live. The capsules outlive this service."""
+        """Supervise this machine's agent terminals (rows) and mark them as alive. They outlive this service."""
         if not self.fleet.host:
             raise UnreadableError("this machine has no host name, so it cannot run agents; set SOT_SELF_HOST")
         await self._home_ready.wait()
@@ -435,7 +435,7 @@ class Engine:
             await evidence.close()
 
     async def _wake_rows(self, mark_healthy: Callable[[], None]) -> None:
-        """Wake the rows that have unread mail, and record why any could not be woken (WAK-01)."""
+        """Wake the agents that have unread mail, and record why any could not be woken (WAK-01)."""
         await self._rows_loaded.wait()
         from sot_tui.engine.waking import WakeService  # noqa: PLC0415  (not needed to draw the first list)
 
@@ -456,7 +456,7 @@ class Engine:
             self._wakes = None
 
     async def _record_dialog_facts(self, mark_healthy: Callable[[], None]) -> None:
-        """Record in the registry the dialogs, and their ends, that no hook reports."""
+        """Record in the registry when agents' dialogs open and close, where no hook reports it."""
         await self._rows_loaded.wait()
         from sot_tui.engine import dialog_facts  # noqa: PLC0415  (as above)
 
@@ -478,7 +478,7 @@ class Engine:
         )
 
     async def _watch_sessions(self, mark_healthy: Callable[[], None]) -> None:
-        """Keep the fleet's list of agent sessions on this machine up to date, whichever terminal they run in."""
+        """Keep the list of agent sessions on this machine up to date, whichever terminal they run in."""
         await wait_for_event(self._first_scan_done, self._tick_s)
         await self._sessions.run(mark_healthy)
 
@@ -513,14 +513,14 @@ class Engine:
             self._publish_rows(self._evidence.get_row_states())
 
     async def _announce_mail(self, mark_healthy: Callable[[], None]) -> None:
-        """Announce new mail to the sessions that cannot be woken by typing."""
+        """Announce new mail to the agents that cannot be woken by typing into their terminal."""
         await self._rows_loaded.wait()
         from sot_tui.engine.answers.mail_notices import MailNoticeService  # noqa: PLC0415  (as above)
 
         await MailNoticeService(self.core, self._sessions, self._wake_work.run).run(mark_healthy)
 
     async def _serve_control_socket(self, mark_healthy: Callable[[], None]) -> None:
-        """Serve the control socket once the rows are loaded, since requests about handles depend on them."""
+        """Serve the control socket once the agent terminals are loaded, since requests about addresses need them."""
         await self._rows_loaded.wait()
         from sot_tui.engine.control.server import ControlServer, ControlServerConfig  # noqa: PLC0415  (as above; no client connects earlier)
 
@@ -553,7 +553,7 @@ class Engine:
             server.close()
 
     async def _maintain_hub_link(self, mark_healthy: Callable[[], None]) -> None:
-        """Maintain this machine's link to its hub, if it needs one, and deliver the messages that arrive over it."""
+        """Stay connected to the machine that relays messages (the hub), if needed, and deliver the messages from it."""
         await self._home_ready.wait()
         await wait_for_event(self._first_scan_done, self._tick_s)
         from sot_tui.engine.mail.links import HubLink  # noqa: PLC0415  (not needed to draw the first list)

@@ -1,6 +1,6 @@
-"""Keeps this machine's agent sessions up to date in the fleet, on every tick and after file or server events.
+"""Keeps the list of this machine's agent sessions up to date, by polling and on file or server events.
 
-It also tracks each row's current conversation, for agents whose hooks do not.
+It also tracks the current conversation in each agent terminal (row), for agents whose hooks do not.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ FOLLOW_UP_SECS = 0.5
 
 
 class SessionWatcher:
-    """The service that discovers agent sessions on this machine and publishes them in the fleet."""
+    """The service that discovers agent sessions on this machine and publishes them to the dashboard."""
 
     def __init__(
         self,
@@ -83,13 +83,16 @@ class SessionWatcher:
         self._next_scan = asyncio.Event()
 
     async def rescan_and_wait(self) -> None:
-        """Request a scan, and wait for one that began after this call."""
+        """Request a scan for agent sessions, and wait for one that began after this call."""
         self._machine.request_process_scan()
         self._hint.set()
         await self._next_scan.wait()
 
     async def run_in_server_thread(self, function: Callable[[], T]) -> T:
-        """Run a function in the thread that owns the server connections, then rescan, since it may have read events."""
+        """Run a function in the thread that owns the Codex server connections.
+
+        Sessions are rescanned afterwards, since the function may have consumed server events.
+        """
         try:
             return await self._core.run_in_thread("sessions", function)
         finally:
@@ -162,7 +165,7 @@ class SessionWatcher:
                 core.rescan_requested.set()
 
     def _rescan_if_fleet_changed(self) -> None:
-        """Request a scan when a handle or row appears or disappears, or a row's turn or dialog starts or ends."""
+        """Rescan sessions when an address or agent terminal comes or goes, or a turn or dialog starts or ends."""
         fleet = self._core.fleet
         lines = (len(fleet.agents), [(row.report.state, row.screen.kind) for row in fleet.rows.values()])
         if lines != self._fleet_summary:
@@ -194,10 +197,10 @@ class SessionWatcher:
         return sessions, handle_links.read_links(home, environ, fleet.agents), requests
 
     def _is_row_agent_session(self, session: Session, fleet: Fleet) -> bool:
-        """Return whether a session belongs to its row's own agent, rather than to one that the agent ran as a tool.
+        """Return whether a session is its terminal's main agent, rather than one which that agent ran as a tool.
 
         A user-defined agent may start a known agent under another name. That process is recognised by the conversation
-        id that the row chose.
+        id that was chosen for the terminal.
         """
         agent, core = fleet.rows[session.row].agent, self._core
         if (
@@ -231,7 +234,7 @@ class SessionWatcher:
         await asyncio.sleep(max(0.0, began + PAUSE_SECS - loop.time()))
 
     async def _watch_folders(self, folders: set[str]) -> bool:
-        """Request a scan after each file change. Return True if a folder itself changed and must be watched again."""
+        """Rescan sessions after each file change. Return True if a folder itself changed and must be watched again."""
         # A folder may vanish, or the system may run out of watches. Polling is authoritative.
         with suppress(OSError, RuntimeError, ExceptionGroup):
             async with aclosing(

@@ -1,8 +1,8 @@
-"""The transport to an engine in another process, over any pair of streams that reaches its control socket.
+"""The client for an engine in another process, over any pair of streams to its control socket.
 
-It keeps a full copy of the engine's fleet: one complete fetch, then one delta after each change notification. When the
-connection is lost, the fleet becomes read-only and gives the reason. A command that was sent but not answered may have
-run, so it is reported and never retried (RES-05).
+It keeps a full copy of the engine's snapshot of all agents (the fleet): one complete fetch, then one delta after each
+change notification. When the connection is lost, the fleet becomes read-only and gives the reason. A command that was
+sent but not answered may have run, so it is reported and never retried (RES-05).
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class _NoResponse(Exception):
 async def connect(
     home: CommHome, environ: Mapping[str, str], path: str, blocking: ThreadRunner
 ) -> EngineSocketClient | EngineConnectFailure:
-    """Connect to the engine that listens at `path` on this machine, and fetch its fleet."""
+    """Connect to the engine that listens at `path` on this machine, and fetch its current state."""
     try:
         async with asyncio.timeout(HANDSHAKE_SECS):
             host = await blocking(lambda: names.declared_host(environ, home.procs))
@@ -99,7 +99,7 @@ async def connect(
 
 
 class EngineSocketClient:
-    """One connection to a hosting engine. Call `handshake` first."""
+    """One connection to an engine in another process. Call `handshake` first."""
 
     def __init__(
         self,
@@ -126,7 +126,7 @@ class EngineSocketClient:
         self._tasks = [asyncio.create_task(self._read_frames(), name="sot-remote-in")]
 
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
-        """Call `changed` after each visible change. Return the function that unsubscribes."""
+        """Call `changed` after each visible change to the agents' state. Return the function that unsubscribes."""
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
@@ -281,7 +281,7 @@ class EngineSocketClient:
         self._publish_fleet(sanitize(f"{reason}; this dashboard takes over, or joins the one that does"))
 
     def _publish_fleet(self, why_read_only: str | None = None) -> None:
-        """Make the received fleet the current one, and notify the listeners if it visibly differs."""
+        """Store the state received from the engine, and notify the listeners if it visibly differs."""
         before, fleet = self.fleet, self._received
         if self._own_warnings:
             fleet = fleet._replace(faults=fleet.faults + self._own_warnings)

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class UnfinishedTurns:
-    """For each row in a turn, stores the run and the time at which the turn began, in `tui/turns.json`."""
+    """Stores in `tui/turns.json` which agents are in the middle of a turn, with the process and start time."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], blocking: ThreadRunner) -> None:
         self._home, self._blocking = home, blocking
@@ -39,7 +39,7 @@ class UnfinishedTurns:
             await self._saving
 
     def record_state(self, row: Row, state: str) -> None:
-        """Record the start or end of a turn, based on the state that a row's agent reports."""
+        """Record the start or end of a turn, based on the state that an agent reports."""
         if row.phase is not RowPhase.READY:
             return
         in_this_run = row.id in self._turns and self._turns[row.id][0] == row.run
@@ -49,16 +49,16 @@ class UnfinishedTurns:
             self.keep_only(self._turns.keys() - {row.id})
 
     def forget_interrupted_turn(self, row: Row | None) -> None:
-        """Forget a row's interrupted turn. A turn that is still running is kept."""
+        """Forget an agent's interrupted turn. A turn that is still running is kept."""
         if row and self.get_interrupted_turn_start(row):
             self.keep_only(self._turns.keys() - {row.id})
 
     def keep_only(self, row_ids: Collection[str]) -> None:
-        """Forget the turns of all rows except these."""
+        """Forget the turns of all agent terminals (rows) except these."""
         self._set_and_save({row: turn for row, turn in self._turns.items() if row in row_ids})
 
     def get_interrupted_turn_start(self, row: Row) -> float:
-        """Return the start time of the turn that was interrupted when the row's run ended; 0 if there is none."""
+        """Return the start time of the turn that was interrupted when the agent's process ended; 0 if there is none."""
         run, since = self._turns.get(row.id, ("", 0.0))
         return since if row.run and (run != row.run or row.phase in FINAL_PHASES) else 0.0
 

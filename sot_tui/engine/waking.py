@@ -1,10 +1,10 @@
-"""Wakes rows that have unread mail, by typing a fixed line and Enter into their terminals.
+"""Wakes agents that have unread mail, by typing a fixed line and Enter into their terminals (rows).
 
-Rows are checked every two seconds, and at once when mail arrives. The pure `wake.policy` and `wake.attempt` decide what
-may be typed, and when (WAK-01 to WAK-11). This module feeds them snapshots and carries out each step on the same screen
-that it was decided on. Mail is counted under the shared inbox lock, and again just before typing; a busy inbox waits
-for the next tick. Wake state is kept only in memory: after a restart, each row is checked once and gets at most an
-Enter. This is the only code that types on its own initiative, and it never types any other key.
+Terminals are checked every two seconds, and at once when mail arrives. The pure `wake.policy` and `wake.attempt` decide
+what may be typed, and when (WAK-01 to WAK-11). This module feeds them snapshots and carries out each step on the same
+screen that it was decided on. Mail is counted under the shared inbox lock, and again just before typing; a busy inbox
+waits for the next check. Wake state is kept only in memory: after a restart, each terminal is checked once and gets at
+most an Enter. This is the only code that types on its own initiative, and it never types any other key.
 """
 
 from __future__ import annotations
@@ -71,14 +71,14 @@ SPANS_KEPT = 200
 
 
 class WokenLineRange(NamedTuple):
-    """The range of inbox lines that one wake was typed for."""
+    """The range of inbox lines (messages) for which an agent was woken once."""
 
     first: int
     last: int
 
 
 class WakeService:
-    """The service that wakes this daemon's rows when they have unread mail."""
+    """The service that wakes this daemon's agents when they have unread mail."""
 
     def __init__(
         self,
@@ -93,9 +93,9 @@ class WakeService:
     ) -> None:
         """Set up the service without starting it.
 
-        `blocking` runs disk work in threads, `log` logs a line, and `on_reasons` receives the reasons why rows are not
-        woken. `get_notifiable` returns the sessions that can also be notified another way, for which a batch of mail
-        must be claimed first.
+        `blocking` runs disk work in threads, `log` logs a line, and `on_reasons` receives the reasons why agents are
+        not woken. `get_notifiable` returns the sessions that can also be notified another way, for which a batch of
+        mail must be claimed first.
         """
         self._get_notifiable = get_notifiable
         self._home, self._environ, self._rows = home, environ, rows
@@ -119,7 +119,7 @@ class WakeService:
     # -- lifecycle -----------------------------------------------------------------------------------------------------
 
     async def run(self, hint: asyncio.Event, mark_healthy: Callable[[], None]) -> None:
-        """Check the rows until cancelled. `hint` is set when mail may have arrived."""
+        """Check the agents for unread mail until cancelled. `hint` is set when mail may have arrived."""
         try:
             while True:
                 self.check_all_rows(
@@ -142,7 +142,7 @@ class WakeService:
         return {handle: inbox.mailbox_fingerprint(self._home, handle) for handle in handles}
 
     def check_all_rows(self, signatures: Mapping[str, object]) -> None:
-        """Start a check of each row that has none running, unless `signatures` show its mailbox is still empty."""
+        """Start a mail check for each agent, unless one is running or `signatures` show that no mail has arrived."""
         claimed: dict[str, list[Row]] = {}
         for row in self._rows.list_rows():
             handle = self._rows.row_handle(row)
@@ -167,7 +167,7 @@ class WakeService:
                 self._empty.pop(stale_handle, None)
 
     def was_woken_for(self, message: InboxMessage) -> YesNoUnknown:
-        """Return whether a wake was typed for a message. Wakes by an earlier daemon are unknown."""
+        """Return whether an agent was woken for this message. Wakes by an earlier daemon are unknown."""
         spans = self._spans.get(message.inbox, [])
         if any(span.first <= message.line <= span.last for span in spans):
             return YesNoUnknown.YES
@@ -235,7 +235,7 @@ class WakeService:
         self._set_unwoken_reason(handle, reason if counted.unread else "")
 
     def _find_session_to_claim(self, handle: str, counted: UnreadCount) -> str:
-        """Return the handle's session id if it has new mail that another channel could also announce; otherwise ""."""
+        """Return an agent's session id if it has new mail that another channel could also announce; otherwise ""."""
         last_wake = self._last_wakes.get(handle)
         is_new = counted.unread and (
             last_wake is None or (counted.newest > last_wake.newest and not last_wake.enter_pending)
@@ -244,7 +244,7 @@ class WakeService:
         return session.id if session else ""
 
     def _why_not_wakeable(self, claimants: list[Row]) -> str:
-        """Return why a handle with unread mail cannot be woken at all; empty if it can."""
+        """Return why an agent with unread mail cannot be woken at all; empty if it can."""
         if len(claimants) > 1:
             return HANDLE_CONFLICT
         row = claimants[0]
@@ -281,7 +281,7 @@ class WakeService:
     async def _type_wake_line(
         self, row: Row, handle: str, typist: WakeAttempt, snapshot: TerminalSnapshot, counted: UnreadCount
     ) -> WokenLineRange | None:
-        """Type the wake line if the mail is still unread. Return the inbox lines that it covers, or None if skipped."""
+        """Type the line that wakes an agent, if its mail is still unread. Return the inbox lines covered, or None."""
         recounted = await self._blocking(partial(inbox.count_unread, self._home, handle))
         facts = await self._blocking(partial(self._read_row_facts, row, handle))
         if not isinstance(recounted, inbox.UnreadCount) or not recounted.unread or isinstance(facts, str):
@@ -324,7 +324,7 @@ class WakeService:
         self._log(f"agent '{row.slug}': woke @{handle}, {counted.unread} unread", True)
 
     def _finish_attempt(self, handle: str, typist: WakeAttempt, reason: str) -> str:
-        """Save the state that an attempt ended in, and return `reason` unchanged."""
+        """Save the state that a wake attempt ended in, and return `reason` unchanged."""
         self._idle_periods[handle] = typist.rest
         last_wake = self._last_wakes.get(handle)
         if last_wake is not None and typist.enter_pending and not last_wake.enter_pending:
@@ -338,7 +338,7 @@ class WakeService:
     # -- facts about a row ---------------------------------------------------------------------------------------------
 
     def _read_row_facts(self, row: Row, handle: str) -> RowWakeContext | str:
-        """Return the row's facts from the registry and the agent's settings, or an error message."""
+        """Read what the wake policy needs from the registry and the agent's settings, or return an error message."""
         contents = registry.read(self._home)
         if not isinstance(contents, Registry):
             return "the registry could not be read"
@@ -357,7 +357,7 @@ class WakeService:
         )
 
     def _is_vim_configured(self, row: Row) -> bool:
-        """Return whether any settings file that the row's agent reads enables vim mode."""
+        """Return whether any settings file that the agent reads enables vim mode."""
         home = self._environ.get("HOME", "")
         config_dir = launch.account_folder(self._environ, row.account) if row.account else ""
         config_dir = config_dir or self._environ.get("CLAUDE_CONFIG_DIR", "")
@@ -391,7 +391,7 @@ class WakeService:
     def _file_enables_vim(self, path: str) -> bool:
         """Return whether a settings file enables vim mode.
 
-        An unreadable file counts as no. The screen check between the line and Enter is then the safeguard.
+        An unreadable file counts as no. The screen is still checked after typing and before Enter is pressed.
         """
         try:
             return _SETS_VIM.search(self._home.disk.read_up_to(path, SETTINGS_LIMIT)) is not None
@@ -401,7 +401,7 @@ class WakeService:
     # -- reporting -----------------------------------------------------------------------------------------------------
 
     def _set_unwoken_reason(self, handle: str, reason: str) -> None:
-        """Record why a handle is not woken; "" clears it. A reason that lasts a minute is logged once."""
+        """Record why an agent is not woken; "" clears it. A reason that lasts a minute is logged once."""
         previous = self._reasons.get(handle)
         now = self._home.clock.now()
         if not reason:
@@ -419,7 +419,7 @@ class WakeService:
             self._log(f"@{handle} has unread mail and was not woken for {LOG_AFTER_SECS:g} s: {reason}", False)
 
     async def _save_unwoken_reasons(self) -> None:
-        """Save the reasons for not waking rows to disk, for commands that run without this daemon."""
+        """Save the reasons for not waking agents to disk, for commands that run without this daemon."""
         now = self._monotonic_now()
         if self._reasons == self._last_saved[0] and now - self._last_saved[1] < wake_reasons.REWRITE_SECS:
             return

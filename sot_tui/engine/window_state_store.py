@@ -44,7 +44,7 @@ _EDITOR_FILE_NAME = "message.txt"
 
 
 class WindowStateStore:
-    """The stored window state for one comm home. Methods block, and may be called from any thread."""
+    """Stores drafts, opened-message marks and editor files. Methods block, and may be called from any thread."""
 
     def __init__(self, home: CommHome, own_state: str) -> None:
         self._home = home
@@ -60,7 +60,7 @@ class WindowStateStore:
         """If set, nothing is written, not even for cleanup."""
 
     def migrate_from_old_paths(self) -> None:
-        """Move in the drafts and opened marks stored under this comm home's earlier paths.
+        """Move drafts and opened-message marks here from where they were stored before the comm home moved.
 
         Raises OSError, in which case the remaining files stay where they are.
         """
@@ -108,12 +108,12 @@ class WindowStateStore:
     # -- messages to the user that were listed but not opened ----------------------------------------------------------
 
     def get_unopened(self, handle: str) -> tuple[UnopenedMessage, ...]:
-        """Return the messages to a handle that were listed but not opened, in inbox order."""
+        """Return the messages to an address (handle) that were listed but not opened, in inbox order."""
         with self._lock:
             return tuple(self._load_unopened().get(handle, {}).values())
 
     def get_all_unopened(self) -> dict[str, tuple[UnopenedMessage, ...]]:
-        """Return the listed but unopened messages of every handle that has any."""
+        """Return the listed but unopened messages of every address (handle) that has any."""
         with self._lock:
             return {handle: tuple(messages.values()) for handle, messages in self._load_unopened().items()}
 
@@ -129,14 +129,14 @@ class WindowStateStore:
             return self._update_unopened(handle, added, ())
 
     def remove_unopened(self, handle: str, removed: Iterable[UnopenedMessage]) -> str:
-        """Forget unopened messages that have left the inbox, or that the cursor has not passed after all."""
+        """Forget unopened messages that have left the inbox, or that the inbox still counts as unread."""
         with self._lock:
             return self._update_unopened(handle, (), removed)
 
     def _update_unopened(
         self, handle: str, added: Iterable[UnopenedMessage], removed: Iterable[UnopenedMessage]
     ) -> str:
-        """Update and save a handle's unopened messages. The change is kept in memory even if saving fails."""
+        """Update and save an address's unopened messages. The change is kept in memory even if saving fails."""
         by_handle = self._load_unopened()
         previous = by_handle.get(handle, {})
         updated = previous | {(message.line, message.mark): message for message in added}
@@ -211,7 +211,7 @@ class WindowStateStore:
         return SavedDraftList(tuple(sorted(loaded, key=lambda draft: (draft.at, draft.slot))), tuple(errors))
 
     def save_draft(self, draft: SavedDraft) -> str:
-        """Save a draft, replacing the one in its slot. Return the error, if any."""
+        """Save a draft, replacing any earlier draft with the same key (slot). Return the error, if any."""
         if len(draft.text) > DRAFT_CHARS:
             return f"this draft is not kept: it is longer than {DRAFT_CHARS} characters"
         try:
@@ -222,7 +222,7 @@ class WindowStateStore:
         return ""
 
     def delete_draft(self, slot: str) -> str:
-        """Delete the draft in a slot. Return the error, if any."""
+        """Delete the draft with this key (slot). Return the error, if any."""
         try:
             JsonFile(self._disk, self._draft_path(slot)).refuse_if_newer()
             self._disk.unlink(self._draft_path(slot))
@@ -347,7 +347,7 @@ class WindowStateStore:
 
 
 def _hash_home_path(home: CommHome) -> str:
-    """Return the folder name for a comm home: a hash of its real path, so that symlinks to it share the folder."""
+    """Return a state folder's name: a hash of the comm home's real path, so that symlinks to it share the folder."""
     return _short_hash(home.disk.real_path(home.path))
 
 

@@ -1,4 +1,4 @@
-"""Handlers of the commands that answer a need, mark it as seen or snooze it, and of away mode."""
+"""Handlers for the commands that answer or snooze a waiting agent, mark a turn as seen, or set away mode."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 @handles(needs.AnswerNeed, log=EventTopic.ANSWER)
 async def _answer_need(context: CommandContext, command: needs.AnswerNeed) -> CommandOutcome:
-    """Answer a need by id. Look among pending requests first, then mailed questions, then on-screen dialogs."""
+    """Answer an agent's request by id. Search pending requests, then mailed questions, then on-screen dialogs."""
     core = context.core
     return (
         await context.running.requests.answer(command)
@@ -62,7 +62,7 @@ async def _set_away(context: CommandContext, command: needs.SetAway) -> CommandO
 
 @handles(needs.MarkTurnSeen, log=EventTopic.DONE)
 async def _mark_seen(context: CommandContext, command: needs.MarkTurnSeen) -> CommandOutcome:
-    """Clear a finished turn wherever it is recorded: another machine, our marks, a row's terminal or the registry."""
+    """Mark a finished turn as seen wherever it is recorded: on another machine, locally, or in the registry."""
     core, key = context.core, command.handle
     fleet, rows = core.fleet, context.running.rows()
     if rules.is_done_on_other_machine(fleet, key):
@@ -118,7 +118,7 @@ async def _snooze(context: CommandContext, command: needs.SnoozeNeed) -> Command
 
 
 def _may_be_snoozed(fleet: Fleet, handle: str) -> bool:
-    """Return whether a snooze mark may still apply. That is unknown until the agent's mail has been counted."""
+    """Return whether an agent's snooze may still apply. That is unknown until its mail has been counted."""
     agent = rules.find_agent(fleet, handle)
     if agent is None:
         return False

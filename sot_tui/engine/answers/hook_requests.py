@@ -1,7 +1,8 @@
-"""Tracks a hook's request: answerable while the hook waits, and listed until its dialog closes.
+"""Tracks the questions and permission requests that agents send through their hooks.
 
-Claude Code shows an MCP form, or a background sub-agent's dialog, only after the hook has exited. Such a hook is
-released at once, and its request stays listed without answer options.
+A request can be answered while the hook waits, and is listed until its dialog closes. Claude Code shows an MCP form, or
+a background sub-agent's dialog, only after the hook has exited. Such a hook is released at once, and its request stays
+listed without answer options.
 """
 
 from __future__ import annotations
@@ -165,7 +166,10 @@ class _HookRequest:
         core, waiting = self._core, self._pending
 
         def should_release() -> bool:
-            """A hook that hides the dialog may wait only while the user is away and can answer from here."""
+            """Return whether to let the hook exit.
+
+            One that hides the dialog waits only while the user is away and can answer.
+            """
             return self._message.is_true("hidden") and not (core.fleet.away and self.has_answers)
 
         if should_release() or waiting.id in core.fleet.requests:
@@ -189,7 +193,7 @@ class _HookRequest:
             await cancel_and_wait(listening)
 
     async def list_until_settled(self, writer: asyncio.StreamWriter) -> None:
-        """Release the hook, and list the request without answers while its dialog is open in the terminal."""
+        """Let the hook exit, and list the request as unanswerable while its dialog is open in the terminal."""
         writer.write(b"\n")
         clock, offered = self._core.home.clock, self._pending
         deadline = clock.monotonic() + APPEAR_SECS

@@ -149,7 +149,7 @@ class MailNoticeService:
         return count if announced_mail.has_unannounced_mail(self._home, session.id, count) else None
 
     async def _send_notice(self, session: Session, count: inbox.UnreadCount) -> str:
-        """Notify a session through its mail channel and return a description for the log. Raises OSError."""
+        """Tell an agent session that it has new mail, and return a description for the log. Raises OSError."""
         if session.door == BY_SIGNAL_FILE:
             await self._blocking(mail_signals.get_signal_file(self._home, self._core.environ, session.id).notify)
             return "told it through its hook"

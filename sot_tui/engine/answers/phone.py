@@ -139,7 +139,7 @@ class PhoneButtonService:
         return waiting
 
     async def _read_screens(self) -> None:
-        """Read each dialog that has no answer channel, once and only after a delay: reading may resize its terminal."""
+        """Read the dialogs that only keystrokes can answer, once and after a delay: reading may resize the terminal."""
         fleet, now = self._core.fleet, self._home.clock.monotonic()
         shown: dict[tuple[object, ...], AgentRequest] = {}
         for row in fleet.rows.values():
@@ -161,7 +161,7 @@ class PhoneButtonService:
                 self._dialogs[key] = AgentRequest(by_session.get(request.session, request), agent)
 
     def _seconds_until_push(self, need: AgentRequest, tapped: bool) -> float | None:
-        """Return the seconds until a need should be pushed, or None if it should not be."""
+        """Return the seconds until an agent's request should be pushed to the phone, or None if it should not be."""
         (request, agent), fleet, now = need, self._core.fleet, self._home.clock.now()
         if rules.is_snoozed(fleet, agent):
             return None
@@ -341,7 +341,7 @@ class PhoneButtonService:
         self._changed.set()
 
     async def _is_button_still_valid(self, need: AgentRequest, offer: ButtonOffer, number: int) -> bool:
-        """Return whether a new push would still have this button: a symlink or the allow-list may have changed."""
+        """Return whether a tapped button would still be offered now: a symlink or the allow-list may have changed."""
         compose = partial(
             self._compose_push, need, self._make_envelope(offer.title, offer.tag), confirming=offer.confirms
         )
@@ -351,7 +351,7 @@ class PhoneButtonService:
 async def run_phone_buttons(
     core: EngineCore, run_command: EngineCommandRunner, pusher: PushService, mark_healthy: Callable[[], None]
 ) -> None:
-    """Run the phone button service until its setup changes. If it fails, plain pushes take over."""
+    """Run the phone button service until its setup changes. If it fails, pushes are sent without buttons."""
 
     def on_healthy() -> None:
         pusher.buttons_fail = False

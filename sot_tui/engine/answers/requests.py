@@ -1,4 +1,4 @@
-"""The pending requests of all answer channels. Each accepts one answer, sent back over its own channel."""
+"""Agents' requests that await the user's answer. Each accepts one answer, sent back the way it came."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ class PendingRequest:
 
     @property
     def request(self) -> Request:
-        """This request as the immutable value that is published in the fleet."""
+        """This request as the immutable value that the dashboard displays."""
         form = self.shown_form
         return Request(
             self.id, self.session, self.door, self.since, form.kind,
@@ -78,7 +78,7 @@ def _reveal_invisible(text: str) -> str:
 
 
 class PendingRequests:
-    """The engine's pending requests. Publishes them in the fleet and routes answers to them."""
+    """Holds agents' pending requests, publishes them to the dashboard, and routes answers to them."""
 
     def __init__(self, core: EngineCore) -> None:
         self._core = core

@@ -1,4 +1,4 @@
-"""The fallback answer channel: reads a dialog from a row's screen and answers it with keystrokes."""
+"""The fallback way to answer an agent: reads a dialog from its screen and answers it with keystrokes."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 async def read_screen_requests(
     dialogs: TerminalDialogs, rows: RowManager, fleet: Fleet, now: float
 ) -> dict[str, Request]:
-    """Return a request for each on-screen dialog that can be read in full, keyed by handle.
+    """Return a request for each on-screen dialog that can be read in full, keyed by agent address.
 
     The id depends on the dialog's exact text and on when it opened.
     """

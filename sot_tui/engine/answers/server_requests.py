@@ -32,7 +32,7 @@ class CodexServerRequests:
         """Keyed by `id()` of the unhashable `CodexRequest`. Each entry's `send` keeps that object alive."""
 
     def update(self, open_requests: Sequence[tuple[CodexClient, CodexRequest]]) -> None:
-        """Add and remove pending requests to match the result of a scan."""
+        """Add and remove pending requests to match those that the Codex servers have open."""
         for settled in self._pending.keys() - {id(server_request) for _, server_request in open_requests}:
             self._requests.remove(self._pending.pop(settled))
         for server, server_request in open_requests:

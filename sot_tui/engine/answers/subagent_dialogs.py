@@ -1,6 +1,7 @@
-"""Closes the dialog of a Codex sub-agent in one of our terminals after its request was answered through the server.
+"""Closes a Codex sub-agent's dialog after its request was answered through the Codex server.
 
-Codex leaves it open, so it would be listed as a need again. The server ignores the No with which it is closed.
+Codex leaves the dialog open, so the agent would again be listed as waiting for the user. It is closed by choosing No,
+which the server ignores. This works only in our own terminals.
 """
 
 from __future__ import annotations

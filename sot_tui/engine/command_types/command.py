@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 
 class AccessLevel(Enum):
-    """Which callers may run a command, and whether it needs the engine that hosts."""
+    """Which callers may run a command, and whether a read-only engine must refuse it."""
 
     READS = "reads"
     """Changes nothing, so it also runs in a read-only dashboard."""

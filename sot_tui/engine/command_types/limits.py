@@ -31,7 +31,7 @@ class ChangeAccount(
     access=USER_ONLY,
     if_refused="nothing was changed",
 ):
-    """Restart a row under another account, in the same conversation."""
+    """Restart an agent under another account, in the same conversation."""
 
     row: str
     account: str

@@ -26,7 +26,7 @@ class InspectRegistryLock(Command[LockState], name="look_at_lock", access=READS)
 
 @frozen
 class AllLockStates(CommandResult):
-    """The state of every lock in the comm home."""
+    """The state of the registry lock and of every inbox lock."""
 
     registry: LockState
     markers: ReclaimMarkers
@@ -35,7 +35,7 @@ class AllLockStates(CommandResult):
 
 @frozen
 class InspectAllLocks(Command[AllLockStates], name="look_at_locks", access=READS):
-    """Inspect the registry lock, its reclaim markers and the inbox locks without taking any."""
+    """Inspect the registry lock, the marker files left by clearing it, and the inbox locks, without taking any."""
 
 
 @frozen

@@ -13,7 +13,7 @@ from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 @frozen
 class SendMessage(Command[CommandOutcome], name="send", access=WRITES, if_refused="nothing was sent"):
-    """Send a message as the operator. The outcome's text is the protocol's result line."""
+    """Send a message from the user's own address. The outcome's text is the protocol's result line."""
 
     to: str
     text: str
@@ -23,12 +23,12 @@ class SendMessage(Command[CommandOutcome], name="send", access=WRITES, if_refuse
         return bool(re.search(r"\[(question|answer) [0-9a-f]{8}", self.text))
 
     def failed(self, reason: str) -> CommandOutcome:
-        """Return the protocol's FAILED line."""
+        """Return a failure result whose text is the mail protocol's `FAILED ...` line."""
         return CommandOutcome.failure(f"FAILED -> @{self.to}: {reason}")
 
 
 class MessageKind(Enum):
-    """How an inbox line relates to the inbox's handle (FRM-11, FRM-12)."""
+    """How a line in an inbox relates to the inbox's owner (FRM-11, FRM-12)."""
 
     DIRECTED = "to you"
     BROADCAST = "to all"
@@ -107,7 +107,10 @@ class MessagePage(CommandResult):
 
 @frozen
 class ReadInbox(Command[MessagePage], name="open_mail", access=READS):
-    """Read an inbox. A peek moves no cursor. A poll, only of the operator's own inbox, also identifies its batch."""
+    """Read an inbox, without marking anything as read.
+
+    A poll, allowed only on the user's own inbox, also identifies the batch of messages for `AdvanceCursor`.
+    """
 
     handle: str
     newest: int = 500
@@ -140,7 +143,7 @@ class ReadMessage(Command[MessageBody], name="read_letter", access=READS):
 
 @frozen
 class MarkMessageOpened(Command[CommandOutcome], name="mark_opened", access=WRITES):
-    """Record under the state root that the user has opened this message."""
+    """Record in sot-tui's state directory that the user has opened this message."""
 
     letter: InboxMessage
 
@@ -179,7 +182,7 @@ class MailSearchResult(CommandResult):
 
 @frozen
 class SearchMail(Command[MailSearchResult], name="search", access=READS):
-    """Run one step of a search through all inboxes; continue from `MailSearchResult.next`. No cursor moves."""
+    """Run one step of a search through all inboxes; continue from `MailSearchResult.next`. Nothing is marked read."""
 
     words: tuple[str, ...] = ()
     """Each must occur in the message, its sender, recipient or project, in any case."""
@@ -205,20 +208,20 @@ class BroadcastResult(CommandResult):
 
 @frozen
 class SendBroadcast(Command[BroadcastResult], name="broadcast", access=WRITES, if_refused="nothing was sent"):
-    """Send a copy of a message to every other handle, as the operator."""
+    """Send a copy of a message from the user to every other address."""
 
     text: str
     only: tuple[str, ...] = ()
     """The handles that an earlier attempt did not reach; empty means all."""
 
     def failed(self, reason: str) -> BroadcastResult:
-        """Return the protocol's FAILED line, and keep the recipients for a retry."""
+        """Return a failure result with the mail protocol's `FAILED ...` line, and keep the recipients for a retry."""
         return BroadcastResult(good=False, sentence=f"FAILED -> --broadcast: {reason}", left=self.only)
 
 
 @frozen
 class SavedDraft:
-    """An unsent message, as stored under the state root."""
+    """An unsent message, as stored in sot-tui's state directory."""
 
     slot: str
     """Identifies the draft; a slot holds at most one."""
@@ -256,7 +259,7 @@ class LoadDrafts(Command[SavedDraftList], name="load_drafts", access=READS):
 
 @frozen
 class SaveDraft(Command[CommandOutcome], name="keep_draft", access=WRITES):
-    """Save a draft, replacing the one in its slot."""
+    """Save a draft, replacing any earlier draft with the same key (slot)."""
 
     draft: SavedDraft
 
@@ -292,7 +295,7 @@ class CollectEditorFile(Command[MessageBody], name="take_up", access=WRITES, if_
 
 @frozen
 class AdvanceCursor(Command[CommandOutcome], name="listed", access=WRITES):
-    """Move the inbox cursor past a polled batch, once all of the batch is on screen.
+    """Mark a fetched batch of messages as read by moving the inbox cursor, once all of them are on screen.
 
     The new cursor is computed from the batch's own bytes.
     """

@@ -24,7 +24,7 @@ class MarkTurnSeen(Command[CommandOutcome], name="clear_done", access=WRITES):
 
 @frozen
 class SnoozeNeed(Command[CommandOutcome], name="set_aside", access=WRITES):
-    """Snooze an agent's need until something about it changes, or end the snooze."""
+    """Snooze an agent that is waiting for the user until its situation changes, or end the snooze."""
 
     handle: str
     aside: bool = True
@@ -32,14 +32,14 @@ class SnoozeNeed(Command[CommandOutcome], name="set_aside", access=WRITES):
 
 @frozen
 class RemoveStaleHandle(Command[CommandOutcome], name="leave", access=WRITES):
-    """Remove the registry entry of a stale handle. The result message is the same as the `leave` verb's."""
+    """Remove a stale address (handle) from the registry. The result message matches the `leave` command's."""
 
     handle: str
 
 
 @frozen
 class RowDialog(ResultWithError):
-    """The dialog that a row's agent shows."""
+    """The dialog that an agent shows in its terminal (row)."""
 
     lines: tuple[str, ...] = ()
     """The dialog's text, without its border; empty if no dialog was recognised."""
@@ -57,21 +57,21 @@ class RowDialog(ResultWithError):
 
 @frozen
 class ReadWholeDialog(Command[RowDialog], name="read_whole_dialog", access=READS):
-    """Return the full text of a truncated dialog, by briefly making the row's terminal taller."""
+    """Return the full text of a truncated dialog, by briefly making the agent's terminal taller."""
 
     row: str
 
 
 @frozen
 class ReadDialog(Command[RowDialog], name="read_dialog", access=READS):
-    """Return the dialog on a row's screen."""
+    """Return the dialog on an agent's screen."""
 
     row: str
 
 
 @frozen
 class AnswerDialog(Command[CommandOutcome], name="answer_dialog", access=USER_ONLY, if_refused="nothing was changed"):
-    """Answer a row's dialog, provided that its screen still shows exactly what the user saw."""
+    """Answer an agent's dialog, provided that its screen still shows exactly what the user saw."""
 
     row: str
     key: str
@@ -100,7 +100,7 @@ class KeyOnlyDialogs(CommandResult):
 
 @frozen
 class ReadKeyOnlyDialogs(Command[KeyOnlyDialogs], name="read_screens", access=READS):
-    """Read the dialogs of blocked rows that have no request open through a hook or a server."""
+    """Read the on-screen dialogs of blocked agents that cannot be answered through a hook or a server."""
 
 
 @frozen

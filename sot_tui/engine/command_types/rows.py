@@ -1,4 +1,4 @@
-"""Commands that start, end and inspect rows."""
+"""Commands that start, end and inspect agent terminals (rows)."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class UsesCallerEnvironment:
 class CreateRow(
     UsesCallerEnvironment, Command[StartRowResult], name="create_row", access=WRITES, if_refused="nothing was started"
 ):
-    """Create a row for the project in a folder, and start its agent."""
+    """Create a terminal (row) for the project in a folder, and start an agent in it."""
 
     label: str
     """Defaults to the repository's name if empty."""
@@ -80,7 +80,7 @@ class OpenShell(
 
 @frozen
 class EndRow(Command[CommandOutcome], name="end_row", access=WRITES, if_refused="nothing was changed"):
-    """Stop a row's process, and keep the row or remove it."""
+    """Stop the process in an agent terminal (row), and keep the terminal listed or remove it."""
 
     row: str
     remove: bool
@@ -90,7 +90,7 @@ class EndRow(Command[CommandOutcome], name="end_row", access=WRITES, if_refused=
 class ResumeRow(
     UsesCallerEnvironment, Command[CommandOutcome], name="resume_row", access=WRITES, if_refused="nothing was changed"
 ):
-    """Restart the agent of an ended row, in the same conversation."""
+    """Restart a stopped agent in its terminal (row), in the same conversation."""
 
     row: str
     size: tuple[int, int] | None = None
@@ -152,7 +152,7 @@ FOLDERS_LIMIT = 50
 
 @frozen
 class RemoteScreen(ResultWithError):
-    """The screen of a row on another machine, as that machine's daemon reports it."""
+    """The screen of an agent on another machine, as that machine's daemon reports it."""
 
     lines: tuple[str, ...] = ()
     """Untrusted text."""
@@ -162,7 +162,7 @@ class RemoteScreen(ResultWithError):
 
 @frozen
 class ReadRemoteScreen(Command[RemoteScreen], name="look_elsewhere", access=READS):
-    """Fetch the screen of a handle's row from another machine."""
+    """Fetch an agent's screen from another machine."""
 
     handle: str
     viewed: bool

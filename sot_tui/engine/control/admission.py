@@ -67,7 +67,7 @@ class HandshakeRejection:
 
 
 class HandshakeValidator:
-    """Checks each client's hello against this daemon's protocol version, host and comm home."""
+    """Checks a client's first message (hello) against this daemon's protocol version, host and comm home."""
 
     def __init__(self, version: str, host: str, comm_home: str) -> None:
         self._version, self._host = version, host
@@ -103,7 +103,7 @@ class HandshakeValidator:
         )
 
     def _check_comm_home(self, hello: ClientHello) -> HandshakeRejection | None:
-        """Reject a client on this machine that uses another comm home. Other machines have their own."""
+        """Reject a client on this machine that uses another mail folder (comm home). Other machines have their own."""
         if not hello.comm_home or hello.comm_home == self._comm_home or hello.host.lower() != self._host.lower():
             return None
         return HandshakeRejection(
@@ -123,7 +123,7 @@ def _check_dashboard_version(hello: ClientHello) -> HandshakeRejection | None:
 
 
 def parse_hello(frame: DaemonFrame) -> ClientHello | HandshakeRejection:
-    """Parse a hello frame. Any other frame, or a hello with a blob, is rejected as unauthenticated."""
+    """Parse a client's first frame (hello). Any other frame, or one with raw bytes, is rejected as unauthenticated."""
     if frame.kind != "req" or frame.op != "hello":
         return _reject_unauthenticated("the first frame has to be a hello")
     if not isinstance(frame.payload, dict):
@@ -151,7 +151,7 @@ def parse_hello(frame: DaemonFrame) -> ClientHello | HandshakeRejection:
 
 
 class _InvalidHelloField(Exception):
-    """A field of a hello has the wrong type or size."""
+    """A field of a client's first message (hello) has the wrong type or size."""
 
 
 def _check_identity(hello: ClientHello) -> HandshakeRejection | None:

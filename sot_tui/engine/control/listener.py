@@ -73,7 +73,7 @@ def probe_socket(home: CommHome, path: str) -> ControlSocketState:
 
 
 def listen(home: CommHome, path: str) -> ControlSocketListener:
-    """Bind and listen at a path; raises RefusedError on failure. The caller must hold the state root's lock."""
+    """Bind and listen at a path; raises RefusedError on failure. The caller must hold the daemon lock."""
     folder = os.path.dirname(path)
     for parent in (os.path.dirname(folder), folder) if _is_default_location(path) else (folder,):
         _make_private_folder(home, parent)

@@ -99,7 +99,7 @@ class ControlServerConfig:
 
 
 class ControlServer:
-    """Serves one daemon's control socket. Implements the `ConnectionRoster` protocol for the ops."""
+    """Serves one daemon's control socket. Request handlers use it through the `ConnectionRoster` protocol."""
 
     def __init__(  # noqa: PLR0913  (dependencies, and overrides for tests)
         self,
@@ -219,7 +219,7 @@ class ControlServer:
         await asyncio.gather(*(connection.close() for connection in tuple(self._connections)), return_exceptions=True)
 
     def replace_rows(self, rows: RowOperations) -> None:
-        """Switch to a new row supervisor after the rows service has restarted."""
+        """Switch to a new supervisor of agent terminals (rows) after that service has restarted."""
         self._unsubscribe_rows()
         self._rows, self._op_context = rows, replace(self._op_context, rows=rows)
         self._unsubscribe_rows = rows.listen(self._publish_row_change)
@@ -272,7 +272,7 @@ class ControlServer:
         accepted.close()
 
     def _evict_connection(self, pid: int) -> bool:
-        """Close one connection of a process, other than `pid`, that holds too many. Return whether one was closed."""
+        """Close one connection of a process, other than `pid`, that has too many open. Return whether it did."""
         index = processes.choose_connection_to_evict([holder for holder, _ in self._connection_tasks.values()], pid)
         if index is None:
             return False
@@ -369,7 +369,7 @@ class ControlServer:
         await connection.flush()
 
     def _admit_client(self, connection: PeerConnection, hello: ClientHello, first: DaemonFrame) -> None:
-        """Answer the hello, replay the events that the peer missed, and subscribe it to new ones."""
+        """Answer a client's handshake, replay the events that it missed, and subscribe it to new ones."""
         connection.hello = hello
         self._admitted[connection] = None
         self._has_clients.set()
@@ -381,7 +381,7 @@ class ControlServer:
             self._hub.add_link(connection)
 
     def _build_hello_response(self, first: DaemonFrame, *, pending: bool) -> bytes:
-        """Return the response to a hello. `pending` means that some missed events cannot be replayed."""
+        """Return the response to a client's handshake. `pending` means that some missed events cannot be replayed."""
         payload = {
             "session_id": self._session,
             "revision": self.revision,
@@ -407,7 +407,7 @@ class ControlServer:
         return missed if len(missed) == self.revision - hello.last_seen_revision else None
 
     async def _reject_handoff(self, connection: PeerConnection, first: DaemonFrame) -> None:
-        """Answer a `handoff` connection's request with an error, since none of its ops is implemented here."""
+        """Answer a client that connected in the `handoff` role with an error: its requests are not supported."""
         await connection.send(self._build_hello_response(first, pending=False))
         async with asyncio.timeout(HELLO_SECS):
             frame = await connection.read_frame()
@@ -502,7 +502,7 @@ class ControlServer:
             self.publish("workspace.changed", row_ops.build_change_event(action, row))
 
     async def get_link_status(self) -> LinkStatus:
-        """Return the status of this machine's link to its hub, and which machines are linked to this one."""
+        """Return the status of the link to the machine that relays messages (the hub), and of links to this machine."""
         linked = self._hub.linked_hosts()
         shown = tuple(sanitize(host, links.MAX_REASON_CHARS) for host in linked)
         return self._link()._replace(linked=shown, missing=await self._hub.missing_hosts(linked))
@@ -512,7 +512,7 @@ class ControlServer:
         self._on_window_count(sum(connection.window for connection in self._admitted))
 
     def notify_fleet_changed(self) -> None:
-        """Notify subscribed clients that the fleet has changed. Each is notified once, until it fetches again."""
+        """Tell subscribed clients that the agents' state has changed. Each is told once, until it fetches again."""
         for connection in tuple(self._admitted):
             if connection.wants_changes:
                 connection.wants_changes = False

@@ -1,4 +1,4 @@
-"""Deltas between two fleets, for windows in other processes.
+"""Differences between two snapshots of all agents (fleets), sent to windows in other processes.
 
 A fleet of a thousand agents takes half a megabyte, and most changes affect one agent. So a window gets the difference
 from the last fleet that it received, at first from an empty one. `apply_delta(old, compute_delta(old, new)) == new`

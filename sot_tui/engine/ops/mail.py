@@ -41,7 +41,7 @@ async def file_message(context: OpContext, request: OpRequest) -> OpReply:
 
 
 async def refuse_impersonation(context: OpContext, request: OpRequest, name: str) -> OpReply | None:
-    """Return a refusal if an agent session uses the user's handle, or a name that appears to start with it."""
+    """Return a refusal if an agent sends from the user's address, or from a name that appears to start with it."""
     pid, handle = request.peer.pid, "".join(re.findall(r"[a-z0-9._-]+", name[:200].lower())[:1])
     resembles_operator = handle.startswith(operators.PREFIX) or handle == context.client.fleet.operator.lower()
     if not (handle and resembles_operator) or pid in {0, context.home.procs.pid()}:
@@ -53,7 +53,7 @@ async def refuse_impersonation(context: OpContext, request: OpRequest, name: str
 
 
 def parse_file_request(payload: object) -> FilingRequest:
-    """Parse the payload of a `comm.file` request."""
+    """Parse the payload of a request to deliver a message (`comm.file`)."""
     return FilingRequest(
         get_string_field(payload, "from"),
         get_string_field(payload, "to"),

@@ -29,7 +29,7 @@ class BadPayload(Exception):
 
 
 class OpReply(NamedTuple):
-    """An op's response payload, with an optional event revision."""
+    """The response payload of a control socket request, with an optional event revision."""
 
     payload: Mapping[str, object]
     rev: int | None = None
@@ -40,12 +40,12 @@ def build_error_reply(code: str, message: str, **extra: object) -> OpReply:
 
 
 def build_row_error_reply(error: RowRefusal) -> OpReply:
-    """Convert a refusal from the row supervisor to an error reply."""
+    """Convert a refusal from the supervisor of agent terminals (rows) to an error reply."""
     return build_error_reply(error.code, error.sentence, **dict(error.extra))
 
 
 class TypedInputResult(Protocol):
-    """The result of typing bytes into a row's terminal."""
+    """The result of typing bytes into an agent's terminal."""
 
     @property
     def count(self) -> int:
@@ -57,47 +57,47 @@ class TypedInputResult(Protocol):
 
 
 class RowOperations(Protocol):
-    """The part of the row supervisor that the ops use."""
+    """The operations on agent terminals (rows) that control socket request handlers can use."""
 
     @property
     def has_started(self) -> bool:
-        """Return whether every row has been checked once since startup."""
+        """Return whether every agent terminal (row) has been checked once since startup."""
 
     def list_rows(self) -> tuple[Row, ...]:
-        """Return every row, sorted by slug."""
+        """Return every agent terminal (row), sorted by its short name (slug)."""
 
     def find(self, key: str) -> Row | None:
-        """Return the row with this id or slug."""
+        """Return the agent terminal (row) with this id or short name (slug)."""
 
     def row_handle(self, row: Row) -> str:
-        """Return a row's handle (docs/reference/socket.md)."""
+        """Return the address (handle) of an agent terminal (docs/reference/socket.md)."""
 
     def find_handle_holder(self, handle: str) -> str:
-        """Return the id of the row that holds a handle, or "" if none does."""
+        """Return the id of the agent terminal that has this address (handle), or "" if none does."""
 
     async def create(self, wanted: RowSpec) -> Row | RowRefusal:
-        """Create a row and start its agent."""
+        """Create a terminal (row) and start an agent in it."""
 
     async def destroy(self, key: str) -> object | RowRefusal:
-        """Stop a row's process and remove the row."""
+        """Stop an agent terminal's process and remove the terminal."""
 
     async def declare_handle(self, row_id: str, handle: str) -> RowRefusal | None:
-        """Assign a handle to a row, taking it from any other row."""
+        """Assign an address (handle) to an agent terminal, taking it from any other terminal."""
 
     async def mark_viewed(self, key: str) -> str:
-        """Mark a row's finished turn as seen. Return the row's id, or "" if there is no such row."""
+        """Mark an agent's finished turn as seen. Return its terminal's id, or "" if there is no such terminal."""
 
     async def resume(self, key: str) -> Row | RowRefusal:
-        """Restart a row's agent."""
+        """Restart the agent in a terminal (row)."""
 
     async def type(self, key: str, data: bytes, *, enter: bool) -> TypedInputResult | RowRefusal:
-        """Type bytes into a row's terminal and, with `enter`, press Enter once the screen stops changing."""
+        """Type bytes into an agent's terminal and, with `enter`, press Enter once the screen stops changing."""
 
     async def screen(self, key: str) -> TerminalSnapshot | RowRefusal:
-        """Return a snapshot of a row's terminal."""
+        """Return a snapshot of an agent's terminal screen."""
 
     def listen(self, changed: Callable[[str, Row], None]) -> Callable[[], None]:
-        """Call `changed` with the action and the row after each change. Return a function that unsubscribes."""
+        """Call `changed` with the action and the agent terminal after each change. Return an unsubscribe function."""
 
 
 class ConnectedClient(Protocol):
@@ -135,7 +135,7 @@ class ConnectionRoster(Protocol):
         """Return the names of recently disconnected clients, each with the seconds since it left."""
 
     def notify_fleet_changed(self) -> None:
-        """Notify subscribed clients that the fleet has changed."""
+        """Notify subscribed clients that the agents' state has changed."""
 
     def report_window_count(self) -> None:
         """Report the current number of connected windows to the engine."""
@@ -149,7 +149,7 @@ class ConnectionRoster(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class OpContext:
-    """The parts of the daemon that control socket ops can use."""
+    """The parts of the daemon that control socket request handlers can use."""
 
     home: CommHome
     environ: Mapping[str, str]

@@ -1,8 +1,8 @@
-"""Control socket ops that list, create, remove, view, read and type into rows, and assign their handles.
+"""Control socket requests that list, create, remove, read and type into agent terminals (rows).
 
-The row supervisor decides what is allowed; this module turns its results into replies (docs/reference/socket.md). Two
-inputs for one row are typed one after the other, never interleaved. When an agent session acts on a row, the log names
-it.
+They also assign addresses (handles) and mark a row as viewed. The row supervisor decides what is allowed; this module
+turns its results into replies (docs/reference/socket.md). Two inputs for one row are typed one after the other, never
+interleaved. When an agent session acts on a row, the log names it.
 """
 
 from __future__ import annotations
@@ -44,9 +44,9 @@ READY_POLL_SECS = 0.05
 
 
 async def assign_handle(context: OpContext, request: OpRequest) -> OpReply:
-    """Assign a handle to a row. For a process outside any row, only check that no row holds it.
+    """Assign an address (handle) to an agent terminal (row).
 
-    See docs/reference/socket.md.
+    For a process outside any row, only check that no row has that address. See docs/reference/socket.md.
     """
     row, handle = request.get_string("workspace_id", ""), request.get_string("handle")
     if row:
@@ -73,7 +73,7 @@ async def assign_handle(context: OpContext, request: OpRequest) -> OpReply:
 
 
 async def list_rows(context: OpContext, _request: OpRequest) -> OpReply:
-    """Return every row except side shells, with the state from its registry entry (docs/reference/socket.md)."""
+    """Return every agent terminal (row) with its registry state, but no plain shells (docs/reference/socket.md)."""
     read_result = await context.in_thread(lambda: registry.read(context.home))
     parsed = None if isinstance(read_result, registry.RegistryReadFailed) else read_result
     return OpReply(
@@ -82,7 +82,7 @@ async def list_rows(context: OpContext, _request: OpRequest) -> OpReply:
 
 
 async def create_row(context: OpContext, request: OpRequest) -> OpReply:
-    """Create a row and start its agent (docs/reference/socket.md)."""
+    """Create a terminal (row) and start an agent in it (docs/reference/socket.md)."""
     wanted = RowSpec(
         label=request.get_string("label"),
         root=request.get_string("project_root"),
@@ -127,7 +127,7 @@ def _parse_arguments(request: OpRequest) -> tuple[str, ...]:
 
 
 async def destroy_row(context: OpContext, request: OpRequest) -> OpReply:
-    """Stop a row's process, verify that it has ended, and remove the row (docs/reference/socket.md)."""
+    """Stop a terminal's process, verify that it has ended, and remove the terminal (docs/reference/socket.md)."""
     key = request.get_string("workspace_id")
     row = context.rows.find(key)
     if row is None:
@@ -142,7 +142,7 @@ async def destroy_row(context: OpContext, request: OpRequest) -> OpReply:
 
 
 async def activate_row(context: OpContext, request: OpRequest) -> OpReply:
-    """Handle the user viewing a row. Its `done` flag is cleared only if the request sets `read`.
+    """Record that the user views an agent terminal (row). Its `done` flag is cleared only if the request sets `read`.
 
     See docs/reference/socket.md.
     """
@@ -157,13 +157,13 @@ async def activate_row(context: OpContext, request: OpRequest) -> OpReply:
 
 
 class TypeInputOp:
-    """The op that types into a row. A lock per row keeps concurrent inputs from interleaving."""
+    """Handles requests to type into an agent terminal (row). A lock per terminal keeps inputs from interleaving."""
 
     def __init__(self) -> None:
         self._row_locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def __call__(self, context: OpContext, request: OpRequest) -> OpReply:
-        """Type bytes into a row, followed by Enter if requested (docs/reference/socket.md)."""
+        """Type bytes into an agent terminal, followed by Enter if requested (docs/reference/socket.md)."""
         key, enter = request.get_string("workspace_id"), request.get_bool("enter")
         row = context.rows.find(key)
         if row is None:
@@ -215,7 +215,7 @@ class TypeInputOp:
 
 
 async def read_row_screen(context: OpContext, request: OpRequest) -> OpReply:
-    """Return the text and cursor position of a row's terminal (docs/reference/socket.md)."""
+    """Return the text and cursor position of an agent terminal (docs/reference/socket.md)."""
     snapshot = await context.rows.screen(request.get_string("workspace_id"))
     if isinstance(snapshot, RowRefusal):
         return build_row_error_reply(snapshot)
@@ -233,7 +233,7 @@ def build_change_event(action: str, row: Row) -> dict[str, object]:
 
 
 async def _describe_calling_session(context: OpContext, request: OpRequest) -> str:
-    """Describe the calling agent session for the log, by its pid rather than its hello. Return "" for the user."""
+    """Describe the calling agent for the log, by its pid rather than the name it claims. Return "" for the user."""
     pid = request.peer.pid
     row_id, reason = await context.in_thread(
         lambda: (processes.find_row_id(pid), user_check.user_refusal_reason(context.home, context.environ, pid))
@@ -249,7 +249,7 @@ def _log_session_action(context: OpContext, author: str, action: str, row: Row) 
 
 
 async def _is_stopped(context: OpContext, row_id: str) -> bool:
-    """Return whether a row is stopped. Waits up to `READY_SECS` if the rows have not been checked since startup."""
+    """Return whether an agent terminal is stopped. Waits up to `READY_SECS` for the checks at daemon startup."""
     deadline = context.home.clock.monotonic() + READY_SECS
     while True:
         row = context.rows.find(row_id)
@@ -263,7 +263,7 @@ async def _is_stopped(context: OpContext, row_id: str) -> bool:
 
 
 async def _wait_until_ready(context: OpContext, row_id: str) -> None:
-    """Wait up to `READY_SECS` for a row to finish starting. The caller's next step reports a row that is not ready."""
+    """Wait up to `READY_SECS` for an agent terminal to start. The caller's next step reports one that has not."""
     deadline = context.home.clock.monotonic() + READY_SECS
     while context.home.clock.monotonic() < deadline:
         row = context.rows.find(row_id)

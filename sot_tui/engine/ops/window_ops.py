@@ -1,8 +1,8 @@
-"""The `tui.` ops of the control socket: reading the fleet, and running a command by its wire name.
+"""The `tui.` requests of the control socket: reading all agents' state (the fleet), and running commands.
 
-Any process may read the fleet. Commands run only for the user's own processes: one below an agent or a row's capsule,
-or whose ancestors cannot all be read, is refused (SUB-03, SUB-07). Our own windows get values as ASCII JSON text, in
-parts if it is long, so that a value of any content and length arrives unchanged.
+Any process may read the fleet. Commands run only for the user's own processes: one that descends from an agent or an
+agent terminal, or whose ancestors cannot all be read, is refused (SUB-03, SUB-07). Our own windows get values as ASCII
+JSON text, in parts if it is long, so that a value of any content and length arrives unchanged.
 
 See docs/reference/socket.md.
 """
@@ -46,7 +46,7 @@ PARTS_LIMIT = 8
 
 
 async def get_fleet(context: OpContext, request: OpRequest) -> OpReply:
-    """Return the fleet as `sot-tui list --json` prints it, and subscribe to its next change."""
+    """Return all agents' state as `sot-tui list --json` prints it, and subscribe the caller to the next change."""
     newest = context.client.fleet
     marks = await context.in_thread(MarksFile(context.home, context.environ).read)
     encoded = await context.in_thread(partial(as_json.serialize_fleet, newest, context.client.now(), marks))
@@ -55,12 +55,12 @@ async def get_fleet(context: OpContext, request: OpRequest) -> OpReply:
 
 
 async def get_rows(context: OpContext, _request: OpRequest) -> OpReply:
-    """Return the fleet's rows, for sot-tui's own command-line verbs."""
+    """Return the agent terminals (rows), for sot-tui's own command-line commands."""
     return OpReply({"rows": list(context.client.fleet.rows.values())})
 
 
 async def get_needs(context: OpContext, request: OpRequest) -> OpReply:
-    """Return the needs that the caller does not have yet, as many as fit in one reply."""
+    """Return what agents are waiting on the user for, except items the caller has; as many as fit in one reply."""
     terminal_dialogs = dict((await context.client.run_command(ReadKeyOnlyDialogs())).requests)
     have, batch, chars_left = as_list(request.as_dict().get("have")), list[object](), PART_CHARS
     for need in listed_needs(context.client.fleet, terminal_dialogs, context.client.now()):
@@ -84,7 +84,7 @@ async def get_user_reachability(context: OpContext, _request: OpRequest) -> OpRe
 
 
 def get_peer_origin(peer: ConnectedClient) -> CommandOrigin:
-    """Return a connection's origin, based on the pid that the kernel reports for it."""
+    """Return who is sending commands on a connection, based on the pid that the kernel reports for it."""
     return CommandOrigin(
         CommandChannel.WINDOW if peer.window else CommandChannel.SOCKET,
         peer.pid,
@@ -103,7 +103,7 @@ async def refuse_unless_user(context: OpContext, peer: ConnectedClient) -> OpRep
 
 
 def _subscribe_to_fleet(context: OpContext, peer: ConnectedClient, newest: Fleet) -> None:
-    """Subscribe the peer to the next change. If one has already happened, notify it right after the reply."""
+    """Subscribe a client to the next change of state. If one has already happened, notify it right after the reply."""
     peer.wants_changes = True
     if context.client.fleet.revision != newest.revision:
         asyncio.get_running_loop().call_soon(context.roster.notify_fleet_changed)
@@ -122,7 +122,7 @@ async def register_window(context: OpContext, request: OpRequest) -> OpReply:
 
 
 async def get_fleet_delta(context: OpContext, request: OpRequest) -> OpReply:
-    """Return the delta from the fleet that this connection last received; the first time, the whole fleet."""
+    """Return what has changed since this connection last fetched the agents' state; the first time, all of it."""
     newest, previous = context.client.fleet, request.peer.last_sent_fleet
     request.peer.last_sent_fleet = newest
     text = await context.in_thread(
@@ -166,7 +166,7 @@ async def run_command(context: OpContext, request: OpRequest) -> OpReply:
 
 
 async def _pause_writes(context: OpContext, peer: ConnectedClient, command: PauseRegistryWrites) -> CommandOutcome:
-    """Pause or resume the engine's writes for a window, which can end only its own pauses."""
+    """Pause or resume the engine's registry writes on behalf of a window, which can end only its own pauses."""
     if not command.rest and not peer.write_pauses:
         return CommandOutcome(good=True)
     peer.write_pauses += 1 if command.rest else -1

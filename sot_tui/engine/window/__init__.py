@@ -1,1 +1,1 @@
-"""How a window reaches an engine: its `Connection`, and the choice between hosting and being a client."""
+"""How a dashboard window reaches an engine: it either runs one itself or connects to another process."""

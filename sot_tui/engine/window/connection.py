@@ -37,10 +37,10 @@ class EngineTransport(Protocol):
 
     @property
     def fleet(self) -> Fleet:
-        """Return the newest fleet. This is the only member that the UI thread reads."""
+        """Return the newest snapshot of all agents. This is the only member that the UI thread reads."""
 
     def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
-        """Call `changed` after each visible change. Return the function that unsubscribes."""
+        """Call `changed` after each visible change to the agents' state. Return the function that unsubscribes."""
 
     async def run_command(self, command: Command[T]) -> T:
         """Run a command and return its result."""
@@ -87,7 +87,7 @@ class EngineConnection:
     # -- the UI thread -----------------------------------------------------------------------------------------------
 
     async def load_preview(self) -> bool:
-        """Before `start`: show the registry's handles, since the engine is slow to import. Return whether it did."""
+        """Show the registry's agents before `start`, since the engine is slow to import. Return whether it did."""
         if not self._readonly:
             home, environ = self._home, self._environ
             self._preview = await self._pool.run(
@@ -99,7 +99,7 @@ class EngineConnection:
         return self._preview is not None
 
     def start(self) -> asyncio.Future[None]:
-        """Start the engine thread if it does not run yet. Return `ended`."""
+        """Start the engine thread if it is not running yet. Return a future that completes when the engine stops."""
         if self.ended is None:
             self._thread.start()
             self.ended = self._submit_to_engine_thread(self._run_engine())
@@ -107,11 +107,14 @@ class EngineConnection:
         return self.ended
 
     async def wait_ready(self) -> None:
-        """Wait until there is an engine, or none will come."""
+        """Wait until an engine is available, or it is clear that none will be."""
         await self._submit_to_engine_thread(self._settled.wait())
 
     async def close(self) -> None:
-        """Disconnect, or stop the hosted engine and hand its work over. Raises the error that crashed it, if any."""
+        """Disconnect, or stop this process's engine and let another take over.
+
+        Raises the error that crashed it, if any.
+        """
         if self._closed:
             return
         self._closed = True
@@ -152,7 +155,7 @@ class EngineConnection:
         return await self._submit_to_engine_thread(self._send_command(command))
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
-        """Open a row's terminal. The viewer talks to the row's own process, so the engine is not involved."""
+        """Open a live view of an agent terminal (row). It talks to the terminal's own process, not to the engine."""
         await self.wait_ready()
         from sot_tui.engine.rows.open_terminal import open_row_terminal  # noqa: PLC0415  (loaded with the engine)
 
@@ -209,7 +212,7 @@ class EngineConnection:
             self._settled.set()
 
     def _set_transport(self, transport: EngineTransport | None) -> None:
-        """Send commands to `transport` from now on. With None they wait, and the last fleet stays on screen."""
+        """Send commands to `transport` from now on. With None they wait, and the last known state stays on screen."""
         self._unsubscribe()
         if transport is None:
             self._unsubscribe = lambda: None
@@ -221,7 +224,7 @@ class EngineConnection:
         self._settled.set()
 
     def _notify_ui(self) -> None:
-        """Queue at most one notification, so that nothing piles up while the UI loop is blocked."""
+        """Tell the UI loop that the state changed. At most one call is queued, so none pile up while it is blocked."""
         if not self._notified:
             self._notified = True
             with suppress(RuntimeError):  # the UI loop is closed

@@ -1,4 +1,4 @@
-"""Chooses a dashboard's role: it hosts the engine, is a client of the process that does, or only observes.
+"""Chooses a dashboard's role: run the engine (host), connect to the process that does, or be read-only.
 
 A kernel lock decides who hosts, so no work is done twice. A client that loses its engine races for the lock at once,
 and the losers become clients of the winner. A window that is rejected (another comm home, an incompatible version, a
@@ -100,7 +100,7 @@ class EngineProvider:
 
     @asynccontextmanager
     async def _run_local_engine(self) -> AsyncIterator[Engine]:
-        """Run an engine here. If it hosts at the end and no window can take over, hand its work to a daemon."""
+        """Run an engine in this process. On exit, start a daemon if it holds the lock and no window can take over."""
         engine = Engine(
             self._home, self._environ, hosting=self._hosting, last=self._last_fleet, why_not_user=self._why_not_user
         )
@@ -128,7 +128,7 @@ class EngineProvider:
             self._last_fleet = client.fleet
 
     async def _run_read_only(self, reason: str) -> EngineSocketClient | None:
-        """Run a read-only engine until the host accepts this window. It becomes the host if the lock is released."""
+        """Run a read-only engine until the main engine accepts this window. Take over if its lock is released."""
         self._hosting.rejection_reason = reason
         async with self._run_local_engine() as engine:
             while not await wait_for_event(self._closed, RECONNECT_SECS) and _is_viewer(engine):
