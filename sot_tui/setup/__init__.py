@@ -1,1 +1,1 @@
-"""Checks and installs this machine's setup: `doctor`'s checks, the daemon's service file, and the scripts."""
+"""Checks and installs this machine's setup: `doctor`'s checks, the service file and the `comm-*.sh` scripts."""

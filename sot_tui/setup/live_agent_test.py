@@ -37,7 +37,7 @@ _SCREEN_ONLY_SECS = 10.0
 
 
 class LiveAgentTest:
-    """A live test of one agent's answers and messages."""
+    """Tests with a real session that an agent can receive answers and messages."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], table: AgentDefinition) -> None:
         self._home, self._table, self._engine = home, table, LocalEngineClient(home, environ)
@@ -45,7 +45,7 @@ class LiveAgentTest:
         self._row, self._first_seen = "", dict[str, float]()
 
     def run(self) -> list[DoctorFinding]:
-        """Test an answer and then a message, and return the findings. The test row is always removed."""
+        """Test answering the agent and then messaging it, and return the findings. Its terminal is always removed."""
         findings, what = [], f"answers to {self._table.key}"
         try:
             self._start_session()
@@ -75,7 +75,10 @@ class LiveAgentTest:
         return findings
 
     def _start_session(self) -> None:
-        """Start the agent in a shell row. Nothing is typed into those, so messages must arrive by hook or server."""
+        """Start the agent inside a shell terminal.
+
+        The daemon never types into shell terminals, so messages must arrive through the agent's hook or server.
+        """
         table = self._table
         paths.make_folder(self._home.disk, self._folder)
         if set(os.listdir(self._folder)) - {"door-test"}:

@@ -1,4 +1,4 @@
-"""Plans and applies the setup of agents in the user's other terminals, for `sot-tui setup` and the `H` key.
+"""Plans and applies the setup of agents that run outside the dashboard, for `sot-tui setup` and the `H` key.
 
 Planning only reads. A problem with one agent's files does not stop the others, and nothing is written next to a
 settings file that cannot be read. `tui/setup.json` records the paths that setup created, so that removal is exact.
@@ -122,7 +122,7 @@ def is_plugin_outdated(home: CommHome, environ: Mapping[str, str]) -> bool:
 
 
 def apply_plan(home: CommHome, environ: Mapping[str, str], planned: SetupPlan) -> SetupResult:
-    """Carry out a plan. Raises RefusedError, with nothing written, if this program runs from a cache."""
+    """Carry out a setup plan. Raises RefusedError, with nothing written, if sot-tui runs from a cache folder."""
     if not planned.removes:
         program.require_permanent_install(environ)
     done, backups, problems = [], [], []
@@ -263,7 +263,7 @@ def _remove_components(home: CommHome, target: InstallTarget) -> str:
 
 
 def _apply_scripts(home: CommHome, environ: Mapping[str, str], planned: SetupPlan) -> None:
-    """Install or remove the scripts. Those that predate setup are kept, since other machines may share them."""
+    """Install or remove the `comm-*.sh` scripts. Any from before setup are kept, since other machines may use them."""
     if planned.scripts and planned.removes:
         scripts.uninstall(home)
         _update_created_paths(home, environ, planned.scripts, created=False)

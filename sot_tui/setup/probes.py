@@ -29,7 +29,7 @@ DAEMON_TIMEOUT_SECS = 2.0
 
 
 class LinkProbe(NamedTuple):
-    """The links to other machines that this one should have, and their current state."""
+    """The connections to other machines that this machine should have, and their current state."""
 
     concern: ExpectedLinks
     standing: LinkStatus | None
@@ -93,7 +93,7 @@ def ping_daemon(home: CommHome, host: str, endpoint: str) -> str:
 
 
 def query_links(home: CommHome, host: str) -> LinkProbe | None:
-    """Ask the local daemon for the state of its links. Return None if the topology gives this machine none."""
+    """Ask the local daemon about its connections to other machines. Return None if `hosts.toml` requires none."""
     concern = links.expected_links(topology.read(os.environ, home.disk), host)
     if concern is None:
         return None

@@ -1,7 +1,7 @@
 """Formats the findings of `sot-tui doctor` for the user: problems first, then the features that are in use.
 
-`--json` lists every finding under its `what`. This report renames those, and leaves out unused features and internals
-that work.
+`--json` lists every finding under its internal name (`what`). This report uses friendlier titles, and leaves out unused
+features and internal checks that passed.
 """
 
 from __future__ import annotations

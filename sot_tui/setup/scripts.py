@@ -1,9 +1,9 @@
-"""Installs the protocol's `comm-*.sh` scripts into the comm home's `bin/`, and maps each to its verb.
+"""Installs the `comm-*.sh` scripts into the message folder's `bin/`, and maps each to its subcommand.
 
 The installer owns `bin/` and `VERSION` (LAY-02). It lists its scripts in `bin/.sot-comm-installed`, and deletes exactly
 those listed scripts that a later release drops (UPG-02). Each script is a stub that runs the local `sot-tui`, because
-one comm home can serve many machines. Files from other clients are overwritten only with `force`, and never removed.
-The `steward` script is installed only on request, and never replaces another program.
+one message folder (comm home) can serve many machines. Files from other clients are overwritten only with `force`, and
+never removed. The `steward` script is installed only on request, and never replaces another program.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ class ScriptInstallResult(NamedTuple):
 
 
 class ScriptsState(Enum):
-    """The state of the scripts in a comm home. The values appear in `info` and its JSON."""
+    """The installation state of the `comm-*.sh` scripts. The values appear in `sot-tui info` and its JSON."""
 
     INSTALLED = "installed"
     """All scripts are present and match this release."""
@@ -117,7 +117,7 @@ class ScriptsStatus(NamedTuple):
 
 
 def verb_for_script(program: str) -> str:
-    """Return the verb for a script's path or name, or "" if it is not one of the scripts."""
+    """Return the subcommand that a `comm-*.sh` script runs, given its path or name; "" if it is unknown."""
     return SCRIPTS.get(os.path.basename(program), "")
 
 
@@ -127,7 +127,7 @@ def render_script(name: str) -> bytes:
 
 
 def write_private_scripts(home: CommHome, folder: str) -> None:
-    """Write all scripts to a private folder that goes on the PATH of rows. Raises OSError."""
+    """Write all scripts to a private folder that goes on the PATH of agent terminals. Raises OSError."""
     make_folder(home.disk, folder)
     for name in SCRIPTS:
         _write_if_changed(home, f"{folder}/{name}", render_script(name), FOLDER_MODE)

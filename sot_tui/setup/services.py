@@ -1,9 +1,9 @@
 """Writes, removes and inspects the systemd or launchd service file that runs the user's daemon.
 
-Rows outlive the daemon, so the service manager must stop only the daemon itself, and must not treat a row's death as
-the daemon's. Hence `KillMode=process` and `OOMPolicy=continue`, and launchd's `AbandonProcessGroup`. A file that
-someone else wrote or edited is never removed, and is overwritten only with `force`. The service manager is never
-called: the user is shown the command to run.
+Agent terminals (rows) outlive the daemon, so the service manager must stop only the daemon itself, and must not treat a
+terminal's death as the daemon's. Hence `KillMode=process` and `OOMPolicy=continue`, and launchd's
+`AbandonProcessGroup`. A file that someone else wrote or edited is never removed, and is overwritten only with `force`.
+The service manager is never called: the user is shown the command to run.
 """
 
 from __future__ import annotations
@@ -242,7 +242,7 @@ def start_command(service_file: ServiceFile) -> str:
 
 
 def stop_command(service_file: ServiceFile) -> str:
-    """Return the shell command that stops and disables the service. Rows keep running."""
+    """Return the shell command that stops and disables the service. Agents keep running."""
     if service_file.manager is ServiceManager.LAUNCHD:
         return f"launchctl bootout gui/{os.getuid()}/{LAUNCHD_LABEL}"
     return f"systemctl --user disable --now {NAME}.service"
@@ -258,7 +258,7 @@ def unload_command(service_file: ServiceFile) -> str:
 
 
 def find_missing_settings(disk: Disk, service_file: ServiceFile, text: str) -> tuple[str, ...]:
-    """Return the settings that protect rows and that the service file lacks.
+    """Return the settings that the service file lacks for keeping agent terminals alive.
 
     The last assignment of a key wins, and drop-in files come last.
     """

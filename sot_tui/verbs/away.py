@@ -1,6 +1,7 @@
 """`sot-tui away`: turn away mode on or off.
 
-In away mode, hooks that hide their agent's own dialog wait for an answer from the dashboard.
+Some agents show no dialog of their own while a hook runs. In away mode, those hooks wait for an answer from the
+dashboard.
 """
 
 from __future__ import annotations

@@ -21,7 +21,7 @@ Usage: sot-tui context [--rebind] [--json]
 
 
 def main(argv: list[str]) -> int:
-    """Print the session's identity. Exits with 1 if this process is refused an identity."""
+    """Print the session's name, project and paths. Exit with 1 if this process may not act as a session."""
     args = options.parse_args(argv, USAGE)
     if args.options_only_error:
         return report_usage_error(USAGE, f"comm-context.sh: {args.options_only_error}")

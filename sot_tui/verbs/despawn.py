@@ -1,4 +1,4 @@
-"""`sot-tui despawn`: stop a row's agent, and remove the row from the daemon and the registry.
+"""`sot-tui despawn`: stop an agent, and remove its terminal (row) from the daemon and the registry.
 
 See docs/reference/socket.md.
 """
@@ -28,7 +28,7 @@ Its messages and the project's files are kept. To remove an agent that sot-tui d
 
 
 def main(argv: list[str]) -> int:
-    """Stop and remove the row. Exit codes: 0, 1 (failed), 2 (usage)."""
+    """Stop the agent and remove its terminal. Exit codes: 0, 1 (failed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     values, operands, error = args.values, args.positionals, args.error
     if error or len(operands) != 1 or operands[0] in {"", "@"}:
@@ -42,7 +42,10 @@ def main(argv: list[str]) -> int:
 
 
 def _find_row_id_by_name(home: CommHome, name: str) -> str:
-    """Return the id of the row with this display name, or "". Only an exact match is safe for stopping an agent."""
+    """Return the id of the agent terminal (row) with this display name, or "".
+
+    Only an exact match is safe for stopping an agent.
+    """
     from sot_tui.fleet import labels, scan, state as rules  # noqa: PLC0415  (only needed to look up a name)
 
     snapshot = registry.read(home)

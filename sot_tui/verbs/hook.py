@@ -1,9 +1,9 @@
 """`sot-tui hook EVENT`: the command that agents run on their events, with one JSON object on stdin.
 
-A hook does nothing unless its session has joined (WRK-16), and leaves the comm home untouched if its process is denied
-an identity (SUB-12). Errors never stop the agent's turn: the exit code is 0, stdout has only the output that the agent
-expects, and the error is one line on stderr. Only `ask` and `watch` work without a join. Only `bell` exits with 2, when
-there is new mail.
+A hook does nothing unless its session has joined the registry (WRK-16), and leaves the message folder untouched if its
+process may not act as a session (SUB-12). Errors never stop the agent's turn: the exit code is 0, stdout has only the
+output that the agent expects, and the error is one line on stderr. Only the `ask` and `watch` events work without
+joining. Only `bell` exits with 2, when there is new mail.
 """
 
 from __future__ import annotations
@@ -142,7 +142,7 @@ def _run_hook(event: str, agent: str, *, notify: bool) -> bool:
 
 
 def _is_hook_superseded(home: CommHome, event: str, agent: str) -> bool:
-    """Return whether this hook came from a row's start command, and an installed hook now replaces it."""
+    """Return whether this hook was passed on the agent's command line, and an installed hook now replaces it."""
     if "SOT_WORKSPACE_ID" not in os.environ or not (event == "stop-gently" or "CLAUDE_PLUGIN_ROOT" in os.environ):
         return False
     from sot_tui.hooks import installed_hooks  # noqa: PLC0415  (each event imports only what it needs)
@@ -171,7 +171,7 @@ def _auto_approve_poll(agent: str, event: HookInput) -> None:
 
 
 def _join_or_leave_plain_terminal(home: CommHome, event: str, agent: str, payload: HookInput) -> bool:
-    """Register a session in a plain terminal when it starts, and unregister it when it ends."""
+    """Register a session that runs outside the dashboard when it starts, and unregister it when it ends."""
     from sot_tui.session import terminal_join  # noqa: PLC0415  (each event imports only what it needs)
 
     if event == "session-end" and payload.get_str("reason") not in {"clear", "resume"}:
@@ -213,7 +213,7 @@ def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | Inv
 
 
 def _retry_failed_join(home: CommHome, event: str) -> bool:
-    """Retry a row's failed join once.
+    """Retry once to register an agent terminal (row) whose registration failed.
 
     Skipped for events that run alongside the start hook, and for `interrupt`, which has only three seconds.
     """
@@ -312,7 +312,7 @@ def _handle_protocol_event(home: CommHome, call: _HookInvocation) -> bool:
 
 
 def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
-    """Handle the event unless the session is refused an identity. Return whether its turn must continue."""
+    """Handle the event, unless this process may not act as a session. Return whether the turn must continue."""
     from sot_tui.session import identity  # noqa: PLC0415  (as above)
 
     caller = identity.resolve_identity(home, os.environ, _session_start_folder(os.environ))
@@ -368,7 +368,7 @@ def _record_event(home: CommHome, caller: SessionIdentity, call: _HookInvocation
 
 
 def _record_conversation(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
-    """Record the conversation id for the session's handle and row, and the text of any open question."""
+    """Record the conversation id for the session's address and terminal, and the text of any open question."""
     from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
 
     session, asked = call.input.get_str("session_id"), None
@@ -437,7 +437,10 @@ def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocat
 
 
 def _will_engine_queue_notice(home: CommHome, call: _HookInvocation) -> bool:
-    """Return whether the engine will queue the mail notice. Codex shows every held turn as "Blocked by hook"."""
+    """Return whether the engine will queue the new-mail notice, so that this hook need not deliver it.
+
+    Codex shows "Blocked by hook" whenever a hook keeps a turn from ending.
+    """
     from sot_tui.wire import hook_to_engine  # noqa: PLC0415  (as above)
 
     is_codex = (call.event, call.agent) == ("stop-gently", codex.TABLE.key)
@@ -459,7 +462,7 @@ def _build_continue_response(call: _HookInvocation, reason: str) -> dict[str, ob
 
 
 def _deny_subagent_mail(event: HookInput) -> None:
-    """Deny a subagent's command if it uses mail. Works without a comm home or an identity."""
+    """Deny a subagent's command if it sends or reads mail. Needs no message folder or registered session."""
     from sot_tui.hooks import subagent  # noqa: PLC0415  (as above)
 
     reason = subagent.subagent_denial_reason(event)
@@ -469,9 +472,9 @@ def _deny_subagent_mail(event: HookInput) -> None:
 
 
 def _print_greeting(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
-    """Print a starting session's identity. Rows, and sessions that had joined before, also join here.
+    """Tell a starting session its identity, and register it if it runs in the dashboard or had joined before.
 
-    After a compaction or a clear, the session keeps its handle (CAS-02).
+    After its context is compacted or cleared, the session keeps its address (CAS-02).
     """
     from sot_tui.session import greeting  # noqa: PLC0415  (as above)
 

@@ -1,4 +1,4 @@
-"""`sot-tui join`: register this session under a handle, so it can exchange messages (VRB-02 to VRB-05)."""
+"""`sot-tui join`: register this session under an address (handle) for messages (VRB-02 to VRB-05)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ Scripts without a terminal share one. To give a script its own: export SOT_COMM_
 
 
 def main(argv: list[str]) -> int:
-    """Join and print the handle. Exit codes: 0, 1 (failed), 2 (usage), 3 (another project's identity file)."""
+    """Register the session and print its address.
+
+    Exit codes: 0, 1 (failed), 2 (usage), 3 (the session's identity file belongs to another project).
+    """
     args = options.parse_args(argv, USAGE)
     values, operands, error = args.values, args.positionals, args.error
     if error or len(operands) > 1:

@@ -94,7 +94,10 @@ def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
 
 
 def _format_label_lines(label: labels.AgentLabel) -> list[str]:
-    """Return an extra line for the agent's title and location, if any. The protocol fixes the other two lines."""
+    """Return an extra line with the agent's title and location, if any.
+
+    They cannot go on the agent's other two lines, whose format the protocol fixes.
+    """
     runs = f"  ({label.kind_and_location})" if label.kind_and_location else ""
     return [sanitize(f"    {label.heading}{runs}")] if label.title or label.place else []
 
@@ -116,7 +119,7 @@ def _format_liveness(entry: dict[str, Any], now: float) -> str:
 
 
 def _format_status_line(fleet: Fleet, agent: Agent, now: float) -> str:
-    """Format an agent's status line. A stale agent shows its last status, as the line above marks it stale."""
+    """Format an agent's status line. A stale agent shows its last known status; another line marks it stale."""
     if agent.handle == fleet.operator:
         return f"    [{State.YOU.value}]"
     verdict = rules.get_verdict(fleet, agent, now)

@@ -139,7 +139,10 @@ def _parse_and_deliver(home: CommHome, options: NotifyOptions, target: PushTarge
 
 
 def _can_daemon_push_for_row() -> bool:
-    """Return whether a daemon may push for this row. Rows are not given the ntfy topic, which is a secret."""
+    """Return whether a daemon may send the push notification for this agent terminal (row).
+
+    Agent terminals are not given the ntfy topic, because it is a secret.
+    """
     is_off = settings.is_disabled(os.environ)
     return "SOT_WORKSPACE_ID" in os.environ and not is_off and os.path.exists(settings.socket_path(os.environ))
 
@@ -147,9 +150,9 @@ def _can_daemon_push_for_row() -> bool:
 def _defer_for_background_work(
     home: CommHome, options: NotifyOptions, payload: hook.NotifyHookPayload, event: events.NotifyEvent
 ) -> bool:
-    """Return whether background work continues after the turn, and log that.
+    """Return whether the agent still has background work after its turn, and log it if so.
 
-    The daemon's message format cannot express this, so the caller sends nothing.
+    The daemon's message format cannot express this, so the caller sends no notification.
     """
     base = options.state_base or settings.notify_state_dir(os.environ)
     seen_path = f"{base}/background/{payload.session_id}"
@@ -171,7 +174,7 @@ def _defer_for_background_work(
 def _deliver_without_daemon(
     home: CommHome, options: NotifyOptions, target: PushTarget | None, frame: NotifyFrame
 ) -> None:
-    """Deliver the event from this process, without a model summary or session labels."""
+    """Send the push notification from this process, without a model-written summary or session labels."""
     # Imported only when the daemon did not take the event.
     from sot_tui.notify.delivery import DeliveryContext, deliver_event  # noqa: PLC0415
 

@@ -52,7 +52,7 @@ def main(argv: list[str]) -> int:
 
 
 def _engine_pushes_dialog(home: CommHome, target: PushTarget | None, session: str) -> bool:
-    """Return whether the engine already pushes this session's dialog, with buttons, to the same topic."""
+    """Return whether the engine already notifies the same ntfy topic of this session's dialog, with answer buttons."""
     from sot_tui.notify.phone import switch  # noqa: PLC0415  (only needed once the server runs)
     from sot_tui.wire.local_engine import LocalEngineClient  # noqa: PLC0415
 

@@ -1,7 +1,7 @@
-"""`sot-tui relay send`: send a message through the hub (RT2-01), or a notice to every dashboard.
+"""`sot-tui relay send`: send a message through the hub machine (RT2-01), or a notice to every dashboard.
 
-A handle in this machine's registry is delivered locally, as with `send`; both verbs reach local and remote agents. A
-notice is not mail: it is published once to the connected clients and is not stored (RES-10).
+A message to an agent in this machine's registry is delivered locally, as with `send`; both commands reach local and
+remote agents. A notice is not mail: it is published once to the connected clients and is not stored (RES-10).
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ def text_after(argv: list[str]) -> int:
 
 
 def _find_hub_and_publish(is_send: bool, text: str) -> ExitCode:
-    """Publish a notice. Like the shell scripts, look for the daemon before validating the text."""
+    """Publish a notice to every dashboard. As in the shell scripts, the daemon is found before the text is checked."""
     home = current_home()
     host = names.declared_host(os.environ, home.procs)
     hub = endpoints.find_hub(home, os.environ, host)

@@ -1,4 +1,4 @@
-"""`sot-tui self-audit`: find identity files that name a different project than their row does (VRB-06)."""
+"""`sot-tui self-audit`: find session identity files whose project differs from their terminal's (VRB-06)."""
 
 from __future__ import annotations
 

@@ -60,9 +60,9 @@ def text_after(argv: list[str]) -> int:
 
 
 def parse_recipient(operands: list[str]) -> str:
-    """Return the first argument as `@handle`, or "".
+    """Return the first argument as a recipient (`@handle`), or "" if it is not one.
 
-    Without an `@` it could be message text, so it must then be a registered handle.
+    Without an `@` it could be message text, so it must then be a registered address.
     """
     first = operands[0].strip() if operands else ""
     if not first or first.startswith("@"):
@@ -76,7 +76,7 @@ def parse_recipient(operands: list[str]) -> str:
 
 
 def send_message(target: str, body: str) -> int:
-    """Send `body` to `@handle` or `--broadcast` from this session's own handle."""
+    """Send `body` from this session to the target, which is `@handle` or `--broadcast`."""
     home = current_home()
     caller = identify_caller(home)
     error = caller.refusal or identity.send_refusal_reason(caller)

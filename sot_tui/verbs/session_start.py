@@ -1,4 +1,4 @@
-"""`sot-tui session-start`: join at the start of a session, and print its handle (CAS-02, CAS-03)."""
+"""`sot-tui session-start`: register a session as it starts, and print its address (CAS-02, CAS-03)."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ another name; an earlier line says how to get it back. FAIL means that it did no
 
 
 def main(argv: list[str]) -> int:
-    """Join. Exits with 0 even on failure, so that the session still starts, or with 2 on a usage error."""
+    """Register the session. Exit with 0 even on failure, so that it still starts, or with 2 on a usage error."""
     if options.parse_args(argv, USAGE).options_only_error:
         print_stderr("usage: comm-session-start.sh")
         return ExitCode.USAGE

@@ -32,7 +32,7 @@ The command waits up to 90 seconds for the agent to start; set $SOT_COMM_SPAWN_C
 
 
 def main(argv: list[str]) -> int:
-    """Start the agent and print its row. Exit codes: 0, 1 (failed), 2 (usage)."""
+    """Start the agent and print which terminal (row) it runs in. Exit codes: 0, 1 (failed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     values, error = args.values, args.error
     operands, agent_args = split_agent_arguments(argv, args)

@@ -1,7 +1,8 @@
 """`sot-tui status`: record this session's status, or an event from its hooks (WRK-05).
 
-Until a session joins, its events are ignored and its status updates fail (WRK-16, WRK-17). A daemon reports for a row
-through `$SOT_COMM_ROW_HANDLE`: the caller must be a child of `sotd`, and the verb `dialog` or `resumed` (WRK-12).
+Until a session joins the registry, its events are ignored and its status updates fail (WRK-16, WRK-17). A daemon
+reports for an agent terminal (row) through `$SOT_COMM_ROW_HANDLE`: the caller must be a child of `sotd`, and the event
+must be `dialog` or `resumed` (WRK-12).
 """
 
 from __future__ import annotations
@@ -68,7 +69,7 @@ def main(argv: list[str]) -> int:
 
 
 def text_after(_argv: list[str]) -> int:
-    """Return how many arguments precede the status text: one, the verb."""
+    """Return how many arguments precede the status text: one, the name of the status or event."""
     return 1
 
 
@@ -107,7 +108,7 @@ def _record_turn_boundary(home: CommHome, caller: SessionIdentity, verb: StatusV
 
 
 def _update_row_status(home: CommHome, handle: str, verb: StatusVerb, text: str | None) -> ExitCode:
-    """Record a dialog event that a daemon detected on a row's screen."""
+    """Record a dialog event that a daemon detected on the screen of an agent terminal (row)."""
     if verb not in ROW_EVENTS:
         print_stderr(f"comm-status.sh: SOT_COMM_ROW_HANDLE takes only dialog and resumed, not {verb.value}")
         return ExitCode.USAGE
@@ -123,7 +124,7 @@ def _update_row_status(home: CommHome, handle: str, verb: StatusVerb, text: str 
 
 
 def _write_status(home: CommHome, handle: str, row: str | None, verb: StatusVerb, text: str | None) -> ExitCode:
-    """Write the status under the registry lock. `row` is the caller's verified row, or None for a daemon."""
+    """Write the status under the registry lock. `row` is the caller's verified terminal, or None for a daemon."""
     origin = os.environ.get("COMM_STATUS_ORIGIN", "")
     result = entry_updates.apply_status_updates(
         home, handle, row, [StatusUpdate(verb, text, origin)], RegistryTimeout.RULED

@@ -26,7 +26,7 @@ _PROMPT_PREFIX = "prompt:"
 
 
 class ReviewComments:
-    """The comments of one review. `by_id` holds them oldest first."""
+    """The user's comments on one agent's diff. `by_id` holds them oldest first."""
 
     def __init__(self, window_state: WindowState, store: CodeReview) -> None:
         self._window_state, self._review = window_state, store
@@ -64,7 +64,7 @@ class ReviewComments:
         self._queue_write(comment.id, partial(self._review.save_comment, comment))
 
     def mark_seen(self, facts: GitSnapshot) -> None:
-        """Record which version of the changes the user has seen, through the same save queue as comments."""
+        """Record which version of the diff the user has seen. The write is queued with the comment saves."""
         self._queue_write("seen", partial(self._review.mark_seen, facts))
 
     def _queue_write(self, key: str, write: Callable[[], None]) -> None:
@@ -99,7 +99,7 @@ class ReviewComments:
         await self._flush_writes()
 
     async def send(self, recipient: str, name: str) -> None:
-        """Send the finished comments. On success, delete the comments of the previous round."""
+        """Send the finished comments to the agent. On success, delete the comments that were sent earlier."""
         ready = self.ready_to_send
         text = review.format_comments(ready)
         outcome = await send_text(self._window_state, recipient, text, " ".join(comment.id for comment in ready))

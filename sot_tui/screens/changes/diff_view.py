@@ -147,7 +147,7 @@ class DiffView(LineList):
         return bisect_left(self.screen_rows, (file, row), key=lambda spot: spot[:2])
 
     def move_cursor(self, at: int, above: int | None = None) -> None:
-        """Move the cursor to a screen row. If `above` is given, scroll to leave that many rows above it."""
+        """Move the cursor to a screen row. With `above`, scroll so that this many rows are visible above the cursor."""
         if above is not None:
             self.scroll_to(y=max(0, at - above), animate=False, immediate=True, force=True)
         self.select(str(min(at + 1, len(self.screen_rows))))

@@ -1,7 +1,7 @@
-"""Tracks the git status of agents' folders for one window, and formats it for display (decision 0049).
+"""Tracks the git status of agents' folders for one dashboard window, and formats it (decision 0049).
 
-Git runs for a folder when it first appears, when a turn ends there, when its `.git` changes and when it is selected.
-The selected folder never waits for the others. A daemon with no window runs no git commands.
+Git runs for a folder when it first appears, when an agent's turn ends there, when its `.git` changes and when it is
+selected. The selected folder never waits for the others. A daemon with no window runs no git commands.
 """
 
 from __future__ import annotations
@@ -113,7 +113,7 @@ class GitStatusWatcher:
             self._selection_changed.set()
 
     def fleet_changed(self) -> None:
-        """Schedule a refresh for new folders and for those where a turn has ended."""
+        """Schedule a git status refresh for new folders and for those where an agent has finished a turn."""
         previous_turns, self._turns, folders = self._turns, {}, set()
         for key, line in self._window_state.overview.entries.items():
             if folder := self._local_folder(line):
@@ -178,7 +178,7 @@ class GitStatusWatcher:
         return folder == self._selected or folder in finished
 
     def _needs_github_query(self, folder: str) -> bool:
-        """Return whether to query GitHub: the cached result predates the request, or checks are still running."""
+        """Return whether to query GitHub: the cached result is older than the refresh request, or CI is running."""
         answer = self.cached_pull_requests(self.facts[folder])
         pull = answer.find_for_checkout(self.facts[folder].work_tree)
         is_not_on_github = (
@@ -246,7 +246,7 @@ class GitStatusWatcher:
         return pieces
 
     def render_changes_panel(self, line: AgentListEntry, width: int, messages: Callable[[int], Content]) -> Content:
-        """Render the most changed files next to the messages. `messages` renders those for a given width."""
+        """Render the files with the most changes beside the messages, which `messages` renders at a given width."""
         facts, cells = self.status_for_agent(line), width * 2 // 5
         if facts is None or not facts.files:
             return messages(width)

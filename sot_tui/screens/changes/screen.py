@@ -138,13 +138,13 @@ class ChangesScreen(BaseScreen[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def action_view(self, number: str = "") -> None:
-        """Switch to the next comparison tab, or to the one with the given number."""
+        """Switch to the next diff tab (such as uncommitted changes), or to the tab with the given number."""
         async with self._loading_lock:
             self._view = (int(number) - 1 if number else self._view + 1) % 3
             self._show_comparison(await run_in_daemon_thread(self._build_comparison, self._comparison.snapshot))
 
     def _show_comparison(self, comparison: ReviewDiff, *, by_user: bool = True) -> None:
-        """Display a comparison, keeping the cursor on the same line of code."""
+        """Display a newly loaded diff, keeping the cursor on the same line of code."""
         self.action_typed("back")
         view, spot, row = self.diff, self.diff.cursor_row, self.diff.diff_row_at(self.diff.cursor_row)
         path, above = view.files[spot.file].path if spot else "", view.cursor_index - view.scroll_offset.y
@@ -377,7 +377,7 @@ class ChangesScreen(BaseScreen[None]):
         return super().should_show_key(name) and not (name == "fold" and self.diff.selected_code_rows())
 
     def typing_context(self) -> KeyContext | None:
-        """Use the comment editor's keys while a comment is being written."""
+        """Return the comment editor's key bindings while a comment is being written."""
         return KeyContext.COMMENT if self._editing_id else None
 
     @work(group="outside", exit_on_error=False)

@@ -1,7 +1,8 @@
-"""A conversation with a scroll position and a search. Everything here blocks, and runs in the view's worker thread.
+"""A conversation with a scroll position and a search. All calls block, and run in the view's worker thread.
 
-The position is a block and a line offset from its top. Scrolling only changes the offset; `frame` then loads and
-renders just enough to resolve it. So nothing depends on the size of the log, except a search, which runs in slices.
+The position is a block (a message or tool calls) and a line offset from its top. Scrolling only changes the offset;
+`render_frame` then loads and renders just enough to show that position. So only a search, which runs in small steps,
+takes longer on a larger log.
 """
 
 from __future__ import annotations
@@ -173,7 +174,10 @@ class ConversationDocument:
         return self._window.blocks[self._window.block_index(key)]
 
     def _matching_lines(self, key: EntryKey) -> list[int]:
-        """Return the indices of a block's lines that match the search. A wrapped phrase matches by its first word."""
+        """Return the indices of a block's lines that match the search.
+
+        A phrase that wraps across lines is located by its first word.
+        """
         block = self._block_for_key(key)
         texts = list(enumerate(_normalize_for_search(line.text) for line in self._render_block(block)))
         texts = texts[1:] if block.group or not (block.is_open or block.entry.kind == NOTE) else texts  # skip heading
@@ -251,7 +255,7 @@ class ConversationDocument:
         return self._rendered[block]
 
     def _fill_viewport_from_end(self, height: int) -> bool:
-        """Collect the visible lines with the log's last line at the bottom. Return False if time ran out."""
+        """Fill the viewport so that the log's last line is at the bottom. Return False if time ran out."""
         window = self._window
         while not window.blocks and window.has_earlier:
             window.load_earlier()
@@ -265,7 +269,7 @@ class ConversationDocument:
         return self._fill_viewport(height, load_later=False)
 
     def _fill_viewport(self, height: int, *, load_later: bool = True) -> bool:
-        """Collect the visible lines, plus one if the log continues. Return False if time ran out."""
+        """Fill the viewport, with one extra line if the log continues below. Return False if time ran out."""
         window = self._window
         while True:
             index, offset, self._visible = self._resolve_scroll_position()
@@ -281,7 +285,7 @@ class ConversationDocument:
             return True
 
     def _resolve_scroll_position(self) -> tuple[int, int, list[tuple[ConversationBlock, int]]]:
-        """Return the top block's index, the line offset within it, and the loaded lines from there down."""
+        """Return the first visible block's index, the line offset within it, and the loaded lines from there on."""
         blocks = self._window.blocks
         index, offset = self._window.block_index(self._key), self._offset
         while offset < 0 and index > 0:

@@ -106,7 +106,7 @@ class EntryRenderer:
         )
 
     def render_message(self, entry: TranscriptEntry) -> list[Strip]:
-        """Render a message under a heading with its speaker and time. A note has no heading."""
+        """Render a message under a heading with its speaker and time. Notices are rendered without a heading."""
         if entry.kind == entries.NOTE:
             return self._render_plain_text(entry.text, "failed" if entry.failed else "note")
         name = Segment(self._speakers[entry.kind], self._styles["agent" if entry.kind == entries.ANSWER else "you"])

@@ -50,7 +50,7 @@ class LogWindow:
         self._end: int | None = None
 
     def move_to(self, position: int | None) -> None:
-        """Drop all entries and continue reading from a log position. None means the end of the log."""
+        """Discard the loaded entries and continue reading from a log position. None means the end of the log."""
         self._entries, self.blocks = {}, []
         self._start = self._end = position
         self.has_earlier, self.has_later = position != 0, position is not None
@@ -78,7 +78,7 @@ class LogWindow:
             self._rebuild_blocks()
 
     def trim(self, first: int, last: int) -> None:
-        """Drop entries far from the blocks `first` to `last`. A log record is kept or dropped as a whole."""
+        """Unload entries far from the blocks `first` to `last`. Entries from the same log record stay together."""
         before = len(self._entries)
         if first > 2 * MARGIN_BLOCKS:
             start = self._start = self.blocks[first - MARGIN_BLOCKS].entry.key[0]

@@ -26,7 +26,7 @@ _MAX_LINES = 4
 
 
 class ConfirmDialog(Dialog[int]):
-    """Returns 1 for the main action, 2 for the alternative action, and 0 if cancelled."""
+    """A confirmation dialog. Returns 1 for the main action, 2 for the alternative, and 0 if cancelled."""
 
     WHERE = KeyContext.CONFIRM
     AUTO_FOCUS = "#confirm-no"
@@ -41,7 +41,7 @@ class ConfirmDialog(Dialog[int]):
         *,
         focus_confirm: bool = False,
     ) -> None:
-        """`other_verb` labels an optional second action. With `focus_confirm`, for harmless actions, Enter confirms."""
+        """`other_verb` labels an optional second button. `focus_confirm` lets Enter confirm a harmless action."""
         super().__init__(window_state)
         self._question, self._lines, self._verb, self._other_verb = question, lines, verb, other_verb
         self._focus_confirm = focus_confirm

@@ -87,7 +87,7 @@ class FullScreenQuestion(BaseScreen[str]):
     fleet_changed = on_resize
 
     def action_answer(self, key: str) -> None:
-        """Choose an answer, or scroll on if some lines have not been displayed yet. Key repeat does neither."""
+        """Choose an answer, or scroll down if part of the question is still unseen. A held-down key is ignored."""
         window_state, view, answer = self.window_state, self._view, self._question.answer_for_key(key)
         if answer is None:
             window_state.show_error(guards.invalid_answer_message(self._question, key))

@@ -1,8 +1,8 @@
-"""The merge dialog: shows the plan, then the check command's output, then the result. Cancel has focus at first.
+"""The merge dialog: shows the merge plan, the output of the project's check command, and the result.
 
-Git and the check run in a thread of this window, with the user's own credentials and PATH. Closing the dialog cancels a
-running check, but a merge that has started is completed. After merging, or handing the work back to the agent, the user
-returns to the agent list.
+Cancel has focus at first. Git and the check run in a thread of the dashboard's process, with the user's own credentials
+and PATH. Closing the dialog cancels a running check, but a merge that has started is completed. After merging, or
+asking the agent for a fix, the user returns to the agent list.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ class MergeDialog(Dialog[None]):
     OFFERS = True
 
     def __init__(self, window_state: WindowState, key: str) -> None:
-        """`key` is the key or the identity of an entry in the agent list."""
+        """`key` identifies the agent to merge: the key or the identity of its entry in the agent list."""
         super().__init__(window_state)
         self._key, self._home = key, window_state.home or CommHome(window_state.fleet.home)
         self._plan: plans.MergePlan | None = None
@@ -95,7 +95,7 @@ class MergeDialog(Dialog[None]):
         self.action_reload()
 
     def on_unmount(self) -> None:
-        """Cancel a running check, however the dialog was closed."""
+        """Cancel the project's check command if it is running, however the dialog was closed."""
         self._cancelled.set()
 
     # -- planning ------------------------------------------------------------------------------------------------------
@@ -193,12 +193,15 @@ class MergeDialog(Dialog[None]):
         return self._why_cannot_merge(plan) if name == "start" else ""
 
     def _available_rows(self) -> int:
-        """Return the number of rows available for the plan and the result together."""
+        """Return the number of screen lines available for the merge plan and its result."""
         height = self.app.size.height
         return height - _FRAME_ROWS - _GAP_ROWS * (height >= HIGH_FROM)
 
     def _why_cannot_merge(self, plan: plans.MergePlan) -> str:
-        """Return why the plan cannot run, or "". An agent can edit the check command, so it must be fully visible."""
+        """Return why the merge cannot start, or "" if it can.
+
+        An agent can edit the check command, so all of it must be visible to the user before it runs.
+        """
         check, max_lines = (
             plan.settings.check * bool(plan.subjects),
             min(_MAX_LINES, max(2, self._available_rows() - 1)),
@@ -269,7 +272,7 @@ class MergeDialog(Dialog[None]):
         await self.action_act(str(event.button.id).removeprefix("merge-"))
 
     def action_back(self) -> None:
-        """Close the dialog and cancel a running check."""
+        """Close the dialog, and cancel the project's check command if it is running."""
         self._cancelled.set()
         self.dismiss()
 

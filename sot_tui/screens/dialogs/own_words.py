@@ -100,7 +100,7 @@ class TextAnswerDialog(Dialog[bool]):
             window_state.show_error(error)
 
     def action_back(self) -> None:
-        """Close, and keep the text as a draft: the request may be settled before the user comes back."""
+        """Close the dialog and save the text as a draft, since the request may be gone when the user returns."""
         text = self.get_part("own-text", Input).value.strip()
         if not self._is_sending:
             self.app.run_worker(self._save_draft(text), exit_on_error=False)

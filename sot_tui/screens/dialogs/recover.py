@@ -1,9 +1,9 @@
-"""The lock recovery dialog: shows who holds the registry lock, the proof that it is dead, and what clearing does.
+"""The dialog that clears a stale registry lock. It shows the holder and the proof that it has died.
 
-A timeout proves nothing, so a lock is cleared only if this machine can prove that its holder is dead. Clearing uses the
-protocol's reclaim path, never a plain removal. For any other lock there is no button, and the dialog gives the same
-advice as the FAILED line. Every writer reclaims dead locks too, so the dialog also reports when another writer was
-first.
+A timeout proves nothing, so a lock is cleared only if this machine can prove that its holder is dead. Clearing follows
+the protocol's steps for reclaiming a lock, and never just deletes it. For any other lock there is no button, and the
+dialog gives the same advice as the command line's FAILED message. Every process that writes the registry also reclaims
+stale locks, so the dialog reports when another one was first.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ _MAX_WIDTH = 92
 
 
 class LockRecoveryDialog(Dialog[None]):
-    """Shows one holder of the registry lock, until this dialog or another process clears the lock."""
+    """Shows the process that holds the registry lock, until this dialog or another process clears it."""
 
     WHERE = KeyContext.RECOVER
     AUTO_FOCUS = "#recover-cancel"
@@ -149,7 +149,7 @@ class LockRecoveryDialog(Dialog[None]):
         )
 
     def _can_clear_lock(self) -> bool:
-        """Return whether the holder is proven dead and this window may clear its lock."""
+        """Return whether the lock's holder is proven dead and this dashboard is allowed to clear the lock."""
         return self._lock.dead and not self._final_message and self.window_state.fleet.stance is EngineRole.HOST
 
     def _next_step_advice(self) -> str:
@@ -166,7 +166,7 @@ class LockRecoveryDialog(Dialog[None]):
 
     @on(Button.Pressed, "#recover-go")
     def action_recover(self) -> None:
-        """Ask the engine to check the holder again and clear the lock. Does nothing unless it is proven dead."""
+        """Ask the engine to recheck the lock's holder, and to clear the lock only if that process is proven dead."""
         if self._can_clear_lock() and not self._busy:
             self._busy = True
             self._update_display()

@@ -1,7 +1,7 @@
-"""Setup from the dashboard: hooks for agents in other terminals, and push notifications.
+"""Dialogs that set up push notifications, and hooks for agents running outside the dashboard.
 
-Each is offered once if it is missing. Both belong to the account that runs this window, so the engine is not involved.
-Nothing is written or sent until the user confirms.
+Each is offered once if it is missing. Both belong to the account that runs the dashboard, so the engine is not
+involved. Nothing is written or sent until the user confirms.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ _GRANTED_PERMISSIONS = {
 
 
 async def offer_missing_setup(window_state: WindowState, home: CommHome) -> None:
-    """Suggest setup steps that are missing and were never offered, unless the message line is in use.
+    """Suggest hook or push setup if it is missing and was never offered, unless another message is showing.
 
     An outdated plugin is reported at every start, because it may no longer deliver prompts.
     """

@@ -63,7 +63,7 @@ def _build_form_row(name: str, *widgets: Widget, label: bool = True) -> Horizont
 
 
 class StartAgentDialog(Dialog[str]):
-    """The form for starting an agent. Returns the new row's id, or an empty string if it is closed."""
+    """The form for starting an agent. Returns the id of its new terminal (row), or "" if cancelled."""
 
     WHERE = KeyContext.SPAWN
     AUTO_FOCUS = ""
@@ -329,7 +329,7 @@ class StartAgentDialog(Dialog[str]):
     def _find_folder_occupant(self) -> str:
         """Return the name of the agent already working in the typed folder, or "".
 
-        When starting a shell or a command, only the dashboard's own rows count as a conflict.
+        When starting a shell or a command, only the dashboard's own terminals (rows) count as a conflict.
         """
         fleet, project = self.window_state.fleet, self._folders.project
         for line in (
@@ -428,7 +428,10 @@ class StartAgentDialog(Dialog[str]):
 
     @work(group=OPENING, exit_on_error=False)
     async def _load_folders_and_start(self, where: str) -> None:
-        """Load the project's default agent and arguments, then start. `where` is the choice shown at the key press."""
+        """Load the project's default agent and arguments, then start the agent.
+
+        `where` is the location choice (such as a new worktree) that the form showed when the user pressed the key.
+        """
         typed = self._form.folder
         await self._load_folders(typed)
         if self.is_open and not self._starting and self._listed_path == typed:

@@ -40,7 +40,10 @@ DEBOUNCE_SECS = 0.12
 
 
 class HistoryBrowser(BaseScreen[None]):
-    """A history screen. `terminal` is the terminal size for a resumed agent; `go_to` selects an agent in the list."""
+    """Base class of the history screens.
+
+    `terminal` is the terminal size for a resumed agent; `go_to` selects an agent in the agent list.
+    """
 
     WHERE = KeyContext.HISTORY
     OFFERS = True
@@ -73,7 +76,7 @@ class HistoryBrowser(BaseScreen[None]):
     # -- hooks for subclasses ------------------------------------------------------------------------------------------
 
     async def load_results(self, archive: TranscriptArchive) -> None:
-        """Search the archive for the current terms and fill the result list."""
+        """Search past conversations for the current terms and fill the result list."""
         raise NotImplementedError
 
     def transcript_for_key(self, key: str) -> Transcript:
@@ -99,7 +102,7 @@ class HistoryBrowser(BaseScreen[None]):
         self.preview.show(Transcript("", excerpt=(TranscriptEntry(NOTE, text),)))
 
     def show_title(self, state: str, hidden: int = 0) -> None:
-        """Show the search status and the number of hidden headless runs in the title."""
+        """Update the title with the search status and the number of hidden headless (scripted) conversations."""
         state += f" · {show.pluralize(hidden, 'headless run')} hidden" if hidden else ""
         self.set_text("mail-title", show.fill_markup(" [b]$name[/]  [$faint]$state[/]", name=self.HEADING, state=state))
 

@@ -31,7 +31,7 @@ class FinishedWorkScreen(HistoryBrowser):
     _groups: tuple[finished.TurnGroup, ...] = ()
 
     def action_reload(self) -> None:
-        """Reread the log files. Changing the filter alone uses the cached turns."""
+        """Reread the conversation logs. Changing only the filter does not reread them."""
         self._all_groups = None
         super().action_reload()
 

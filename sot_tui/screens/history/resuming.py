@@ -80,7 +80,10 @@ async def _start_agent(
 
 
 async def _resolve_folder(screen: BaseScreen[None], request: CreateRow) -> CreateRow | None:
-    """Point the request at a folder that exists and is free. Return None if there is none or the user cancels."""
+    """Choose a folder for the resumed agent that exists and is not in use.
+
+    Return the updated request, or None if there is no such folder or the user cancels.
+    """
     window_state = screen.window_state
     if repository := (await to_thread(merge_status.locate_removed_worktree, request.root))[1]:
         lines = (

@@ -1,7 +1,7 @@
-"""The dialog for writing a message as the operator, to one handle or to all.
+"""The dialog in which the user writes a message to one agent's address (handle) or to all agents.
 
 The result is the protocol's literal line, `filed -> @h` or `FAILED -> @h: <reason>`. The dialog warns before sending if
-the recipient is offline or unknown. The draft is stored until the message is filed (see `drafts`).
+the recipient is offline or unknown. The draft is stored until the message is in the recipient's inbox (see `drafts`).
 """
 
 from __future__ import annotations
@@ -83,7 +83,7 @@ def compose_broadcast(window_state: WindowState) -> ComposeScreen:
 
 
 def compose_to_several(window_state: WindowState, handles: tuple[str, ...], note: str = "") -> ComposeScreen:
-    """Return a compose dialog that sends the same message to each of several handles."""
+    """Return a compose dialog that sends the same message to each of several recipients."""
     return ComposeScreen(
         window_state, window_state.drafts.open(Draft(slot_for_handles(handles), to_all=True, recipients=handles)), note
     )
@@ -100,7 +100,7 @@ def quote_message(message: InboxMessage) -> str:
 
 
 def broadcast_recipients(fleet: Fleet, draft: Draft) -> list[str]:
-    """Return the handles that a broadcast goes to: those not reached yet, or else everyone but the operator."""
+    """Return a broadcast's recipients: those that an earlier attempt missed, or else everyone but the user."""
     return list(draft.recipients) or [handle for handle in fleet.agents if handle != fleet.operator]
 
 
@@ -238,7 +238,7 @@ class ComposeScreen(Dialog[None]):
         self._show_suggestions()
 
     def _show_suggestions(self) -> None:
-        """Suggest online handles while the recipient field has focus."""
+        """Suggest the addresses of online agents while the recipient field has focus."""
         field = self.get_part("compose-to", Input)
         typed = _parse_handle(field.value)
         matches = complete_handle(self.window_state.fleet, typed, self.window_state.now()) if field.has_focus else []
@@ -403,7 +403,7 @@ class ComposeScreen(Dialog[None]):
 
 
 def complete_handle(fleet: Fleet, typed: str, now: float) -> list[str]:
-    """Return the online handles that contain the typed text, prefix matches first."""
+    """Return the online agents' addresses (handles) that contain the typed text, prefix matches first."""
     query = typed.lower()
     matches = [
         handle
@@ -428,5 +428,5 @@ def _is_live(fleet: Fleet, handle: str, now: float) -> bool:
 
 
 def _parse_handle(typed: str) -> str:
-    """Strip whitespace and an optional leading `@` from a typed handle."""
+    """Strip whitespace and an optional leading `@` from a typed address (handle)."""
     return typed.strip().removeprefix("@")

@@ -1,6 +1,6 @@
 """Unsent messages and prompts: those being written, and those that failed to send.
 
-The engine stores each draft under the state root until its message is filed, so a failed send, a closed dialog or
+The engine stores each draft on disk until its message is in the recipient's inbox, so a failed send, a closed dialog or
 quitting never loses text. There is one draft per slot (a recipient, or a message being replied to), and writing to that
 slot again resumes it. Dashboard windows share drafts. Each stores its edits under its own name, so none overwrites
 another's, and a draft sent from one window disappears from the others.
@@ -39,7 +39,7 @@ BROADCAST_SLOT = "all"
 
 
 def slot_for_handle(handle: str) -> str:
-    """Return the draft slot for a message to a handle. The empty slot is for a message with no recipient yet."""
+    """Return the key (slot) of the draft to an address. The empty key is for a draft with no recipient yet."""
     return f"to:{handle}" if handle else ""
 
 
@@ -92,7 +92,7 @@ class Draft:
 
     @property
     def to_several(self) -> bool:
-        """Whether the draft is sent as a separate direct message to each handle in `recipients`."""
+        """Whether the draft is sent as a separate direct message to each address in `recipients`."""
         return self.slot.startswith(_SEVERAL)
 
     @property
@@ -120,7 +120,7 @@ class DraftStore:
         report: Callable[[CommandOutcome], None],
         on_filed: Callable[[str], None] = lambda _: None,
     ) -> None:
-        """`report` shows an outcome to the user. `on_filed` is called with the recipient of each filed message."""
+        """`report` shows an outcome to the user. `on_filed` is called with the recipient of each delivered message."""
         self._client = client
         self._report, self._filed_callback = report, on_filed
         self._by_slot: dict[str, Draft] = {}
@@ -133,7 +133,7 @@ class DraftStore:
         return self._by_slot.get(slot)
 
     def open(self, fresh: Draft) -> Draft:
-        """Return the existing draft in `fresh`'s slot, or register and return `fresh` if the slot is free."""
+        """Return the existing draft with the same key (slot) as `fresh`. If there is none, add and return `fresh`."""
         fresh.name = f"{fresh.slot}{_WINDOW_SEPARATOR}{self._window_id}"
         return self._by_slot.setdefault(fresh.slot, fresh)
 
@@ -250,7 +250,7 @@ class DraftStore:
     # -- sending -----------------------------------------------------------------------------------------------------
 
     async def send(self, draft: Draft) -> bool:
-        """Send a draft and return whether its message was filed. On failure the draft stays stored."""
+        """Send a draft and return whether it reached the inbox. On failure the draft stays stored."""
         if draft.sending:
             return False
         if await self.was_handled_elsewhere(draft):
@@ -276,7 +276,10 @@ class DraftStore:
         return succeeded
 
     async def was_handled_elsewhere(self, draft: Draft) -> bool:
-        """Return whether another window has sent or deleted the draft. If so, fail it once; a retry sends it."""
+        """Return whether another dashboard window has already sent or deleted the draft.
+
+        If so, this attempt to send it fails, but a retry sends it.
+        """
         if draft.stored is None:
             return False
         async with self._storage_lock:

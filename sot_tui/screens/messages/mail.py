@@ -1,9 +1,9 @@
-"""The inbox screen: all messages to one handle, with a reading pane.
+"""The inbox screen: all messages to one address (handle), with a reading pane.
 
-The operator's own inbox is polled: the whole batch is listed, and then the cursor is written from the batch's own bytes
-(docs/reference/protocol.md). Viewing any other inbox does not move its cursor, and the title says so. The list has an
-entry for every inbox line from the start, but only the newest are loaded. Older ones load when they scroll into view,
-so an inbox of 100,000 messages opens as fast as one of ten.
+Viewing the user's own inbox marks it as read: all new messages are listed, and then the read cursor is computed from
+the bytes that were read (docs/reference/protocol.md). Viewing any other inbox does not move its read cursor, and the
+title says so. The list has an entry for every inbox line from the start, but only the newest are loaded. Older ones
+load when they scroll into view, so an inbox of 100,000 messages opens as fast as one of ten.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ MAX_CACHED_MESSAGES = 20_000
 
 
 class InboxScreen(MessageListScreen):
-    """Lists the messages in one handle's inbox, newest last."""
+    """Lists the messages in one inbox, newest last."""
 
     def __init__(self, window_state: WindowState, handle: str, *, at: int = 0) -> None:
         super().__init__(window_state)
@@ -56,14 +56,14 @@ class InboxScreen(MessageListScreen):
 
     @property
     def _advances_cursor(self) -> bool:
-        """Whether reading this inbox advances its cursor."""
+        """Whether viewing this inbox marks its messages as read, by advancing its read cursor."""
         return self.is_own_inbox and self.window_state.fleet.stance is EngineRole.HOST
 
     def owner_handle(self) -> str:
         return self.handle
 
     def symbol_legend(self) -> tuple[tuple[str, str], ...]:
-        """Return the symbols for this inbox: new or opened in the user's own, read or unread in an agent's."""
+        """Return the legend of status symbols: new or opened in the user's inbox, read or unread in an agent's."""
         yours, others = super().symbol_legend()[:2], super().symbol_legend()[2:]
         return yours if self.is_own_inbox else others
 
@@ -115,7 +115,7 @@ class InboxScreen(MessageListScreen):
 
     @work(group="listed", exit_on_error=False)
     async def _advance_cursor(self, page: MessagePage) -> None:
-        """Advance the inbox cursor past a batch. Call this only once the whole batch is in the list."""
+        """Mark a batch of messages as read by advancing the read cursor. Call only once all of them are listed."""
         outcome = await self.window_state.client.run_command(AdvanceCursor(page.batch))
         self.window_state.show_outcome(outcome)
         if outcome.good and page.handle == self.handle:
@@ -153,7 +153,7 @@ class InboxScreen(MessageListScreen):
         return new[0].line if new else page.total
 
     def _unopened_lines(self) -> list[int]:
-        """Return the line numbers of the known direct messages to the user that are not opened yet."""
+        """Return the inbox line numbers of the known direct messages that the user has not opened."""
         if not self.is_own_inbox:
             return []
         cached = self._messages
@@ -263,7 +263,7 @@ class InboxScreen(MessageListScreen):
             self.update_title()
 
     def selected_message(self) -> InboxMessage | None:
-        """Return the selected message, marked as read if this screen has advanced the cursor past it."""
+        """Return the selected message, marked as read if this screen has advanced the read cursor past it."""
         message = super().selected_message()
         if message is not None and not message.read and self.is_own_inbox and message.line <= self._listed_up_to:
             return replace(message, read=True)

@@ -1,7 +1,8 @@
 """Screens that list messages from many inboxes: search, sent messages and threads.
 
 Each runs one engine search over all inboxes, fetched in batches. Results appear as they arrive, and leaving the screen
-cancels the search. The number of results is limited, and the title shows when the limit is reached. No cursor moves.
+cancels the search. The number of results is limited, and the title shows when the limit is reached. No message is
+marked as read.
 """
 
 from __future__ import annotations
@@ -271,7 +272,7 @@ class MailSearchScreen(MailResultsScreen):
 
 
 class HandleMailScreen(MailResultsScreen):
-    """Base class for screens that search one handle's mail."""
+    """Base class for screens that search the mail of one address (handle)."""
 
     def __init__(self, window_state: WindowState, owner: str) -> None:
         super().__init__(window_state)
@@ -281,12 +282,12 @@ class HandleMailScreen(MailResultsScreen):
         return self._owner
 
     def build_search(self) -> SearchMail:
-        """Return a search for the messages that the handle has received or sent."""
+        """Return a search for the messages that this screen's address has received or sent."""
         return SearchMail(owner=self._owner)
 
 
 class SentMessagesScreen(HandleMailScreen):
-    """Lists the messages that a handle has sent, and whether each was read."""
+    """Lists the messages sent from one address (handle), and whether each was read."""
 
     def build_search(self) -> SearchMail:
         return SearchMail(sender=self._owner)
@@ -309,7 +310,7 @@ class SentMessagesScreen(HandleMailScreen):
 
 
 class ThreadListScreen(HandleMailScreen):
-    """Lists everyone a handle has exchanged messages with, most recent first."""
+    """Lists everyone that one address (handle) has exchanged messages with, most recent first."""
 
     def __init__(self, window_state: WindowState, owner: str) -> None:
         super().__init__(window_state, owner)
@@ -317,7 +318,7 @@ class ThreadListScreen(HandleMailScreen):
         """The message keys for each peer, newest first."""
 
     def ordered_keys(self) -> list[str]:
-        """Group the messages by peer, and return the peers."""
+        """Group the messages by correspondent, and return the correspondents' addresses as list keys."""
         self._threads = {}
         for key in super().ordered_keys():
             self._threads.setdefault(other_party(self._messages[key], self._owner), []).append(key)

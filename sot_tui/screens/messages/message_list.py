@@ -1,8 +1,8 @@
 """The base class of the message screens: a list on the left, the selected message on the right.
 
-A message in an inbox is filed. It is read once the recipient's cursor has passed it. "Opened" is the dashboard's own
-flag for messages that the user has viewed. The list holds only the start of a long message, and the rest is loaded when
-it is selected. All message content is untrusted text.
+A message is "filed" once it is in an inbox, and "read" once the recipient's read cursor has passed it. "Opened" is the
+dashboard's own flag for messages that the user has viewed. The list holds only the start of a long message, and the
+rest is loaded when it is selected. All message content is untrusted text.
 """
 
 from __future__ import annotations
@@ -83,8 +83,7 @@ class MessageListScreen(BaseScreen[None]):
         """Return the message for a list key, or None if it is not loaded yet."""
 
     @abstractmethod
-    def update_title(self) -> None:
-        """Update the title line."""
+    def update_title(self) -> None: ...
 
     @abstractmethod
     def update_opened_message(self, message: InboxMessage) -> None:
@@ -95,7 +94,7 @@ class MessageListScreen(BaseScreen[None]):
         return []
 
     def status_symbol(self, message: InboxMessage) -> str:
-        """Return a message's status symbol: new or not in the user's inbox, read or unread in any other."""
+        """Return a message's status symbol: new or opened in the user's inbox, read or unread in an agent's."""
         if message.inbox == self.window_state.fleet.operator:
             return "" if message.opened else show.NEW
         return show.READ if message.read else show.UNREAD
@@ -114,7 +113,7 @@ class MessageListScreen(BaseScreen[None]):
         return self.display_name(message.sender) or "?"
 
     def display_name(self, handle: str) -> str:
-        """Return "you" for the user's own handle, and any other handle unchanged."""
+        """Return "you" for the user's own address (handle), and any other address unchanged."""
         return "you" if handle and handle == self.window_state.fleet.operator else handle
 
     def placeholder_text(self) -> str:
@@ -346,7 +345,7 @@ class MessageListScreen(BaseScreen[None]):
         self.window_state.open.open_sent_messages(self.owner_handle())
 
     def owner_handle(self) -> str:
-        """Return the handle whose mail is shown; by default, the user's."""
+        """Return the address (handle) whose mail is shown; by default, the user's."""
         return self.window_state.fleet.operator
 
     def action_copy(self) -> None:

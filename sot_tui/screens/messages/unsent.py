@@ -1,4 +1,4 @@
-"""The drafts screen: prompts and messages that failed or are unfinished, and the queues of removed agents.
+"""The drafts screen: failed or unfinished prompts and messages, and prompts queued for removed agents.
 
 A draft disappears only when the user sends it or confirms deleting it.
 """

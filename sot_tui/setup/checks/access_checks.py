@@ -1,7 +1,7 @@
-"""Detects folders that cannot be used at all: those left to root by a sudo command, and read-only ones.
+"""Detects unusable folders: those that root owns after a sudo command, and read-only ones.
 
 In both cases the other checks would suggest fixes that cannot work, such as `chmod` on a file that root owns, so those
-are replaced by the one that does. `chown` is only suggested for paths inside a folder that the user owns.
+are replaced by a working fix. `chown` is only suggested for paths inside a folder that the user owns.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _DEPTH = 3
 def prepend_access_problems(
     findings: list[DoctorFinding], home: CommHome, environ: Mapping[str, str]
 ) -> list[DoctorFinding]:
-    """Put any ownership or read-only problem first, and give its fix to the findings that it causes."""
+    """Put any ownership or read-only problem first, and suggest its fix for the findings that it causes."""
     others = [
         notifier.notify_state_dir(environ),
         notifier.socket_path(environ),

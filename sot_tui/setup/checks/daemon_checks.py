@@ -34,7 +34,7 @@ _MISSING_SETTING_EFFECTS = {
 
 
 def check_daemon(subject: CheckContext) -> list[DoctorFinding]:
-    """Check the list of machines, the daemon and its links."""
+    """Check the list of machines (`hosts.toml`), the daemon, and its connections to other machines."""
     home, host = subject.home, subject.host
     if not host:
         return []
@@ -82,12 +82,12 @@ def check_daemon(subject: CheckContext) -> list[DoctorFinding]:
 
 
 def check_service(subject: CheckContext) -> list[DoctorFinding]:
-    """Check the daemon's service file; the service manager is not asked."""
+    """Check the daemon's service file, without querying systemd or launchd."""
     return list(assess_service(_gather_service_facts(subject.home)))
 
 
 def describe_topology_role(host: str, machines: Topology | NoRoute | None) -> str:
-    """Describe a machine's role in the topology, such as "the hub"; empty if it is unlisted or the file is invalid."""
+    """Describe a machine's role in `hosts.toml`, such as "the hub"; "" if it is unlisted or the file is invalid."""
     if machines is None:
         return "on its own: no other machines are set up"
     if isinstance(machines, NoRoute) or host not in machines.machines:
@@ -99,7 +99,7 @@ def describe_topology_role(host: str, machines: Topology | NoRoute | None) -> st
 
 
 def reword_role(role_name: str) -> str:
-    """Reword a role for display. `info --json` keeps the released wording."""
+    """Reword a machine's role for display. `info --json` keeps the wording of earlier releases."""
     return role_name.replace("a box of", "a member of", 1)
 
 
@@ -157,9 +157,10 @@ def assess_daemon_version(running: str, installed: str) -> tuple[DoctorFinding, 
 
 
 def assess_hub_endpoint(endpoint: str, notes: Sequence[str], missing: str = "", hub: str = "") -> DoctorFinding:
-    """Report how the hub is reached. Without a topology, the hub is the local daemon.
+    """Report how this machine reaches the hub, which relays messages between machines.
 
-    `missing` is the path of a forwarded socket to `hub` that does not exist.
+    Without `hosts.toml`, the hub is the local daemon. `missing` is the path of a forwarded socket to `hub` that does
+    not exist.
     """
     if notes:
         return DoctorFinding(FindingLevel.WARN, "relay", notes[0], "unset SOT_RELAY_ENDPOINT SOT_SPAWN_ENDPOINT")
@@ -190,7 +191,7 @@ def assess_links(
 
 
 def report_unwritable_inboxes(path: str, mount: Mount | None) -> DoctorFinding:
-    """Report a comm home where the daemon may not append to inboxes, so it refuses every message from the hub."""
+    """Report that the daemon may not write to the inboxes, and so refuses every message from the hub."""
     kind = mount.fs_type if mount is not None else "an unknown file system"
     fact = f"{path} is on {kind}, which may not be a local disk, so messages from the hub are refused"
     return DoctorFinding(FindingLevel.FAULT, "link", fact, "export SOT_COMM_HOME=/a/folder/on/a/local/disk")
@@ -252,7 +253,10 @@ class ServiceFacts(NamedTuple):
 
 
 def assess_service(facts: ServiceFacts) -> tuple[DoctorFinding, ...]:
-    """Report whether rows survive the daemon, and both survive a logout. Having no service is fine."""
+    """Report whether agent terminals survive the daemon's exit, and whether both survive a logout.
+
+    Having no service installed is fine.
+    """
     what = "service"
     if facts.error:
         return (DoctorFinding(FindingLevel.WARN, what, facts.error, f"ls -l {quote_for_shell(facts.path)}"),)

@@ -41,7 +41,7 @@ class DoctorFinding(NamedTuple):
 
 
 class CheckContext(NamedTuple):
-    """The comm home, settings and host name that every check receives."""
+    """The inputs of every `doctor` check: the message folder (comm home), the settings and the host name."""
 
     home: CommHome
     settings: Config
@@ -93,6 +93,9 @@ def _encode_path(text: str) -> bytes:
 
 
 def report_broken_symlink(what: str, path: str, link: str) -> DoctorFinding:
-    """Report a broken symlink. Removal is not suggested for one above `path`: its disk may just be unmounted."""
+    """Report a broken symlink.
+
+    If it is a parent folder of `path`, removing it is not suggested, because its disk may just be unmounted.
+    """
     step = f"rm {quote_for_shell(link)}" if link == path else f"ls -l {quote_for_shell(link)}"
     return DoctorFinding(FindingLevel.FAULT, what, f"{link} is a broken link", step)

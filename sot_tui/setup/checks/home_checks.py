@@ -1,4 +1,4 @@
-"""`doctor`'s checks of the comm home: its folder, registry, lock and inboxes."""
+"""`doctor`'s checks of the shared message folder (comm home): its agent registry, lock and inboxes."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ _CREATE_MACHINE_ID = "sudo systemd-machine-id-setup"
 
 
 def check_comm_home(subject: CheckContext) -> list[DoctorFinding]:
-    """Check the comm home's folder and, if it is usable, its contents."""
+    """Check the message folder (comm home) and, if it is usable, its contents."""
     home = subject.home
     info = probes.stat_path(home, home.path)
     is_folder = info.mode is not None and stat.S_ISDIR(info.mode)
@@ -68,7 +68,7 @@ def check_comm_home(subject: CheckContext) -> list[DoctorFinding]:
 
 
 def check_state_root(subject: CheckContext) -> list[DoctorFinding]:
-    """Check the state root, which holds this machine's own data, and its free space."""
+    """Check the folder for this machine's own data (state root), and its free space."""
     home, root = subject.home, paths.state_root(os.environ)
     folder = machine_checks.assess_state_root(root, mounts.mount_for_path(home, root), probes.stat_path(home, root))
     space = assess_free_space(root, probes.read_free_space(home, root), "state root")
@@ -76,7 +76,7 @@ def check_state_root(subject: CheckContext) -> list[DoctorFinding]:
 
 
 def assess_home_folder(path: str, info: PathInfo, uid: int, *, anothers: bool = False) -> DoctorFinding:
-    """Report on the comm home's existence, type, owner and permissions.
+    """Report on the existence, type, owner and permissions of the message folder (comm home).
 
     `anothers` means that the folder is used for something else, so `chmod` must not be suggested.
     """
@@ -116,7 +116,7 @@ def assess_home_folder(path: str, info: PathInfo, uid: int, *, anothers: bool = 
 
 
 def assess_permissions(home: CommHome, open_entries: Sequence[str]) -> DoctorFinding:
-    """Warn about entries in the comm home that others may access. The private parent folder still protects them."""
+    """Warn about files that are open to other users, although the private message folder still protects them."""
     if not open_entries:
         return DoctorFinding(FindingLevel.OK, "modes", "every entry is closed to others")
     top_level = sorted({name.partition("/")[0] for name in open_entries})
@@ -128,7 +128,7 @@ def assess_permissions(home: CommHome, open_entries: Sequence[str]) -> DoctorFin
 
 
 def assess_mount(path: str, mount: Mount | None, *, linux: bool) -> DoctorFinding:
-    """Report whether the comm home's file system is writable and has locks that work across machines."""
+    """Report whether the message folder's file system is writable and has locks that work across machines."""
     if mount is None:
         if not linux:
             return DoctorFinding(FindingLevel.OK, "mount", "not reported by this system")
@@ -149,7 +149,7 @@ def assess_mount(path: str, mount: Mount | None, *, linux: bool) -> DoctorFindin
 
 
 def assess_free_space(path: str, space: FreeSpace | PathReadError, what: str = "room") -> DoctorFinding:
-    """Report the free space and inodes. On a full file system, sending and joining fail."""
+    """Report the free space and inodes. On a full file system, agents cannot register or send messages."""
     if isinstance(space, PathReadError):
         return DoctorFinding(
             FindingLevel.WARN, what, f"cannot read the free space of {path}: {space.why}", f"df {quote_for_shell(path)}"
@@ -303,7 +303,7 @@ def assess_direct_delivery(
 
 
 def report_invalid_cursors(home: CommHome, handles: Sequence[str]) -> tuple[DoctorFinding, ...]:
-    """Warn about the first of the given handles, whose cursors are neither a line count nor a timestamp."""
+    """Warn about the first of the given inboxes, whose read cursors are neither a line count nor a timestamp."""
     if not handles:
         return ()
     path = home.cursor(handles[0])
@@ -312,7 +312,7 @@ def report_invalid_cursors(home: CommHome, handles: Sequence[str]) -> tuple[Doct
 
 
 def assess_inboxes(home: CommHome, unread: Sequence[tuple[str, PathReadError]]) -> DoctorFinding:
-    """Report joined handles whose inbox cannot be read. An unreadable inbox must not pass for an empty one."""
+    """Report registered agents whose inbox cannot be read, so that it is not mistaken for an empty one."""
     what = "inboxes"
     if not unread:
         return DoctorFinding(FindingLevel.OK, what, "all can be read")
@@ -361,7 +361,7 @@ def _read_lock_record(home: CommHome) -> LockManagerRecord | str | None:
 
 
 def _find_unreadable_inboxes(home: CommHome, snapshot: Registry) -> list[tuple[str, PathReadError]]:
-    """Return each joined handle whose inbox cannot be opened, with the error. A missing inbox is fine."""
+    """Return the address and error for each registered agent whose inbox cannot be opened. A missing one is fine."""
     errors = []
     for handle in filter(names.is_file_safe, snapshot.agents):  # other handles cannot have an inbox
         try:

@@ -47,7 +47,7 @@ def check_host_and_operator(subject: CheckContext) -> list[DoctorFinding]:
 
 
 def check_snoozes_and_old_data(subject: CheckContext) -> list[DoctorFinding]:
-    """Check the snooze file, and look for data stored under an earlier name of the machine or the comm home."""
+    """Check the snooze file, and look for data stored under an earlier host name or message folder name."""
     unreadable = assess_snooze_file(paths.snooze_file(os.environ), snoozes.read(subject.home, os.environ).error)
     former = former_names.find_orphaned_data(subject.home, os.environ, subject.host)
     return [
@@ -61,7 +61,7 @@ def check_scripts(home: CommHome) -> DoctorFinding:
 
 
 def check_clock(home: CommHome, snapshot: Registry | registry.RegistryReadFailed) -> DoctorFinding:
-    """Compare the local clock with each handle's `last_seen` and with the registry's modification time."""
+    """Compare the local clock with each agent's `last_seen` and with the registry's modification time."""
     timestamps: list[ObservedTimestamp] = []
     if isinstance(snapshot, Registry):
         for handle in snapshot.agents:
@@ -106,7 +106,7 @@ def check_installation(_subject: CheckContext) -> list[DoctorFinding]:
 def assess_clock(now: float, newest: Sequence[ObservedTimestamp]) -> DoctorFinding:
     """Report a timestamp in the future, which means that this clock is slow or another one is fast.
 
-    A local clock that is ahead of all others cannot be detected: it looks like an idle comm home.
+    A local clock that is ahead of all others cannot be detected: it looks as if all agents were idle.
     """
     what = "clock"
     ahead = max(newest, key=lambda timestamp: timestamp.at, default=None)
@@ -131,7 +131,7 @@ def assess_host_name(host: str, error: str) -> DoctorFinding:
 
 
 def assess_operator_handle(handle: str, wanted: str, path: str) -> DoctorFinding:
-    """Report the user's own handle. An empty `handle` means that the configured name is invalid."""
+    """Report the user's own address (handle). An empty `handle` means that the configured name is invalid."""
     if handle:
         return DoctorFinding(FindingLevel.OK, "operator", f"@{handle}")
     fact = (
@@ -175,7 +175,7 @@ def assess_state_root(path: str, mount: Mount | None, info: PathInfo) -> DoctorF
 
 
 def assess_snooze_file(path: str, error: str) -> tuple[DoctorFinding, ...]:
-    """Warn if the snooze file cannot be read. Nothing is snoozed then, so no need is hidden."""
+    """Warn if the snooze file cannot be read. Nothing is snoozed then, so no waiting agent is hidden."""
     if not error:
         return ()
     return (

@@ -42,7 +42,7 @@ def check_notifications(subject: CheckContext) -> list[DoctorFinding]:
 
 
 def assess_mismatched_sender(process: MismatchedSender, *, here: bool) -> DoctorFinding:
-    """Report a sender whose settings differ from this shell's. It is fine if only this shell has no topic."""
+    """Report a push sender whose settings differ from this shell's. It is fine if only this shell has no ntfy topic."""
     facts = []
     if not process.same:
         other = "uses a different topic or token than this shell"
@@ -58,7 +58,7 @@ def assess_mismatched_sender(process: MismatchedSender, *, here: bool) -> Doctor
 
 
 def _restart_command(process: MismatchedSender) -> str:
-    """Return the command that restarts the process with this shell's environment. Rows keep running."""
+    """Return the command that restarts the push sender with this shell's environment. Agents keep running."""
     if process.managed:
         return "sot-tui service install && systemctl --user daemon-reload && systemctl --user restart sotd.service"
     if process.what == "dashboard":

@@ -45,7 +45,7 @@ def check_plugin_connections(home: CommHome, environ: Mapping[str, str]) -> list
 
 
 def check_plugin(home: CommHome, target: InstallTarget) -> list[DoctorFinding]:
-    """Report whether an account has the current plugin, which its sessions in other terminals load."""
+    """Report whether a Claude Code account has the current plugin, which sessions outside the dashboard load."""
     if not plugin.is_supported_by(target.table):
         return []
     what, folder = f"plugin of {target.name}", f"{target.folder}/{plugin.INSTALL_FOLDER}"

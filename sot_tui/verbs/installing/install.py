@@ -1,7 +1,7 @@
-"""`sot-tui install`: write the `comm-*.sh` scripts to the comm home's `bin/` (LAY-02, UPG-02).
+"""`sot-tui install`: write the `comm-*.sh` scripts to the message folder's `bin/` (LAY-02, UPG-02).
 
-The wake prompt tells agents to run `comm-poll.sh`, and agents use the other scripts out of habit. Each one runs the
-matching sot-tui verb.
+The prompt that announces new mail tells agents to run `comm-poll.sh`, and agents use the other scripts out of habit.
+Each one runs the matching sot-tui subcommand.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ def main(argv: list[str]) -> int:
 
 
 def _find_other_steward(folder: str) -> str:
-    """Return the path of another `steward` on PATH, which ours must not shadow; "" if there is none."""
+    """Return the path of another program named `steward` on PATH, which our script must not shadow, or ""."""
     path = os.environ.get("PATH", os.defpath).split(os.pathsep)
     others = os.pathsep.join(entry for entry in path if os.path.realpath(entry) != os.path.realpath(folder))
     return program.find_on_path(scripts.STEWARD, {"PATH": others})

@@ -90,7 +90,7 @@ def _validate_question(args: options.ParsedArgs, target: str, text: str, choices
 def _is_user_reachable(home: CommHome, snapshot: registry.Registry, user: str) -> bool:
     """Return whether a question would reach the user.
 
-    The registry is not enough: the user's handle stays live for minutes after the last dashboard closes.
+    The registry is not enough: it lists the user as online for minutes after the last dashboard closes.
     """
     is_live, engine = registry.is_live(snapshot.entry(user), home.clock.now()), LocalEngineClient(home, os.environ)
     if is_live and operators.is_operator_handle(home, user):

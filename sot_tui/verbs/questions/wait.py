@@ -1,7 +1,7 @@
-"""`sot-tui wait`: wait for an answer or the end of a turn, using the same evidence as the dashboard.
+"""`sot-tui wait`: wait for an answer or the end of an agent's turn, as the dashboard would detect it.
 
-It always has a timeout, wakes no agent and moves no cursor. Its only write keeps the asker's handle live, because an
-answer cannot be delivered to a stale handle.
+It always has a timeout, wakes no agent and marks no mail as read. Its only write keeps the asking session listed as
+online, because an answer cannot be delivered to a stale address.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ def main(argv: list[str]) -> int:
 
 
 def _waiter_for_display_name(home: CommHome, snapshot: registry.Registry, target: str) -> AgentWaiter | None:
-    """Return a waiter for the agent with this display name, or None if the name is a handle or unknown."""
+    """Return a waiter for the agent with this display name, or None if the name is an address or unknown."""
     name = handle_spelling.resolve_spelling(home, snapshot, target)
     if name in snapshot.agents or is_operator_alias(target):
         return None
@@ -94,9 +94,9 @@ def parse_timeout(args: options.ParsedArgs) -> float:
 
 
 def resolve_recipient(home: CommHome, snapshot: registry.Registry, target: str) -> tuple[str, str]:
-    """Return the recipient's handle and the user's handle. Raises RefusedError for an invalid handle.
+    """Return the addresses (handles) of the recipient and the user. Raises RefusedError for an invalid one.
 
-    `@operator` is short for the user's handle.
+    `@operator` is short for the user's address.
     """
     user = from_registry.operator_handle(
         names.declared_host(os.environ, home.procs), config.load_config(os.environ, home.disk)
@@ -212,7 +212,7 @@ class AgentWaiter:
 
 
 class UnjoinedAgentWaiter(AgentWaiter):
-    """Waits for an agent that has no handle, and keeps tracking it if it joins meanwhile."""
+    """Waits for an agent that has no address yet, and keeps tracking it if it registers meanwhile."""
 
     def __init__(self, home: CommHome, name: str, key: str, session_id: str) -> None:
         super().__init__(home, name, None, "")

@@ -30,7 +30,7 @@ _ADVICE = {
 
 
 def write_stdout(text: str | bytes) -> None:
-    """Raises StdoutWriteError if the text cannot be written in full."""
+    """Write text to stdout. Raises StdoutWriteError if it cannot be written in full."""
     decoded = text if isinstance(text, str) else text.decode("utf-8", "surrogateescape")
     try:
         _write_all(OUT, sanitize_for_stdout(decoded))
@@ -90,7 +90,7 @@ def report_usage_error(usage: str, message: str) -> ExitCode:
 
 
 def identify_caller(home: CommHome, *, rebind: bool = False) -> SessionIdentity:
-    """Return this process's identity, and print any warnings about it to stderr."""
+    """Return the identity of the agent session that runs this command, and print any warnings to stderr."""
     caller = identity.resolve_identity(home, os.environ, identity.working_folder(), rebind=rebind)
     print_stderr(*caller.notes)
     refusal = operators.operator_refusal_reason(home, caller.name, home.procs.pid())

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 def read_fleet(home: CommHome) -> Fleet | None:
-    """Return the fleet, or None if the registry is unreadable. Prints warnings and errors to stderr."""
+    """Return the state of all agents, or None if the registry is unreadable. Prints problems to stderr."""
     settings = config.load_config(os.environ, home.disk)
     print_stderr(*(f"note: {warning}" for warning in settings.warnings))
     fleet = scan.read_fleet(home, os.environ, settings)

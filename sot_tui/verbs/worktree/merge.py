@@ -136,7 +136,10 @@ def _send_task_as_prompt(home: CommHome, handle: str, task: str) -> bool:
 
 
 def _send_task_as_message(home: CommHome, caller: SessionIdentity, handle: str, task: str) -> None:
-    """Send the task as a message from this session, or from the user if it is unjoined or is the recipient."""
+    """Send the agent its task as a message.
+
+    The sender is this session, or the user if this session is not registered or is itself the recipient.
+    """
     if caller.name and caller.name != handle:
         send.send_message(f"@{handle}", task)
         return

@@ -97,7 +97,7 @@ def main(argv: list[str]) -> int:
 
 
 def _run_setup_command(path: str) -> str:
-    """Run the project's setup command when no agent is started to do so. Return an error message, or ""."""
+    """Run the project's setup command here, because no agent will be started to run it. Return an error, or ""."""
     command, note = projects.pending_setup(path)
     if command and (not os.isatty(0) or projects.confirm_setup(command, note)):
         print_stderr(f"Setting up: {command}")

@@ -1,6 +1,6 @@
 """`sot-tui worktree-status`: list this repository's worktrees with their unmerged work and their agents.
 
-It locks, fetches and writes nothing, so it needs no identity.
+It locks, fetches and writes nothing, so any process may run it, registered or not.
 """
 
 from __future__ import annotations
