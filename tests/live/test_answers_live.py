@@ -33,11 +33,6 @@ def command(agent, line):
     )
 
 
-def after_no(agent):
-    """Return the state after a plain No, which ends Claude Code's turn."""
-    return "idle" if agent == "claude" else "done"
-
-
 def running(machine, words):
     return [pid for pid in machine.pids() if words in " ".join(processes.read_cmdline(pid))]
 
@@ -54,13 +49,13 @@ def test_permission_when_given_each_kind_of_answer_then_the_agent_does_just_that
     one.api.calls["do it"] = command(agent, "truncate -s +1 made")
     one.say("do it, first")
     one.reply("truncate -s +1 made", "No")
-    one.becomes(after_no(agent))
+    one.becomes("idle")
     one.say("do it, second")
     machine.run("answer", one.asks()["id"], "--text", "use make test")
     until(lambda: one.api.heard("use make test"), one.text)
     one.becomes("done")
     one.say("do it, third")
-    one.reply("truncate", "No" if agent == "claude" else "No, and stop")
+    one.reply("truncate", "No")
     one.becomes("idle")
     assert not made.exists()
     one.say("do it, fourth")
@@ -97,7 +92,7 @@ def test_questions_and_edits_when_answered_then_the_agent_has_each_answer(machin
     for label in ("No", "Yes"):
         one.say(f"edit it, {label}")
         one.reply("last words", label)
-        one.becomes("done" if label == "Yes" else after_no(agent))
+        one.becomes("done" if label == "Yes" else "idle")
         assert outside.exists() == (label == "Yes")
 
 
@@ -158,7 +153,7 @@ def test_engine_when_killed_or_absent_then_no_hook_complains_or_stays(machine, s
     machine.start()
     assert one.asks()["id"] == before["id"]
     one.reply("touch one", "No")
-    one.becomes(after_no(agent))
+    one.becomes("idle")
     if place == "terminal":
         machine.stop()
         one.say("make one, alone")

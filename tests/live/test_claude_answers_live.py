@@ -127,7 +127,7 @@ class Claude:
             _, there = self.try_digit(case, digit, in_dialog=True)
             assert (here, there, len(need["answers"])) == (result, result, len(expected)), (case, digit, need)
             effect = (
-                "deny" if not result.ran else "mode" if result.mode != MANUAL else "not just once" * bool(result.rules)
+                "deny" if not result.ran else "mode" if result.mode != MANUAL else "lasting" * bool(result.rules)
             )
             assert effect in {"", need["answers"][digit - 1]["effect"]}
         return need

@@ -220,6 +220,7 @@ def test_subagents_request_is_on_its_parents_line(machine, codex, place):
 
 def propose(codex):
     if "Plan mode (" not in codex.terminal.text():
+        codex.rests()  # /plan is refused during a turn
         codex.terminal.type("/plan")
         until(lambda: time.sleep(0.4) or "Plan mode (" in codex.terminal.text() or codex.terminal.type("\r"))
     codex.api.reply = f"<proposed_plan>\n{PLAN}\n</proposed_plan>"
