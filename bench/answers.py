@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from bench.shared.measure import Figure, needs
 from bench.verbs import COMMAND, prepare, run
-from sot_tui.notify.phone.listener import TapListener
+from sot_tui.notify.phone.listener import PhoneTapListener
 from sot_tui.notify.settings import PushTarget
 
 if TYPE_CHECKING:
@@ -47,13 +47,13 @@ def figures(folder: Path) -> Iterator[Figure]:
                 yield Figure("push button, tap to answer", tap, None, 1, "<= 2000 ms")
             finally:
                 sotd.terminate()
-        listener = TapListener(PushTarget(server.url, ""), lambda *_: None, lambda _: None)
+        listener = PhoneTapListener(PushTarget(server.url, ""), lambda *_: None, lambda _: None)
         listener.start()
         yield Figure("listening for taps, of a core", lambda: _share(listener), None, 1, "<= 0.01 %", rounds=3)
         listener.stop()
 
 
-def _share(listener: TapListener) -> float:
+def _share(listener: PhoneTapListener) -> float:
     taken = Path(f"/proc/self/task/{listener.native_id}/schedstat")
     before = int(taken.read_text().split()[0])
     time.sleep(_IDLE_SECS)

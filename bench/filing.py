@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 from bench.shared.measure import Figure, together
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox, mounts
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import FilingRequest, FilingSuccess, MessageFiler
 
@@ -52,7 +52,7 @@ def figures(folder: Path) -> Iterator[Figure]:
     """Yield the figures: as a route does it, which asks for the lock's manager anew at each filing."""
     folder.mkdir()
     home = CommHome(str(folder / "comm"))
-    ensure_home(home)
+    ensure_comm_home(home)
     mounts.record_lock_manager(home, named_hub=True)
     line = frames.encode_frame("writer", "reader", "writer", "x" * 200, "2026-05-29T18:04:00Z")
     bare = partial(_append, str(folder / "bare.lock"), str(folder / "bare.jsonl"), line)

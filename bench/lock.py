@@ -13,7 +13,7 @@ import sys
 from typing import TYPE_CHECKING
 
 from bench.shared.measure import Figure, together
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -50,7 +50,7 @@ def figures(folder: Path) -> Iterator[Figure]:
     """Yield how long the lock lies free between two holders, and how long one of a hundred waits for it."""
     home = CommHome(str(folder / "comm"))
     folder.mkdir()
-    ensure_home(home)
+    ensure_comm_home(home)
     races = [_turns(home.path) for _ in range(_ROUNDS + 1)]
     name = f"address book lock, {_WRITERS} writers"
     yield Figure(f"{name}, gap between holders", map(_free, races).__next__, None, 1, "<= 25 ms", rounds=_ROUNDS)

@@ -7,7 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from bench.shared.measure import Figure
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ def figures(folder: Path) -> Iterator[Figure]:
     homes = [CommHome(str(folder / name)) for name in ("comm", "other")]
     folder.mkdir()
     for home in homes:
-        ensure_home(home)
+        ensure_comm_home(home)
         written = update(home, partial(fill, _AGENTS), RegistryTimeout.RULED)
         assert isinstance(written, RegistryWritten), written
     bare = partial(_rename, str(folder / "bare.json"), (folder / "comm" / "registry.json").read_bytes())

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from bench.shared.measure import Figure
 from sot_tui.comm import cursor, frames, inbox, mounts, unread_cache
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -26,7 +26,7 @@ def figures(folder: Path) -> Iterator[Figure]:
     """Yield a first count, with three unread messages in each inbox; then one message more where all are unread."""
     folder.mkdir()
     home = CommHome(str(folder / "comm"))
-    ensure_home(home)
+    ensure_comm_home(home)
     mounts.record_lock_manager(home, named_hub=True)
     line = frames.encode_frame("writer", "reader", "writer", "x" * 60, "2026-05-29T18:04:00Z")
     handles = [f"reader{number}" for number in range(_HANDLES)]

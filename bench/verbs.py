@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from bench.shared.measure import BARE_PYTHON, Figure
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import mounts, registry
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -64,7 +64,7 @@ def prepare(folder: Path) -> dict[str, str]:
     for name in ("project", "home"):
         (folder / name).mkdir(parents=True)
     home = CommHome(str(folder / "comm"))
-    ensure_home(home)
+    ensure_comm_home(home)
     mounts.record_lock_manager(home, named_hub=True)
 
     def add_other(found: registry.Registry) -> bool:

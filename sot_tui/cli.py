@@ -103,7 +103,7 @@ def main(argv: list[str] | None = None) -> int:
     """
     if argv is not None:
         return _run_reporting_errors(argv)
-    args = [*_verb_from_program_name(sys.argv[0]), *sys.argv[1:]]
+    args = [*_subcommand_from_program_name(sys.argv[0]), *sys.argv[1:]]
     if not args or args == [READ_ONLY]:
         return _run_reporting_errors(args)  # the dashboard is long-running, and stops its own threads
     gc.disable()
@@ -114,7 +114,7 @@ def main(argv: list[str] | None = None) -> int:
     os._exit(code)
 
 
-def _verb_from_program_name(program: str) -> list[str]:
+def _subcommand_from_program_name(program: str) -> list[str]:
     """Return the subcommand implied by the executable's name, such as `["poll"]` for `comm-poll.sh`."""
     if not os.path.basename(program).startswith("comm-"):
         return []
@@ -148,15 +148,15 @@ def _dispatch_command(args: list[str]) -> int:
     verb = args[0]
     if verb in VERBS:
         # Import by name, so that only this subcommand is loaded.
-        module = __import__(verb_module_name(verb), fromlist=["main"])
+        module = __import__(subcommand_module_name(verb), fromlist=["main"])
         text_after = module.text_after(args[1:]) if hasattr(module, "text_after") else None
         if print_help_if_requested(args[1:], module.USAGE, text_after):
             return 0
         if verb != "hook" and os.environ.get("CODEX_THREAD_ID"):
             from sot_tui.comm.home import current_home
-            from sot_tui.session.codex_thread import prepare_verb_environment, sandbox_notes
+            from sot_tui.session.codex_thread import codex_sandbox_advice, prepare_verb_environment
 
-            print_stderr(*sandbox_notes(current_home(), os.environ, verb))
+            print_stderr(*codex_sandbox_advice(current_home(), os.environ, verb))
             prepare_verb_environment(current_home(), os.environ, verb)
         if verb not in NEVER_UPGRADE and (message := _upgrade_daemon()):
             print_stderr(f"sot-tui: {message}")
@@ -206,7 +206,7 @@ def _upgrade_daemon() -> str | None:
     return restart.upgrade(home, os.environ)
 
 
-def verb_module_name(verb: str) -> str:
+def subcommand_module_name(verb: str) -> str:
     verb = f"{_SUBPACKAGES[verb]}.{verb}" if verb in _SUBPACKAGES else verb
     return EXTERNAL_MODULES.get(verb, f"sot_tui.verbs.{verb.replace('worktree-', 'worktree.').replace('-', '_')}")
 
@@ -226,9 +226,9 @@ def _open_dashboard(*, readonly: bool) -> int:
     gc.disable()  # until the first frame is drawn; startup creates little garbage
     from sot_tui.base import crash_log, lean_imports
     from sot_tui.base.errors import RefusedError, SotError
-    from sot_tui.setup.libraries import describe_conflict
+    from sot_tui.setup.libraries import describe_library_conflict
 
-    if reason := describe_conflict(pinned_only=True):
+    if reason := describe_library_conflict(pinned_only=True):
         raise RefusedError(reason)
     try:
         lean_imports.import_dashboard_libraries()
@@ -241,7 +241,7 @@ def _open_dashboard(*, readonly: bool) -> int:
         from sot_tui.verbs.shared.console import print_stderr
 
         report = crash_log.report_crash(os.environ, error)
-        print_stderr(*f"sot-tui: {describe_conflict() or report}".splitlines())
+        print_stderr(*f"sot-tui: {describe_library_conflict() or report}".splitlines())
         return 1
 
 
@@ -259,9 +259,9 @@ def _report_exception(error: Exception) -> int:
         return 1
     if os.environ.get("SOT_TRACEBACK"):
         raise error
-    from sot_tui.setup.libraries import describe_conflict
+    from sot_tui.setup.libraries import describe_library_conflict
 
-    reason = describe_conflict() or f"internal error: {type(error).__name__}: {error}"
+    reason = describe_library_conflict() or f"internal error: {type(error).__name__}: {error}"
     print_stderr(f"sot-tui: {reason} (SOT_TRACEBACK=1 shows where)")
     return 1
 

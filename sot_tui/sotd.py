@@ -129,9 +129,9 @@ def _run_reporting_errors(args: list[str]) -> int:
         print_stderr(f"sotd: {error.strerror or error}")
         return 1
     except ImportError as error:
-        from sot_tui.setup.libraries import describe_conflict  # noqa: PLC0415
+        from sot_tui.setup.libraries import describe_library_conflict  # noqa: PLC0415
 
-        print_stderr(f"sotd: {describe_conflict() or error}")
+        print_stderr(f"sotd: {describe_library_conflict() or error}")
         return 1
 
 
@@ -157,7 +157,7 @@ def _dispatch_command(args: list[str], values: dict[str, str]) -> int:
         case ["run", *rest]:
             return _run_daemon(rest, values)
         case ["comm", *rest]:
-            return _run_protocol_script(rest)
+            return _run_comm_subcommand(rest)
         case ["session-socket-path", *rest] if len(rest) <= 1:
             write_stdout(
                 endpoints.socket_path_for_label(current_home(), os.environ, (rest or [endpoints.DEFAULT_LABEL])[0])
@@ -180,7 +180,7 @@ def _dispatch_command(args: list[str], values: dict[str, str]) -> int:
     raise UsageError(f"{message}; sotd --help lists them")
 
 
-def _run_protocol_script(args: list[str]) -> int:
+def _run_comm_subcommand(args: list[str]) -> int:
     from sot_tui import cli  # noqa: PLC0415  (no other command needs them)
     from sot_tui.setup.scripts import SCRIPTS  # noqa: PLC0415
 

@@ -108,7 +108,7 @@ class _BrowserAuthenticator:
 
         @web.middleware
         async def let_in(request: web.Request, handler: Handler) -> web.StreamResponse:
-            if self._is_same_origin(request) and not _is_from_another_user(request):
+            if self._is_same_origin(request) and not _is_from_another_os_user(request):
                 credentials = request.path[: len(self.path)] + request.cookies.get("sot-pass", "")
                 if hmac.compare_digest(credentials.encode(errors="replace"), (self.path + self._cookie).encode()):
                     response = await handler(request)
@@ -144,7 +144,7 @@ class _BrowserAuthenticator:
         return request.host == self.origin.removeprefix("http://") and origin in {None, self.origin}
 
 
-def _is_from_another_user(request: web.Request) -> bool:
+def _is_from_another_os_user(request: web.Request) -> bool:
     """Return whether another OS user sent the request. Any user can read the token in the browser's command line."""
     caller, listener = request.get_extra_info("peername"), request.get_extra_info("sockname")
     return not caller or peers.is_other_user_on_loopback(caller, listener)

@@ -18,8 +18,8 @@ from typing import Any, Self
 
 from sot_tui.base.race_points import set_listener
 from sot_tui.comm import registry_lock
-from sot_tui.comm.home import CommHome, ensure_home
-from sot_tui.comm.mounts import home_has_fresh_reads
+from sot_tui.comm.home import CommHome, ensure_comm_home
+from sot_tui.comm.mounts import home_reads_are_never_stale
 from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update
 from sot_tui.comm.registry_lock import HeldRegistryLock, acquire, clear_stale_lock, release
 
@@ -94,8 +94,8 @@ def make_reclaimable_home(folder: Path) -> CommHome:
     for path in (folder, Path("/dev/shm") / f"sot-{os.getpid()}-{folder.name}"):
         home = CommHome(str(path / "comm"))
         if path.parent.exists():
-            ensure_home(home)
-            if home_has_fresh_reads(home):
+            ensure_comm_home(home)
+            if home_reads_are_never_stale(home):
                 return home
     import pytest  # imported late, because every actor process loads this module
 

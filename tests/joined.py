@@ -78,7 +78,7 @@ class JoinedSession(Session):
         turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript=str(self.transcript), last_message="")
         outcome = self.check(turn._replace(**more), home)
         if isinstance(outcome, turn_end.TurnHeld):
-            turn_end.commit_hold(home or self.home, outcome)
+            turn_end.commit_turn_extension(home or self.home, outcome)
         return outcome
 
     def check(

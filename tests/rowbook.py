@@ -79,7 +79,7 @@ class FakeRowSupervisor:
     async def declare_handle(self, row_id: str, handle: str) -> RowRefusal | None:
         if self.refuses:
             return self.refuses
-        if not names.is_file_safe(handle):
+        if not names.is_file_safe_handle(handle):
             return RowRefusal("bad_handle", f'invalid handle: "{handle}"')
         if row_id not in self.rows:
             return RowRefusal("unknown_workspace", f'unknown workspace: "{row_id}"')

@@ -112,7 +112,7 @@ def test_verb_when_run_through_the_door_then_the_whole_run_stays_light(verb: str
     assert "Traceback" not in ran.stderr
     names = [line.rpartition("|")[2].strip() for line in ran.stderr.splitlines() if line.startswith("import time:")]
     ours = names[names.index("sot_tui") :]  # what stands before it, the interpreter loads for itself
-    assert cli.verb_module_name(verb) in ours
+    assert cli.subcommand_module_name(verb) in ours
     _check(ours, ROOMS["verbs"]._replace(never=HEAVY))
 
 

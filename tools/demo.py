@@ -34,7 +34,7 @@ from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.base.process_proof import SystemProcessInfo, current_process_record
 from sot_tui.comm import mounts, registry_lock
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.client import CreateRow
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
 from sot_tui.engine.service import Engine
@@ -133,7 +133,7 @@ class Demo:
         program = json.dumps(sys.executable, ensure_ascii=False)
         (settings / "agents/claude.toml").write_text(f"program = {program}\nstart = {start}\n", encoding="utf-8")
         os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ.get('PATH', os.defpath)}"
-        ensure_home(self.home)
+        ensure_comm_home(self.home)
         return mounts.record_lock_manager(self.home, named_hub=True).error
 
     def _project(self, name: str) -> str:
@@ -154,7 +154,7 @@ class Demo:
     def proves_deaths(self) -> bool:
         """Tell whether a dead holder's lock can be cleared here; where it cannot, nobody dies."""
         return current_process_record(
-            self.home.procs, fresh_reads=mounts.home_has_fresh_reads(self.home)
+            self.home.procs, fresh_reads=mounts.home_reads_are_never_stale(self.home)
         ).has_all_proof_fields
 
     # -- the processes -----------------------------------------------------------------------------------------------
@@ -162,7 +162,7 @@ class Demo:
     async def start_rows(self) -> str:
         """Start the rows by an engine of our own, which the dashboard's takes them over from; return why not."""
         columns, lines = os.get_terminal_size() if os.isatty(1) else (120, 40)
-        size = layout.choose_split(columns, lines, len(CAST), 0).terminal_size(columns, lines - 3)
+        size = layout.choose_window_split(columns, lines, len(CAST), 0).terminal_size(columns, lines - 3)
         async with Engine(self.home, os.environ, window=False) as engine:
             until = time.monotonic() + ROW_SECS
             while engine.rows is None and time.monotonic() < until:  # noqa: ASYNC110  (a fact of another task)
@@ -263,7 +263,7 @@ _FOLDERS = {
 def _own_folder() -> Path:
     """Make the folder, where a death can be proved if that is anywhere."""
     bases = [base for base in BASES if os.access(base, os.W_OK)] or [tempfile.gettempdir()]
-    proved = [base for base in bases if mounts.home_has_fresh_reads(CommHome(base))]
+    proved = [base for base in bases if mounts.home_reads_are_never_stale(CommHome(base))]
     return Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-demo-", dir=(proved or bases)[0])))
 
 

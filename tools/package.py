@@ -22,7 +22,10 @@ from sot_tui.manual import completion, man
 
 def commit(root: str) -> str:
     """Return the commit that is built. Uncommitted changes add their hash, because pip skips a version that it has."""
-    name, changes = about.read_commit(root), about.run_git(root, "diff", "HEAD", "--", "sot_tui", "pyproject.toml")
+    name, changes = (
+        about.read_build_commit(root),
+        about.run_git(root, "diff", "HEAD", "--", "sot_tui", "pyproject.toml"),
+    )
     return f"{name}.dirty{sha256(os.fsencode(changes)).hexdigest()[:6]}" if name and changes else name
 
 
@@ -54,7 +57,7 @@ class Files(BuildHookInterface):
             return
         name = commit(self.root)
         # Uncommitted changes are newer than their commit. A source distribution already has its time.
-        is_edited = name != about.read_commit(self.root)
+        is_edited = name != about.read_build_commit(self.root)
         built = int(time.time()) if is_edited else about.build_time(self.root)
         stamps = {"sot_tui/COMMIT": f"{name}\n", "sot_tui/COMMIT_TIME": f"{built}\n"}
         build_data["force_include"].update(self._written(stamps))

@@ -139,7 +139,7 @@ def keys() -> str:
 
 
 def _place(where: actions.KeyContext) -> str:
-    lines = (f"| {_keys_of(action)} | {action.help} |\n" for action in actions.actions_in(where))
+    lines = (f"| {_keys_of(action)} | {action.help} |\n" for action in actions.actions_for_context(where))
     return f"\n## {where.value.capitalize()}\n\n| Key | What it does |\n|---|---|\n{''.join(lines)}"
 
 
@@ -150,7 +150,7 @@ def _keys_of(action: actions.UserAction) -> str:
 def commands() -> str:
     """Return the text of commands.md: an index, then each command's help."""
     lines = (f"| [`{verb}`](#sot-tui-{verb}) | {what} |\n" for verb, what in cli.VERBS.items())
-    usages = {f"sot-tui {verb}": import_module(cli.verb_module_name(verb)).USAGE for verb in cli.VERBS}
+    usages = {f"sot-tui {verb}": import_module(cli.subcommand_module_name(verb)).USAGE for verb in cli.VERBS}
     told = (f"\n## {name}\n\n```text\n{usage}```\n" for name, usage in {**usages, "sotd": sotd.USAGE}.items())
     return (
         _COMMANDS_HEAD

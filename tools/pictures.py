@@ -33,7 +33,7 @@ from sot_tui.agents.transcripts.summaries import claude_log, follower
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import frames, inbox, registry, registry_lock
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.client import MessageKind
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.state import row_key, session_key
@@ -212,11 +212,11 @@ class Stage:
         self.clock = JumpingClock(NOW)
         self.scene = _scene(folder)
         self.home = CommHome(f"{folder}/comm", MountedDisk(), self.clock, Box())
-        ensure_home(self.home)
+        ensure_comm_home(self.home)
         registry.update(self.home, self._fill, registry.RegistryTimeout.RULED)
         for message in READ:
             self._file(message)
-        batch = inbox.read_batch(self.home, ME)
+        batch = inbox.read_unread_batch(self.home, ME)
         if isinstance(batch, inbox.UnreadBatch):
             inbox.write_cursor(self.home, ME, batch)
         for message in UNREAD:

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from bench.registry import fill
 from sot_tui.base.disk import Disk
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.registry import LIVE_SECS, Registry, RegistryWritten, update
 from sot_tui.comm.registry_lock import POLL_S, RegistryTimeout
 from sot_tui.engine.liveness import PASS_SECS
@@ -209,7 +209,7 @@ def measured(folder: Path) -> tuple[Hold, dict[int, int]]:
         disk = _Counting()
         homes = [CommHome(str(folder / f"{handles}-{name}"), disk=disk) for name in "ab"]
         for home in homes:
-            ensure_home(home)
+            ensure_comm_home(home)
             _written(home, partial(fill, handles))
         samples = []
         for number in range(20):

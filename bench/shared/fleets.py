@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from bench.shared.pane import SIZE, Pane
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import cursor, frames, mounts, registry
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -37,7 +37,7 @@ class Fleet:
             (folder / name).mkdir(parents=True, mode=0o700)
         self.home = CommHome(str(folder / "comm"), disk) if disk else CommHome(str(folder / "comm"))
         self.handles = [f"Project-{number:04}-box" for number in range(handles)]
-        ensure_home(self.home)
+        ensure_comm_home(self.home)
         mounts.record_lock_manager(self.home, named_hub=True)
         written = registry.update(self.home, self._join_all, registry.RegistryTimeout.RULED)
         assert isinstance(written, registry.RegistryWritten), written

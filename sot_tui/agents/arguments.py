@@ -42,7 +42,7 @@ class CliArgument(NamedTuple):
 
 def parse_arguments(table: AgentDefinition, argv: Sequence[str]) -> list[CliArgument]:
     """Group each option with its values. Everything after `--` is positional."""
-    head, tail = split_at_separator(argv)
+    head, tail = split_at_double_dash(argv)
     parsed: list[CliArgument] = []
     takes_value = False
     for arg in head:
@@ -58,13 +58,13 @@ def parse_arguments(table: AgentDefinition, argv: Sequence[str]) -> list[CliArgu
     return parsed + [CliArgument("", (arg,)) for arg in tail[1:]]
 
 
-def split_at_separator(argv: Sequence[str]) -> tuple[Argv, Argv]:
+def split_at_double_dash(argv: Sequence[str]) -> tuple[Argv, Argv]:
     """Split the arguments at the first `--`, which stays at the start of the second part."""
     index = argv.index("--") if "--" in argv else len(argv)
     return tuple(argv[:index]), tuple(argv[index:])
 
 
-def repeatable_arguments(table: AgentDefinition, argv: Sequence[str]) -> Argv:
+def arguments_for_restart(table: AgentDefinition, argv: Sequence[str]) -> Argv:
     """Return the arguments to reuse on restart, dropping prompts and options that apply to one start only."""
     options = table.options
     once = f"{options.prompts} {options.selectors} {options.once} {options.batch}"
@@ -77,7 +77,7 @@ def repeatable_arguments(table: AgentDefinition, argv: Sequence[str]) -> Argv:
 
 def strip_permission_mode(table: AgentDefinition, argv: Sequence[str]) -> Argv:
     """Return the arguments without those that set the permission mode."""
-    head, tail = split_at_separator(argv)
+    head, tail = split_at_double_dash(argv)
     return (
         *_flatten_arguments(
             argument for argument in parse_arguments(table, head) if not argument.matches_any(table.options.modes)
@@ -86,7 +86,7 @@ def strip_permission_mode(table: AgentDefinition, argv: Sequence[str]) -> Argv:
     )
 
 
-def has_any_option(table: AgentDefinition, argv: Sequence[str], names: str) -> bool:
+def has_option_or_subcommand(table: AgentDefinition, argv: Sequence[str], names: str) -> bool:
     """Return whether the arguments contain one of the named options, or begin with one of the named subcommands."""
     parsed = parse_arguments(table, argv)
     subcommand = next((argument.value for argument in parsed if not argument.option), "")
@@ -99,7 +99,7 @@ def detect_interactive_agent(command: Sequence[str], tables: Mapping[str, AgentD
     for table in tables.values():
         # A custom agent with start arguments may be a script, in which case its program is only the interpreter.
         if program and table.program.rpartition("/")[2] == program and (table.package or not table.start):
-            return None if has_any_option(table, command[1:], table.options.batch) else table
+            return None if has_option_or_subcommand(table, command[1:], table.options.batch) else table
     return None
 
 

@@ -31,7 +31,7 @@ _SHELLS = frozenset({"sh", "ash", "bash", "csh", "dash", "elvish", "fish", "ksh"
 INTERPRETERS = _SHELLS | {"bun", "node", "perl", "python", "ruby"}
 
 
-def get_definition(key: str) -> AgentDefinition:
+def get_agent_definition(key: str) -> AgentDefinition:
     """Return an agent's built-in definition, ignoring user overrides. Custom agents get the shell's definition."""
     return BUILT_IN.get(key, SHELL)
 
@@ -49,19 +49,19 @@ def is_interactive_shell(argv: Sequence[str]) -> bool:
     return program_name_from_argv(argv) in _SHELLS and all(arg.startswith("-") for arg in argv[1:])
 
 
-def find_by_program(program: str, tables: Mapping[str, AgentDefinition] = BUILT_IN) -> AgentDefinition | None:
+def find_agent_by_program(program: str, tables: Mapping[str, AgentDefinition] = BUILT_IN) -> AgentDefinition | None:
     """Return the definition of the agent with this program name, or None."""
     return next((table for table in tables.values() if program and os.path.basename(table.program) == program), None)
 
 
-def find_by_app_name(app: str) -> AgentDefinition | None:
+def find_agent_by_app_name(app: str) -> AgentDefinition | None:
     """Return the definition of the agent that uses this `app` name in its status reports, or None."""
     return next((table for table in BUILT_IN.values() if app and table.app == app), None)
 
 
 def list_accounts(table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:
     """Return the config folder of each additional account of an agent, by account name."""
-    from sot_tui.comm.names import is_file_safe  # noqa: PLC0415  (capsules import this module but must not load comm)
+    from sot_tui.comm.names import is_file_safe_handle  # noqa: PLC0415  (capsules import this module but must not load comm)
 
     folder = expand_home(table.accounts, environ)
     try:
@@ -69,7 +69,9 @@ def list_accounts(table: AgentDefinition, environ: Mapping[str, str]) -> dict[st
     except OSError:
         return {}
     return {
-        name: path for name, path in folders.items() if is_file_safe(name) and name != "default" and os.path.isdir(path)
+        name: path
+        for name, path in folders.items()
+        if is_file_safe_handle(name) and name != "default" and os.path.isdir(path)
     }
 
 

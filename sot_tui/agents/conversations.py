@@ -36,7 +36,7 @@ class PastConversation(NamedTuple):
     fork: bool = False
 
 
-def is_valid_id(text: str) -> bool:
+def is_valid_conversation_id(text: str) -> bool:
     """Return whether a string is a conversation id that is safe to use as an argument and in a glob."""
     return re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,79}", text) is not None
 
@@ -50,7 +50,7 @@ def read_conversation_id(home: CommHome, row_folder: str, agent: str) -> str | N
         stored_id = home.disk.read_up_to(f"{row_folder}/{FILE}.{agent}", 1024).decode("ascii", "replace").strip()
     except FileNotFoundError:
         return None
-    return stored_id if is_valid_id(stored_id) else ""
+    return stored_id if is_valid_conversation_id(stored_id) else ""
 
 
 def store_conversation_id(home: CommHome, row_folder: str, agent: str, conversation: str) -> None:
@@ -66,7 +66,7 @@ def store_conversation_id(home: CommHome, row_folder: str, agent: str, conversat
                 _write_row_file(home, row_folder, f"{_ARGUMENTS}.{agent}.{conversation}", os.fsdecode(current))
 
 
-def store_arguments(home: CommHome, row_folder: str, agent: str, conversation: str, argv: Sequence[str]) -> None:
+def store_extra_arguments(home: CommHome, row_folder: str, agent: str, conversation: str, argv: Sequence[str]) -> None:
     """Store the extra command-line arguments that an agent was started with. Raises OSError.
 
     They apply to its current conversation and to any later ones in the same run.
@@ -77,7 +77,7 @@ def store_arguments(home: CommHome, row_folder: str, agent: str, conversation: s
             _write_row_file(home, row_folder, file, "".join(f"{arg}\0" for arg in argv))
 
 
-def read_last_arguments(home: CommHome, rows_folder: str, agent: str, conversation: str) -> tuple[str, ...]:
+def read_last_extra_arguments(home: CommHome, rows_folder: str, agent: str, conversation: str) -> tuple[str, ...]:
     """Return the extra command-line arguments with which a conversation last ran. Raises OSError.
 
     It may have run in any agent terminal (row), even a removed one.
@@ -105,7 +105,7 @@ def _write_row_file(home: CommHome, row_folder: str, name: str, text: str) -> No
 
 def record_reported_conversation(home: CommHome, row_folder: str, agent: str, reported: str, folder: str = "") -> None:
     """Store the conversation id that an agent reported. Errors are ignored, since the next report retries."""
-    if is_valid_id(reported) and os.path.isdir(row_folder):
+    if is_valid_conversation_id(reported) and os.path.isdir(row_folder):
         with suppress(OSError):
             store_conversation_id(home, row_folder, agent, reported)
             if folder and folder != read_config_folder(home, row_folder, agent):
@@ -120,7 +120,7 @@ def find_transcript_files(table: AgentDefinition, folder: str, conversation: str
     return glob(os.path.join(escape(folder), pattern))
 
 
-def can_resume(table: AgentDefinition, folder: str, conversation: str) -> bool:
+def can_resume_conversation(table: AgentDefinition, folder: str, conversation: str) -> bool:
     """Return whether a conversation can be resumed. Agents exit immediately if asked to resume an empty one."""
     if not (table.resume and conversation):
         return False

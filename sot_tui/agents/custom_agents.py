@@ -37,7 +37,7 @@ class LoadedAgents(NamedTuple):
     errors: Mapping[str, str] = {}
 
 
-def load_agents(disk: Disk, environ: Mapping[str, str]) -> LoadedAgents:
+def load_agent_definitions(disk: Disk, environ: Mapping[str, str]) -> LoadedAgents:
     """Load the built-in agent definitions, merged with the user's definition files."""
     folder = catalog.custom_agents_folder(environ)
     try:
@@ -50,21 +50,21 @@ def load_agents(disk: Disk, environ: Mapping[str, str]) -> LoadedAgents:
     for name in names:
         key, path = name.removesuffix(".toml"), f"{folder}/{name}"
         fields, read_error = config.read_toml(path, disk)
-        fields = fields and config.normalize_keys(fields, KEYS)
+        fields = fields and config.normalize_key_spelling(fields, KEYS)
         problem = (
             f"{path}: {read_error or 'it is a link that leads nowhere'}"
             if fields is None
-            else _find_file_error(disk, path, key, fields)
+            else _find_agent_file_error(disk, path, key, fields)
         )
         if fields is None or problem:
             errors[key] = problem
         else:
             table = tables.get(key) or AgentDefinition(key, key, key, joins_as=key)
-            tables[key] = table._replace(**{field: _freeze_value(value) for field, value in fields.items()})
+            tables[key] = table._replace(**{field: _collection_to_tuple(value) for field, value in fields.items()})
     return LoadedAgents(tables, errors)
 
 
-def _find_file_error(disk: Disk, path: str, key: str, fields: dict[str, Any]) -> str:
+def _find_agent_file_error(disk: Disk, path: str, key: str, fields: dict[str, Any]) -> str:
     if key in _RESERVED_NAMES:
         return f"{path}: the name {key} is taken; rename the file"
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,23}", key):
@@ -74,12 +74,12 @@ def _find_file_error(disk: Disk, path: str, key: str, fields: dict[str, Any]) ->
     ):
         return unknown[0]
     for field, value in fields.items():
-        if error := _find_value_error(field, value):
+        if error := _find_field_value_error(field, value):
             return f"{path}: {field} {error}{config.format_key_location(path, disk, field)}"
     return ""
 
 
-def _find_value_error(field: str, value: Any) -> str:
+def _find_field_value_error(field: str, value: Any) -> str:
     """Validate one field of an agent file. Returns the error to print after the field's name, or "" if it is valid."""
     if field in _LISTS:
         is_valid = isinstance(value, list) and all(map(_is_valid_string, value))
@@ -91,11 +91,11 @@ def _find_value_error(field: str, value: Any) -> str:
     if not isinstance(value, dict) or not all(map(_is_valid_string, value.values())):
         return f"must be a table of strings, below a line [{field}]"
     if field in _PATTERNS:
-        return next((error for state, pattern in value.items() if (error := _find_pattern_error(state, pattern))), "")
+        return next((error for state, pattern in value.items() if (error := _find_regex_error(state, pattern))), "")
     return next((f"cannot set {config.quote_and_truncate(name)}" for name in value if not name.isidentifier()), "")
 
 
-def _find_pattern_error(state: str, pattern: str) -> str:
+def _find_regex_error(state: str, pattern: str) -> str:
     if state not in STATES:
         return f"names the state {config.quote_and_truncate(state)}; the states are {', '.join(STATES)}"
     try:
@@ -111,7 +111,7 @@ def _is_valid_string(value: object) -> bool:
     return isinstance(value, str) and "\0" not in value
 
 
-def _freeze_value(value: Any) -> Any:
+def _collection_to_tuple(value: Any) -> Any:
     if isinstance(value, dict):
         return tuple(value.items())
     return tuple(value) if isinstance(value, list) else value

@@ -154,5 +154,5 @@ STYLES = {
 
 def get_input_box_style(agent: str, program: str = "") -> InputBoxStyle | None:
     """Return an agent's input box style. A custom agent gets the style of the built-in program that it runs, if any."""
-    running = catalog.find_by_program(program)
+    running = catalog.find_agent_by_program(program)
     return STYLES.get(agent) or (STYLES.get(running.key) if running else None)

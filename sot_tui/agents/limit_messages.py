@@ -23,7 +23,7 @@ _JUST_PAST_SECS = 120
 _HALF_YEAR_SECS = 183 * 86400
 
 
-def is_limit_message(message: str) -> bool:
+def is_usage_limit_message(message: str) -> bool:
     """Return whether an agent's message says that it has hit a usage limit.
 
     A message with a question never counts, because an automatic `continue` must not answer it.

@@ -36,13 +36,15 @@ def read_mode_from_screen(table: AgentDefinition, lines: Sequence[str]) -> str |
     return next((mode for mode, pattern in table.modes if re.search(pattern, footer, re.MULTILINE)), None)
 
 
-def store_mode(disk: Disk, row_folder: str, table: AgentDefinition, mode: str) -> None:
+def store_permission_mode(disk: Disk, row_folder: str, table: AgentDefinition, mode: str) -> None:
     """Store the permission mode that an agent shows on its screen. Raises OSError."""
     path = _mode_file_path(row_folder, table)
     disk.replace(f"{path}.draft", path, f"{mode}\n".encode())
 
 
-def find_last_mode(disk: Disk, table: AgentDefinition, transcripts: Sequence[str], row_folder: str = "") -> str | None:
+def find_last_permission_mode(
+    disk: Disk, table: AgentDefinition, transcripts: Sequence[str], row_folder: str = ""
+) -> str | None:
     """Return the last permission mode from the screen or the transcript. If unsure which is newer, use the stricter."""
     order = [mode for mode, _ in table.modes]
     shown = _read_stored_mode(disk, _mode_file_path(row_folder, table)) if row_folder else None

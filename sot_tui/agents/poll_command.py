@@ -33,7 +33,7 @@ def safe_poll_commands(environ: Mapping[str, str], workspace: str) -> list[str]:
     """
     writable = [os.path.realpath(folder) for folder in (workspace, "/tmp", environ.get("TMPDIR") or "/tmp")]  # noqa: S108
     own_path = program.stable_executable_path(environ)
-    if _is_agent_writable(own_path, writable):
+    if _is_writable_by_agent(own_path, writable):
         return []
     spellings = [absolute_poll_command(environ)]
     executable = _find_on_safe_path(program.NAME, environ, writable)
@@ -48,14 +48,14 @@ def safe_poll_commands(environ: Mapping[str, str], workspace: str) -> list[str]:
 def _find_on_safe_path(name: str, environ: Mapping[str, str], writable: list[str]) -> str:
     """Search PATH for a program, stopping at the first folder that the agent can write to."""
     for folder in environ.get("PATH", "").split(os.pathsep):
-        if _is_agent_writable(f"{folder or '.'}/{name}", writable):
+        if _is_writable_by_agent(f"{folder or '.'}/{name}", writable):
             break
         if executable := program.find_on_path(name, {"PATH": folder}):
             return executable
     return ""
 
 
-def _is_agent_writable(path: str, writable: list[str]) -> bool:
+def _is_writable_by_agent(path: str, writable: list[str]) -> bool:
     forms = (os.path.normpath(path), os.path.realpath(os.path.dirname(path)), os.path.realpath(path))
     return not path.startswith("/") or any(
         f"{form}/".startswith(folder.rstrip("/") + "/") for form in forms for folder in writable

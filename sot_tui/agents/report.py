@@ -64,7 +64,7 @@ class StatusReport(NamedTuple):
 NO_REPORT = StatusReport()
 
 
-def apply_status_report(previous: StatusReport, text: str, now: float) -> StatusReport:
+def apply_osc_status_report(previous: StatusReport, text: str, now: float) -> StatusReport:
     """Apply the payload of an OSC 7501 sequence to the previous status. An unknown state is ignored."""
     fields = {key: value for key, _, value in (field.partition("=") for field in text.split(":"))}
     state, name = fields.get("state", ""), fields.get("id", "")[:NAME_LIMIT]
@@ -95,7 +95,7 @@ def apply_status_report(previous: StatusReport, text: str, now: float) -> Status
     return previous._replace(source=REPORT, app=app, parts=tuple(parts[-PARTS_LIMIT:]))
 
 
-def report_from_json(data: Any) -> StatusReport:
+def status_report_from_json(data: Any) -> StatusReport:
     """Decode a report that another sot-tui process sent as a JSON list. Raises TypeError if it is malformed."""
     report = StatusReport(*data[: len(StatusReport._fields)])
     parts: Any = report.parts

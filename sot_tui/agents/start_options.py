@@ -103,11 +103,11 @@ def supported_hooks(table: AgentDefinition, version: Version) -> tuple[HookSpec,
     return tuple(entry for entry in table.hooks if not version or version >= since.get(entry.event, ()))
 
 
-def setup_folder(environ: Mapping[str, str]) -> str:
+def agent_setup_folder(environ: Mapping[str, str]) -> str:
     """Return the folder of the plugin, settings and policy files that are passed to agents at start."""
     return f"{paths.tui_state_folder(environ)}/agent-setup"
 
 
 def skills_folder(environ: Mapping[str, str]) -> str:
     """Return the folder of the skills that we pass to agents, one subfolder each. Its parent folder is a plugin."""
-    return f"{setup_folder(environ)}/sot-skills/skills"
+    return f"{agent_setup_folder(environ)}/sot-skills/skills"

@@ -48,7 +48,7 @@ NO_TERMINAL_STATUS = TerminalStatus()
 def update_terminal_status(previous: TerminalStatus, source: str, text: str, now: float) -> TerminalStatus:
     """Return the terminal's status updated with a new title, progress value or status report."""
     if source == report.REPORT:
-        status = report.apply_status_report(previous.report, text, now)
+        status = report.apply_osc_status_report(previous.report, text, now)
         viewed = previous.viewed and (status.state, status.says) == (previous.report.state, previous.report.says)
         return (
             previous._replace(report=status, title="", progress="", viewed=viewed)
@@ -67,15 +67,15 @@ def terminal_status_from_json(data: Any) -> TerminalStatus:
 
     Raises TypeError or LookupError if it is malformed.
     """
-    return TerminalStatus(report.report_from_json(data[0]), *data[1 : len(TerminalStatus._fields)])
+    return TerminalStatus(report.status_report_from_json(data[0]), *data[1 : len(TerminalStatus._fields)])
 
 
 def interpret_terminal_status(signs: TerminalStatus, table: AgentDefinition = ANY_AGENT) -> StatusReport:
     """Derive the agent's state from its status report, or else its window title, or else its progress value."""
-    status = _normalize_report(signs.report) if signs.report.source else NO_REPORT
-    if not status.state and (state := _match_state(table.titles, [signs.title])):
+    status = _normalize_status_report(signs.report) if signs.report.source else NO_REPORT
+    if not status.state and (state := _match_state_patterns(table.titles, [signs.title])):
         status = status._replace(state=state, source=TITLE, since=signs.since)
-    if not status.state and (state := _match_state(table.progress, [signs.progress])):
+    if not status.state and (state := _match_state_patterns(table.progress, [signs.progress])):
         status = status._replace(state=state, source=PROGRESS, since=signs.since)
     return status._replace(state=report.IDLE) if status.state == DONE and signs.viewed else status
 
@@ -85,21 +85,21 @@ def terminal_status_from_screen(status: str, title: str = "") -> TerminalStatus:
 
     The result has no background tasks or times, and counts as viewed.
     """
-    return TerminalStatus(report.apply_status_report(NO_REPORT, status, 0.0), title, viewed=True)
+    return TerminalStatus(report.apply_osc_status_report(NO_REPORT, status, 0.0), title, viewed=True)
 
 
 def read_state_from_screen(lines: Sequence[str], table: AgentDefinition, now: float) -> StatusReport:
     """Derive a state from hints on the screen, for an agent that sends no status reports."""
-    state = _match_state(table.screen, [line for line in lines if line][-LAST_LINES:])
+    state = _match_state_patterns(table.screen, [line for line in lines if line][-LAST_LINES:])
     return StatusReport(state, "", SCREEN, now) if state else NO_REPORT
 
 
-def _normalize_report(status: StatusReport) -> StatusReport:
+def _normalize_status_report(status: StatusReport) -> StatusReport:
     """Apply agent-specific rules to a status report.
 
     Background commands are marked as such, and the turn counts as ended if nothing else is still running.
     """
-    table = catalog.find_by_app_name(status.app) or catalog.SHELL
+    table = catalog.find_agent_by_app_name(status.app) or catalog.SHELL
     parts = tuple(part._replace(command=_matches_pattern(table.command_part, part.id)) for part in status.parts)
     parts = tuple(part._replace(says="") if part.says in table.generic else part for part in parts)
     status = status._replace(says="") if status.says in table.generic else status
@@ -107,7 +107,7 @@ def _normalize_report(status: StatusReport) -> StatusReport:
     return status._replace(state=DONE if is_turn_over else status.state, parts=parts, vague=status.says == table.vague)
 
 
-def _match_state(patterns: Pairs, texts: Sequence[str]) -> str:
+def _match_state_patterns(patterns: Pairs, texts: Sequence[str]) -> str:
     return next((state for state, pattern in patterns if any(_matches_pattern(pattern, text) for text in texts)), "")
 
 

@@ -49,12 +49,12 @@ def find_last_conversation(
         candidate for candidate in stored if began <= candidate.written <= ended or began <= candidate.created <= ended
     ]
     newest = max(candidates, key=lambda candidate: (min(candidate.written, ended), candidate.created), default=None)
-    if newest is None or not conversations.is_valid_id(newest.id):
+    if newest is None or not conversations.is_valid_conversation_id(newest.id):
         return None
     return "" if newest.is_empty else newest.id
 
 
-def _read_log_heads(pattern: str) -> Iterator[tuple[list[dict[str, Any]], float]]:
+def _read_first_log_records(pattern: str) -> Iterator[tuple[list[dict[str, Any]], float]]:
     """Yield the first records of each matching log, and when it was last written."""
     for path in filter(os.path.isfile, glob(pattern)):
         with suppress(OSError), open(path, "rb") as file:
@@ -71,7 +71,7 @@ def _list_gemini_conversations(
         with suppress(OSError), open(marker, "rb") as file:
             if os.fsdecode(file.read(8192)).strip() != folder:
                 continue
-            for (head, *records), written in _read_log_heads(
+            for (head, *records), written in _read_first_log_records(
                 f"{escape(os.path.dirname(marker))}/chats/session-*.jsonl"
             ):
                 if get_text(head, "kind") in {"main", ""}:
@@ -94,7 +94,7 @@ def _list_pi_conversations(
 ) -> Iterator[_ConversationCandidate]:
     name = re.sub(r"[/\\:]", "-", folder.removeprefix("/"))
     sessions = environ.get("PI_CODING_AGENT_SESSION_DIR") or f"{table.config_folder(environ)}/sessions/--{name}--"
-    for (head, *_), written in _read_log_heads(f"{escape(sessions)}/*.jsonl"):
+    for (head, *_), written in _read_first_log_records(f"{escape(sessions)}/*.jsonl"):
         if get_text(head, "cwd") == folder:
             yield _ConversationCandidate(get_text(head, "id"), parse_timestamp(head.get("timestamp")), written)
 

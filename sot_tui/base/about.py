@@ -18,7 +18,7 @@ _ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file_
 def version(package: str = "sot-tui", fallback: str = UNKNOWN) -> str:
     """Return the version of this program, or of another installed package."""
     if package == "sot-tui":
-        return format_version(read_commit())
+        return format_version(read_build_commit())
     from importlib.metadata import PackageNotFoundError, version as installed  # noqa: PLC0415  (slow to import, rarely needed)
 
     try:
@@ -32,9 +32,9 @@ def format_version(commit: str) -> str:
     return f"{RELEASE}+g{commit}" if commit else RELEASE
 
 
-def read_commit(root: str = _ROOT) -> str:
+def read_build_commit(root: str = _ROOT) -> str:
     """Return the short commit hash, with the build's suffix for uncommitted changes; empty if unknown."""
-    recorded = _read_text(f"{root}/sot_tui/COMMIT")
+    recorded = _read_text_file(f"{root}/sot_tui/COMMIT")
     name, dot, changes = (_read_head_commit(root) if recorded.startswith("$") else recorded).partition(".")
     return f"{name[:7]}{dot}{changes}" if name and not name.strip("0123456789abcdef") else ""
 
@@ -42,7 +42,7 @@ def read_commit(root: str = _ROOT) -> str:
 @cache
 def build_time(root: str = _ROOT) -> str:
     """Return the commit's time in epoch seconds, which orders the builds of one release; empty if unknown."""
-    recorded = _read_text(f"{root}/sot_tui/COMMIT_TIME")
+    recorded = _read_text_file(f"{root}/sot_tui/COMMIT_TIME")
     if recorded.startswith("$"):
         recorded = run_git(root, "log", "-1", "--no-show-signature", "--format=%ct")
     return recorded if recorded.isdecimal() else ""
@@ -50,12 +50,12 @@ def build_time(root: str = _ROOT) -> str:
 
 def _read_head_commit(root: str) -> str:
     """Return the commit that a clone or a worktree has checked out."""
-    git_dir = os.path.join(root, _read_text(f"{root}/.git").removeprefix("gitdir: ") or ".git")
-    head = _read_text(f"{git_dir}/HEAD")
+    git_dir = os.path.join(root, _read_text_file(f"{root}/.git").removeprefix("gitdir: ") or ".git")
+    head = _read_text_file(f"{git_dir}/HEAD")
     if not head.startswith("ref: "):
         return head
-    branch, common_dir = head.removeprefix("ref: "), os.path.join(git_dir, _read_text(f"{git_dir}/commondir"))
-    return _read_text(f"{common_dir}/{branch}") or run_git(
+    branch, common_dir = head.removeprefix("ref: "), os.path.join(git_dir, _read_text_file(f"{git_dir}/commondir"))
+    return _read_text_file(f"{common_dir}/{branch}") or run_git(
         root, "rev-parse", "HEAD"
     )  # the ref is packed, or in a reftable
 
@@ -75,7 +75,7 @@ def run_git(root: str, *args: str) -> str:
     return os.fsdecode(result.stdout).strip()
 
 
-def _read_text(path: str) -> str:
+def _read_text_file(path: str) -> str:
     try:
         with open(path, "rb") as file:
             return os.fsdecode(file.read()).strip()

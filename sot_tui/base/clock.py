@@ -92,14 +92,19 @@ def _format_timestamp_cached(seconds: int) -> Timestamp:
 def _parse_timestamp_cached(text: str) -> float | None:
     if not has_timestamp_format(text):
         return None
-    midnight, hour, minute, second = _parse_date(text[:10]), int(text[11:13]), int(text[14:16]), int(text[17:19])
+    midnight, hour, minute, second = (
+        _date_to_epoch_seconds(text[:10]),
+        int(text[11:13]),
+        int(text[14:16]),
+        int(text[17:19]),
+    )
     if midnight is None or not (hour < 24 and minute < 60 and second < 61):
         return None
     return float(midnight + hour * 3600 + minute * 60 + second)
 
 
 @lru_cache(maxsize=64)
-def _parse_date(date: str) -> int | None:
+def _date_to_epoch_seconds(date: str) -> int | None:
     """Return the start of a UTC date in epoch seconds; None for an invalid date such as month 99."""
     import calendar  # noqa: PLC0415  (only `list` and the dashboard need it, for ages)
 

@@ -234,14 +234,14 @@ def load_config(environ: Mapping[str, str], disk: Disk | None = None) -> Config:
     """Load the user's settings. The file takes precedence over the environment, and both over the defaults."""
     path = paths.settings_file(environ)
     table, error = read_toml(path, disk or Disk())
-    table = normalize_keys(table or {}, [key.name for key in KEYS])
+    table = normalize_key_spelling(table or {}, [key.name for key in KEYS])
     warnings = [f"{path} is not used: {error}"] if error else []
     values: dict[str, str | bool | float] = {}
     sources: dict[str, SettingSource] = {}
     for key in KEYS:
         values[key.name], sources[key.name] = _get_env_or_default(key, environ)
         if key.name in table:
-            value = _coerce_value(key, table[key.name])
+            value = _coerce_setting_value(key, table[key.name])
             if value is None:
                 warnings.append(
                     f"{path}: {key.name!r} is not {key.expected_format}{format_key_location(path, disk, key.name)}"
@@ -261,7 +261,7 @@ def _get_env_or_default(key: SettingSpec, environ: Mapping[str, str]) -> tuple[s
     return key.default, SettingSource.DEFAULT
 
 
-def _coerce_value(key: SettingSpec, value: object) -> str | bool | float | None:
+def _coerce_setting_value(key: SettingSpec, value: object) -> str | bool | float | None:
     """Convert a value from `tui.toml` to its setting's type; None if invalid. Booleans are not accepted as numbers."""
     kind = key.kind
     if (
@@ -291,7 +291,7 @@ def _normalize_theme_name(text: str) -> str:
     return f"sot-{name}" if name in {"dark", "light", "ansi", "mono"} else name
 
 
-def normalize_keys(table: Mapping[str, Any], known: Sequence[str]) -> dict[str, Any]:
+def normalize_key_spelling(table: Mapping[str, Any], known: Sequence[str]) -> dict[str, Any]:
     """Correct the case and separators of TOML keys, such as `Quiet-Hours`, to match the names in `known`.
 
     A key is left alone if the table also has the correct spelling.
@@ -353,14 +353,14 @@ def unknown_key_warnings(
     """Return a warning for each unknown key. If there are many, the last warning only counts the rest."""
     unknown = [name for name in names if name not in known]
     warnings = [
-        f"{where}: the key {quote_and_truncate(name)} is not known{_suggest_key(name, known)}{line(name)}"
+        f"{where}: the key {quote_and_truncate(name)} is not known{_suggest_similar_key(name, known)}{line(name)}"
         for name in unknown[:_MAX_REPORTED_KEYS]
     ]
     extra_count = len(unknown) - _MAX_REPORTED_KEYS
     return [*warnings, f"{where}: {extra_count} more of its keys are not known"] if extra_count > 0 else warnings
 
 
-def _suggest_key(name: str, known: Sequence[str]) -> str:
+def _suggest_similar_key(name: str, known: Sequence[str]) -> str:
     from difflib import get_close_matches  # noqa: PLC0415  (only needed after a typo)
 
     close = get_close_matches(name, known, n=1)
@@ -397,7 +397,7 @@ def parse_toml(text: str) -> dict[str, Any]:
     text = re.sub(f"{_TOML_STRING_OR_COMMENT}|(\xa0)", lambda match: " " if match[1] else match[0], text)
     if re.search(rf"(?<![\w-])(?:[\w-]++[ \t]*+\.[ \t]*+){{{MAX_KEY_PARTS}}}", strip_toml_strings_and_comments(text)):
         raise ValueError(f"a key of it has more than {MAX_KEY_PARTS} parts")
-    text = re.sub(f"{_TOML_STRING_OR_COMMENT}|{_UNQUOTED_BOOL}", _normalize_bool_match, text)
+    text = re.sub(f"{_TOML_STRING_OR_COMMENT}|{_UNQUOTED_BOOL}", _rewrite_as_toml_bool, text)
     try:
         return tomllib.loads(text)
     except ValueError as error:  # the message may quote a key of any length
@@ -406,7 +406,7 @@ def parse_toml(text: str) -> dict[str, Any]:
         raise ValueError("it is nested too deeply") from error
 
 
-def _normalize_bool_match(match: re.Match[str]) -> str:
+def _rewrite_as_toml_bool(match: re.Match[str]) -> str:
     boolean = user_input.parse_bool(match["truth"])
     return match[0] if boolean is None else f"= {str(boolean).lower()}"
 

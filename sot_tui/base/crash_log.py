@@ -30,7 +30,7 @@ def crash_log_path(environ: Mapping[str, str]) -> str:
     return f"{paths.state_root(environ)}/crash.log"
 
 
-def warnings_path(environ: Mapping[str, str]) -> str:
+def warnings_log_path(environ: Mapping[str, str]) -> str:
     """Return the path of the log of errors and warnings that the dashboard survived."""
     return f"{paths.state_root(environ)}/warnings.log"
 
@@ -60,7 +60,7 @@ def report_crash(environ: Mapping[str, str], error: BaseException) -> str:
 def log_warning(environ: Mapping[str, str], source: str, error: BaseException | None = None) -> None:
     """Log a problem that is not fatal. `source` must not contain user data."""
     with suppress(OSError):
-        _append_log_entry(warnings_path(environ), sanitize(source), format_error(environ, error) if error else "")
+        _append_log_entry(warnings_log_path(environ), sanitize(source), format_error(environ, error) if error else "")
 
 
 def format_error(environ: Mapping[str, str], error: BaseException) -> str:
@@ -69,18 +69,18 @@ def format_error(environ: Mapping[str, str], error: BaseException) -> str:
 
     parts = (
         f"{_summarize_error(environ, related)}\n{''.join(traceback.format_tb(related.__traceback__, limit=-60))}"
-        for related in _related_errors(error, set())
+        for related in _iter_chained_exceptions(error, set())
     )
     return "from ".join(parts)[:_MAX_ENTRY_CHARS]
 
 
-def _related_errors(error: BaseException | None, seen: set[int]) -> Iterator[BaseException]:
+def _iter_chained_exceptions(error: BaseException | None, seen: set[int]) -> Iterator[BaseException]:
     if error is not None and id(error) not in seen:
         seen.add(id(error))
         yield error
         members = error.exceptions if isinstance(error, BaseExceptionGroup) else ()
         for related in (*members, error.__cause__ or error.__context__):
-            yield from _related_errors(related, seen)
+            yield from _iter_chained_exceptions(related, seen)
 
 
 def _summarize_error(environ: Mapping[str, str], error: BaseException) -> str:

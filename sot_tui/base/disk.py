@@ -251,7 +251,7 @@ def create_temp_file(disk: Disk, temp_path: str) -> int:
         return disk.open(temp_path, flags)
 
 
-def read_head(disk: Disk, path: str, count: int, flags: int = 0) -> bytes:
+def read_first_bytes(disk: Disk, path: str, count: int, flags: int = 0) -> bytes:
     """Return at most the first `count` bytes of a file."""
     descriptor = disk.open(path, os.O_RDONLY | flags)
     try:

@@ -52,7 +52,7 @@ def decode(data: bytes, *, unique_keys: bool = False) -> Any:
         raise StrictJsonError(f"not JSON: {error.msg} at character {error.pos}") from error
     except RecursionError as error:
         raise StrictJsonError(_TOO_DEEP) from error
-    if data.count(b"[") + data.count(b"{") > MAX_DEPTH and exceeds_depth(value, MAX_DEPTH):
+    if data.count(b"[") + data.count(b"{") > MAX_DEPTH and exceeds_nesting_depth(value, MAX_DEPTH):
         raise StrictJsonError(_TOO_DEEP)
     if b"\\u" in data:
         _reject_lone_surrogate(value)
@@ -78,12 +78,12 @@ def decode_like_jq(data: bytes) -> Any:
         value = _LIKE_JQ.decode(text)
     except (json.JSONDecodeError, RecursionError):
         return None
-    if data.count(b"[") + data.count(b"{") > MAX_DISPLAY_DEPTH and exceeds_depth(value, MAX_DISPLAY_DEPTH):
+    if data.count(b"[") + data.count(b"{") > MAX_DISPLAY_DEPTH and exceeds_nesting_depth(value, MAX_DISPLAY_DEPTH):
         return None
     return value
 
 
-def exceeds_depth(value: object, limit: int) -> bool:
+def exceeds_nesting_depth(value: object, limit: int) -> bool:
     """Return whether arrays and objects are nested more than `limit` levels deep. Does not use recursion."""
     level = [value]
     for _ in range(limit + 1):
@@ -146,7 +146,7 @@ def _reject_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     return result
 
 
-def _reject_constant(word: str) -> NoReturn:
+def _reject_nan_or_infinity(word: str) -> NoReturn:
     raise StrictJsonError(f"{word} is no JSON number")
 
 
@@ -170,11 +170,11 @@ def _parse_unbounded_int(text: str) -> float:
 
 # Created once, because creating a decoder takes longer than decoding a line.
 _STRICT = json.JSONDecoder(
-    parse_constant=_reject_constant, parse_float=_parse_finite_float, parse_int=_parse_bounded_int
+    parse_constant=_reject_nan_or_infinity, parse_float=_parse_finite_float, parse_int=_parse_bounded_int
 )
 _STRICT_UNIQUE = json.JSONDecoder(
     object_pairs_hook=_reject_duplicate_keys,
-    parse_constant=_reject_constant,
+    parse_constant=_reject_nan_or_infinity,
     parse_float=_parse_finite_float,
     parse_int=_parse_bounded_int,
 )

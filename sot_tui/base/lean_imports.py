@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
 
-def import_capsule_libraries() -> None:
+def import_terminal_libraries() -> None:
     """Import pyte and ptyprocess without their 2 MB of dependencies. ptyprocess has a fallback for `which`."""
     _import_with_stubs(("pyte", "ptyprocess"), {"wcwidth": "wcwidth", "copy": "copy", "shutil": "copy"})
 

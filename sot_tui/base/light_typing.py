@@ -50,10 +50,10 @@ else:
     def _new(cls, /, *args, **kwargs):
         fields = cls._fields
         if kwargs or len(args) != len(fields):
-            args = _bind_arguments(cls, args, kwargs)
+            args = _bind_args_to_fields(cls, args, kwargs)
         return tuple.__new__(cls, args)
 
-    def _bind_arguments(cls, args, kwargs):
+    def _bind_args_to_fields(cls, args, kwargs):
         """Match constructor arguments to a named tuple's fields.
 
         Raises TypeError if one is missing, unknown or repeated.

@@ -37,7 +37,7 @@ def parse_proc_locks(text: bytes) -> tuple[KernelLockEntry, ...]:
         if len(fields) < _FIELD_COUNT:
             continue
         kind, _, access, pid, file = fields[:5]
-        file_id = _parse_file_id(file)
+        file_id = _parse_device_and_inode(file)
         if file_id is not None and access in {"READ", "WRITE"} and pid.removeprefix("-").isdecimal():
             locks.append(
                 KernelLockEntry(kind, access == "WRITE", int(pid), (file_id[0], file_id[1]), file_id[2], waiting)
@@ -45,7 +45,7 @@ def parse_proc_locks(text: bytes) -> tuple[KernelLockEntry, ...]:
     return tuple(locks)
 
 
-def _parse_file_id(file: str) -> tuple[int, int, int] | None:
+def _parse_device_and_inode(file: str) -> tuple[int, int, int] | None:
     """Parse `fe:00:1234` into major, minor and inode. The device numbers are hexadecimal; the inode is decimal."""
     parts = file.split(":")
     if len(parts) != 3:

@@ -30,7 +30,7 @@ def short_host_name(procs: ProcessInfo) -> str:
     return procs.host_name().split(".", 1)[0].strip()
 
 
-def get_stable_name(environ: Mapping[str, str], procs: ProcessInfo) -> str:
+def get_stable_machine_name(environ: Mapping[str, str], procs: ProcessInfo) -> str:
     """Return the stored name of this machine, or its current host name if none is stored."""
     current = short_host_name(procs)
     stored = JsonFile(Disk(), machine_file_path(environ), 4096).fields_or_empty()
@@ -39,11 +39,11 @@ def get_stable_name(environ: Mapping[str, str], procs: ProcessInfo) -> str:
     return stored_name if usable and stored.get("id") == procs.machine_id() != UNREADABLE_FIELD else current
 
 
-def store_name(disk: Disk, environ: Mapping[str, str], procs: ProcessInfo) -> None:
+def store_machine_name(disk: Disk, environ: Mapping[str, str], procs: ProcessInfo) -> None:
     """Store the machine's name and id. Raises OSError."""
     stored, fields = (
         JsonFile(disk, machine_file_path(environ)),
-        {"id": procs.machine_id(), "name": get_stable_name(environ, procs)},
+        {"id": procs.machine_id(), "name": get_stable_machine_name(environ, procs)},
     )
     with suppress(FileNotFoundError, DamagedFileError):
         if stored.read(dict) == fields:

@@ -16,14 +16,14 @@ _IMPORT = re.compile(r"from (sot_tui[\w.]*) import (\([^)]*\)|[\w, ]*)")
 _TYPES_ONLY = re.compile(r"\nif TYPE_CHECKING:\n(?:(?: .*)?\n)*")
 
 
-def import_reachable(root: str) -> None:
+def import_reachable_modules(root: str) -> None:
     """Import every module of this package that `root` can reach, including by imports inside functions."""
     for _ in import_incrementally(root):
         pass
 
 
 def import_incrementally(root: str) -> Iterator[str]:
-    """Like `import_reachable`, but yield after each import, so that the caller can stop early."""
+    """Like `import_reachable_modules`, but yield after each import, so that the caller can stop early."""
     __import__(root)
     pending, seen = [root], {root}
     while pending:

@@ -175,22 +175,22 @@ def current_process_record(procs: ProcessInfo, *, fresh_reads: bool) -> ProcessR
     """
     name, pid = procs.host_name(), procs.pid()
     if not fresh_reads:
-        return _build_record(name, UNREADABLE_FIELD, UNREADABLE_FIELD, UNREADABLE_FIELD, pid, UNREADABLE_FIELD)
-    return _build_record(
+        return _build_process_record(name, UNREADABLE_FIELD, UNREADABLE_FIELD, UNREADABLE_FIELD, pid, UNREADABLE_FIELD)
+    return _build_process_record(
         name, procs.machine_id(), procs.boot_id(), procs.pid_namespace(), pid, procs.start_time(pid) or UNREADABLE_FIELD
     )
 
 
 @lru_cache(maxsize=8)
-def _build_record(name: str, machine: str, boot: str, namespace: str, pid: int, start: str) -> ProcessRecord:
+def _build_process_record(name: str, machine: str, boot: str, namespace: str, pid: int, start: str) -> ProcessRecord:
     label = name.split(".", 1)[0].strip().lower()
     return ProcessRecord(
-        _sanitize_field(label),
-        _sanitize_field(machine),
-        _sanitize_field(boot),
-        _sanitize_field(namespace),
+        _sanitize_record_field(label),
+        _sanitize_record_field(machine),
+        _sanitize_record_field(boot),
+        _sanitize_record_field(namespace),
         str(pid),
-        _sanitize_field(start),
+        _sanitize_record_field(start),
     )
 
 
@@ -210,7 +210,7 @@ def is_current_process(record: ProcessRecord, me: ProcessRecord) -> bool:
     return record == me and me.has_all_proof_fields
 
 
-def check_liveness(
+def check_process_liveness(
     record: ProcessRecord, me: ProcessRecord, get_start_time: Callable[[int], str | None]
 ) -> LivenessVerdict:
     """Decide whether the process in `record` is provably dead, as seen from the process `me`.
@@ -218,8 +218,8 @@ def check_liveness(
     `get_start_time` is called only for a pid in the same boot and pid namespace as `me`.
     """
     machines_differ = UNREADABLE_FIELD not in {record.machine, me.machine} and record.machine != me.machine
-    if not machines_differ and _fields_match(record.boot, me.boot):
-        if not _fields_match(record.namespace, me.namespace):
+    if not machines_differ and _fields_known_and_equal(record.boot, me.boot):
+        if not _fields_known_and_equal(record.namespace, me.namespace):
             return LivenessVerdict(
                 ProcessLiveness.NAMESPACE,
                 "it is in another pid namespace",
@@ -239,8 +239,8 @@ def check_liveness(
             "cannot be proved from here: this box proves no deaths in this comm home",
         )
     if (
-        _fields_match(record.machine, me.machine)
-        and _fields_match(record.name, me.name)
+        _fields_known_and_equal(record.machine, me.machine)
+        and _fields_known_and_equal(record.name, me.name)
         and record.boot != UNREADABLE_FIELD
     ):
         return LivenessVerdict(
@@ -271,25 +271,25 @@ def _check_pid_liveness(record: ProcessRecord, current_start: str | None) -> Liv
     return LivenessVerdict(ProcessLiveness.RUNNING, "it is running", f"alive: pid {record.pid} runs on this machine")
 
 
-def _fields_match(first: str, second: str) -> bool:
+def _fields_known_and_equal(first: str, second: str) -> bool:
     return first == second != UNREADABLE_FIELD
 
 
-def _sanitize_field(field: str) -> str:
+def _sanitize_record_field(field: str) -> str:
     """Return `field`, or the unreadable mark `-` if it is empty or contains a separator."""
     return field if field and not _FORBIDDEN_CHARS.search(field) else UNREADABLE_FIELD
 
 
 def _read_machine_id(path: str = "/etc/machine-id") -> str:
     if sys.platform == "darwin":
-        return _read_macos_id("host_uuid")
+        return _read_macos_uuid("host_uuid")
     value = _read_first_line(path) if sys.platform == "linux" else UNREADABLE_FIELD
     return value if value != _PLACEHOLDER_ID else UNREADABLE_FIELD
 
 
 def _read_boot_id() -> str:
     if sys.platform == "darwin":
-        return _read_macos_id("boot_session")
+        return _read_macos_uuid("boot_session")
     return _read_first_line("/proc/sys/kernel/random/boot_id") if sys.platform == "linux" else UNREADABLE_FIELD
 
 
@@ -360,7 +360,7 @@ def _has_boot_time_offset(proc: str) -> bool:
         return True
 
 
-def _read_macos_id(function_name: str) -> str:
+def _read_macos_uuid(function_name: str) -> str:
     from sot_tui.base import darwin  # noqa: PLC0415  (as above)
 
     try:

@@ -62,24 +62,24 @@ def stable_executable_path(environ: Mapping[str, str]) -> str:
     executable = executable_path()
     real = os.path.realpath(executable)
     for path in (f"{environ.get('HOME', '')}/{USER_BIN_FOLDER}/{NAME}", find_on_path(NAME, environ), executable):
-        if path.startswith("/") and os.path.realpath(path) == real and not _find_enclosing_cache(path, environ):
+        if path.startswith("/") and os.path.realpath(path) == real and not _find_enclosing_cache_dir(path, environ):
             return path
     return real
 
 
-def cache_install_warning(environ: Mapping[str, str]) -> str:
+def temporary_install_warning(environ: Mapping[str, str]) -> str:
     """Return a warning if this executable runs from a cache, as with `uvx` and `pipx run`; otherwise empty."""
-    cache = _find_enclosing_cache(os.path.realpath(executable_path()), environ)
+    cache = _find_enclosing_cache_dir(os.path.realpath(executable_path()), environ)
     return cache and f"this copy runs from the cache {cache}, which can be emptied at any time"
 
 
 def require_permanent_install(environ: Mapping[str, str]) -> None:
     """Raise RefusedError if this executable is in a cache, whose path must not be written to settings files."""
-    if reason := cache_install_warning(environ):
+    if reason := temporary_install_warning(environ):
         raise RefusedError(f"{reason}, so nothing was written; first {INSTALL_ADVICE}")
 
 
-def _find_enclosing_cache(path: str, environ: Mapping[str, str]) -> str:
+def _find_enclosing_cache_dir(path: str, environ: Mapping[str, str]) -> str:
     home = environ.get("HOME", "")
     candidates = (
         environ.get("XDG_CACHE_HOME"),
@@ -116,7 +116,7 @@ def find_on_path(name: str, environ: Mapping[str, str]) -> str:
     return ""
 
 
-def resolve_scripts_command(environ: Mapping[str, str]) -> tuple[str, str]:
+def find_executable_for_scripts(environ: Mapping[str, str]) -> tuple[str, str]:
     """Return the `sot-tui` command that the messaging scripts call, and its resolved path (empty if not found)."""
     name = environ.get(BIN_VARIABLE, "") or NAME
     return name, find_on_path(name, environ)

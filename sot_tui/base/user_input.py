@@ -94,21 +94,23 @@ def parse_path(text: str, environ: Mapping[str, str], cwd: str = "") -> str:
 
 
 def _expand_variables(text: str, environ: Mapping[str, str]) -> str:
-    return re.sub(f"{_TILDE}|{_VARIABLE}", lambda match: _expand_token(match[0], environ), text)
+    return re.sub(f"{_TILDE}|{_VARIABLE}", lambda match: _expand_shell_token(match[0], environ), text)
 
 
 def _unquote_and_expand(text: str, environ: Mapping[str, str]) -> str:
-    return re.sub(f"(?s){_TILDE}|{_VARIABLE}|{_QUOTED}", lambda match: _expand_token(match[0], environ), text)
+    return re.sub(f"(?s){_TILDE}|{_VARIABLE}|{_QUOTED}", lambda match: _expand_shell_token(match[0], environ), text)
 
 
-def _expand_token(fragment: str, environ: Mapping[str, str]) -> str:
+def _expand_shell_token(fragment: str, environ: Mapping[str, str]) -> str:
     match fragment[0]:
         case "~":
             return (environ.get("HOME") if fragment == "~" else "") or os.path.expanduser(fragment)
         case "$":
             return environ.get(fragment.strip("${}"), fragment)
         case '"':
-            return re.sub(rf'\\[$"`\\]|{_VARIABLE}', lambda match: _expand_token(match[0], environ), fragment[1:-1])
+            return re.sub(
+                rf'\\[$"`\\]|{_VARIABLE}', lambda match: _expand_shell_token(match[0], environ), fragment[1:-1]
+            )
         case "'":
             return fragment[1:-1]
     return fragment[1:]

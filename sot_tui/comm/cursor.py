@@ -34,15 +34,15 @@ def read_position(cursor: bytes, inbox: bytes) -> ReadPosition:
     """Return how many lines of `inbox` have been shown according to `cursor`, ignoring an unterminated last line."""
     total = inbox.count(b"\n")
     if is_timestamp(cursor):
-        before = _count_lines_until(_strip_cursor(cursor).partition(b" ")[0], inbox)
+        before = _count_lines_until_time(_strip_nuls_and_newlines(cursor).partition(b" ")[0], inbox)
         return ReadPosition(before if before <= total else 0, total)
-    count = parse_count(cursor)
+    count = parse_cursor_line_count(cursor)
     return position_from_count(cursor, total, _get_line(inbox, count, total) if 0 < count <= total else b"")
 
 
-def parse_count(cursor: bytes) -> int:
+def parse_cursor_line_count(cursor: bytes) -> int:
     """Return a cursor's line count, which may be past the end of the inbox. An empty or timestamp cursor gives 0."""
-    first_field = _strip_cursor(cursor).partition(b" ")[0]
+    first_field = _strip_nuls_and_newlines(cursor).partition(b" ")[0]
     digits = first_field.lstrip(b"0")
     if not digits.isdigit():
         return 0
@@ -54,8 +54,8 @@ def position_from_count(cursor: bytes, total: int, line: bytes) -> ReadPosition:
 
     `line` is the last line shown, without its newline. It is ignored if the count is 0 or past the end.
     """
-    count = parse_count(cursor)
-    stored_hash = _strip_cursor(cursor).partition(b" ")[2]
+    count = parse_cursor_line_count(cursor)
+    stored_hash = _strip_nuls_and_newlines(cursor).partition(b" ")[2]
     if count <= total:
         if not stored_hash or not count or line_hash(line) == stored_hash.decode("latin-1"):
             return ReadPosition(count, total)
@@ -67,11 +67,11 @@ def position_from_count(cursor: bytes, total: int, line: bytes) -> ReadPosition:
 
 def is_timestamp(cursor: bytes) -> bool:
     """Return whether a cursor has the old timestamp format, which must be compared with every line of the inbox."""
-    content = _strip_cursor(cursor)
+    content = _strip_nuls_and_newlines(cursor)
     return bool(content) and not content.partition(b" ")[0].isdigit()
 
 
-def _strip_cursor(cursor: bytes) -> bytes:
+def _strip_nuls_and_newlines(cursor: bytes) -> bytes:
     return cursor.replace(b"\0", b"").rstrip(b"\n")
 
 
@@ -130,7 +130,7 @@ def _get_line(inbox: bytes, number: int, total: int) -> bytes:
     return inbox[start : inbox.index(b"\n", start)]
 
 
-def _count_lines_until(timestamp: bytes, inbox: bytes) -> int:
+def _count_lines_until_time(timestamp: bytes, inbox: bytes) -> int:
     """Return the number of non-empty lines before the first one whose `ts` is later than `timestamp`."""
     segments = [segment for segment in inbox.split(b"\n") if segment]
     return next((index for index, line in enumerate(segments) if _is_after_timestamp(line, timestamp)), len(segments))

@@ -69,15 +69,15 @@ MACHINE = "machine"
 
 def derive_state(entry: dict[str, Any]) -> WorkState:
     """Derive the work state from a registry entry. The first matching rule wins (WRK-04)."""
-    if _is_fact_set(entry, "dialog"):
+    if _is_status_field_set(entry, "dialog"):
         return WorkState("blocked", get_str(entry, "dialog"))
-    if _is_fact_set(entry, "question") and not _is_fact_set(entry, "floor"):
+    if _is_status_field_set(entry, "question") and not _is_status_field_set(entry, "floor"):
         return WorkState("blocked", get_str(entry, "question"))
-    if _is_fact_set(entry, "floor"):
+    if _is_status_field_set(entry, "floor"):
         return WorkState("working", get_str(entry, "note"))
-    if _is_fact_set(entry, "waiting"):
+    if _is_status_field_set(entry, "waiting"):
         return WorkState("waiting", get_str(entry, "waiting"))
-    return WorkState("done" if _is_fact_set(entry, "done") else "idle", get_str(entry, "note"))
+    return WorkState("done" if _is_status_field_set(entry, "done") else "idle", get_str(entry, "note"))
 
 
 def apply_status(
@@ -92,36 +92,36 @@ def apply_status(
     match verb:
         case StatusVerb.PROMPT:
             updated["floor"] = USER if origin == USER else MACHINE
-            _clear_facts(updated, "dialog", *(("question", "done") if origin == USER else ()))
+            _clear_status_fields(updated, "dialog", *(("question", "done") if origin == USER else ()))
         case StatusVerb.STOP:
-            pending = _is_fact_set(updated, "question") or _is_fact_set(updated, "waiting")
+            pending = _is_status_field_set(updated, "question") or _is_status_field_set(updated, "waiting")
             if updated.get("floor") == USER and not pending:
                 updated["done"] = True
-            _clear_facts(updated, "floor", "dialog", "stop_at")
+            _clear_status_fields(updated, "floor", "dialog", "stop_at")
         case StatusVerb.DIALOG:
             updated["dialog"] = text if text is not None else get_str(updated, "dialog")
         case StatusVerb.RESUMED:
-            _clear_facts(updated, "dialog")
+            _clear_status_fields(updated, "dialog")
         case StatusVerb.JOIN:
             # The previous process's dialog and unfinished stop ended with that process.
-            _clear_facts(updated, "dialog", "stop_at")
+            _clear_status_fields(updated, "dialog", "stop_at")
         case StatusVerb.WORKING | StatusVerb.IDLE | StatusVerb.DONE:
-            _clear_facts(updated, "question", "waiting", "done")
+            _clear_status_fields(updated, "question", "waiting", "done")
             if verb is StatusVerb.DONE:
                 updated["done"] = True
             if text is not None:
                 updated["note"] = text
         case StatusVerb.BLOCKED:
-            _set_pending_fact(updated, "question", text)
+            _set_question_or_waiting(updated, "question", text)
         case StatusVerb.WAITING:
-            _set_pending_fact(updated, "waiting", text)
+            _set_question_or_waiting(updated, "waiting", text)
     return refresh_timestamps(updated, now)
 
 
 def refresh_timestamps(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
     """Return a copy of an agent's registry entry with only its timestamps renewed, for a heartbeat."""
     updated = entry | {fact: truncate_text(text) for fact in FACTS if (text := get_str(entry, fact))}
-    _clear_facts(updated, *_OBSOLETE_KEYS)
+    _clear_status_fields(updated, *_OBSOLETE_KEYS)
     updated["state"], updated["summary"] = derive_state(updated)
     updated["status_at"] = updated["last_seen"] = now
     return updated
@@ -132,24 +132,24 @@ def truncate_text(text: str) -> str:
     return text if len(text) <= TEXT_LIMIT else text[: TEXT_LIMIT - 1] + "…"
 
 
-def _set_pending_fact(entry: dict[str, Any], fact: str, text: str | None) -> None:
+def _set_question_or_waiting(entry: dict[str, Any], fact: str, text: str | None) -> None:
     """Set a registry entry's `question` or `waiting` field.
 
     New text replaces the entry's note; without text, the previous text is reused.
     """
     if text is None:
-        entry[fact] = get_str(entry, fact if _is_fact_set(entry, fact) else "note")
+        entry[fact] = get_str(entry, fact if _is_status_field_set(entry, fact) else "note")
     else:
         entry[fact] = text
-        _clear_facts(entry, "note")
+        _clear_status_fields(entry, "note")
 
 
-def _clear_facts(entry: dict[str, Any], *facts: str) -> None:
+def _clear_status_fields(entry: dict[str, Any], *facts: str) -> None:
     for fact in facts:
         entry.pop(fact, None)
 
 
-def _is_fact_set(entry: dict[str, Any], fact: str) -> bool:
+def _is_status_field_set(entry: dict[str, Any], fact: str) -> bool:
     """Return whether a status field of a registry entry is set. An empty string counts; null and false do not."""
     value = entry.get(fact)
     return value is not None and value is not False

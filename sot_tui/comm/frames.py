@@ -61,7 +61,7 @@ def parse_line(line: bytes) -> MessageFrame | None:
     )
 
 
-def format_for_poll(line: bytes) -> bytes | None:
+def format_message_for_poll(line: bytes) -> bytes | None:
     """Format an inbox line as `poll` prints it, ending in one newline. Return None if the line is not a message."""
     message = parse_line(line)
     if message is None:

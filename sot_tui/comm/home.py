@@ -1,7 +1,8 @@
 """The comm home (the folder of the registry and inboxes): its location, layout and creation.
 
 Apart from `bin/` and `VERSION`, folders are created 0700 and files 0600 (LAY-18); a join tightens older ones through
-`ensure_home` (LAY-19). That function also creates a missing registry by hard-linking a flushed empty one into place,
+`ensure_comm_home` (LAY-19). That function also creates a missing registry by hard-linking a flushed empty one into
+place,
 which cannot overwrite an existing registry, even a damaged one (WRI-08).
 """
 
@@ -105,7 +106,7 @@ def current_home() -> CommHome:
     return CommHome(home_path(os.environ))
 
 
-def ensure_home(home: CommHome) -> None:
+def ensure_comm_home(home: CommHome) -> None:
     """Create any missing parts of the comm home, and tighten permissions that an older version left open.
 
     If the top folder is already 0700, no mode beneath it is changed. An existing registry is never touched, whatever it
@@ -154,13 +155,13 @@ def _make_entries_private(home: CommHome) -> None:
     for name in home.disk.listdir(home.path):
         path = f"{home.path}/{name}"
         if name in _PRIVATE_FOLDERS:
-            for child in _list_children(home, path):
+            for child in _list_folder_entries(home, path):
                 _make_private(home, f"{path}/{child}")
         if name in _PRIVATE_FOLDERS or name in _PRIVATE_FILES or name.startswith(_PRIVATE_PREFIXES):
             _make_private(home, path)
 
 
-def find_exposed_entries(home: CommHome) -> list[str]:
+def find_non_private_paths(home: CommHome) -> list[str]:
     """Return the relative paths in the comm home that should be private but are accessible to others (LAY-18).
 
     Each protocol folder is checked along with its direct children. Raises OSError if a path cannot be inspected.
@@ -168,7 +169,7 @@ def find_exposed_entries(home: CommHome) -> list[str]:
     exposed = []
     for name in sorted(home.disk.listdir(home.path)):
         if name in _PRIVATE_FOLDERS or name in _PRIVATE_FILES or name.startswith(_PRIVATE_PREFIXES):
-            children = _list_children(home, f"{home.path}/{name}") if name in _PRIVATE_FOLDERS else []
+            children = _list_folder_entries(home, f"{home.path}/{name}") if name in _PRIVATE_FOLDERS else []
             exposed += [
                 path
                 for path in (name, *(f"{name}/{child}" for child in sorted(children)))
@@ -185,7 +186,7 @@ def _is_accessible_to_others(home: CommHome, path: str) -> bool:
     return not stat.S_ISLNK(mode) and bool(stat.S_IMODE(mode) & 0o077)
 
 
-def _list_children(home: CommHome, path: str) -> list[str]:
+def _list_folder_entries(home: CommHome, path: str) -> list[str]:
     return home.disk.listdir(path) if stat.S_ISDIR(home.disk.stat(path).st_mode) else []
 
 

@@ -67,12 +67,12 @@ def append_lines(
     if isinstance(held, inbox_lock.InboxLockFailed):
         return NotFiled(f"the inbox lock for @{handle} failed ({held.why}) — nothing was appended")
     try:
-        return _append_locked(home, home.inbox(handle), lines)
+        return _append_while_locked(home, home.inbox(handle), lines)
     finally:
         inbox_lock.release(home, held)
 
 
-def format_truncation_note(handle: str, outcome: Filed | NotFiled) -> str:
+def format_partial_line_note(handle: str, outcome: Filed | NotFiled) -> str:
     """Return a note that a partial line left by a crashed writer was removed from the inbox, or "" if none was."""
     if not outcome.cut_bytes:
         return ""
@@ -88,7 +88,7 @@ def _acquire_write_lock(
     return held
 
 
-def _append_locked(home: CommHome, path: str, lines: bytes) -> Filed | NotFiled:
+def _append_while_locked(home: CommHome, path: str, lines: bytes) -> Filed | NotFiled:
     """Truncate any partial last line, then append and flush `lines`. A failed append is rolled back.
 
     The caller holds the inbox lock.
@@ -209,7 +209,7 @@ class UnreadCount(NamedTuple):
     """The 1-based line number of the newest unread message, or 0 if there is none."""
 
 
-def read_batch(
+def read_unread_batch(
     home: CommHome, handle: str, manager: str | None = None, wait_s: float | None = None
 ) -> UnreadBatch | InboxBusy | InboxReadFailed:
     """Read the inbox lines after the cursor, under the shared lock. Call `write_cursor` to mark them as read.
@@ -244,7 +244,7 @@ def write_cursor(home: CommHome, handle: str, batch: UnreadBatch) -> CursorSaved
         return CursorSaved()
     cursor_text = cursor.format_cursor(batch.start + len(batch.lines), batch.lines[-1])
     try:
-        _replace_cursor(home, handle, cursor_text.encode("ascii"))
+        _replace_cursor_file(home, handle, cursor_text.encode("ascii"))
     except OSError as error:
         return CursorNotSaved(
             f"WARNING: the read cursor for @{handle} could not be written ({error.strerror}) — "
@@ -382,7 +382,7 @@ def _scan_inbox(
             cacheable = (
                 use_cache
                 and not cursor.is_timestamp(cursor_data)
-                and cursor.parse_count(cursor_data) <= unread_range.position.total
+                and cursor.parse_cursor_line_count(cursor_data) <= unread_range.position.total
             )
             fingerprint = (
                 unread_cache.compute_fingerprint(home, descriptor, cursor_data, unread_range.end) if cacheable else ()
@@ -414,7 +414,7 @@ def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, star
             cursor.line_start(content, read_position.lines, read_position.total),
             content.rfind(b"\n") + 1,
         )
-    count = cursor.parse_count(cursor_data)
+    count = cursor.parse_cursor_line_count(cursor_data)
     last_start = -1 if count else 0  # offset of line `count`, the last one shown
     total, position, end = 0, start, start
     for block in _read_blocks(home, descriptor, start, size):
@@ -471,7 +471,7 @@ def _format_lock_warning(handle: str, failure: inbox_lock.InboxLockFailed) -> st
     )
 
 
-def _replace_cursor(home: CommHome, handle: str, data: bytes) -> None:
+def _replace_cursor_file(home: CommHome, handle: str, data: bytes) -> None:
     temp_path = f"{home.cursors}/.{handle}.cursor.{home.procs.pid()}.{home.procs.next_serial()}"
     try:
         home.disk.replace(temp_path, home.cursor(handle), data)

@@ -87,7 +87,7 @@ def acquire(
         held = _acquire_by_polling(home, handle, mode, deadline if must_poll else None)
         if held is None and wait_s > 0 and not must_poll:
             held = _LockWaiterThread(home, handle, mode).acquire_before(deadline)
-    except _CannotOpenError:
+    except _LockFileOpenError:
         return InboxLockFailed("cannot open its lock file")
     except OSError as error:
         return InboxLockFailed(f"flock {error.errno}: {error.strerror}")
@@ -106,7 +106,7 @@ def release(home: CommHome, held: HeldInboxLock) -> None:
         home.disk.close(held.descriptor)
 
 
-class _CannotOpenError(Exception):
+class _LockFileOpenError(Exception):
     """The lock file could not be opened."""
 
 
@@ -114,7 +114,7 @@ def _open_lock_file(home: CommHome, handle: str) -> int:
     try:
         return home.disk.open(home.inbox_lock(handle), os.O_RDWR | os.O_CREAT)
     except OSError as error:
-        raise _CannotOpenError from error
+        raise _LockFileOpenError from error
 
 
 def _acquire_by_polling(home: CommHome, handle: str, mode: LockMode, deadline: float | None) -> HeldInboxLock | None:
@@ -186,7 +186,7 @@ class _LockWaiterThread:
         failure: Exception | None = None
         try:
             held = _acquire_by_blocking(self._home, self._handle, self._mode)
-        except (_CannotOpenError, OSError) as error:
+        except (_LockFileOpenError, OSError) as error:
             failure = error
         with self._mutex:
             self._held, self._error = held, failure

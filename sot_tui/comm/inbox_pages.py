@@ -75,7 +75,7 @@ def peek_inbox(
     try:
         if before:
             start, end, total = _find_line_offsets(home, descriptor, before - newest, before)
-            start, part = _read_range_tail(home, descriptor, start, end, max_bytes)
+            start, part = _read_last_lines_in_range(home, descriptor, start, end, max_bytes)
         else:
             start, part = _read_tail(home, descriptor, newest, max_bytes)
             total = -1
@@ -88,13 +88,13 @@ def peek_inbox(
             disk.close(descriptor)
     lines = part.split(b"\n")[:-1]
     total = lines_before + len(lines) if total < 0 else total
-    read = _count_read_lines(cursor_data, full_inbox, lines_before, part, total - lines_before - len(lines))
+    read = _count_lines_marked_read(cursor_data, full_inbox, lines_before, part, total - lines_before - len(lines))
     page = lines[max(0, len(lines) - newest) :]
     first = lines_before + len(lines) - len(page) + 1
     return InboxPage([InboxLine(number, line, number <= read) for number, line in enumerate(page, first)], total)
 
 
-def search_backwards(
+def search_inbox_backwards(
     home: CommHome, handle: str, end: int | None, max_bytes: int, predicate: Callable[[bytes], bool]
 ) -> InboxMatches | InboxReadFailed:
     """Search about `max_bytes` of complete lines that end at byte `end` (None: the end of the inbox).
@@ -111,7 +111,7 @@ def search_backwards(
         return InboxReadFailed(f"{error.strerror}")
     try:
         size = disk.size(descriptor)
-        start, part = _read_range_tail(home, descriptor, 0, size if end is None else min(end, size), max_bytes)
+        start, part = _read_last_lines_in_range(home, descriptor, 0, size if end is None else min(end, size), max_bytes)
         lines = part.split(b"\n")[:-1]
         matches = [index for index, line in enumerate(lines) if predicate(line)]
         if not matches:
@@ -124,14 +124,16 @@ def search_backwards(
     finally:
         with suppress(OSError):
             disk.close(descriptor)
-    read = _count_read_lines(cursor_data, full_inbox, lines_before, part, total - lines_before - len(lines))
+    read = _count_lines_marked_read(cursor_data, full_inbox, lines_before, part, total - lines_before - len(lines))
     return InboxMatches(
         [InboxLine(lines_before + index + 1, lines[index], lines_before + index + 1 <= read) for index in matches],
         start,
     )
 
 
-def _count_read_lines(cursor_data: bytes, full_inbox: bytes, lines_before: int, part: bytes, lines_after: int) -> int:
+def _count_lines_marked_read(
+    cursor_data: bytes, full_inbox: bytes, lines_before: int, part: bytes, lines_after: int
+) -> int:
     """Return the number of inbox lines that the cursor marks as read, when only `part` of the inbox is loaded.
 
     A timestamp cursor needs the `full_inbox`. Any other cursor is compared with at most one line of `part`, so blank
@@ -154,7 +156,9 @@ def _read_tail(home: CommHome, descriptor: int, newest: int, max_bytes: int) -> 
     return _drop_partial_first_line(end, b"".join(reversed(blocks)))
 
 
-def _read_range_tail(home: CommHome, descriptor: int, start: int, end: int, max_bytes: int) -> tuple[int, bytes]:
+def _read_last_lines_in_range(
+    home: CommHome, descriptor: int, start: int, end: int, max_bytes: int
+) -> tuple[int, bytes]:
     """Read the last complete lines of a byte range, at least one. Return their offset and bytes."""
     blocks: list[bytes] = []
     offset, newlines = end, 0

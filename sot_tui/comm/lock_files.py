@@ -10,12 +10,12 @@ import errno
 import os
 from enum import Enum
 
-from sot_tui.base.disk import NotRegularFile, read_head
+from sot_tui.base.disk import NotRegularFile, read_first_bytes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import ProcessRecord, current_process_record, parse_record
 from sot_tui.base.race_points import reach
 from sot_tui.base.text import sanitize
-from sot_tui.comm.mounts import home_has_fresh_reads
+from sot_tui.comm.mounts import home_reads_are_never_stale
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
@@ -77,7 +77,7 @@ class LinkResult(NamedTuple):
     """Whether a retry would fail with the same error."""
 
 
-def link_holder_record(home: CommHome, identity: LockIdentity, target: str) -> LinkResult:
+def create_lock_by_hard_link(home: CommHome, identity: LockIdentity, target: str) -> LinkResult:
     """Try to create the lock or marker file `target`, containing this process's identity, by hard link.
 
     The link is made from a fresh temp file, which is then removed. A link that reports failure still succeeded if the
@@ -135,7 +135,7 @@ def read_lock_file(home: CommHome, path: str) -> LockFileContent:
     disk = home.disk
     try:
         disk.revalidate(home.path)
-        data = read_head(disk, path, MAX_RECORD_BYTES, os.O_NOFOLLOW)
+        data = read_first_bytes(disk, path, MAX_RECORD_BYTES, os.O_NOFOLLOW)
     except FileNotFoundError:
         return LockFileContent(LockFileState.FREE)
     except IsADirectoryError:
@@ -204,7 +204,7 @@ def own_lock_identity(home: CommHome) -> LockIdentity:
     cached = _identity_cache.get(home)
     if cached is not None and now < cached.expires_at and cached.record.pid == str(home.procs.pid()):
         return cached
-    record = current_process_record(home.procs, fresh_reads=home_has_fresh_reads(home))
+    record = current_process_record(home.procs, fresh_reads=home_reads_are_never_stale(home))
     if len(_identity_cache) >= IDENTITY_CACHE_SIZE:
         _identity_cache.clear()
     identity = LockIdentity(now + IDENTITY_CACHE_S, record, record.line.encode(), f"{home.lock}.tmp.{record.id}.")

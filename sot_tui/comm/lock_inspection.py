@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.process_proof import ProcessRecord, check_liveness, is_current_process
+from sot_tui.base.process_proof import ProcessRecord, check_process_liveness, is_current_process
 from sot_tui.comm.lock_files import (
     MARKER_PREFIX,
     LockFileState,
@@ -18,8 +18,8 @@ from sot_tui.comm.lock_messages import (
     LockFailure,
     LockFailureKind,
     describe_invalid_marker,
+    failure_for_invalid_lock,
     format_lock_failure,
-    invalid_lock_failure,
     recovery_advice,
 )
 from sot_tui.comm.registry_lock import is_in_use_by_this_process
@@ -75,7 +75,7 @@ def inspect_lock(home: CommHome) -> LockSnapshot:
     if age is None:
         return LockSnapshot(LockFileState.FREE)
     if content.record is None:
-        blocked = invalid_lock_failure(content)
+        blocked = failure_for_invalid_lock(content)
         verdict = {
             LockFileState.OLDER_VERSION: "cannot be proved anywhere: an older version's lock names no holder",
             LockFileState.UNPARSABLE: "cannot be proved anywhere: the record names no holder",
@@ -90,7 +90,7 @@ def inspect_lock(home: CommHome) -> LockSnapshot:
             format_lock_failure(home, blocked, age),
         )
     own_record = own_lock_identity(home).record
-    judgement = check_liveness(content.record, own_record, home.procs.start_time)
+    judgement = check_process_liveness(content.record, own_record, home.procs.start_time)
     blocked = LockFailure(LockFailureKind.HELD, judgement.reason, content.record, content.record, judgement.liveness)
     leaked = is_current_process(content.record, own_record) and not is_in_use_by_this_process()
     return LockSnapshot(
@@ -104,7 +104,7 @@ def inspect_lock(home: CommHome) -> LockSnapshot:
     )
 
 
-def inspect_markers(home: CommHome, holder: ProcessRecord | None) -> ReclaimMarkers:
+def inspect_reclaim_markers(home: CommHome, holder: ProcessRecord | None) -> ReclaimMarkers:
     """Return the reclaim markers left by processes that tried, one after another, to remove the lock of `holder`."""
     own_record = own_lock_identity(home).record
     visited, chain = [], []
@@ -115,7 +115,7 @@ def inspect_markers(home: CommHome, holder: ProcessRecord | None) -> ReclaimMark
         if content.state is LockFileState.FREE:
             break
         verdict = (
-            check_liveness(content.record, own_record, home.procs.start_time).explanation
+            check_process_liveness(content.record, own_record, home.procs.start_time).explanation
             if content.record
             else describe_invalid_marker(content)
         )

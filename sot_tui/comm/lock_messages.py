@@ -35,7 +35,7 @@ class LockFailure(NamedTuple):
     """Whether this machine can prove the blocker dead. None if that was not checked."""
 
 
-def advice_after_failed_clear(home: CommHome, blocked: LockFailure) -> str:
+def lock_clear_failure_advice(home: CommHome, blocked: LockFailure) -> str:
     """Return advice for the user after `lock-clear` has failed."""
     if blocked.kind is LockFailureKind.UNPASSABLE:
         return "No reclaim can clear it: if its holder is dead, remove the lock by hand."
@@ -88,7 +88,7 @@ def describe_invalid_marker(content: LockFileContent) -> str:
     return "cannot be proved anywhere: the marker names nobody, so no reclaim can pass it"
 
 
-def invalid_marker_failure(
+def failure_for_invalid_marker(
     content: LockFileContent, marker: str, holder: ProcessRecord, stale_reason: str
 ) -> LockFailure:
     """Return the failure for a stale lock that cannot be removed because a reclaim marker file is unreadable."""
@@ -108,7 +108,7 @@ def invalid_marker_failure(
     )
 
 
-def invalid_lock_failure(content: LockFileContent) -> LockFailure:
+def failure_for_invalid_lock(content: LockFileContent) -> LockFailure:
     """Return the failure for a lock file that does not say which process holds it."""
     if content.state is LockFileState.FREE:
         return LockFailure(LockFailureKind.NOT_TAKEN, RELEASED)

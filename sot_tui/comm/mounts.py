@@ -92,7 +92,7 @@ def find_mount(path: str, mounts: tuple[Mount, ...]) -> Mount | None:
         return None
     current, candidates = (
         roots[-1],
-        [mount for mount in mounts if mount.parent != mount.id and _contains_path(mount.point, path)],
+        [mount for mount in mounts if mount.parent != mount.id and _mount_point_contains(mount.point, path)],
     )
     for _ in candidates:  # bounded, so that a cycle (which no kernel lists) cannot hang
         children = [mount for mount in candidates if mount.parent == current.id]
@@ -137,7 +137,7 @@ _MOUNT_CACHE_SIZE = 8
 _mount_cache: dict[str, tuple[bytes, int, int, Mount | None]] = {}
 
 
-def home_has_fresh_reads(home: CommHome) -> bool:
+def home_reads_are_never_stale(home: CommHome) -> bool:
     """Return whether reads from the comm home are never stale, which is required to prove a lock holder dead."""
     if sys.platform != "linux":
         try:
@@ -145,10 +145,10 @@ def home_has_fresh_reads(home: CommHome) -> bool:
         except OSError:
             return False
     mount = home_mount(home)
-    return mount is not None and mount_has_fresh_reads(mount)
+    return mount is not None and mount_reads_are_never_stale(mount)
 
 
-def mount_has_fresh_reads(mount: Mount) -> bool:
+def mount_reads_are_never_stale(mount: Mount) -> bool:
     """Return whether a mount's type guarantees fresh reads. nfs and nfs4 qualify only without `nocto`."""
     return mount.fs_type in FRESH_READ_TYPES or (mount.fs_type in NFS_TYPES and "nocto" not in mount.options)
 
@@ -222,9 +222,9 @@ def record_lock_manager(home: CommHome, *, named_hub: bool) -> LockManagerCheck:
     if not (named_hub or is_on_local_disk(home)):
         return LockManagerCheck(own_manager, "")
     if own_manager == NO_MANAGER:
-        return LockManagerCheck(own_manager, format_missing_machine_id(home))
+        return LockManagerCheck(own_manager, format_no_machine_id_error(home))
     try:
-        return LockManagerCheck(own_manager, _ensure_manager_record(home, own_manager))
+        return LockManagerCheck(own_manager, _ensure_lock_manager_file(home, own_manager))
     except OSError as error:
         return LockManagerCheck(
             own_manager, f"the inbox lock record at {home.lock_manager} could not be written: {error.strerror}"
@@ -241,7 +241,7 @@ def is_on_local_disk(home: CommHome) -> bool:
         return False
 
 
-def format_missing_machine_id(home: CommHome) -> str:
+def format_no_machine_id_error(home: CommHome) -> str:
     """Return the error message for a main machine (hub) that cannot deliver messages because it has no machine id."""
     return (
         f"this hub has no machine id, so it cannot own the inbox lock record at {home.lock_manager}: "
@@ -249,7 +249,7 @@ def format_missing_machine_id(home: CommHome) -> str:
     )
 
 
-def format_manager_conflict(home: CommHome, record: LockManagerRecord, own_manager: str) -> str:
+def format_lock_manager_conflict(home: CommHome, record: LockManagerRecord, own_manager: str) -> str:
     """Return the error for a hub that cannot deliver messages because another machine wrote `inbox-lock-manager`."""
     writer = f"machine {record.writer}" if record.writer else "an unknown machine"
     return (
@@ -258,10 +258,10 @@ def format_manager_conflict(home: CommHome, record: LockManagerRecord, own_manag
     )
 
 
-def format_manager_mismatch(home: CommHome, record: LockManagerRecord | None, own_manager: str) -> str:
+def format_lock_manager_mismatch(home: CommHome, record: LockManagerRecord | None, own_manager: str) -> str:
     """Return the error for a hub whose locking system differs from the one named in `inbox-lock-manager` (RT1-23)."""
     if own_manager == NO_MANAGER:
-        return format_missing_machine_id(home)
+        return format_no_machine_id_error(home)
     if record is None:
         return f"no inbox lock record at {home.lock_manager}: restart this daemon to write it"
     if record.writer and record.writer == _own_machine_id(home):
@@ -269,27 +269,27 @@ def format_manager_mismatch(home: CommHome, record: LockManagerRecord | None, ow
             f"this hub's inbox lock is now {own_manager} but its record says {record.manager}: restart this daemon to "
             "re-record it after the remount"
         )
-    return format_manager_conflict(home, record, own_manager)
+    return format_lock_manager_conflict(home, record, own_manager)
 
 
-def _ensure_manager_record(home: CommHome, own_manager: str) -> str:
+def _ensure_lock_manager_file(home: CommHome, own_manager: str) -> str:
     """Create, keep or replace the `inbox-lock-manager` file. Return an error if the user must fix it, otherwise ""."""
     for _ in range(2):  # retry once if another daemon creates the record between our read and our link
         record = read_lock_manager_record(home)
         if record is None:
-            if _write_manager_record(home, own_manager, replace=False):
+            if _write_lock_manager_file(home, own_manager, replace=False):
                 return ""
         elif record.manager == own_manager:
             return ""
         elif record.writer and record.writer == _own_machine_id(home):
-            _write_manager_record(home, own_manager, replace=True)  # this hub wrote it before a remount
+            _write_lock_manager_file(home, own_manager, replace=True)  # this hub wrote it before a remount
             return ""
         else:
-            return format_manager_conflict(home, record, own_manager)
+            return format_lock_manager_conflict(home, record, own_manager)
     return f"the inbox lock record at {home.lock_manager} comes and goes; restart this daemon"
 
 
-def _write_manager_record(home: CommHome, own_manager: str, *, replace: bool) -> bool:
+def _write_lock_manager_file(home: CommHome, own_manager: str, *, replace: bool) -> bool:
     """Write and flush `inbox-lock-manager`. Return False if `replace` is off and another daemon created it first."""
     disk = home.disk
     temp_path = (
@@ -322,7 +322,7 @@ def has_server_side_locks(mount: Mount) -> bool:
     return "local_lock=none" in mount.options and any(option.startswith("vers=4") for option in mount.options)
 
 
-def _contains_path(point: str, path: str) -> bool:
+def _mount_point_contains(point: str, path: str) -> bool:
     return point in {"/", path} or path.startswith(point + "/")
 
 

@@ -39,12 +39,12 @@ def is_handle(name: object) -> bool:
     return isinstance(name, str) and 0 < len(name) <= HANDLE_LIMIT and _HANDLE_CHARS.issuperset(name)
 
 
-def is_file_safe(name: str) -> bool:
+def is_file_safe_handle(name: str) -> bool:
     """Return whether `name` is a valid handle that can also be a file name, which rules out `.` and `..`."""
     return is_handle(name) and name not in {".", ".."}
 
 
-def format_invalid_handle(text: str) -> str:
+def format_invalid_handle_error(text: str) -> str:
     """Return the error message for an invalid handle (RES-03), with the text quoted and escaped."""
     import json  # noqa: PLC0415  (only needed for this error)
 
@@ -61,7 +61,7 @@ def declared_host(environ: Mapping[str, str], procs: ProcessInfo) -> str:
         if not _is_valid_in_file_name(configured):
             raise UsageError(f"SOT_SELF_HOST={configured!r} cannot be part of a file's name")
         return configured
-    name = machine_name.get_stable_name(environ, procs).lower()
+    name = machine_name.get_stable_machine_name(environ, procs).lower()
     if not name:
         raise RefusedError("this machine has no host name, so no declared host; set SOT_SELF_HOST")
     return name
@@ -69,7 +69,7 @@ def declared_host(environ: Mapping[str, str], procs: ProcessInfo) -> str:
 
 def raw_host_name(environ: Mapping[str, str], procs: ProcessInfo) -> str:
     """Return the machine's short name, case preserved, for addresses (handles) and legacy identity file names."""
-    return environ.get("SOT_COMM_TEST_HOST", "") or machine_name.get_stable_name(environ, procs)
+    return environ.get("SOT_COMM_TEST_HOST", "") or machine_name.get_stable_machine_name(environ, procs)
 
 
 def sanitize_name(name: str, limit: int) -> str:
@@ -119,7 +119,7 @@ def operator_handle(host: str, configured: str) -> str:
     Raises RefusedError if the configured value is not a valid handle.
     """
     handle = user_input.parse_handle(configured) or f"operator-{host_suffix(host)}"
-    if not is_file_safe(handle):
+    if not is_file_safe_handle(handle):
         raise RefusedError(f"the configured operator is no handle: {configured!r}")
     return handle
 

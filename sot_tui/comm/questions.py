@@ -82,7 +82,7 @@ def parse_question(line: bytes, handle: str) -> MailQuestion | None:
     """Parse an inbox line as a question for `handle`. Return None if it is not one."""
     frame = frames.parse_line(line) if frames.is_mail_for(line, handle) else None
     head = frame and re.match(rf"\[question ({ID_PATTERN})((?:{_CHOICE}){{0,{MAX_CHOICES}}})\] ", frame.msg)
-    if not (frame and head and names.is_file_safe(frame.sender)):
+    if not (frame and head and names.is_file_safe_handle(frame.sender)):
         return None
     text = frame.msg[head.end() :].rsplit(_ANSWER_HINT, 1)[0]
     choices = tuple(re.sub(r"\\(.)", r"\1", choice) for choice in re.findall(_CHOICE, head[2]))
@@ -93,7 +93,7 @@ def parse_question(line: bytes, handle: str) -> MailQuestion | None:
 def read_questions(home: CommHome, handle: str, *, recent: bool = False) -> dict[str, MailQuestion]:
     """Return the questions in an inbox, open or not, by id and oldest first. The first use of an id wins."""
     by_id = {}
-    for entry in _search_newest_first(home, handle, b'"[question ', recent=recent):
+    for entry in _search_inbox_newest_first(home, handle, b'"[question ', recent=recent):
         if question := parse_question(entry.line, handle):
             by_id[question.id] = question._replace(line=entry.number, read=entry.read)
     return dict(reversed(by_id.items()))
@@ -105,7 +105,7 @@ def find_reply(home: CommHome, question: MailQuestion) -> QuestionReply | None:
     The asker's inbox is searched, and only replies from the question's recipient count.
     """
     by_kind = {}
-    for entry in _search_newest_first(home, question.asker, question.id.encode()):
+    for entry in _search_inbox_newest_first(home, question.asker, question.id.encode()):
         frame = frames.parse_line(entry.line)
         head = frame and re.match(rf"\[({ANSWER}|{UNANSWERED}) {question.id}( [1-9])?\] ", frame.msg)
         if frame and head and (frame.sender, frame.to) == (question.to, question.asker):
@@ -120,7 +120,7 @@ def reply_log_path(home: CommHome, handle: str) -> str:
     return f"{home.state_folder}/answered-{handle}.txt"
 
 
-def read_replied_ids(home: CommHome, handle: str, kinds: Sequence[str] = (ANSWER,)) -> set[str]:
+def read_replied_question_ids(home: CommHome, handle: str, kinds: Sequence[str] = (ANSWER,)) -> set[str]:
     """Return the ids of the questions to which `handle` has sent a reply of one of `kinds`."""
     try:
         marks = home.disk.read(reply_log_path(home, handle)).decode(errors="replace")
@@ -131,12 +131,12 @@ def read_replied_ids(home: CommHome, handle: str, kinds: Sequence[str] = (ANSWER
     return set(re.findall(rf"(?:{'|'.join(kinds)}) ({ID_PATTERN})\n", marks))
 
 
-def _search_newest_first(
+def _search_inbox_newest_first(
     home: CommHome, handle: str, needle: bytes, *, recent: bool = False
 ) -> Iterator[inbox_pages.InboxLine]:
     end = None
     while end != 0:
-        matches = inbox_pages.search_backwards(home, handle, end, _SEARCH_BYTES, lambda line: needle in line)
+        matches = inbox_pages.search_inbox_backwards(home, handle, end, _SEARCH_BYTES, lambda line: needle in line)
         if isinstance(matches, inbox.InboxReadFailed):
             raise UnreadableError(f"the inbox of @{handle} could not be read: {matches.why}")
         yield from reversed(matches.lines)

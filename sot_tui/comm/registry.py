@@ -84,7 +84,7 @@ def read_bytes(home: CommHome) -> bytes | RegistryReadFailed:
     Another host's rename can make a read fail after its open succeeded (ESTALE). The partial data is then discarded,
     the folder is revalidated, and the file is reopened by path.
     """
-    result = _read_bytes_once(home)
+    result = _read_registry_once(home)
     for pause in RETRY_DELAYS_S:
         if isinstance(result, bytes) or result.missing:
             break
@@ -92,7 +92,7 @@ def read_bytes(home: CommHome) -> bytes | RegistryReadFailed:
             home.clock.sleep(pause)
         with suppress(OSError):  # the open reports any real error
             home.disk.revalidate(home.path)
-        result = _read_bytes_once(home)
+        result = _read_registry_once(home)
     return result
 
 
@@ -117,12 +117,12 @@ def update(
     if isinstance(lock, LockNotAcquired):
         return RegistryWriteFailed(f"ERROR: {lock.message}")
     try:
-        return update_locked(home, lock, change)
+        return update_while_locked(home, lock, change)
     finally:
         release(home, lock)
 
 
-def update_locked(
+def update_while_locked(
     home: CommHome, lock: HeldRegistryLock, change: Callable[[Registry], bool]
 ) -> RegistryWritten | RegistryWriteFailed:
     """Like `update`, for a caller that already holds the registry lock."""
@@ -230,25 +230,25 @@ def _find_local_done_entry(registry: Registry, handle: str, own_host: str) -> di
     return entry if belongs_to_host(entry, own_host) else None
 
 
-def _read_bytes_once(home: CommHome) -> bytes | RegistryReadFailed:
+def _read_registry_once(home: CommHome) -> bytes | RegistryReadFailed:
     disk = home.disk
     try:
         descriptor = disk.open(home.registry, os.O_RDONLY)
     except FileNotFoundError:
         return RegistryReadFailed(missing=True, why="there is no registry.json")
     except OSError as error:
-        return _read_failure(error)
+        return _to_registry_read_failure(error)
     try:
         try:
             data = disk.read_all(descriptor, MAX_REGISTRY_BYTES)
         finally:
             disk.close(descriptor)
     except OSError as error:
-        return _read_failure(error)
+        return _to_registry_read_failure(error)
     return data or RegistryReadFailed(missing=False, why="it is empty")
 
 
-def _read_failure(error: OSError) -> RegistryReadFailed:
+def _to_registry_read_failure(error: OSError) -> RegistryReadFailed:
     return RegistryReadFailed(missing=False, why=_describe_error(error), errno=error.errno or 0)
 
 
@@ -278,7 +278,7 @@ def _write_atomically(home: CommHome, lock: HeldRegistryLock, data: bytes) -> st
             return NOT_WRITTEN
         disk.rename(temp, home.registry)
     except OSError as error:
-        if _registry_equals(home, data):
+        if _registry_file_equals(home, data):
             return ""
         unlink_quietly(home, temp)
         return failure.format(_describe_error(error))
@@ -286,9 +286,9 @@ def _write_atomically(home: CommHome, lock: HeldRegistryLock, data: bytes) -> st
     return ""
 
 
-def _registry_equals(home: CommHome, data: bytes) -> bool:
+def _registry_file_equals(home: CommHome, data: bytes) -> bool:
     """Return whether the registry file equals `data`. NFS can report an error for a rename that succeeded."""
-    result = _read_bytes_once(home)
+    result = _read_registry_once(home)
     return isinstance(result, bytes) and result == data
 
 

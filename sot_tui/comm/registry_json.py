@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping, MutableMapping
 from json import JSONDecoder
 from json.encoder import encode_basestring
 
-from sot_tui.base.jsonline import MAX_DEPTH, exceeds_depth
+from sot_tui.base.jsonline import MAX_DEPTH, exceeds_nesting_depth
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -154,7 +154,7 @@ def parse(data: bytes) -> Registry | None:
     cached, values = _cached_parts, None
     if cached.data != data or not data:
         try:
-            cached, values = _split_registry(data, cached.members)
+            cached, values = _split_registry_json(data, cached.members)
         except (ValueError, RecursionError):
             return None
         _cached_parts = cached
@@ -194,11 +194,11 @@ def serialize(registry: Registry) -> bytes:
     if "agents" not in top:
         raise TypeError("a registry has agents")
     data = ("{\n  " + ",\n  ".join(lines) + "\n}\n").encode()
-    _cached_parts = _RegistryParts(data, top, _scalar_values(registry.document), members)
+    _cached_parts = _RegistryParts(data, top, _immutable_top_level_values(registry.document), members)
     return data
 
 
-def _split_registry(data: bytes, known: Mapping[str, str]) -> tuple[_RegistryParts, dict[str, Any]]:
+def _split_registry_json(data: bytes, known: Mapping[str, str]) -> tuple[_RegistryParts, dict[str, Any]]:
     """Split the registry's JSON into the source text of each top-level value and each agent's entry.
 
     Also returns the parsed values of the entries that are not in `known`. Raises ValueError if `data` is not a valid
@@ -209,16 +209,16 @@ def _split_registry(data: bytes, known: Mapping[str, str]) -> tuple[_RegistryPar
     values: dict[str, Any] = {}
     top: dict[str, str] = {}
     others: dict[str, Any] = {}
-    offset = _require_match(_START.match(text)).end()
+    offset = _require_regex_match(_START.match(text)).end()
     while not text.startswith("}", offset):
         key, start = _parse_key(text, offset)
         agents = _START.match(text, start) if key == "agents" else None
         if agents:
-            members, values, end = _parse_members(text, agents.end(), known)
+            members, values, end = _parse_object_members(text, agents.end(), known)
         else:
             others[key], end = _parse_value(text, start, MAX_DEPTH - 1)
         top[key] = "" if agents else text[start:end]
-        after = _require_match(_NEXT.match(text, end))
+        after = _require_regex_match(_NEXT.match(text, end))
         if not after[1]:
             offset = after.end() - 1
             break
@@ -227,15 +227,17 @@ def _split_registry(data: bytes, known: Mapping[str, str]) -> tuple[_RegistryPar
             raise ValueError("a comma before the end")
     if not text.startswith("}", offset) or not _END.match(text, offset + 1) or top.get("agents") != "":
         raise ValueError("not one document with an object .agents")
-    return _RegistryParts(data, top, _scalar_values(others), members), values
+    return _RegistryParts(data, top, _immutable_top_level_values(others), members), values
 
 
-def _scalar_values(document: Mapping[str, Any]) -> dict[str, Any]:
+def _immutable_top_level_values(document: Mapping[str, Any]) -> dict[str, Any]:
     """Return the top-level values that are immutable and can therefore be shared between callers."""
     return {key: value for key, value in document.items() if isinstance(value, str | int | float | None)}
 
 
-def _parse_members(text: str, offset: int, known: Mapping[str, str]) -> tuple[dict[str, str], dict[str, Any], int]:
+def _parse_object_members(
+    text: str, offset: int, known: Mapping[str, str]
+) -> tuple[dict[str, str], dict[str, Any], int]:
     """Parse the JSON object whose members start at `offset`. Return their source text, their values and the end offset.
 
     A member whose text is unchanged from `known` is not parsed again, and its value is omitted. This applies only to
@@ -274,7 +276,7 @@ def _parse_members(text: str, offset: int, known: Mapping[str, str]) -> tuple[di
 def _parse_value(text: str, offset: int, depth: int) -> tuple[Any, int]:
     """Parse the JSON value at `offset` and return it with its end. Raises ValueError if nested deeper than `depth`."""
     value, end = _DECODER.raw_decode(text, offset)
-    if text.count("[", offset, end) + text.count("{", offset, end) > depth and exceeds_depth(value, depth):
+    if text.count("[", offset, end) + text.count("{", offset, end) > depth and exceeds_nesting_depth(value, depth):
         raise ValueError("nested too deep")
     return value, end
 
@@ -287,7 +289,7 @@ def _parse_key(text: str, offset: int) -> tuple[str, int]:
     if not text.startswith('"', offset):
         raise ValueError("a key was to come")
     key, end = _DECODER.raw_decode(text, offset)
-    return key, _require_match(_COLON.match(text, end)).end()
+    return key, _require_regex_match(_COLON.match(text, end)).end()
 
 
 def _parse_entry(member: str) -> Any:
@@ -295,7 +297,7 @@ def _parse_entry(member: str) -> Any:
     return _DECODER.raw_decode(member, _parse_key(member, 0)[1])[0]
 
 
-def _require_match(match: re.Match[str] | None) -> re.Match[str]:
+def _require_regex_match(match: re.Match[str] | None) -> re.Match[str]:
     if match is None:
         raise ValueError("another sign was to come")
     return match

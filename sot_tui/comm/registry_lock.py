@@ -15,14 +15,14 @@ from enum import Enum
 
 from sot_tui.base.clock import read_env_seconds
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.process_proof import ProcessLiveness, ProcessRecord, check_liveness, is_current_process
+from sot_tui.base.process_proof import ProcessLiveness, ProcessRecord, check_process_liveness, is_current_process
 from sot_tui.base.race_points import reach
 from sot_tui.comm.lock_files import (
     LockFileContent,
     LockFileState,
+    create_lock_by_hard_link,
     file_identity,
     format_os_error,
-    link_holder_record,
     lock_age,
     marker_path,
     own_lock_identity,
@@ -33,10 +33,10 @@ from sot_tui.comm.lock_messages import (
     RELEASED,
     LockFailure,
     LockFailureKind,
-    advice_after_failed_clear,
+    failure_for_invalid_lock,
+    failure_for_invalid_marker,
     format_lock_failure,
-    invalid_lock_failure,
-    invalid_marker_failure,
+    lock_clear_failure_advice,
 )
 
 if TYPE_CHECKING:
@@ -163,7 +163,7 @@ def acquire(home: CommHome, wait: RegistryTimeout) -> HeldRegistryLock | LockNot
     return outcome
 
 
-def pop_reclaimed_holders(thread: int = 0) -> list[ProcessRecord]:
+def pop_evicted_lock_holders(thread: int = 0) -> list[ProcessRecord]:
     """Return and forget the dead processes whose registry locks `thread` has removed (0: any thread of this process).
 
     Writers clear a dead holder's lock automatically, so this is how the user finds out that one of ours did.
@@ -219,7 +219,7 @@ def clear_stale_lock(home: CommHome) -> StaleLockCleared | LockAlreadyFree | Loc
             "past the bound"
         )
     try:
-        return _clear_under_mutex(home)
+        return _clear_lock_holding_mutex(home)
     finally:
         _thread_mutex.release()
 
@@ -237,7 +237,7 @@ class _LockAcquirer:
         """Retry until the lock is acquired or the deadline passes."""
         blocked: LockFailure | None = None
         while True:
-            link = link_holder_record(self.home, self.identity, self.home.lock)
+            link = create_lock_by_hard_link(self.home, self.identity, self.home.lock)
             if link.created:
                 reach("lock.taken")
                 return HeldRegistryLock(self.own_record, link.identity)
@@ -267,12 +267,12 @@ class _LockAcquirer:
         reach("lock.removed")
         _unreported_reclaims.append((get_ident(), result.holder))
         del _unreported_reclaims[:-_MAX_UNREPORTED_RECLAIMS]
-        link = link_holder_record(self.home, self.identity, self.home.lock)
+        link = create_lock_by_hard_link(self.home, self.identity, self.home.lock)
         if link.created:
             reach("lock.taken")
             return HeldRegistryLock(self.own_record, link.identity)
         if link.exists:
-            return self._new_holder_failure(read_lock_file(self.home, self.home.lock))
+            return self._failure_for_new_holder(read_lock_file(self.home, self.home.lock))
         return LockFailure(LockFailureKind.FAULT, link.error)
 
     def reclaim(self) -> _LockRemoved | LockFailure:
@@ -283,14 +283,14 @@ class _LockAcquirer:
         content = read_lock_file(self.home, self.home.lock)
         holder = content.record
         if holder is None:
-            return invalid_lock_failure(content)
+            return failure_for_invalid_lock(content)
         is_ours = is_current_process(holder, self.own_record)
         if not is_ours:
-            judgement = check_liveness(holder, self.own_record, self.home.procs.start_time)
+            judgement = check_process_liveness(holder, self.own_record, self.home.procs.start_time)
             if not judgement.dead:
                 return LockFailure(LockFailureKind.HELD, judgement.reason, holder, holder, judgement.liveness)
         reach("lock.judged")
-        chain = self._claim_marker_chain(holder, "a thread of this process left it" if is_ours else "it is dead")
+        chain = self._create_reclaim_marker(holder, "a thread of this process left it" if is_ours else "it is dead")
         if isinstance(chain, LockFailure):
             return chain
         reach("lock.marked")
@@ -307,7 +307,7 @@ class _LockAcquirer:
                 why = f"{chain.stale_reason}, but the lock could not be removed ({format_os_error(error)})"
                 return LockFailure(LockFailureKind.HELD, why, holder, holder, None)
         elif content.state is not LockFileState.FREE:
-            return self._new_holder_failure(content)
+            return self._failure_for_new_holder(content)
         if chain.records == [self.own_record]:
             # This is the only marker that is ever removed (RCL-06). Remove it before acquiring the lock again, since a
             # holder that dies with a marker naming itself wedges the lock.
@@ -316,7 +316,7 @@ class _LockAcquirer:
             return LockFailure(LockFailureKind.NOT_TAKEN, RELEASED)
         return _LockRemoved(holder)
 
-    def _claim_marker_chain(self, holder: ProcessRecord, stale_reason: str) -> _MarkerChain | LockFailure:
+    def _create_reclaim_marker(self, holder: ProcessRecord, stale_reason: str) -> _MarkerChain | LockFailure:
         """Claim the right to remove a dead holder's lock by creating a reclaim marker file.
 
         If earlier processes created a marker and then died too, the chain of their markers is followed. If an earlier
@@ -325,7 +325,7 @@ class _LockAcquirer:
         visited, vanished = [holder], 0
         while True:
             marker = marker_path(self.home, visited[-1])
-            link = link_holder_record(self.home, self.identity, marker)
+            link = create_lock_by_hard_link(self.home, self.identity, marker)
             if link.created:
                 return _MarkerChain(visited, stale_reason)
             if not link.exists:
@@ -339,14 +339,14 @@ class _LockAcquirer:
                 vanished += 1  # its creator is alive and has removed it, so the name is free again
                 continue
             if content.record is None:
-                return invalid_marker_failure(content, marker, holder, stale_reason)
+                return failure_for_invalid_marker(content, marker, holder, stale_reason)
             if is_current_process(content.record, self.own_record):
                 return _MarkerChain(visited, stale_reason)
             if content.record in visited:
                 named = content.record.line.rstrip("\n")
                 why = f"its reclaim marker {marker} names {named}, which its reclaim chain already holds, so no reclaim"
                 return LockFailure(LockFailureKind.UNPASSABLE, f"{why} can pass it", holder)
-            judgement = check_liveness(content.record, self.own_record, self.home.procs.start_time)
+            judgement = check_process_liveness(content.record, self.own_record, self.home.procs.start_time)
             if not judgement.dead:
                 who = f"{content.record.name} pid {content.record.pid}"
                 why = f"{stale_reason}, but its reclaim by {who} did not finish: {judgement.reason}"
@@ -356,9 +356,9 @@ class _LockAcquirer:
                 why = f"{stale_reason}, but its reclaim chain was still being walked at the deadline"
                 return LockFailure(LockFailureKind.HELD, why, holder, content.record, judgement.liveness)
 
-    def _new_holder_failure(self, content: LockFileContent) -> LockFailure:
+    def _failure_for_new_holder(self, content: LockFileContent) -> LockFailure:
         if content.record is None:
-            return invalid_lock_failure(content)
+            return failure_for_invalid_lock(content)
         return LockFailure(
             LockFailureKind.HELD, "it took the lock during the reclaim", content.record, content.record, None
         )
@@ -380,7 +380,7 @@ class _LockAcquirer:
                 LockFailureKind.HELD, "it took the lock just then", content.record, content.record, None
             )
         elif content.record is None and blocked.holder is not None:
-            blocked = invalid_lock_failure(content)
+            blocked = failure_for_invalid_lock(content)
         return LockNotAcquired(format_lock_failure(home, blocked, age), blocked.holder)
 
 
@@ -401,7 +401,7 @@ def _acquire_thread_mutex(home: CommHome, deadline: float) -> bool:
     return True
 
 
-def _clear_under_mutex(home: CommHome) -> StaleLockCleared | LockAlreadyFree | LockNotCleared:
+def _clear_lock_holding_mutex(home: CommHome) -> StaleLockCleared | LockAlreadyFree | LockNotCleared:
     acquirer = _LockAcquirer(home, float("inf"))
     deadline = home.clock.monotonic() + OTHER_RECLAIM_WAIT_S
     first = read_lock_file(home, home.lock)
@@ -418,7 +418,11 @@ def _clear_under_mutex(home: CommHome) -> StaleLockCleared | LockAlreadyFree | L
             break
         home.clock.sleep(POLL_S)  # let the other reclaimer finish its one-second wait
     released = result.kind is LockFailureKind.NOT_TAKEN and result.why == RELEASED
-    if first.record is not None and (released or result.holder != first.record) and _was_reclaimed(home, first.record):
+    if (
+        first.record is not None
+        and (released or result.holder != first.record)
+        and _has_reclaim_marker(home, first.record)
+    ):
         holder_note = (
             "" if released or not result.holder else f"; {result.holder.name} pid {result.holder.pid} holds it now"
         )
@@ -428,10 +432,10 @@ def _clear_under_mutex(home: CommHome) -> StaleLockCleared | LockAlreadyFree | L
     if released:
         return LockAlreadyFree(f"registry lock {home.lock} is free")
     return LockNotCleared(
-        f"NOT cleared: registry lock {home.lock}: {result.why}. {advice_after_failed_clear(home, result)}"
+        f"NOT cleared: registry lock {home.lock}: {result.why}. {lock_clear_failure_advice(home, result)}"
     )
 
 
-def _was_reclaimed(home: CommHome, record: ProcessRecord) -> bool:
+def _has_reclaim_marker(home: CommHome, record: ProcessRecord) -> bool:
     """Return whether a reclaim marker file exists for this lock holder, meaning that some process proved it dead."""
     return file_identity(home, marker_path(home, record)) is not None

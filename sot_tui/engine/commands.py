@@ -115,7 +115,7 @@ class CommandContext:
         context.origin = origin
         return context
 
-    def require_rows(self) -> RowManager:
+    def require_row_supervisor(self) -> RowManager:
         """Return the supervisor of agent terminals (rows). Raises EngineUnavailable if it is not running."""
         if (rows := self.running.rows()) is None:
             raise EngineUnavailable(self.core.fleet.stance_why or "the agents on this machine are not known yet")

@@ -100,26 +100,26 @@ class EngineCore:
             try:
                 return function()
             finally:
-                cleared.extend(registry_lock.pop_reclaimed_holders(get_ident()))
+                cleared.extend(registry_lock.pop_evicted_lock_holders(get_ident()))
 
         self._writing += 1
         try:
             return await self.run_in_thread("registry", work)
         finally:
             self._writing -= 1
-            self._log_reclaimed(cleared, description)
+            self._log_reclaimed_locks(cleared, description)
 
-    def log_other_reclaims(self) -> None:
+    def log_locks_reclaimed_elsewhere(self) -> None:
         """Log the dead processes' locks that other writes cleared, unless a running `write_registry` will log them."""
         if not self._writing:
-            self._log_reclaimed(registry_lock.pop_reclaimed_holders(), "a write of our own")
+            self._log_reclaimed_locks(registry_lock.pop_evicted_lock_holders(), "a write of our own")
 
-    def _log_reclaimed(self, holders: list[ProcessRecord], description: str) -> None:
+    def _log_reclaimed_locks(self, holders: list[ProcessRecord], description: str) -> None:
         for holder in holders:
             message = f"the registry lock of {holder.name} pid {holder.pid} was cleared by {description}"
             self.apply_event(LogEvent(EventTopic.LOCK, message))
 
-    async def wait_for_join(self) -> None:
+    async def wait_for_operator_join(self) -> None:
         """Wait until the user's own address has been registered, if that is in progress."""
         async with self.joining:
             pass

@@ -50,7 +50,7 @@ _SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 def main(home: CommHome, socket: str = "", *, while_rows: bool = False, replace: bool = False) -> int:
     """Run the daemon and return its exit code. With `replace`, an older daemon is stopped once this one has loaded."""
-    preload.import_reachable(__name__)
+    preload.import_reachable_modules(__name__)
     manager = SystemdNotifier(os.environ)
     hosting = HostLock(home, os.environ, "", socket, what="daemon")
     if replace:
@@ -58,7 +58,7 @@ def main(home: CommHome, socket: str = "", *, while_rows: bool = False, replace:
     error = _acquire_daemon_lock(home, hosting)
     if not error:
         try:
-            error = asyncio.run(_serve(home, hosting, manager, while_rows=while_rows))
+            error = asyncio.run(_run_engine_until_signal(home, hosting, manager, while_rows=while_rows))
         finally:
             hosting.release()
     if error:
@@ -68,18 +68,18 @@ def main(home: CommHome, socket: str = "", *, while_rows: bool = False, replace:
 
 def _replace_older_daemon(home: CommHome, hosting: HostLock) -> None:
     """Stop an older daemon and take its lock, polling quickly so that an older dashboard does not take it first."""
-    old = daemon_lock.find_current_holder(home, os.environ)
+    old = daemon_lock.find_current_lock_holder(home, os.environ)
     for signum in (signal.SIGTERM, signal.SIGKILL):
         if (
             old.process_kind != "daemon"
             or not versions.is_older(old)
-            or daemon_lock.find_current_holder(home, os.environ) != old
+            or daemon_lock.find_current_lock_holder(home, os.environ) != old
         ):
             return
         with suppress(ProcessLookupError):
             os.kill(int(old.pid), signum)
         deadline = home.clock.monotonic() + EXIT_TIMEOUT_SECS
-        while hosting.try_to_host().role is not EngineRole.HOST and home.clock.monotonic() < deadline:
+        while hosting.try_to_become_host().role is not EngineRole.HOST and home.clock.monotonic() < deadline:
             home.clock.sleep(_TAKE_OVER_POLL_SECS)
 
 
@@ -87,10 +87,10 @@ def _acquire_daemon_lock(home: CommHome, hosting: HostLock) -> str:
     """Take the daemon lock, waiting for a previous engine to exit. Return the error, or "" on success."""
     deadline = home.clock.monotonic() + PREDECESSOR_SECS
     while True:
-        role = hosting.try_to_host()
+        role = hosting.try_to_become_host()
         if role.role is EngineRole.HOST:
             return ""
-        if hosting.is_served_by_another:
+        if hosting.is_other_daemon_listening:
             return listener.format_in_use_error(hosting.path)
         if role.role is EngineRole.READ_ONLY:
             return role.reason
@@ -99,7 +99,9 @@ def _acquire_daemon_lock(home: CommHome, hosting: HostLock) -> str:
         home.clock.sleep(PREDECESSOR_POLL_SECS)
 
 
-async def _serve(home: CommHome, hosting: HostLock, manager: SystemdNotifier, *, while_rows: bool) -> str:
+async def _run_engine_until_signal(
+    home: CommHome, hosting: HostLock, manager: SystemdNotifier, *, while_rows: bool
+) -> str:
     """Run the engine until a signal arrives. Return the error, or "" after a clean stop."""
     stop = asyncio.Event()
     loop = asyncio.get_running_loop()
@@ -110,7 +112,7 @@ async def _serve(home: CommHome, hosting: HostLock, manager: SystemdNotifier, *,
     engine = Engine(home, dict(os.environ), hosting=hosting, window=False)
     log = _DaemonLogWriter(home, engine)
     async with engine:
-        writing = asyncio.create_task(log.write_forever(), name="sotd-log")
+        writing = asyncio.create_task(log.write_event_log_forever(), name="sotd-log")
         error = await _wait_until_listening(engine, stop)
         if not error and not stop.is_set():
             message = f"sotd: serving {hosting.path} for the message folder {home.path}"
@@ -207,9 +209,9 @@ class _DaemonLogWriter:
         self._written = 0
         engine.listen(self._changed.set)
 
-    async def write_forever(self) -> None:
+    async def write_event_log_forever(self) -> None:
         while True:
-            await self._append_new_lines()
+            await self._append_new_log_lines()
             await self._changed.wait()
             self._changed.clear()
 
@@ -218,10 +220,10 @@ class _DaemonLogWriter:
         writing.cancel()
         with suppress(asyncio.CancelledError):
             await writing
-        await self._append_new_lines()
+        await self._append_new_log_lines()
         await self._disk.close(1.0)
 
-    async def _append_new_lines(self) -> None:
+    async def _append_new_log_lines(self) -> None:
         lines = (await self._engine.run_command(ReadEvents(self._written))).lines
         if not lines:
             return

@@ -39,7 +39,7 @@ DEBOUNCE_SECS = 0.7
 RETRY_SECS = 5.0
 
 
-def find_missing_facts(fleet: Fleet, waited: set[str]) -> dict[Agent, StatusUpdate]:
+def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent, StatusUpdate]:
     """Return the status updates (dialog opened, agent resumed) that the registry has not recorded yet.
 
     `waited` is updated in place: it holds the addresses of agents that were seen waiting at the recorded dialog.
@@ -51,8 +51,8 @@ def find_missing_facts(fleet: Fleet, waited: set[str]) -> dict[Agent, StatusUpda
     for agent in fleet.agents.values():
         if agent.fact not in {"floor", "dialog"}:
             continue
-        evidence, row = rules.collect_evidence(fleet, agent), rules.find_row(fleet, agent)
-        report, is_screen_read = evidence.best_report, row is not None and catalog.get_definition(row.agent).woken
+        evidence, row = rules.collect_state_evidence(fleet, agent), rules.find_row(fleet, agent)
+        report, is_screen_read = evidence.best_report, row is not None and catalog.get_agent_definition(row.agent).woken
         if report.is_blocked or evidence.screen.is_blocked:
             waited.add(agent.handle)
             if is_screen_read and agent.fact == "floor" and not evidence.ended:
@@ -72,11 +72,11 @@ async def record_dialog_facts(core: EngineCore, mark_healthy: Callable[[], None]
     try:
         while True:
             changed.clear()
-            before = find_missing_facts(core.fleet, waited)
+            before = find_unrecorded_dialog_changes(core.fleet, waited)
             await asyncio.sleep(DEBOUNCE_SECS)
-            for agent, fact in find_missing_facts(core.fleet, waited).items() if before else ():
+            for agent, fact in find_unrecorded_dialog_changes(core.fleet, waited).items() if before else ():
                 if before.get(agent) == fact:
-                    await _write_fact(core, agent, fact)
+                    await _write_status_to_registry(core, agent, fact)
             mark_healthy()
             if not before:
                 await changed.wait()
@@ -84,7 +84,7 @@ async def record_dialog_facts(core: EngineCore, mark_healthy: Callable[[], None]
         unsubscribe()
 
 
-async def _write_fact(core: EngineCore, agent: Agent, fact: StatusUpdate) -> None:
+async def _write_status_to_registry(core: EngineCore, agent: Agent, fact: StatusUpdate) -> None:
     def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any] | None:
         is_unchanged = (
             registry_entry.parse_agent(agent.handle, entry) == agent

@@ -113,7 +113,7 @@ def _describe_lock_change(before: Fleet, after: Fleet) -> LogMessage | None:
     return None
 
 
-def describe_origin(origin: CommandOrigin) -> str:
+def describe_command_origin(origin: CommandOrigin) -> str:
     """Return where a command came from, such as "by a command (pid 4242, pts/3)"."""
     process = ", ".join(filter(None, (f"pid {origin.pid}" if origin.pid else "", origin.terminal)))
     return f"{_ORIGINS[origin.via]} ({process})" if process else _ORIGINS[origin.via]
@@ -125,7 +125,7 @@ def describe_command_result(
     """Return the log lines for a command's result, under the handler's topic. User-only commands name their origin."""
     if topic is None:
         return ()
-    prefix = f"{describe_origin(origin)}: " if command.is_user_only() else ""
+    prefix = f"{describe_command_origin(origin)}: " if command.is_user_only() else ""
     match result:
         case BroadcastResult(good, message, failed):
             return (
@@ -159,7 +159,7 @@ class EventLogBuffer:
         """Return the lines after the given line number that are still in memory."""
         return tuple(line for line in self._lines if line.number > number)
 
-    def get_unwritten(self) -> tuple[EventLogEntry, ...]:
+    def get_unwritten_lines(self) -> tuple[EventLogEntry, ...]:
         return tuple(self._unwritten)
 
     def mark_written(self, number: int) -> None:
@@ -179,7 +179,7 @@ def append_to_log_file(home: CommHome, path: str, lines: Iterable[EventLogEntry]
     disk = home.disk
     try:
         paths.make_folder(disk, os.path.dirname(path))
-        descriptor = _open_with_rotation(home, path, len(data))
+        descriptor = _open_log_with_rotation(home, path, len(data))
         try:
             disk.write(descriptor, data)
         finally:
@@ -188,7 +188,7 @@ def append_to_log_file(home: CommHome, path: str, lines: Iterable[EventLogEntry]
         raise UnreadableError(f"the event log {path} could not be written: {error.strerror}") from error
 
 
-def _open_with_rotation(home: CommHome, path: str, extra_bytes: int) -> int:
+def _open_log_with_rotation(home: CommHome, path: str, extra_bytes: int) -> int:
     """Open the log for appending, rotating it first if `extra_bytes` would not fit."""
     disk = home.disk
     descriptor = disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)

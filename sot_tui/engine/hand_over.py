@@ -85,7 +85,7 @@ class DaemonHandover:
     async def set_client_exit_message(self, fleet: Fleet) -> None:
         """Set the exit message for a dashboard that was only a client of another process's engine."""
         running = count_running_rows(fleet)
-        holder = await self._blocking(lambda: daemon_lock.read_last_holder(self._home, self._environ))
+        holder = await self._blocking(lambda: daemon_lock.read_last_lock_holder(self._home, self._environ))
         if running and holder.process_kind == "daemon":
             self.exit_message = f"{_describe_running_agents(running)}. Run sot-tui to come back"
 
@@ -128,4 +128,4 @@ class DaemonHandover:
     def _is_daemon_ready(self, pid: int) -> bool:
         """Return whether the daemon holds the lock and is listening, since the user's next command may need it."""
         listens = bool(endpoints.find_running_engine(self._home, self._environ))
-        return listens and daemon_lock.read_last_holder(self._home, self._environ).pid == str(pid)
+        return listens and daemon_lock.read_last_lock_holder(self._home, self._environ).pid == str(pid)

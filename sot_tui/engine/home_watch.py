@@ -65,7 +65,7 @@ class MailboxChangeTracker:
         """Mark the mailboxes with these paths for the next scan."""
         self._unchanged -= {os.path.basename(path).rpartition(".")[0] for path in paths}
 
-    def take_handles_to_check(self, handles: Collection[str]) -> set[str]:
+    def take_mailboxes_to_check(self, handles: Collection[str]) -> set[str]:
         """Return the addresses (handles) whose mailboxes must be checked now, and mark them as checked."""
         self._rotation_offset = (
             self._rotation_offset + MAILBOXES_PER_SCAN

@@ -41,7 +41,7 @@ def get_read_only_reason(home: CommHome, *, requested: bool) -> str:
     """
     if requested:
         return READ_ONLY
-    verdict = ancestry.analyze_ancestry(ancestry.read_full_lineage(home, home.procs.pid()), "")
+    verdict = ancestry.analyze_ancestry(ancestry.read_process_and_ancestors(home, home.procs.pid()), "")
     if verdict.agents:
         return f"this dashboard was started by {verdict.agents[0]}, an agent, so it is read-only"
     if verdict.verdict is ancestry.CapsuleCheckResult.UNREAD:
@@ -76,11 +76,11 @@ class HostLock:
         """Why the hosting engine rejects this process's window; empty if it was not asked."""
 
     @property
-    def is_served_by_another(self) -> bool:
+    def is_other_daemon_listening(self) -> bool:
         """Return whether a daemon that does not hold our lock was found listening at the socket."""
         return bool(self._other_daemon)
 
-    def try_to_host(self) -> EngineRoleDecided:
+    def try_to_become_host(self) -> EngineRoleDecided:
         """Try once to take the daemon lock, and return the resulting role: host or read-only."""
         if self._read_only_reason:
             return EngineRoleDecided(EngineRole.READ_ONLY, self._read_only_reason)
@@ -96,7 +96,7 @@ class HostLock:
                 daemon_lock.release(self._home, lock)
                 return EngineRoleDecided(EngineRole.VIEWER, other_daemon)
             try:
-                machine_name.store_name(self._home.disk, self._environ, self._home.procs)
+                machine_name.store_machine_name(self._home.disk, self._environ, self._home.procs)
             except stored_format.NewerFormatError as error:
                 daemon_lock.release(self._home, lock)
                 return EngineRoleDecided(

@@ -73,7 +73,8 @@ _LOGGED_ERRORS = ("notify handler failed", "notify frame rejected", "notify ack 
 class PushService:
     """Sends the engine's push notifications. It exists only if a way to send them is configured.
 
-    Its services are `serve_hooks` and `push_engine_events`. The result of each push goes to the log of push decisions,
+    Its services are `serve_hook_push_requests` and `push_engine_events`. The result of each push goes to the log of
+    push decisions,
     which every engine follows, or to the event log if that log cannot be written.
     """
 
@@ -126,7 +127,7 @@ class PushService:
 
     # -- the hooks' socket -------------------------------------------------------------------------------------------
 
-    async def serve_hooks(self, mark_healthy: Callable[[], None]) -> None:
+    async def serve_hook_push_requests(self, mark_healthy: Callable[[], None]) -> None:
         """Accept push requests from agents' hooks, unless a standalone notification daemon (`notifyd`) already does."""
         listening = await self._bind_hook_socket(mark_healthy)
         loop = asyncio.get_running_loop()
@@ -139,7 +140,7 @@ class PushService:
         def discard(_line: str) -> None:
             """Discard a line that only a dry run would print."""
 
-        served = delivery.create_server_delivery(
+        served = delivery.create_push_delivery_setup(
             self._home, self._environ, self._base, self.host, self._send, say=discard, warn=log
         )
         channel = served.channel._replace(has_buttons=self._has_buttons)
@@ -147,19 +148,19 @@ class PushService:
         work = asyncio.ensure_future(self._server_thread.run(partial(serving.serve, listening.listener)))
         try:
             self._log_status_once(f"the hooks' pushes are taken at {self._path}")
-            error = await self._wait_until_server_stops(work, listening, mark_healthy)
+            error = await self._wait_for_hook_server_exit(work, listening, mark_healthy)
         finally:
             serving.stop()
             await asyncio.wait({work}, timeout=DRAIN_SECS + 1)
             await self._disk.run(partial(server.close, self._home, listening))
         raise UnreadableError(error or f"the socket {self._path} was taken away")
 
-    async def _wait_until_server_stops(
+    async def _wait_for_hook_server_exit(
         self, work: asyncio.Future[str], listening: NotifySocket, mark_healthy: Callable[[], None]
     ) -> str:
         """Wait until the hook server stops or its socket file is gone. Return the server's error, if any."""
         while not work.done():
-            if not await self._disk.run(partial(server.is_socket_intact, self._home, listening)):
+            if not await self._disk.run(partial(server.is_socket_file_unchanged, self._home, listening)):
                 return ""
             mark_healthy()
             await asyncio.wait({work}, timeout=SOCKET_CHECK_SECS)
@@ -194,16 +195,16 @@ class PushService:
         return bool(self.switch) and not self.buttons_fail
 
     def _has_buttons(self, event: events.NotifyEvent) -> bool:
-        return self._buttons_enabled and event.session_id in unhooked_needs.sessions_with_buttons(self._fleet())
+        return self._buttons_enabled and event.session_id in unhooked_needs.sessions_with_phone_buttons(self._fleet())
 
     def _send_notification(self, notice: PushNotification) -> decision_log.SendResult:
         return self.budget.send_or_queue(notice) if self._buttons_enabled else self.sender.send(notice)
 
-    def is_quiet_for_needs(self) -> bool:
+    def is_in_quiet_hours(self) -> bool:
         """Return whether quiet hours currently delay pushes about agents waiting for the user. Reads the settings."""
         return self._gate.should_hold(BLOCKED)
 
-    async def send_now(self, about: str, notice: PushNotification, actions: str, sequence: str = "") -> bool:
+    async def send_push_now(self, about: str, notice: PushNotification, actions: str, sequence: str = "") -> bool:
         """Send a push notification that has already passed the rate limit.
 
         Its buttons and body, which may hold a command, are not logged.
@@ -213,7 +214,7 @@ class PushService:
         def send() -> bool:
             is_on = expected_switch == switch.read(self._home, self._environ, self.sender.target)
             sent = self.sender.send(notice, actions, sequence) if is_on else decision_log.SendResult(delivered=False)
-            decision_log.append_engine_push(self._home, self._base, about, notice._replace(body=""), sent)
+            decision_log.log_engine_push_result(self._home, self._base, about, notice._replace(body=""), sent)
             return sent.delivered
 
         return await self._push_thread.run(send)
@@ -228,36 +229,36 @@ class PushService:
         """Push new engine events, and the digest after quiet hours. Runs periodically and when `changed` is set."""
         while True:
             changed.clear()
-            if (current_switch := await self._push_thread.run(self._reload_topic)) != self.switch:
+            if (current_switch := await self._push_thread.run(self._reload_push_topic)) != self.switch:
                 self.switch = current_switch
                 self.switched.set()
-            for message in await self._push_thread.run(self._load_record):
+            for message in await self._push_thread.run(self._load_push_record):
                 self._log_push(message, False)
             await self._push_thread.run(partial(self._queue_new_pushes, self._fleet()))
-            while (warning := await self._run_shielded(self._send_next_push)) is not None:
+            while (warning := await self._run_send_shielded(self._send_next_push)) is not None:
                 if warning:
                     self._log_push(warning, False)
             if self._home.clock.monotonic() >= self._release_at:
                 self._release_at = self._home.clock.monotonic() + quiet_queue.RELEASE_SECS
-                await self._run_shielded(self._send_quiet_hours_digest)
-            pause, now = await self._push_thread.run(self.sender.current_pause), self._home.clock.now()
+                await self._run_send_shielded(self._send_quiet_hours_digest)
+            pause, now = await self._push_thread.run(self.sender.current_rate_limit_pause), self._home.clock.now()
             if pause.refusals and pause.until != self._paused_until:
                 self._paused_until = pause.until
                 self._log_push(pause.format_warning(now), False)
             mark_healthy()
             await wait_for_event(changed, self._tick_s)
 
-    def _reload_topic(self) -> switch.PhoneAnswerSettings | None:
+    def _reload_push_topic(self) -> switch.PhoneAnswerSettings | None:
         """Switch to the push topic last saved in a dashboard.
 
         Return the settings for answering by phone, if that is on.
         """
         saved_topic = settings.read_saved_topic(self._home, self._environ)
-        if saved_topic and (target := running_senders.resolve_engine_target(self._home, self._environ, self._what)):
-            self.sender.switch_target(self._home, self._base, target)
+        if saved_topic and (target := running_senders.resolve_engine_push_topic(self._home, self._environ, self._what)):
+            self.sender.switch_push_topic(self._home, self._base, target)
         return switch.read(self._home, self._environ, self.sender.target)
 
-    async def _run_shielded(self, work: Callable[[], str | None]) -> str | None:
+    async def _run_send_shielded(self, work: Callable[[], str | None]) -> str | None:
         """Run a send in the worker thread. At shutdown, a push in progress still gets its first attempt."""
         sending = asyncio.ensure_future(self._push_thread.run(work))
         try:
@@ -269,24 +270,24 @@ class PushService:
             self._stopped = True  # the push record now belongs to the next engine
             raise
 
-    def _load_record(self) -> list[str]:
+    def _load_push_record(self) -> list[str]:
         """Load the file of queued and sent pushes, once. Return warnings to log about interrupted pushes."""
         if self._record is not None:
             return []
-        stored = self._read_record_file().get(self._get_home_key())
+        stored = self._read_push_record_file().get(self._get_comm_home_key())
         try:
             self._record, lost = engine_pushes.drop_interrupted_pushes(
-                engine_pushes.decode_ledger(stored) if stored is not None else engine_pushes.PushLedger()
+                engine_pushes.decode_push_ledger(stored) if stored is not None else engine_pushes.PushLedger()
             )
         except jsonline.StrictJsonError as error:
             raise UnreadableError(
-                f"{self._get_record_path()} cannot be used ({error.message}); move it aside"
+                f"{self._get_push_record_path()} cannot be used ({error.message}); move it aside"
             ) from error
         return [f"{lost} of our own pushes were under way when the engine ended; none is sent twice"] if lost else []
 
     def _queue_new_pushes(self, fleet: Fleet) -> None:
         """Queue pushes for new engine events. The queue is saved to disk before any of them is sent."""
-        record, now = self._require_record(), self._home.clock.now()
+        record, now = self._require_push_record(), self._home.clock.now()
         handle, mail = fleet.operator, fleet.get_mail(fleet.operator)
         counted = bool(handle) and mail.trust is MailCountStatus.COUNTED
         if counted and (handle, mail) != self._seen:
@@ -295,7 +296,7 @@ class PushService:
             record = engine_pushes.queue_mail_pushes(record, handle, new, marks, self.host, now)
         record = engine_pushes.queue_stuck_lock_push(record, fleet.lock, self.host, now, self._wedged_s)
         read_marks = cache(MarksFile(self._home, self._environ).read)
-        needs = unhooked_needs.build_need_pushes(
+        needs = unhooked_needs.build_attention_pushes(
             fleet,
             self.host,
             now,
@@ -304,17 +305,17 @@ class PushService:
             read_marks=read_marks,
             started=self._started,
         )
-        dialogs = list(unhooked_needs.server_dialog_keys(fleet, now))
+        dialogs = list(unhooked_needs.codex_dialog_push_keys(fleet, now))
         record = engine_pushes.record_pushed_dialogs(record, dialogs, has_buttons=self._buttons_enabled)
-        record = engine_pushes.queue_need_pushes(record, needs, unhooked_needs.closed_dialog_keys(fleet))
+        record = engine_pushes.queue_attention_pushes(record, needs, unhooked_needs.closed_dialog_push_keys(fleet))
         record = engine_pushes.record_pushed_dialogs(
             record, dialogs, has_buttons=self._buttons_enabled
         )  # again, for the needs just added
-        for key, _, title, body in state_changes.find_new_limits(fleet, now, record.needs):
+        for key, _, title, body in state_changes.find_unreported_usage_limits(fleet, now, record.needs):
             push = engine_pushes.QueuedPush(key, engine_pushes.NEED, f"{title} · {self.host}", body, now)
-            record = engine_pushes.queue_need_pushes(record, [push], set())
+            record = engine_pushes.queue_attention_pushes(record, [push], set())
         if record != self._record:
-            self._save_record(record)
+            self._save_push_record(record)
         if counted:
             self._seen = (handle, mail)
 
@@ -338,7 +339,7 @@ class PushService:
         first = seen[0].line if seen else 0
         back = total - first + 1 if first <= total else total
         lines = self._read_inbox_lines(handle, total, back if handle in record.mail else engine_pushes.MAX_MARKS)
-        new = engine_pushes.find_unseen_lines(seen, lines)
+        new = engine_pushes.find_new_inbox_lines(seen, lines)
         if new is None:  # the inbox was truncated or replaced
             lines = new = self._read_inbox_lines(handle, total, total)
         return new, [line.at for line in lines]
@@ -359,19 +360,19 @@ class PushService:
 
     def _send_next_push(self) -> str | None:
         """Send the next due push. Return None if none is due, else a warning to log, which is "" if all went well."""
-        record = self._require_record()
+        record = self._require_push_record()
         push = engine_pushes.next_due_push(record, self._home.clock.now())
         if push is None or self._stopped:
             return None
-        self._save_record(engine_pushes.mark_sending(record, push))
+        self._save_push_record(engine_pushes.mark_push_as_sending(record, push))
         if (sent := self._send(push.notice)).delivered or sent.postponed:
-            after = engine_pushes.remove_push(self._require_record(), push)
+            after = engine_pushes.remove_push(self._require_push_record(), push)
         else:
-            after = engine_pushes.schedule_retry(self._require_record(), push, self._home.clock.now())
-        logged = decision_log.append_engine_push(self._home, self._base, push.about, push.notice, sent, push.key)
+            after = engine_pushes.schedule_retry(self._require_push_record(), push, self._home.clock.now())
+        logged = decision_log.log_engine_push_result(self._home, self._base, push.about, push.notice, sent, push.key)
         self._record = after  # even if saving fails, so that a sent push is not sent again
         if not self._stopped:
-            self._save_record(after)
+            self._save_push_record(after)
         reason = engine_pushes.REASONS[push.about] + sent.log_suffix
         return "" if logged else f"{reason}: the decision log could not be written"
 
@@ -388,19 +389,19 @@ class PushService:
 
     # -- the push record -----------------------------------------------------------------------------------------------
 
-    def _require_record(self) -> PushLedger:
+    def _require_push_record(self) -> PushLedger:
         if self._record is None:
             raise UnreadableError("the book of pushes is not read yet")
         return self._record
 
-    def _get_record_path(self) -> str:
+    def _get_push_record_path(self) -> str:
         return f"{paths.tui_state_folder(self._environ)}/{RECORD_FILE}"
 
-    def _get_home_key(self) -> str:
+    def _get_comm_home_key(self) -> str:
         return self._home.disk.real_path(self._home.path)
 
-    def _read_record_file(self) -> dict[str, object]:
-        path = self._get_record_path()
+    def _read_push_record_file(self) -> dict[str, object]:
+        path = self._get_push_record_path()
         try:
             return JsonFile(self._home.disk, path, RECORD_BYTES).load(dict, {})
         except UnreadableError as error:
@@ -408,9 +409,9 @@ class PushService:
                 raise UnreadableError(f"{path} cannot be used (it is damaged); move it aside") from error
             raise
 
-    def _save_record(self, record: PushLedger) -> None:
+    def _save_push_record(self, record: PushLedger) -> None:
         """Save the queued and sent pushes for this comm home, and use the new record once it is written."""
-        path, by_home = self._get_record_path(), self._read_record_file()
-        by_home[self._get_home_key()] = engine_pushes.encode_ledger(record)
+        path, by_home = self._get_push_record_path(), self._read_push_record_file()
+        by_home[self._get_comm_home_key()] = engine_pushes.encode_push_ledger(record)
         JsonFile(self._home.disk, path).save(by_home)
         self._record = record

@@ -88,13 +88,13 @@ def main(argv: list[str]) -> int:
         file,
         cast.columns,
         cast.lines,
-        scrub_events(cast.events, [*_list_identifying_names(home, os.environ), *extra_words]),
+        anonymise_recording(cast.events, [*_list_identifying_names(home, os.environ), *extra_words]),
     )
     sys.stderr.write(f"{file}: {len(cast.events)} events. Read it before you share it.\n")
     return ExitCode.OK
 
 
-def scrub_events(events: Iterable[RecordedEvent], words: Iterable[str]) -> list[RecordedEvent]:
+def anonymise_recording(events: Iterable[RecordedEvent], words: Iterable[str]) -> list[RecordedEvent]:
     """Replace each private word in a recording with a placeholder of the same length, even if it spans two events."""
     originals = list(events)
     longest_first = sorted({word for word in words if len(word) >= _MIN_WORD_CHARS}, key=len, reverse=True)
@@ -137,24 +137,28 @@ def _list_identifying_names(home: CommHome, environ: Mapping[str, str]) -> list[
 def _read_row_recording(home: CommHome, handle: str) -> _TerminalRecording:
     """Return the output that an agent terminal (row) has recorded since its process last started."""
     contents = registry.read(home)
-    handle = handle_spelling.resolve_spelling(home, contents, handle)
+    handle = handle_spelling.resolve_handle_spelling(home, contents, handle)
     entry = contents.entry(handle) if isinstance(contents, Registry) else None
     row = entry.get("workspace_id") if entry else None
-    if not isinstance(row, str) or not names.is_file_safe(row):
+    if not isinstance(row, str) or not names.is_file_safe_handle(row):
         raise RecordingFailed(f"no agent that sot-tui started on this machine is @{handle}; nothing was recorded")
     folder = paths.row_folder(os.environ, row)
     run = run_folder.read_current_run_id(home.disk, folder)
     if not run:
         raise RecordingFailed(f"@{handle} has never run; nothing was recorded")
-    if not run_folder.is_recording_enabled(home.disk) and not home.disk.exists(run_folder.cast_file(folder, run)):
+    if not run_folder.is_recording_enabled(home.disk) and not home.disk.exists(
+        run_folder.recording_file_path(folder, run)
+    ):
         raise RecordingFailed(f"recordings are off by {paths.settings_file(os.environ)}; nothing was recorded")
-    columns, lines, events = screen_verb.read_recording(run_folder.cast_file(folder, run))
+    columns, lines, events = screen_verb.read_recording(run_folder.recording_file_path(folder, run))
     if events and not any("\x1b[2J" in data or "\x1bc" in data for _, kind, data in events if kind == "o"):
         sys.stderr.write("note: the recording begins in the middle of the run; its first screen may not be whole\n")
     # The current time on the recording's clock is unknown, but the file's mtime tells how long it has been quiet.
     end = events[-1][0] if events else 0.0
     return _TerminalRecording(
-        columns, lines, [*events, (end + _seconds_since_modified(run_folder.cast_file(folder, run)), "m", "asked")]
+        columns,
+        lines,
+        [*events, (end + _seconds_since_modified(run_folder.recording_file_path(folder, run)), "m", "asked")],
     )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.event_log import LogMessage, describe_origin
+from sot_tui.engine.event_log import LogMessage, describe_command_origin
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import CommandOrigin
@@ -31,5 +31,5 @@ class RefusalLog:
         if self._tokens < 1:
             notes.append("further refusals are only counted for a while")
         self._omitted = 0
-        text = "; ".join((f"{describe_origin(origin)}: refused {action}: {reason}", *notes))
+        text = "; ".join((f"{describe_command_origin(origin)}: refused {action}: {reason}", *notes))
         return LogMessage(EventTopic.WIRE, text, good=False)

@@ -44,7 +44,7 @@ class RegistryObserver:
         contents = registry_file.parse(data)
         if contents is None:
             return RegistryLoadFailed(missing=False, reason="it is not one JSON document with an object .agents")
-        self._named = from_registry.parse_agents(contents, self._named)
+        self._named = from_registry.parse_registry_agents(contents, self._named)
         event = RegistryLoaded(self._named.agents, contents.version, now)
         self._last_read = (data, event)
         return event
@@ -63,7 +63,7 @@ class RegistryObserver:
         """Inspect the registry lock, the marker files left by clearing it, and the inbox locks."""
         inspection = lock_inspection.inspect_lock(self._home)
         self._inboxes = proc_locks.keep_first_seen_times(self._inboxes, proc_locks.scan_inbox_locks(self._home))
-        markers = lock_inspection.inspect_markers(self._home, inspection.record)
+        markers = lock_inspection.inspect_reclaim_markers(self._home, inspection.record)
         return AllLockStates(fleet_scan.to_lock_state(self._home, inspection), markers, self._inboxes)
 
     def inspect_registry_lock(self) -> LockInspected:
@@ -80,7 +80,7 @@ class RegistryObserver:
 
     def _find_who_cleared_lock(self, dead: ProcessRecord) -> LockCleared:
         """Work out who cleared a dead process's lock, from the last marker file left by clearing it (RCL-06)."""
-        chain, record = lock_inspection.inspect_markers(self._home, dead).chain, dead.line.rstrip("\n")
+        chain, record = lock_inspection.inspect_reclaim_markers(self._home, dead).chain, dead.line.rstrip("\n")
         if not chain:
             by = "hand"
         elif (who := chain[-1].by) is None:

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 @handles(CreateRow, log=EventTopic.ROW)
 async def _create_row(context: CommandContext, command: CreateRow) -> StartRowResult:
-    result = await _prepare_and_start_row(context, context.require_rows(), command)
+    result = await _prepare_and_start_row(context, context.require_row_supervisor(), command)
     if result.good:
         context.running.forget_turn(result.row)
         key = rules.row_key(result.row)
@@ -68,7 +68,7 @@ async def _start_row(context: CommandContext, rows: RowManager, command: CreateR
     tries = len(names.TIERS)  # a concurrent spawn may take the planned handle first
     while True:
         tries -= 1
-        plan = await context.in_thread(partial(new_row.plan_row, home, environ, command, rows.list_rows()))
+        plan = await context.in_thread(partial(new_row.plan_new_row, home, environ, command, rows.list_rows()))
         if isinstance(plan, RowRefusal):
             return _build_refusal_result(plan)
         row = await rows.create(replace(new_row.build_row_spec(plan, command), program=program))
@@ -99,7 +99,7 @@ def _log_warnings(context: CommandContext, warnings: Iterable[str]) -> None:
 
 @handles(command_types.OpenShell, log=EventTopic.ROW)
 async def _open_shell(context: CommandContext, command: command_types.OpenShell) -> StartRowResult:
-    rows = context.require_rows()
+    rows = context.require_row_supervisor()
     async with context.opening_shell:
         if row := rows.find(command.beside):
             wanted = RowSpec(row.label, row.root, folder=row.folder, beside=row.beside or row.id)
@@ -121,7 +121,7 @@ async def _open_shell(context: CommandContext, command: command_types.OpenShell)
 
 @handles(command_types.EndRow, log=EventTopic.ROW)
 async def _end_row(context: CommandContext, command: command_types.EndRow) -> CommandOutcome:
-    rows = context.require_rows()
+    rows = context.require_row_supervisor()
     row = rows.find(command.row)
     if row is None:
         return CommandOutcome.failure(f"there is no agent {command.row}; nothing was ended")
@@ -135,7 +135,7 @@ async def _end_row(context: CommandContext, command: command_types.EndRow) -> Co
 
 @handles(command_types.ResumeRow, log=EventTopic.ROW)
 async def _resume_row(context: CommandContext, command: command_types.ResumeRow) -> CommandOutcome:
-    row = await context.require_rows().resume(command.row, command.asker, command.size)
+    row = await context.require_row_supervisor().resume(command.row, command.asker, command.size)
     if isinstance(row, RowRefusal):
         return CommandOutcome.failure(row.sentence)
     return CommandOutcome(good=True, sentence=f"agent '{row.label}' is running again")
@@ -145,7 +145,7 @@ async def _resume_row(context: CommandContext, command: command_types.ResumeRow)
 async def _show_resume_command(
     context: CommandContext, command: command_types.GetResumeCommand
 ) -> command_types.ResumeCommandLine:
-    return await context.in_thread(partial(context.require_rows().resume_command, command.row, command.asker))
+    return await context.in_thread(partial(context.require_row_supervisor().resume_command, command.row, command.asker))
 
 
 @handles(command_types.ReadRemoteScreen)
@@ -164,7 +164,7 @@ async def _list_folders(context: CommandContext, command: command_types.ListFold
             "PATH", ""
         )  # some agents may be only on the caller's PATH
         path = f"{callers_path}:{environ.get('PATH', os.defpath)}"
-        folders = new_row.complete_folders({**environ, "PATH": path}, fleet, command.prefix)
+        folders = new_row.list_folder_completions({**environ, "PATH": path}, fleet, command.prefix)
         return new_row.add_project_info(home, environ, folders, command.prefix)
 
     try:

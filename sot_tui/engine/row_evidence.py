@@ -75,7 +75,7 @@ class RowStateTracker:
         self._runs: dict[str, _TrackedRun] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self.turns = UnfinishedTurns(home, environ, blocking)
-        rows.on_connected = self._start_tracking
+        rows.on_connected = self._start_tracking_row
 
     async def close(self) -> None:
         """Stop tracking all agent terminals."""
@@ -108,21 +108,23 @@ class RowStateTracker:
         state = RowSnapshot(*identity, *ending, run.since, run.running, run.report, run.screen, row.folder, row.beside)
         return state._replace(is_agent=is_agent, runs=runs)
 
-    def _start_tracking(self, row_id: str, capsule: CapsuleClient) -> None:
+    def _start_tracking_row(self, row_id: str, capsule: CapsuleClient) -> None:
         row = self._rows.find(row_id)
         run = self._runs[row_id] = _TrackedRun(row.run if row else "")
-        task = asyncio.create_task(self._track_run(row_id, capsule, run), name=f"sot-evidence-{row_id}")
+        task = asyncio.create_task(self._track_agent_process(row_id, capsule, run), name=f"sot-evidence-{row_id}")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         capsule.on_closed(run.needs_read.set)
 
-    async def _track_run(self, row_id: str, capsule: CapsuleClient, run: _TrackedRun) -> None:
-        self._tables = (await self._blocking(partial(custom_agents.load_agents, self._home.disk, self._environ))).tables
+    async def _track_agent_process(self, row_id: str, capsule: CapsuleClient, run: _TrackedRun) -> None:
+        self._tables = (
+            await self._blocking(partial(custom_agents.load_agent_definitions, self._home.disk, self._environ))
+        ).tables
         row = self._rows.find(row_id)
         if row is None:
             return
         with suppress(CapsuleUnreachable):
-            sends_signals = await capsule.subscribe_to_status(partial(self._apply_signals, row, run))
+            sends_signals = await capsule.subscribe_to_status(partial(self._apply_terminal_signals, row, run))
             capsule.on_changed(run.needs_read.set)
             while not capsule.closed.is_set():
                 await run.needs_read.wait()
@@ -134,7 +136,7 @@ class RowStateTracker:
                 # An older capsule does not report the foreground program. In a shell, the sender may have exited long
                 # ago.
                 if not sends_signals and (row.command or row.agent != catalog.SHELL.key):
-                    self._apply_signals(row, run, snapshot.signs)
+                    self._apply_terminal_signals(row, run, snapshot.signs)
                 read_again_soon = (
                     self._apply_snapshot(run, snapshot)
                     or run.screen.is_blocked
@@ -145,10 +147,10 @@ class RowStateTracker:
                 if not read_again_soon:
                     await wait_for_event(run.urgent, READ_SECS - RECHECK_SECS)
 
-    def _apply_signals(self, row: Row, run: _TrackedRun, signs: TerminalStatus) -> None:
+    def _apply_terminal_signals(self, row: Row, run: _TrackedRun, signs: TerminalStatus) -> None:
         """Update an agent's tracked state from the signals that its terminal reported."""
         is_agent = row.agent != catalog.SHELL.key
-        table = self._tables.get(row.agent) if is_agent else catalog.find_by_program(signs.program, self._tables)
+        table = self._tables.get(row.agent) if is_agent else catalog.find_agent_by_program(signs.program, self._tables)
         report = terminal_status.interpret_terminal_status(signs, table or ANY_AGENT)
         if report.source != REPORT and report.state == run.report.state:  # a spinner in the title is not a change
             report = report._replace(since=run.report.since)
@@ -173,7 +175,7 @@ class RowStateTracker:
             run.dialog_reads = (
                 DialogDebouncer(open_dialog, open_dialog)
                 if run.report.is_blocked
-                else run.dialog_reads.with_reading(open_dialog)
+                else run.dialog_reads.with_detected_dialog(open_dialog)
             )
             if run.dialog_reads.last == run.dialog_reads.settled:
                 hints = (

@@ -62,7 +62,7 @@ def main(argv: list[str]) -> int:
         if last is not None:
             _print_json(last)
         return ExitCode.OK
-    state = replay_until(columns, lines, events, at)
+    state = replay_recording_until(columns, lines, events, at)
     if as_json:
         _print_json(state)
     else:
@@ -84,7 +84,7 @@ def read_recording(path: str) -> tuple[int, int, list[RecordedEvent]]:
         raise InvalidRecording(f"{path} is no recording: {error}") from error
 
 
-def replay_until(columns: int, lines: int, events: list[RecordedEvent], at: float | None) -> ReplaySnapshot:
+def replay_recording_until(columns: int, lines: int, events: list[RecordedEvent], at: float | None) -> ReplaySnapshot:
     """Replay a recording up to `at` seconds, or to its end if None, and return the state at that time."""
     player = replay.RecordingPlayer(columns, lines)
     end = 0.0

@@ -155,7 +155,12 @@ class Engine:
         self._prompts: PromptDispatcher | None = None
         self._evidence: RowStateTracker | None = None
         running = RunningServices(
-            lambda: self.rows, lambda: self._wakes, self._requests, self._get_dispatcher, self._forget_turn, dialogs
+            lambda: self.rows,
+            lambda: self._wakes,
+            self._requests,
+            self._get_prompt_dispatcher,
+            self._forget_turn,
+            dialogs,
         )
         self._commands = CommandContext(
             self.core, self._observer, self._mailroom, self._store, running, self._row_work.run
@@ -174,7 +179,7 @@ class Engine:
     async def __aenter__(self) -> Self:
         """Start all services, in dependency order."""
         await self._group.__aenter__()
-        registry_lock.pop_reclaimed_holders()  # discard locks that this process reclaimed before this engine started
+        registry_lock.pop_evicted_lock_holders()  # discard locks that this process reclaimed before this engine started
         for number, warning in enumerate(warnings := self.config.warnings, 1):
             # Each warning gets its own name, so that one does not replace another.
             name = "settings" if len(warnings) == 1 else f"settings, {number} of {len(warnings)}"
@@ -183,14 +188,14 @@ class Engine:
         self.core.update(aside=marks.by_handle)
         if marks.error:
             self.core.apply_event(ServiceFailed("aside", marks.error, self._home.clock.now()))
-        await self._try_to_host()
+        await self._try_to_become_host()
         if self.fleet.stance is EngineRole.VIEWER:
-            self._services.start("host", self._wait_to_host)
+            self._services.start("host", self._wait_to_become_host)
         self._services.start("look", self._poll_registry)
-        self._services.start("mail", self._count_mail)
+        self._services.start("mail", self._count_unread_mail)
         self._services.start("watch", self._watch_comm_home)
-        self._services.start("sessions", self._watch_sessions)
-        self._services.start("decisions", self._notifying.follow_decisions)
+        self._services.start("sessions", self._watch_agent_sessions)
+        self._services.start("decisions", self._notifying.log_push_decisions)
         self._services.start("memory", free_memory.trim_heaps_periodically)
         return self
 
@@ -206,7 +211,7 @@ class Engine:
             if self.fleet.stance is EngineRole.HOST:
                 self.core.apply_event(LogEvent(EventTopic.ENGINE, "stopped"))
                 with suppress(SotError):  # there is nowhere left to report it
-                    await self._write_log()
+                    await self._write_event_log()
             await self.core.close()
             await self._notifying.close()
             self._starts.close()
@@ -249,23 +254,23 @@ class Engine:
 
     # -- hosting -----------------------------------------------------------------------------------------------------
 
-    async def _try_to_host(self) -> None:
+    async def _try_to_become_host(self) -> None:
         """Try to take the daemon lock. If that succeeds, start the services that write; otherwise run read-only."""
         await away.load(self.core)
-        role = await self.core.run_in_thread("registry", self._hosting.try_to_host)
+        role = await self.core.run_in_thread("registry", self._hosting.try_to_become_host)
         if role.role is EngineRole.HOST:  # before a window learns of the role and loads the drafts
-            for event in await self.core.run_in_thread("desk", self._keeper.recover_after_move):
+            for event in await self.core.run_in_thread("desk", self._keeper.recover_after_folder_move):
                 self.core.apply_event(event)
         self.core.apply_event(role)
         hosts = self.fleet.stance is EngineRole.HOST
         self._mailroom.read_only = self._store.read_only = not hosts
         if hosts:
             self._services.start("home", self._keeper.keep_initialized)
-            self._services.start("log", self._write_log_forever)
+            self._services.start("log", self._write_event_log_forever)
             self._services.start("rows", self._supervise_rows)
-            self._services.start("wake", self._wake_rows)
+            self._services.start("wake", self._wake_agents_with_mail)
             self._services.start("dialogs", self._record_dialog_facts)
-            self._services.start("containers", self._follow_containers)
+            self._services.start("containers", self._track_container_conversations)
             self._services.start("doors", self._serve_hook_requests)
             self._services.start("prompts", self._deliver_prompts)
             self._services.start("notices", self._announce_mail)
@@ -273,13 +278,13 @@ class Engine:
                 self._services.start("your commands", self._run_on_change_commands)
             self._services.start("socket", self._serve_control_socket)
             self._services.start("link", self._maintain_hub_link)
-            self._services.start("notify", self._notifying.serve_hook_events)
+            self._services.start("notify", self._notifying.receive_agent_hook_events)
             self._services.start("push", self._notifying.push_engine_events)
             self._services.start("answers", self._notifying.receive_phone_answers)
             self._set_window_count(0)
-            self._services.start("operator", self._stamps.keep_user_live)
+            self._services.start("operator", self._stamps.send_user_heartbeats)
         if not (hosts and self._window):
-            self._stamps.publish_absent_user()
+            self._stamps.publish_absent_user_handle()
         if not hosts:
             self._home_ready.set()
         if not hosts and not self._polls_daemon_rows:
@@ -294,38 +299,40 @@ class Engine:
     async def _poll_daemon_rows(self, mark_healthy: Callable[[], None]) -> None:
         """While this engine is read-only, poll this machine's daemon for its agent terminals (rows)."""
         while not self._is_host():
-            rows = await self._row_work.run(lambda: scan.fetch_rows(self._home, self._environ, self.fleet.host))
+            rows = await self._row_work.run(
+                lambda: scan.fetch_rows_from_daemon(self._home, self._environ, self.fleet.host)
+            )
             if rows is not None and not self._is_host() and rows != tuple(self.fleet.rows.values()):
-                self._publish_rows(rows)
+                self._publish_row_states(rows)
             mark_healthy()
             await asyncio.sleep(self._tick_s)
         await asyncio.Event().wait()
 
-    def _publish_rows(self, rows: tuple[RowSnapshot, ...]) -> None:
+    def _publish_row_states(self, rows: tuple[RowSnapshot, ...]) -> None:
         self.core.update(rows={row.id: row for row in rows})
 
     def _is_host(self) -> bool:
         return self.fleet.stance is EngineRole.HOST
 
-    async def _wait_to_host(self, mark_healthy: Callable[[], None]) -> None:
+    async def _wait_to_become_host(self, mark_healthy: Callable[[], None]) -> None:
         """Take over the services when the dashboard that holds the daemon lock exits."""
         while self.fleet.stance is EngineRole.VIEWER:
             await asyncio.sleep(HOST_TRY_SECS)
-            await self._try_to_host()
+            await self._try_to_become_host()
             mark_healthy()
         await asyncio.Event().wait()
 
-    async def _write_log_forever(self, mark_healthy: Callable[[], None]) -> None:
+    async def _write_event_log_forever(self, mark_healthy: Callable[[], None]) -> None:
         """Write new event log lines to the file. Lines that could not be written are retried."""
         self.core.log_pending.set()
         while True:
             await self.core.log_pending.wait()
             self.core.log_pending.clear()
-            await self._write_log()
+            await self._write_event_log()
             mark_healthy()
 
-    async def _write_log(self) -> None:
-        lines = self.core.event_buffer.get_unwritten()
+    async def _write_event_log(self) -> None:
+        lines = self.core.event_buffer.get_unwritten_lines()
         if lines:
             await self.core.run_in_thread(
                 "log", lambda: event_log.append_to_event_log(self._home, self._environ, lines)
@@ -341,7 +348,7 @@ class Engine:
         while True:
             self.core.rescan_requested.clear()
             self.core.apply_event(await self.core.run_in_thread("look", self._observer.read_registry))
-            self.core.log_other_reclaims()
+            self.core.log_locks_reclaimed_elsewhere()
             self.core.apply_event(await self.core.run_in_thread("look", self._observer.inspect_registry_lock))
             if not self._first_scan_done.is_set():
                 await asyncio.sleep(HEAD_START_SECS)
@@ -352,14 +359,17 @@ class Engine:
             free = self.fleet.lock.phase is LockPhase.FREE
             await wait_for_event(self.core.rescan_requested, self._tick_s if free else HELD_TICK_SECS)
 
-    async def _count_mail(self, mark_healthy: Callable[[], None]) -> None:
+    async def _count_unread_mail(self, mark_healthy: Callable[[], None]) -> None:
         """Count the unread messages in every inbox whose contents or read position have changed."""
         while True:
             await self._mail_hint.wait()
             self._mail_hint.clear()
             handles, operator = self.fleet.agents, self.fleet.operator
             count = partial(
-                self._mailroom.count_changed_inboxes, handles, self._mailboxes.take_handles_to_check(handles), operator
+                self._mailroom.count_changed_inboxes,
+                handles,
+                self._mailboxes.take_mailboxes_to_check(handles),
+                operator,
             )
             counted = await self.core.run_in_thread("count", count)
             if counted:
@@ -372,7 +382,7 @@ class Engine:
         await self._first_scan_done.wait()
         while True:
             if self.fleet.stance is not EngineRole.HOST:
-                await self._wait_for_home(mark_healthy)
+                await self._wait_for_comm_home(mark_healthy)
             await watch_comm_home(
                 self._home,
                 self.core.get_executor("watch"),
@@ -384,7 +394,7 @@ class Engine:
                 LogEvent(EventTopic.DUTY, "watch: a watched folder is another one than it was; it is watched anew")
             )
 
-    async def _wait_for_home(self, mark_healthy: Callable[[], None]) -> None:
+    async def _wait_for_comm_home(self, mark_healthy: Callable[[], None]) -> None:
         """Wait until another process has created the registry's folder (comm home). A read-only engine never does."""
         while not await self.core.run_in_thread("watch", lambda: os.path.isdir(self._home.inboxes)):
             mark_healthy()
@@ -415,7 +425,7 @@ class Engine:
         def changed(*_: object) -> None:
             # Until every row has been checked, "stopped" may only mean unchecked, so keep the previous engine's states.
             if rows.has_started or not taken_over:
-                self._publish_rows(evidence.get_row_states())
+                self._publish_row_states(evidence.get_row_states())
 
         rows.listen(changed)
         evidence = self._evidence = RowStateTracker(self._home, self._environ, rows, self._row_work.run, changed)
@@ -425,16 +435,16 @@ class Engine:
             self.rows = rows
             self._rows_loaded.set()
             if self.server is not None:
-                self.server.replace_rows(rows)
+                self.server.replace_row_supervisor(rows)
             await rows.begin()
-            self._publish_rows(evidence.get_row_states())
-            await self._stamps.keep_agents_live(rows, mark_healthy)
+            self._publish_row_states(evidence.get_row_states())
+            await self._stamps.send_agent_heartbeats(rows, mark_healthy)
         finally:
             self.rows = None
             await rows.close()
             await evidence.close()
 
-    async def _wake_rows(self, mark_healthy: Callable[[], None]) -> None:
+    async def _wake_agents_with_mail(self, mark_healthy: Callable[[], None]) -> None:
         """Wake the agents that have unread mail, and record why any could not be woken (WAK-01)."""
         await self._rows_loaded.wait()
         from sot_tui.engine.waking import WakeService  # noqa: PLC0415  (not needed to draw the first list)
@@ -462,7 +472,7 @@ class Engine:
 
         await dialog_facts.record_dialog_facts(self.core, mark_healthy)
 
-    async def _follow_containers(self, mark_healthy: Callable[[], None]) -> None:
+    async def _track_container_conversations(self, mark_healthy: Callable[[], None]) -> None:
         await self._rows_loaded.wait()
         from sot_tui.engine.maintenance import container_conversations  # noqa: PLC0415  (as above)
 
@@ -473,11 +483,11 @@ class Engine:
         await self._rows_loaded.wait()
         from sot_tui.engine.maintenance import on_change  # noqa: PLC0415  (as above)
 
-        await on_change.run_change_commands(
+        await on_change.run_state_change_commands(
             self.core, self.config, [row.id for row in self.rows.list_rows()] if self.rows else (), mark_healthy
         )
 
-    async def _watch_sessions(self, mark_healthy: Callable[[], None]) -> None:
+    async def _watch_agent_sessions(self, mark_healthy: Callable[[], None]) -> None:
         """Keep the list of agent sessions on this machine up to date, whichever terminal they run in."""
         await wait_for_event(self._first_scan_done, self._tick_s)
         await self._sessions.run(mark_healthy)
@@ -489,9 +499,9 @@ class Engine:
         from sot_tui.engine.answers.hook_socket import HookSocketServer  # noqa: PLC0415  (not needed to draw the first list)
 
         requests = HookRequestHandler(self.core, self._requests, self._sessions, lambda: self.rows)
-        await HookSocketServer(self.core, requests, self._get_dispatcher().plugins).run(mark_healthy)
+        await HookSocketServer(self.core, requests, self._get_prompt_dispatcher().plugins).run(mark_healthy)
 
-    def _get_dispatcher(self) -> PromptDispatcher:
+    def _get_prompt_dispatcher(self) -> PromptDispatcher:
         if self._prompts is None:
             from sot_tui.engine.prompts.dispatcher import PromptDispatcher  # noqa: PLC0415  (as above)
 
@@ -505,12 +515,12 @@ class Engine:
         await self._rows_loaded.wait()
         if self.rows is None:
             raise UnreadableError("the agents are not known yet")
-        await self._get_dispatcher().run(self.rows, mark_healthy)
+        await self._get_prompt_dispatcher().run(self.rows, mark_healthy)
 
     def _forget_turn(self, row: str) -> None:
         if self._evidence is not None:
             self._evidence.turns.forget_interrupted_turn(self.rows.find(row) if self.rows else None)
-            self._publish_rows(self._evidence.get_row_states())
+            self._publish_row_states(self._evidence.get_row_states())
 
     async def _announce_mail(self, mark_healthy: Callable[[], None]) -> None:
         """Announce new mail to the agents that cannot be woken by typing into their terminal."""

@@ -74,7 +74,7 @@ class SessionWatcher:
         self._watched: list[Session] = []
         """The sessions whose turn, according to the last scan, ended while the user was watching."""
         self._server_channel = CodexServerRequests(
-            requests, self.run_in_server_thread, SubagentDialogCloser(core, dialogs, rows)
+            requests, self.run_in_codex_server_thread, SubagentDialogCloser(core, dialogs, rows)
         )
         self._plan_channel, self._plan_finder = (
             CodexPlanRequests(requests, dialogs, rows),
@@ -88,7 +88,7 @@ class SessionWatcher:
         self._hint.set()
         await self._next_scan.wait()
 
-    async def run_in_server_thread(self, function: Callable[[], T]) -> T:
+    async def run_in_codex_server_thread(self, function: Callable[[], T]) -> T:
         """Run a function in the thread that owns the Codex server connections.
 
         Sessions are rescanned afterwards, since the function may have consumed server events.
@@ -98,7 +98,7 @@ class SessionWatcher:
         finally:
             self._hint.set()
 
-    def list_servers(self) -> list[CodexClient]:
+    def list_codex_servers(self) -> list[CodexClient]:
         """Return the connected Codex servers. Use them only in the sessions thread."""
         return list(self._machine.servers.values())
 
@@ -117,12 +117,12 @@ class SessionWatcher:
                     )
                 finally:
                     scan_done.set()
-                by_line = session_matching.match_sessions(core.fleet, sessions, linked, core.home.clock.now())
+                by_line = session_matching.match_sessions_to_agents(core.fleet, sessions, linked, core.home.clock.now())
                 has_changed = by_line != core.fleet.sessions
                 if has_changed or linked != core.fleet.links:
                     core.update(sessions=by_line, links=linked)
                 self._server_channel.update(requests)
-                await self._update_plans(sessions)
+                await self._update_codex_plan_requests(sessions)
                 if self._machine.error:
                     core.apply_event(ServiceFailed(SESSION_FILES_SERVICE, self._machine.error, core.home.clock.now()))
                 elif core.fleet.faults:
@@ -130,10 +130,10 @@ class SessionWatcher:
                 await self._mark_watched_turns_seen()
                 mark_healthy()
                 folders = self._machine.watched_folders | (
-                    {handle_links.links_folder(core.environ)} if linked else set()
+                    {handle_links.handle_links_folder(core.environ)} if linked else set()
                 )
                 if folders != watched or (watcher and watcher.done() and watcher.result()):
-                    await _cancel_watcher(watcher)
+                    await _cancel_folder_watcher(watcher)
                     watched, watcher = folders, asyncio.create_task(self._watch_folders(folders)) if folders else None
                     self._hint.set()  # catch changes made before the watcher starts
                 # The watcher reports everything except a kill, and an idle session's kill can wait one more tick.
@@ -142,14 +142,14 @@ class SessionWatcher:
                 await self._wait_for_change(min(pause, FOLLOW_UP_SECS) if has_changed else pause)
         finally:
             unsubscribe()
-            await _cancel_watcher(watcher)
+            await _cancel_folder_watcher(watcher)
             self._machine.close()
 
-    async def _update_plans(self, sessions: list[Session]) -> None:
+    async def _update_codex_plan_requests(self, sessions: list[Session]) -> None:
         core = self._core
         may_have_one = core.fleet.stance is EngineRole.HOST and any(session.finished for session in sessions)
         plans = (
-            await core.run_in_thread("sessions", partial(self._plan_finder.find_plans, sessions))
+            await core.run_in_thread("sessions", partial(self._plan_finder.find_plans_awaiting_approval, sessions))
             if may_have_one
             else []
         )
@@ -184,7 +184,7 @@ class SessionWatcher:
             by_row = {
                 item.row: item
                 for item in sessions
-                if item.row in fleet.rows and self._is_row_agent_session(item, fleet)
+                if item.row in fleet.rows and self._is_main_agent_of_row(item, fleet)
             }
             for row, item in by_row.items():
                 if self._row_conversations.get(row) != (item.pid, item.id):
@@ -193,10 +193,10 @@ class SessionWatcher:
                         home, paths.row_folder(environ, row), agent, item.id, _get_conversation_folder(item)
                     )
             self._row_conversations = {row: (item.pid, item.id) for row, item in by_row.items()}
-        requests = [(server, item) for server in self.list_servers() for item in server.requests.values()]
-        return sessions, handle_links.read_links(home, environ, fleet.agents), requests
+        requests = [(server, item) for server in self.list_codex_servers() for item in server.requests.values()]
+        return sessions, handle_links.read_handle_links(home, environ, fleet.agents), requests
 
-    def _is_row_agent_session(self, session: Session, fleet: Fleet) -> bool:
+    def _is_main_agent_of_row(self, session: Session, fleet: Fleet) -> bool:
         """Return whether a session is its terminal's main agent, rather than one which that agent ran as a tool.
 
         A user-defined agent may start a known agent under another name. That process is recognised by the conversation
@@ -252,12 +252,12 @@ class SessionWatcher:
 
 def _get_conversation_folder(session: Session) -> str:
     """Return the folder in which a session's process stores its conversations; empty if unknown."""
-    table = catalog.get_definition(session.agent)
+    table = catalog.get_agent_definition(session.agent)
     variables = processes.read_env_vars(session.pid, ("HOME", table.folder_variable))
     return os.path.join(session.folder, table.config_folder(variables)) if variables else ""
 
 
-async def _cancel_watcher(watcher: asyncio.Task[bool] | None) -> None:
+async def _cancel_folder_watcher(watcher: asyncio.Task[bool] | None) -> None:
     if watcher is not None:
         watcher.cancel()
         await asyncio.wait({watcher})

@@ -77,7 +77,7 @@ async def connect(
             client = EngineSocketClient(home, environ, reader, writer, blocking)
             try:
                 peers.require_same_user(socket := writer.get_extra_info("socket"))
-                client.why_stopped = partial(wire.stopped_engine_message, peers.get_peer_pid(socket))
+                client.why_stopped = partial(wire.suspended_engine_advice, peers.get_peer_pid(socket))
                 refusal = await client.handshake(host)
             except BaseException:
                 await client.close()
@@ -136,7 +136,7 @@ class EngineSocketClient:
             return command.refused(f"the engine cannot answer: {stopped}")
         fields = json.dumps(json_values.encode_command(command), separators=(",", ":"))
         try:
-            result = json.loads(await self._request_text("tui.do", {"command": command.spec.name, "json": fields}))
+            result = json.loads(await self._request_json_text("tui.do", {"command": command.spec.name, "json": fields}))
             return cast("T", json_values.decode_value(command.spec.result, result, lenient=True))
         except _NoResponse as error:
             return command.refused(str(error)) if error.unsent else command.failed(str(error))
@@ -185,7 +185,7 @@ class EngineSocketClient:
         except json_values.JsonDecodingError as error:
             return self._version_warning or f"what it says is not understood ({error}): {advice}"
         self._publish_fleet()
-        self._tasks.append(asyncio.create_task(self._follow_fleet(), name="sot-remote-fleet"))
+        self._tasks.append(asyncio.create_task(self._follow_fleet_changes(), name="sot-remote-fleet"))
         return None
 
     async def _send_request(self, op: str, payload: Mapping[str, Any]) -> dict[str, Any]:
@@ -210,7 +210,7 @@ class EngineSocketClient:
         finally:
             self._pending.pop(request_id, None)
 
-    async def _request_text(self, op: str, payload: Mapping[str, Any]) -> str:
+    async def _request_json_text(self, op: str, payload: Mapping[str, Any]) -> str:
         """Send a request and return its JSON text, which may come in several parts. Raises _NoResponse."""
         parts: list[str] = []
         while True:
@@ -237,12 +237,12 @@ class EngineSocketClient:
         except (asyncio.IncompleteReadError, asyncio.LimitOverrunError, OSError):
             self._disconnect("the engine is gone")
 
-    async def _follow_fleet(self) -> None:
+    async def _follow_fleet_changes(self) -> None:
         try:
             while True:
                 await wait_for_event(self._changed, FETCH_SECS)
                 self._changed.clear()
-                warning = asyncio.create_task(self._warn_while_late(), name="sot-remote-late")
+                warning = asyncio.create_task(self._warn_if_engine_unresponsive(), name="sot-remote-late")
                 try:
                     await self._fetch_fleet()
                 finally:
@@ -253,7 +253,7 @@ class EngineSocketClient:
         except (_NoResponse, json_values.JsonDecodingError, ValueError) as error:
             self._disconnect(f"its fleet is not understood: {error}")
 
-    async def _warn_while_late(self) -> None:
+    async def _warn_if_engine_unresponsive(self) -> None:
         waited = 0
         while not await wait_for_event(self.lost, 1):
             waited += 1
@@ -264,7 +264,7 @@ class EngineSocketClient:
                 self._publish_fleet(f"{late}: what is shown may be old, and nothing is written")
 
     async def _fetch_fleet(self) -> None:
-        delta = json.loads(await self._request_text("tui.state", {}))
+        delta = json.loads(await self._request_json_text("tui.state", {}))
         self._received = fleet_deltas.apply_delta(self._received, delta)
 
     def _disconnect(self, reason: str) -> None:

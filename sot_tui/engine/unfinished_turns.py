@@ -44,7 +44,7 @@ class UnfinishedTurns:
             return
         in_this_run = row.id in self._turns and self._turns[row.id][0] == row.run
         if state == WORKING and not in_this_run:
-            self._set_and_save({**self._turns, row.id: (row.run, self._home.clock.now())})
+            self._set_and_save_turns({**self._turns, row.id: (row.run, self._home.clock.now())})
         elif state == DONE or (state in {IDLE, ERROR} and in_this_run):  # a quick turn may never show as working
             self.keep_only(self._turns.keys() - {row.id})
 
@@ -55,14 +55,14 @@ class UnfinishedTurns:
 
     def keep_only(self, row_ids: Collection[str]) -> None:
         """Forget the turns of all agent terminals (rows) except these."""
-        self._set_and_save({row: turn for row, turn in self._turns.items() if row in row_ids})
+        self._set_and_save_turns({row: turn for row, turn in self._turns.items() if row in row_ids})
 
     def get_interrupted_turn_start(self, row: Row) -> float:
         """Return the start time of the turn that was interrupted when the agent's process ended; 0 if there is none."""
         run, since = self._turns.get(row.id, ("", 0.0))
         return since if row.run and (run != row.run or row.phase in FINAL_PHASES) else 0.0
 
-    def _set_and_save(self, turns: dict[str, tuple[str, float]]) -> None:
+    def _set_and_save_turns(self, turns: dict[str, tuple[str, float]]) -> None:
         if turns != self._turns:
             self._turns = turns
             if self._saving is None or self._saving.done():

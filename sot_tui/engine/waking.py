@@ -29,8 +29,8 @@ from sot_tui.fleet import wake_reasons
 from sot_tui.fleet.values import WakeFailure
 from sot_tui.session import announced_mail as marks
 from sot_tui.wake import policy, prompt
-from sot_tui.wake.attempt import PressEnterStep, StopStep, TypeLineStep, WaitStep, WakeAttempt, WakeGoal
-from sot_tui.wake.policy import UNSEEN, DueWakeAction, LastWake, RowWakeContext, TerminalObservation
+from sot_tui.wake.attempt import PressEnterStep, StopStep, TypeWakeLineStep, WaitStep, WakeAttempt, WakeGoal
+from sot_tui.wake.policy import UNSEEN, DueWakeAction, LastWake, TerminalObservation, TerminalWakeContext
 from sot_tui.wake.prompt import WAKE_LINE
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row import Row
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.rows.terminal_values import TerminalSnapshot
-    from sot_tui.wake.policy import StillnessTracker
+    from sot_tui.wake.policy import ScreenStillnessTracker
 
 TICK_SECS = 2.0
 """How often every row is checked (WAK-01)."""
@@ -102,7 +102,7 @@ class WakeService:
         self._blocking, self._log, self._on_reasons = blocking, log, on_reasons
         self._last_wakes: dict[str, LastWake] = {}
         self._spans: dict[str, list[WokenLineRange]] = {}
-        self._idle_periods: dict[str, StillnessTracker] = {}
+        self._idle_periods: dict[str, ScreenStillnessTracker] = {}
         self._first_check_deadlines: dict[str, float] = {}
         """For each run, the deadline until which this daemon's first check is still pending."""
         self._vim: set[str] = set()
@@ -122,7 +122,7 @@ class WakeService:
         """Check the agents for unread mail until cancelled. `hint` is set when mail may have arrived."""
         try:
             while True:
-                self.check_all_rows(
+                self.check_all_rows_for_mail(
                     await self._blocking(partial(self._read_mailbox_signatures, tuple(self._empty)))
                     if self._empty
                     else {}
@@ -141,7 +141,7 @@ class WakeService:
     def _read_mailbox_signatures(self, handles: tuple[str, ...]) -> dict[str, object]:
         return {handle: inbox.mailbox_fingerprint(self._home, handle) for handle in handles}
 
-    def check_all_rows(self, signatures: Mapping[str, object]) -> None:
+    def check_all_rows_for_mail(self, signatures: Mapping[str, object]) -> None:
         """Start a mail check for each agent, unless one is running or `signatures` show that no mail has arrived."""
         claimed: dict[str, list[Row]] = {}
         for row in self._rows.list_rows():
@@ -155,18 +155,18 @@ class WakeService:
             if task is not None and not task.done():
                 continue
             still_empty = handle in self._empty and signatures.get(handle) == self._empty[handle]
-            if still_empty and handle not in self._last_wakes and not self._is_first_check(claimants[0]):
+            if still_empty and handle not in self._last_wakes and not self._is_in_first_check_period(claimants[0]):
                 self._set_unwoken_reason(handle, "")
             else:
                 self._tasks[handle] = asyncio.create_task(
-                    self._check_row_safely(handle, claimants), name=f"sot-wake-{handle}"
+                    self._check_row_catching_errors(handle, claimants), name=f"sot-wake-{handle}"
                 )
         for stale_handle in self._tasks.keys() - claimed.keys():
             if self._tasks[stale_handle].done():
                 del self._tasks[stale_handle]
                 self._empty.pop(stale_handle, None)
 
-    def was_woken_for(self, message: InboxMessage) -> YesNoUnknown:
+    def was_woken_for_message(self, message: InboxMessage) -> YesNoUnknown:
         """Return whether an agent was woken for this message. Wakes by an earlier daemon are unknown."""
         spans = self._spans.get(message.inbox, [])
         if any(span.first <= message.line <= span.last for span in spans):
@@ -178,21 +178,21 @@ class WakeService:
 
     # -- one row -----------------------------------------------------------------------------------------------------
 
-    async def _check_row_safely(self, handle: str, claimants: list[Row]) -> None:
+    async def _check_row_catching_errors(self, handle: str, claimants: list[Row]) -> None:
         try:
-            await self._check_row(handle, claimants)
+            await self._wake_row_if_mail_unread(handle, claimants)
         except Exception as error:  # noqa: BLE001  (any error is reported, and costs this row only one tick)
             message = error.strerror if isinstance(error, OSError) else f"{type(error).__name__}: {error}"
             self._set_unwoken_reason(handle, f"its wake failed: {message}")
 
-    def _is_first_check(self, row: Row) -> bool:
+    def _is_in_first_check_period(self, row: Row) -> bool:
         return self._monotonic_now() < self._first_check_deadlines.setdefault(
             row.run, self._monotonic_now() + FIRST_CHECK_SECS
         )
 
-    async def _check_row(self, handle: str, claimants: list[Row]) -> None:
+    async def _wake_row_if_mail_unread(self, handle: str, claimants: list[Row]) -> None:
         row = claimants[0]
-        is_first = self._is_first_check(row)
+        is_first = self._is_in_first_check_period(row)
         # Read the signature first, so that a line that arrives in between is counted at the next tick.
         signature = await self._blocking(partial(inbox.mailbox_fingerprint, self._home, handle))
         counted = await self._blocking(partial(inbox.count_unread, self._home, handle))
@@ -209,16 +209,18 @@ class WakeService:
             blocker
             or row.phase is not RowPhase.READY
             or len(claimants) > 1
-            or not catalog.get_definition(row.agent).woken
+            or not catalog.get_agent_definition(row.agent).woken
         ):
             self._set_unwoken_reason(handle, blocker)
             return
-        session = self._find_session_to_claim(handle, counted)
+        session = self._find_notifiable_session(handle, counted)
         if session and not await self._blocking(partial(marks.has_unannounced_mail, self._home, session, counted)):
             self._last_wakes[handle] = LastWake(
                 counted.newest, self._monotonic_now()
             )  # already notified: only the reminder is left
-        due = policy.due_action(counted.unread, counted.newest, self._last_wakes.get(handle), self._monotonic_now())
+        due = policy.next_wake_action(
+            counted.unread, counted.newest, self._last_wakes.get(handle), self._monotonic_now()
+        )
         if due is DueWakeAction.FORGET:
             self._last_wakes.pop(handle, None)
         if due in {DueWakeAction.NOTHING, DueWakeAction.FORGET} and not is_first:
@@ -234,7 +236,7 @@ class WakeService:
             self._first_check_deadlines[row.run] = self._monotonic_now()
         self._set_unwoken_reason(handle, reason if counted.unread else "")
 
-    def _find_session_to_claim(self, handle: str, counted: UnreadCount) -> str:
+    def _find_notifiable_session(self, handle: str, counted: UnreadCount) -> str:
         """Return an agent's session id if it has new mail that another channel could also announce; otherwise ""."""
         last_wake = self._last_wakes.get(handle)
         is_new = counted.unread and (
@@ -248,8 +250,8 @@ class WakeService:
         if len(claimants) > 1:
             return HANDLE_CONFLICT
         row = claimants[0]
-        if not catalog.get_definition(row.agent).woken:
-            return policy.why_row_is_off_limits(RowWakeContext("shell" if row.agent == "none" else row.agent))
+        if not catalog.get_agent_definition(row.agent).woken:
+            return policy.why_typing_is_forbidden(TerminalWakeContext("shell" if row.agent == "none" else row.agent))
         return "" if row.phase is RowPhase.READY else f"{NOT_READY} ({row.phase.value})"
 
     async def _attempt_wake(self, row: Row, handle: str, counted: UnreadCount, goal: WakeGoal) -> str:
@@ -257,39 +259,39 @@ class WakeService:
 
         Return why the attempt stopped early, or "" if everything was sent.
         """
-        facts = await self._blocking(partial(self._read_row_facts, row, handle))
+        facts = await self._blocking(partial(self._read_wake_context, row, handle))
         if isinstance(facts, str):
             return facts
         typist = WakeAttempt(goal, facts, self._monotonic_now(), self._idle_periods.get(handle, UNSEEN))
         while True:
             snapshot = await self._rows.screen(row.id)
             if isinstance(snapshot, RowRefusal):
-                return self._finish_attempt(handle, typist, snapshot.sentence)
+                return self._finish_wake_attempt(handle, typist, snapshot.sentence)
             if prompt.read_claude_prompt(snapshot.screen).vim:
                 self._vim.add(row.run)
             match typist.next_step(_snapshot_to_typist_input(snapshot), self._monotonic_now()):
                 case WaitStep():
                     await asyncio.sleep(SCREEN_POLL_SECS)
-                case TypeLineStep():
+                case TypeWakeLineStep():
                     if await self._type_wake_line(row, handle, typist, snapshot, counted) is None:
                         return READ_MEANWHILE
                 case PressEnterStep():
                     await self._press_enter(row, handle, typist, snapshot, counted)
                 case StopStep(reason):
-                    return self._finish_attempt(handle, typist, reason)
+                    return self._finish_wake_attempt(handle, typist, reason)
 
     async def _type_wake_line(
         self, row: Row, handle: str, typist: WakeAttempt, snapshot: TerminalSnapshot, counted: UnreadCount
     ) -> WokenLineRange | None:
         """Type the line that wakes an agent, if its mail is still unread. Return the inbox lines covered, or None."""
         recounted = await self._blocking(partial(inbox.count_unread, self._home, handle))
-        facts = await self._blocking(partial(self._read_row_facts, row, handle))
+        facts = await self._blocking(partial(self._read_wake_context, row, handle))
         if not isinstance(recounted, inbox.UnreadCount) or not recounted.unread or isinstance(facts, str):
             return None
-        if policy.why_row_is_off_limits(facts):
+        if policy.why_typing_is_forbidden(facts):
             return None
-        session = self._find_session_to_claim(handle, recounted)
-        if session and not await self._blocking(partial(marks.claim_notice, self._home, session, recounted)):
+        session = self._find_notifiable_session(handle, recounted)
+        if session and not await self._blocking(partial(marks.claim_mail_notice, self._home, session, recounted)):
             return None
         span = WokenLineRange(recounted.newest - recounted.unread + 1, max(recounted.newest, counted.newest))
         # Record the wake before typing, so that the line is never typed twice, whatever happens meanwhile.
@@ -299,7 +301,7 @@ class WakeService:
         if error:
             typist.undo_step()
             if session:
-                await self._blocking(partial(marks.release_notice, self._home, session))
+                await self._blocking(partial(marks.release_mail_notice, self._home, session))
             if previous is None:
                 del self._last_wakes[handle]
             else:
@@ -323,7 +325,7 @@ class WakeService:
             self._last_wakes[handle] = LastWake(counted.newest, now, not_before=now + policy.ENTER_AGAIN_SECS)
         self._log(f"agent '{row.slug}': woke @{handle}, {counted.unread} unread", True)
 
-    def _finish_attempt(self, handle: str, typist: WakeAttempt, reason: str) -> str:
+    def _finish_wake_attempt(self, handle: str, typist: WakeAttempt, reason: str) -> str:
         """Save the state that a wake attempt ended in, and return `reason` unchanged."""
         self._idle_periods[handle] = typist.rest
         last_wake = self._last_wakes.get(handle)
@@ -337,7 +339,7 @@ class WakeService:
 
     # -- facts about a row ---------------------------------------------------------------------------------------------
 
-    def _read_row_facts(self, row: Row, handle: str) -> RowWakeContext | str:
+    def _read_wake_context(self, row: Row, handle: str) -> TerminalWakeContext | str:
         """Read what the wake policy needs from the registry and the agent's settings, or return an error message."""
         contents = registry.read(self._home)
         if not isinstance(contents, Registry):
@@ -348,7 +350,7 @@ class WakeService:
         now = self._home.clock.now()
         stop_at, status_at = parse_timestamp(entry.get("stop_at")), parse_timestamp(entry.get("status_at"))
         floor = entry.get("floor") and status_at is not None
-        return RowWakeContext(
+        return TerminalWakeContext(
             agent=row.agent,
             vim=row.run in self._vim or self._is_vim_configured(row),
             stop_age=None if stop_at is None else now - stop_at,

@@ -75,7 +75,7 @@ class WindowStateStore:
                     self._write_draft(draft)
                     self._disk.flush_folder(f"{self.folder}/drafts")
                     self._disk.unlink(f"{folder}/drafts/{name}")
-            if marks := self._read_or_empty(f"{folder}/opened"):
+            if marks := self._read_file_or_empty(f"{folder}/opened"):
                 with self._lock:
                     self._append_to_file(f"{self.folder}/opened", f"\n{marks.decode('utf-8', 'replace')}\n")
                     self._marks = None
@@ -95,10 +95,12 @@ class WindowStateStore:
             if key in marks:
                 return ""
             marks[key] = None
-            self._update_unopened(message.inbox, (), (UnopenedMessage(message.line, message.mark, message.at),))
+            self._update_unopened_messages(
+                message.inbox, (), (UnopenedMessage(message.line, message.mark, message.at),)
+            )
             try:
                 self._make_folder(self.folder)
-                self._append_to_file(f"{self.folder}/opened", _format_mark_line(key))
+                self._append_to_file(f"{self.folder}/opened", _format_opened_mark(key))
                 if len(marks) > 2 * MARKS_LIMIT:
                     self._write_opened_marks(marks)
             except OSError as error:
@@ -107,17 +109,17 @@ class WindowStateStore:
 
     # -- messages to the user that were listed but not opened ----------------------------------------------------------
 
-    def get_unopened(self, handle: str) -> tuple[UnopenedMessage, ...]:
+    def get_unopened_messages(self, handle: str) -> tuple[UnopenedMessage, ...]:
         """Return the messages to an address (handle) that were listed but not opened, in inbox order."""
         with self._lock:
-            return tuple(self._load_unopened().get(handle, {}).values())
+            return tuple(self._load_unopened_messages().get(handle, {}).values())
 
-    def get_all_unopened(self) -> dict[str, tuple[UnopenedMessage, ...]]:
+    def get_all_unopened_messages(self) -> dict[str, tuple[UnopenedMessage, ...]]:
         """Return the listed but unopened messages of every address (handle) that has any."""
         with self._lock:
-            return {handle: tuple(messages.values()) for handle, messages in self._load_unopened().items()}
+            return {handle: tuple(messages.values()) for handle, messages in self._load_unopened_messages().items()}
 
-    def add_unopened(self, handle: str, messages: Iterable[InboxMessage]) -> str:
+    def add_unopened_messages(self, handle: str, messages: Iterable[InboxMessage]) -> str:
         """Record the listed messages that are addressed to the user and not yet opened. Return the error, if any."""
         with self._lock:
             marks = self._load_opened_marks()
@@ -126,18 +128,18 @@ class WindowStateStore:
                 for message in messages
                 if message.kind is MessageKind.DIRECTED and (message.inbox, message.line, message.mark) not in marks
             ]
-            return self._update_unopened(handle, added, ())
+            return self._update_unopened_messages(handle, added, ())
 
-    def remove_unopened(self, handle: str, removed: Iterable[UnopenedMessage]) -> str:
+    def remove_unopened_messages(self, handle: str, removed: Iterable[UnopenedMessage]) -> str:
         """Forget unopened messages that have left the inbox, or that the inbox still counts as unread."""
         with self._lock:
-            return self._update_unopened(handle, (), removed)
+            return self._update_unopened_messages(handle, (), removed)
 
-    def _update_unopened(
+    def _update_unopened_messages(
         self, handle: str, added: Iterable[UnopenedMessage], removed: Iterable[UnopenedMessage]
     ) -> str:
         """Update and save an address's unopened messages. The change is kept in memory even if saving fails."""
-        by_handle = self._load_unopened()
+        by_handle = self._load_unopened_messages()
         previous = by_handle.get(handle, {})
         updated = previous | {(message.line, message.mark): message for message in added}
         for message in removed:
@@ -155,7 +157,7 @@ class WindowStateStore:
             self._unopened_signature = self._get_file_signature(f"{self._base}/{unopened_mail.FILE}")
         return ""
 
-    def _load_unopened(self) -> dict[str, dict[tuple[int, str], UnopenedMessage]]:
+    def _load_unopened_messages(self) -> dict[str, dict[tuple[int, str], UnopenedMessage]]:
         """Return the unopened messages, reloading the file if another dashboard has changed it."""
         signature = self._get_file_signature(f"{self._base}/{unopened_mail.FILE}")
         if self._unopened is None or signature != self._unopened_signature:
@@ -173,8 +175,8 @@ class WindowStateStore:
 
     def _load_opened_marks(self) -> dict[tuple[str, int, str], None]:
         if self._marks is None:
-            data = self._read_or_empty(f"{self.folder}/opened")
-            keys = [key for line in data.decode("utf-8", "replace").split("\n") if (key := _parse_mark_line(line))]
+            data = self._read_file_or_empty(f"{self.folder}/opened")
+            keys = [key for line in data.decode("utf-8", "replace").split("\n") if (key := _parse_opened_mark(line))]
             self._marks = dict.fromkeys(keys)
             needs_rewrite = len(keys) > MARKS_LIMIT or (data and not data.endswith(b"\n"))
             if needs_rewrite and not self.read_only:
@@ -185,7 +187,7 @@ class WindowStateStore:
     def _write_opened_marks(self, marks: dict[tuple[str, int, str], None]) -> None:
         for old in list(marks)[: max(0, len(marks) - MARKS_LIMIT)]:
             del marks[old]
-        self._replace_file(f"{self.folder}/opened", "".join(_format_mark_line(key) for key in marks).encode())
+        self._replace_file(f"{self.folder}/opened", "".join(_format_opened_mark(key) for key in marks).encode())
 
     # -- drafts --------------------------------------------------------------------------------------------------------
 
@@ -320,7 +322,7 @@ class WindowStateStore:
                 f"{self.folder}/{former_names.HOME_FILE}", f"{self._home.path}\n".encode(errors="surrogateescape")
             )
 
-    def _read_or_empty(self, path: str) -> bytes:
+    def _read_file_or_empty(self, path: str) -> bytes:
         """Return the contents of a state file, or b"" if it is missing or unreadable."""
         try:
             return self._read_first_bytes(path, _FILE_BYTES)
@@ -355,11 +357,11 @@ def _short_hash(text: str) -> str:
     return hashlib.sha256(text.encode("utf-8", "surrogateescape")).hexdigest()[:16]
 
 
-def _format_mark_line(key: tuple[str, int, str]) -> str:
+def _format_opened_mark(key: tuple[str, int, str]) -> str:
     return f"{key[0]} {key[1]} {key[2]}\n"
 
 
-def _parse_mark_line(line: str) -> tuple[str, int, str] | None:
+def _parse_opened_mark(line: str) -> tuple[str, int, str] | None:
     inbox, _, rest = line.partition(" ")
     number, _, mark = rest.partition(" ")
     return (inbox, int(number), mark) if inbox and mark and number.isdecimal() and len(number) < 19 else None

@@ -25,7 +25,7 @@ _VERSION_LIMIT = 1 << 53
 
 def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) -> dict[str, Any]:
     """Serialize the whole fleet. Agents are in list order, with those that need the user first."""
-    counts = rules.count_fleet(fleet, now)
+    counts = rules.compute_fleet_counts(fleet, now)
     agents = [agent for key in rules.sorted_agent_keys(fleet, now) if (agent := rules.find_agent(fleet, key))]
     version = fleet.registry.version
     is_valid_version = isinstance(version, int) and not isinstance(version, bool) and abs(version) < _VERSION_LIMIT
@@ -41,7 +41,7 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
             **{state.value: number for state, number in counts.by_state.items()},
             "working?": counts.doubted,
         },
-        "needs_you": [serialize_need(fleet, need) for need in rules.collect_needs(fleet, now)],
+        "needs_you": [serialize_attention_need(fleet, need) for need in rules.collect_attention_needs(fleet, now)],
         "registry_lock": _serialize_lock(fleet.lock, now),
         "agents": [
             serialize_agent(fleet, agent, now, marks) for agent in agents if not rules.is_standalone_session(agent)
@@ -59,10 +59,10 @@ def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | N
     row = rules.find_row(fleet, agent)
     status, verdict, session = (
         rules.display_status(fleet, agent, now),
-        rules.get_verdict(fleet, agent, now),
+        rules.get_state_with_source(fleet, agent, now),
         rules.find_session(fleet, agent),
     )
-    need, queue = rules.get_need(fleet, agent, now), prompts.get_prompt_queue(fleet, agent)
+    need, queue = rules.get_attention_need(fleet, agent, now), prompts.get_prompt_queue(fleet, agent)
     label = labels.build_label(fleet, agent, marks)
     return {
         "handle": None if agent.label else agent.handle,
@@ -128,7 +128,7 @@ def _serialize_session(session: Session) -> dict[str, Any]:
     }
 
 
-def serialize_need(fleet: Fleet, need: Need) -> dict[str, Any]:
+def serialize_attention_need(fleet: Fleet, need: Need) -> dict[str, Any]:
     agent = rules.find_agent(fleet, need.handle)
     session = agent and rules.find_session(fleet, agent)
     return {

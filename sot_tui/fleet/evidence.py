@@ -1,4 +1,4 @@
-"""Derives an agent's state from the current evidence. `derive_verdict` is the only function that decides it.
+"""Derives an agent's state from the current evidence. `derive_agent_state` is the only function that decides it.
 
 The first match wins: the process has ended; a dialog is open; the turn failed; the agent is working; the turn was
 interrupted; the turn has ended (refined by the registry's facts); the registry's facts alone; a shell; no status.
@@ -64,7 +64,7 @@ class StateEvidence(NamedTuple):
     def best_report(self) -> StatusReport:
         """The agent's status from the best available source: terminal report, session file, then screen."""
         if self.report.state or self.report.parts:
-            return _copy_ports(self.report, self.session_report)
+            return _copy_listening_ports(self.report, self.session_report)
         return self.session_report if self.session_report.state else self.screen
 
 
@@ -88,9 +88,9 @@ class StateVerdict(NamedTuple):
         return 0 < self.until <= now
 
 
-def derive_verdict(evidence: StateEvidence, now: float) -> StateVerdict:
+def derive_agent_state(evidence: StateEvidence, now: float) -> StateVerdict:
     """Derive an agent's state from the evidence, including whether it has hit a usage limit."""
-    verdict, session_report = _derive_base_verdict(evidence, now), evidence.session_report
+    verdict, session_report = _derive_state_ignoring_limits(evidence, now), evidence.session_report
     if (
         verdict.state is State.BLOCKED
         and evidence.best_report.vague
@@ -101,7 +101,7 @@ def derive_verdict(evidence: StateEvidence, now: float) -> StateVerdict:
             State.ERROR, session_report.says, session_report.source, session_report.since
         )  # the limit caused the dialog
     if verdict.state is State.ERROR or verdict.fact == "question":  # a hook can only record a failure as a question
-        is_limit = limit_messages.is_limit_message(verdict.summary)
+        is_limit = limit_messages.is_usage_limit_message(verdict.summary)
     else:
         is_limit = (
             verdict.state is State.BLOCKED
@@ -119,13 +119,13 @@ def derive_verdict(evidence: StateEvidence, now: float) -> StateVerdict:
     return verdict._replace(state=State.LIMITED, until=until, fact="")
 
 
-def _derive_base_verdict(evidence: StateEvidence, now: float) -> StateVerdict:
+def _derive_state_ignoring_limits(evidence: StateEvidence, now: float) -> StateVerdict:
     entry, report = evidence.entry, evidence.best_report
     if evidence.ended:
         summary = f"{evidence.ended}, in the middle of a turn" if evidence.interrupted else evidence.ended
         return StateVerdict(State.ENDED, summary, PROCESS, evidence.since or None)
     if report.is_blocked or evidence.screen.is_blocked:
-        return _blocked_verdict(report, evidence.screen, entry)
+        return _derive_blocked_state(report, evidence.screen, entry)
     if report.state == IDLE and report.source != REPORT and evidence.session_report.state == ERROR:
         report = evidence.session_report  # a window title or progress bar does not show how a turn ended
     if report.state == ERROR:
@@ -139,23 +139,23 @@ def _derive_base_verdict(evidence: StateEvidence, now: float) -> StateVerdict:
     busy = active_background_tasks(report, now)
     # If the session file cannot distinguish work from a permission prompt, the hook's `dialog` fact decides.
     if (report.state == WORKING and not (report.unsure and entry.fact == "dialog")) or busy:
-        return _working_verdict(evidence, report, busy)
+        return _derive_working_state(evidence, report, busy)
     if evidence.interrupted:
         return StateVerdict(State.INTERRUPTED, CUT_OFF, PROCESS, evidence.interrupted)
     if report.state and report.state != WORKING:
-        return _verdict_after_turn(evidence, report)
+        return _derive_state_after_turn(evidence, report)
     if evidence.link.gone:
-        return _verdict_after_exit(evidence)
+        return _derive_state_after_exit(evidence)
     if entry.state is not None:
         return StateVerdict(
             entry.state, entry.summary, REGISTRY, parse_timestamp(entry.status_at), "", entry.fact, False
         )
-    return _verdict_without_facts(evidence)
+    return _derive_shell_or_silent_state(evidence)
 
 
 def main_turn_state(report: StatusReport) -> State:
     """Return the state of the agent's main turn, ignoring background work, which does not delay mail notifications."""
-    return _derive_base_verdict(StateEvidence(report=report._replace(parts=())), report.since).state
+    return _derive_state_ignoring_limits(StateEvidence(report=report._replace(parts=())), report.since).state
 
 
 def active_background_tasks(report: StatusReport, now: float) -> list[BackgroundTask]:
@@ -163,7 +163,7 @@ def active_background_tasks(report: StatusReport, now: float) -> list[Background
     return [part for part in report.parts if not part.command or (not part.port and now - part.since < COMMAND_SECS)]
 
 
-def _copy_ports(report: StatusReport, session_report: StatusReport) -> StatusReport:
+def _copy_listening_ports(report: StatusReport, session_report: StatusReport) -> StatusReport:
     """Copy the ports of background commands from the session file's status to the status sent to the terminal.
 
     The latter has no pids, so the ports are assigned to its oldest commands.
@@ -176,7 +176,7 @@ def _copy_ports(report: StatusReport, session_report: StatusReport) -> StatusRep
     return report._replace(parts=tuple(part._replace(port=port_by_id.get(part.id, 0)) for part in report.parts))
 
 
-def _blocked_verdict(report: StatusReport, screen: StatusReport, entry: Agent) -> StateVerdict:
+def _derive_blocked_state(report: StatusReport, screen: StatusReport, entry: Agent) -> StateVerdict:
     if not report.is_blocked:
         report = screen
     asker = report if report.state == BLOCKED else next(part for part in report.parts if part.state == BLOCKED)
@@ -190,7 +190,7 @@ def _failure_reason(session_report: StatusReport) -> str:
     return (session_report.says if session_report.state == ERROR else "") or NO_REASON
 
 
-def _working_verdict(evidence: StateEvidence, report: StatusReport, busy: list[BackgroundTask]) -> StateVerdict:
+def _derive_working_state(evidence: StateEvidence, report: StatusReport, busy: list[BackgroundTask]) -> StateVerdict:
     if report.unsure:
         summary = f"running, or asking to run: {report.says}"
     elif report.state == WORKING:
@@ -201,7 +201,7 @@ def _working_verdict(evidence: StateEvidence, report: StatusReport, busy: list[B
     return StateVerdict(State.WORKING, summary, report.source, since or None, report.says, unsure=report.unsure)
 
 
-def _verdict_after_turn(evidence: StateEvidence, report: StatusReport) -> StateVerdict:
+def _derive_state_after_turn(evidence: StateEvidence, report: StatusReport) -> StateVerdict:
     """Derive an agent's state after its turn has ended.
 
     If its registry entry sets no state, it is DONE if the agent reports that or the user has not seen its answer.
@@ -210,7 +210,7 @@ def _verdict_after_turn(evidence: StateEvidence, report: StatusReport) -> StateV
     state = State.DONE if (report.state == DONE or session.unseen) and evidence.entry.state is None else State.IDLE
     summary = session.answer or ("" if report.parts else report.says) or evidence.note
     since = session.finished if session.unseen else report.since
-    verdict = _verdict_from_lasting_facts(evidence, report.source) or StateVerdict(
+    verdict = _derive_state_from_registry(evidence, report.source) or StateVerdict(
         state, summary, report.source, since or None, report.says
     )
     servers = [f"serving on port {part.port}" for part in report.parts if part.port]
@@ -219,7 +219,7 @@ def _verdict_after_turn(evidence: StateEvidence, report: StatusReport) -> StateV
     return verdict._replace(summary=" · ".join(filter(None, (verdict.summary, *servers, *rest))))
 
 
-def _verdict_from_lasting_facts(evidence: StateEvidence, source: str) -> StateVerdict | None:
+def _derive_state_from_registry(evidence: StateEvidence, source: str) -> StateVerdict | None:
     """Derive an agent's state from the registry fields that outlast a turn, such as an open question.
 
     Returns None if none is set. A question that was asked in a dialog is ignored once the dialog has closed, answered
@@ -239,15 +239,15 @@ def _verdict_from_lasting_facts(evidence: StateEvidence, source: str) -> StateVe
     )
 
 
-def _verdict_after_exit(evidence: StateEvidence) -> StateVerdict:
+def _derive_state_after_exit(evidence: StateEvidence) -> StateVerdict:
     """Derive the state of a registered agent that has exited, in another terminal or in one of ours still open."""
     ended = StateVerdict(State.ENDED, SESSION_ENDED, PROCESS, parse_timestamp(evidence.entry.last_seen))
-    return _verdict_from_lasting_facts(evidence, REGISTRY) or (
-        _verdict_without_facts(evidence) if evidence.in_row else ended
+    return _derive_state_from_registry(evidence, REGISTRY) or (
+        _derive_shell_or_silent_state(evidence) if evidence.in_row else ended
     )
 
 
-def _verdict_without_facts(evidence: StateEvidence) -> StateVerdict:
+def _derive_shell_or_silent_state(evidence: StateEvidence) -> StateVerdict:
     if evidence.running is None:
         return StateVerdict(State.SILENT, NO_STATUS, NONE, parse_timestamp(evidence.entry.joined))
     summary = f"running {evidence.running}" if evidence.running else "at its prompt"

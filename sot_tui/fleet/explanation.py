@@ -12,16 +12,16 @@ from sot_tui.fleet import notice_policy, usage
 from sot_tui.fleet.evidence import NONE, PROCESS, REGISTRY, StateVerdict
 from sot_tui.fleet.state import (
     DONE_ON_OTHER_MACHINE,
-    describe_row_end,
+    describe_how_row_ended,
     find_row,
     find_session,
     get_need_ignoring_snooze,
     get_state,
-    get_verdict,
+    get_state_with_source,
     is_live,
     is_local,
     is_snoozed,
-    is_working_uncertain,
+    is_working_state_uncertain,
     program_name,
 )
 from sot_tui.fleet.values import MAIL, Agent, Fleet, Mail, MailCountStatus, State, WakeFailure
@@ -71,7 +71,7 @@ class ExplanationLine(NamedTuple):
     text: str
 
 
-def explain_agent(fleet: Fleet, agent: Agent, now: float) -> tuple[ExplanationLine, ...]:
+def explain_agent_state(fleet: Fleet, agent: Agent, now: float) -> tuple[ExplanationLine, ...]:
     """Explain an agent's state, followed by details such as its liveness, mail, usage and location."""
     reasons = [ExplanationLine("why", _explain_state(fleet, agent, now))]
     need = get_need_ignoring_snooze(fleet, agent, now)
@@ -89,11 +89,11 @@ def explain_agent(fleet: Fleet, agent: Agent, now: float) -> tuple[ExplanationLi
     session = find_session(fleet, agent)
     reasons += map(ExplanationLine._make, usage.describe_usage(session.usage, now) if session else ())
     if agent.handle in fleet.unwoken and (
-        notice_policy.uses_typed_wake(fleet, agent) or not (session and session.door)
+        notice_policy.is_notified_by_typing(fleet, agent) or not (session and session.door)
     ):
         reasons.append(ExplanationLine("wake", _describe_wake_failure(fleet.unwoken[agent.handle], now)))
     if agent.workspace_id or find_row(fleet, agent) is not None:
-        reasons.append(ExplanationLine("row", _describe_row(fleet, agent)))
+        reasons.append(ExplanationLine("row", _describe_agent_terminal(fleet, agent)))
     elif session is not None:
         reasons.append(ExplanationLine("runs", describe_location(session)))
     reasons.append(ExplanationLine("root", agent.root or "unknown"))
@@ -116,7 +116,7 @@ def display_label(label: str) -> str:
 
 def has_session_ended(fleet: Fleet, handle: str, now: float) -> bool:
     """Return whether the agent session that reads the mail of an address (handle) is known to have ended."""
-    return handle in fleet.agents and get_verdict(fleet, fleet.agents[handle], now).state is State.ENDED
+    return handle in fleet.agents and get_state_with_source(fleet, fleet.agents[handle], now).state is State.ENDED
 
 
 def describe_location(session: Session) -> str:
@@ -142,10 +142,10 @@ def _explain_state(fleet: Fleet, agent: Agent, now: float) -> str:
         return "its registry entry is not a JSON object"
     if agent.handle == fleet.operator:
         return "this is your own address"
-    derived = get_verdict(fleet, agent, now)
+    derived = get_state_with_source(fleet, agent, now)
     if derived.source == NONE:
         return "no status has come from its terminal, its session file or a hook"
-    evidence, since = _describe_evidence(agent, derived), derived.since
+    evidence, since = _describe_state_evidence(agent, derived), derived.since
     if get_state(fleet, agent, now) is State.STALE:
         return f"it was not seen for ten minutes or more; before that: {evidence}"
     source = f"{derived.source} and {REGISTRY}" if derived.fact and derived.source != REGISTRY else derived.source
@@ -157,7 +157,7 @@ def _explain_state(fleet: Fleet, agent: Agent, now: float) -> str:
     if since is None and derived.source == PROCESS:
         return evidence
     caveat = ""
-    if is_working_uncertain(fleet, derived, now):
+    if is_working_state_uncertain(fleet, derived, now):
         caveat = (
             "; it does not log requests for permission"
             if derived.unsure
@@ -168,7 +168,7 @@ def _explain_state(fleet: Fleet, agent: Agent, now: float) -> str:
     return f"{evidence}, {when}{caveat}"
 
 
-def _describe_evidence(agent: Agent, derived: StateVerdict) -> str:
+def _describe_state_evidence(agent: Agent, derived: StateVerdict) -> str:
     if derived.source == PROCESS:
         return "its process is gone" if derived.state is State.ENDED else "no agent runs in its terminal"
     if derived.source in _SOURCE_PHRASES and not derived.fact:
@@ -182,13 +182,13 @@ def _describe_evidence(agent: Agent, derived: StateVerdict) -> str:
     }.get(derived.fact, f"it reported the status {derived.state.value}")
 
 
-def _describe_row(fleet: Fleet, agent: Agent) -> str:
+def _describe_agent_terminal(fleet: Fleet, agent: Agent) -> str:
     row = find_row(fleet, agent)
     if row is None:
         return agent.workspace_id
     handle = f"address @{row.handle}" if agent.label and row.handle else ""
     status = (
-        () if describe_row_end(row) else (row.phase, row.ended, row.error)
+        () if describe_how_row_ended(row) else (row.phase, row.ended, row.error)
     )  # the summary already describes an ended row
     parts = (row.id, f"'{row.label or row.slug}'", program_name(row), *status, handle)
     return " · ".join(part for part in parts if part)

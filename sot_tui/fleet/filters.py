@@ -48,7 +48,7 @@ def unknown_field_warning(text: str, fields: frozenset[str] = _FILTER_FIELDS) ->
     return f"Unknown filter {unknown[0]}; try {known}" if unknown else ""
 
 
-def filter_entries(fleet: Fleet, entries: Iterable[AgentListEntry], text: str, now: float) -> list[AgentListEntry]:
+def filter_agent_list(fleet: Fleet, entries: Iterable[AgentListEntry], text: str, now: float) -> list[AgentListEntry]:
     """Return the list entries that match every term of the filter, preserving their order."""
     filter_terms = parse_filter(text)
     return [

@@ -30,24 +30,26 @@ _PATH_BYTES = 1 << 13
 
 def find_orphaned_data(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[tuple[str, str]]:
     """Yield each kind of data left under an old host name or path, with the shell command that recovers it."""
-    for old in _find_previous_hosts(home, environ, host):
+    for old in _find_previous_host_names(home, environ, host):
         problem = f"the agents from when this machine was called {old} are not shown, and may still run"
         yield (
             f"{problem}; run this, then reopen the dashboard or run `sotd restart`",
             f"export SOT_SELF_HOST={shell_quote(old)}",
         )
-    homes = sorted(set(_find_previous_homes(home, environ, host)))
+    homes = sorted(set(_find_previous_home_folders(home, environ, host)))
     for old in homes:
         problem = (
             f"agents still have their projects in {old}; if that was your home folder, close the dashboard and run"
         )
         yield problem, f"sotd moved {shell_quote(old)}"
     state = paths.tui_state_folder(environ)
-    marked = [old for path in _mark_files(home, environ) for old in _read_marks(home, path)]
+    marked = [
+        old for path in _snooze_and_unopened_files(home, environ) for old in _read_entries_by_comm_home(home, path)
+    ]
     for old in sorted({*find_window_state_folders(home, state).values(), *marked}):
         if any(old.startswith(f"{old_home}/") for old_home in homes):
             continue  # `sotd moved` recovers these too
-        if _is_missing_path(home, _current_path_for(home, state, old)) and not resolves_to_current_home(
+        if _is_missing_path(home, _old_path_or_moved_link(home, state, old)) and not resolves_to_current_home(
             home, state, old
         ):
             problem = f"drafts or marks are kept for {old}, which is gone"
@@ -69,20 +71,20 @@ def find_window_state_folders(home: CommHome, state: str) -> dict[str, str]:
 def resolves_to_current_home(home: CommHome, state: str, old: str) -> bool:
     """Return whether an old path leads to this mail folder (comm home), directly or through a "moved" symlink."""
     with suppress(OSError, ValueError):
-        return old.startswith("/") and home.disk.real_path(_current_path_for(home, state, old)) == home.disk.real_path(
-            home.path
-        )
+        return old.startswith("/") and home.disk.real_path(
+            _old_path_or_moved_link(home, state, old)
+        ) == home.disk.real_path(home.path)
     return False
 
 
-def migrate_marks(home: CommHome, environ: Mapping[str, str]) -> bool:
+def migrate_snoozes_and_unopened(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Migrate snoozes and unopened-mail lists that are stored under old paths of the mail folder (comm home).
 
     Returns whether any were migrated. Raises OSError.
     """
     migrated = False
-    for path, current_key in _mark_files(home, environ).items():
-        by_home = _read_marks(home, path)
+    for path, current_key in _snooze_and_unopened_files(home, environ).items():
+        by_home = _read_entries_by_comm_home(home, path)
         earlier = [
             old
             for old in by_home
@@ -99,7 +101,7 @@ def migrate_marks(home: CommHome, environ: Mapping[str, str]) -> bool:
     return migrated
 
 
-def _find_previous_hosts(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[str]:
+def _find_previous_host_names(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[str]:
     """Yield the other host names that this machine had while it ran agent terminals.
 
     Machines may share their config folder, but never their state root.
@@ -117,7 +119,7 @@ def _find_previous_hosts(home: CommHome, environ: Mapping[str, str], host: str) 
                 yield folder.removeprefix(prefix)
 
 
-def _find_previous_homes(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[str]:
+def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[str]:
     """Yield previous home folders: missing or symlinked paths whose projects now exist in the current home."""
     current_home, snapshot = home.disk.real_path(paths.home_folder(environ)), registry.read(home)
     files = [path for path in _list_folder(home, paths.row_config_folder(environ, host)) if path.endswith(".toml")]
@@ -145,13 +147,13 @@ def _find_previous_homes(home: CommHome, environ: Mapping[str, str], host: str) 
                     break
 
 
-def _mark_files(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
+def _snooze_and_unopened_files(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
     """Map the snooze file and the unopened-mail file to the key that each uses for this mail folder (comm home)."""
     unopened = f"{paths.tui_state_folder(environ)}/{unopened_mail.FILE}"
     return {paths.snooze_file(environ): home.path, unopened: home.disk.real_path(home.path)}
 
 
-def _read_marks(home: CommHome, path: str) -> dict[str, dict[str, Any]]:
+def _read_entries_by_comm_home(home: CommHome, path: str) -> dict[str, dict[str, Any]]:
     """Read a snooze or unopened-mail file, keyed by mail folder (comm home).
 
     A damaged file yields nothing, so migration never overwrites it.
@@ -160,7 +162,7 @@ def _read_marks(home: CommHome, path: str) -> dict[str, dict[str, Any]]:
     return file.read_or(lambda fields: {key: expect_type(dict, marks) for key, marks in fields.items()}, {})
 
 
-def _current_path_for(home: CommHome, state: str, old: str) -> str:
+def _old_path_or_moved_link(home: CommHome, state: str, old: str) -> str:
     return moved_link_path(state, old) if old != home.path and _is_missing_path(home, old) else old
 
 

@@ -33,7 +33,7 @@ class ParsedAgents(NamedTuple):
 _NO_AGENTS = ParsedAgents()
 
 
-def parse_agents(snapshot: Registry, previous: ParsedAgents = _NO_AGENTS) -> ParsedAgents:
+def parse_registry_agents(snapshot: Registry, previous: ParsedAgents = _NO_AGENTS) -> ParsedAgents:
     """Parse the registry's entries into agents, reusing those whose text is unchanged since `previous`."""
     texts, previous_texts = snapshot.unparsed_entries(), previous.texts
     agents = {
@@ -63,7 +63,7 @@ def build_fleet(home: CommHome, environ: Mapping[str, str], settings: Config, sn
         home=home.path,
         host=host,
         operator=operator_handle(host, settings),
-        agents=parse_agents(snapshot).agents,
+        agents=parse_registry_agents(snapshot).agents,
         registry=RegistryState(RegistryReadStatus.PRESENT, home.clock.now(), version=snapshot.version),
         live_secs=registry.liveness_timeout(),
         doubt_secs=settings.get_seconds("doubt_secs"),

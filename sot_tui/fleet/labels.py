@@ -68,7 +68,7 @@ def build_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None) -> A
     A name that the user assigned is only used if `marks` is given.
     """
     row, session = rules.find_row(fleet, agent), rules.find_session(fleet, agent)
-    own_name = marks.for_agent(stable_key(fleet, agent)).name if marks else ""
+    own_name = marks.for_agent(stable_agent_key(fleet, agent)).name if marks else ""
     kind = session.agent if session else (row.runs or row.agent * row.is_agent) if row else ""
     return AgentLabel(
         display_name(fleet, agent),
@@ -79,7 +79,7 @@ def build_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None) -> A
     )
 
 
-def stable_key(fleet: Fleet, agent: Agent) -> str:
+def stable_agent_key(fleet: Fleet, agent: Agent) -> str:
     """Return a key for the agent that does not change when sessions in its terminal register or unregister."""
     row = rules.find_row(fleet, agent) if fleet.rows else None
     return rules.row_key(row.id) if row else agent.handle
@@ -104,7 +104,7 @@ def display_names(fleet: Fleet) -> Mapping[str, str]:
         groups.setdefault(project_name(fleet, agent), []).append(agent)
     unique_names = {}
     for project, group in groups.items():
-        unique_names |= _disambiguate_names(fleet, project, group) if group[1:] else {group[0].handle: project}
+        unique_names |= _disambiguate_agent_names(fleet, project, group) if group[1:] else {group[0].handle: project}
     # A qualified name can still equal another project's name. Fall back to the key, which is unique.
     uses = Counter(unique_names.values())
     unique_names = {
@@ -124,19 +124,19 @@ def project_name(fleet: Fleet, agent: Agent) -> str:
         return f"{project_name(fleet, owner) if owner else os.path.basename(row.beside)}/shell"
     if row:
         handle = row.handle if agent.label else agent.handle
-        is_chosen = handle and _strip_host(handle, agent.host) == handle
-        return _prefix_repository(handle if is_chosen else row.label or row.slug, row.root)
+        is_chosen = handle and _strip_host_suffix(handle, agent.host) == handle
+        return _prefix_repository_name(handle if is_chosen else row.label or row.slug, row.root)
     session = rules.find_session(fleet, agent)
     if session and (agent.label or _is_generated_handle(agent.handle, agent.host, agent.root)):
         folder = session.folder or agent.root
-        return _prefix_repository(os.path.basename(folder) or session.agent, folder)
+        return _prefix_repository_name(os.path.basename(folder) or session.agent, folder)
     if _is_generated_handle(agent.handle, agent.host, agent.root):
-        return _prefix_repository(os.path.basename(agent.root), agent.root)
-    return _prefix_repository(_strip_host(agent.handle, agent.host), agent.root)
+        return _prefix_repository_name(os.path.basename(agent.root), agent.root)
+    return _prefix_repository_name(_strip_host_suffix(agent.handle, agent.host), agent.root)
 
 
 @lru_cache(8192)
-def _strip_host(handle: str, host: str) -> str:
+def _strip_host_suffix(handle: str, host: str) -> str:
     """Strip the host suffix from an agent's address (handle).
 
     A long or unusual host name appears there truncated and followed by a hash.
@@ -150,7 +150,7 @@ def _strip_host(handle: str, host: str) -> str:
 @lru_cache(8192)
 def _is_generated_handle(handle: str, host: str, root: str) -> bool:
     """Return whether an agent's address (handle) was generated from its folder name rather than chosen by the user."""
-    stem = _strip_host(handle, host)
+    stem = _strip_host_suffix(handle, host)
     parent, base = (
         names.sanitize_name(os.path.basename(path), names.BASE_LIMIT) for path in (os.path.dirname(root), root)
     )
@@ -161,7 +161,7 @@ def _is_generated_handle(handle: str, host: str, root: str) -> bool:
 
 
 @lru_cache(8192)
-def _prefix_repository(name: str, root: str) -> str:
+def _prefix_repository_name(name: str, root: str) -> str:
     inner = _INNER_WORKTREE.search(root)
     return f"{inner[1]}/{name}" if inner and name.startswith(inner[2]) else name.replace("-wt-", "/", 1)
 
@@ -170,7 +170,7 @@ def _short_host_name(agent: Agent) -> str:
     return agent.host.partition(".")[0] or "another machine"
 
 
-def _disambiguate_names(fleet: Fleet, project: str, group: list[Agent]) -> dict[str, str]:
+def _disambiguate_agent_names(fleet: Fleet, project: str, group: list[Agent]) -> dict[str, str]:
     """Assign unique names to agents that share a project name."""
     local_roots = {agent.root for agent in group if rules.is_local(fleet, agent) and agent.root}
     by_name: dict[str, list[Agent]] = {}

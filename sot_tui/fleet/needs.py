@@ -6,7 +6,7 @@ import os
 import re
 from hashlib import sha256
 
-from sot_tui.agents.doors.effects import CHOICE, classify_label
+from sot_tui.agents.doors.effects import CHOICE, classify_option_label
 from sot_tui.agents.doors.request_form import QUESTION
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -39,21 +39,25 @@ def request_subject(command: str, paths: Sequence[str]) -> str:
     return command[:_SUBJECT_CHARS] or (os.path.basename(paths[0]) if paths else "")
 
 
-def dialog_mentions(lines: Sequence[str], subject: str) -> bool:
+def dialog_contains_text(lines: Sequence[str], subject: str) -> bool:
     """Return whether a dialog's lines contain `subject`, ignoring line wrapping and borders."""
     return re.sub(r"[\s│]", "", subject) in re.sub(r"[\s│]", "", "".join(lines))
 
 
-def list_needs(fleet: Fleet, by_keys: Mapping[str, Request], now: float) -> list[dict[str, Any]]:
+def list_items_needing_user(fleet: Fleet, by_keys: Mapping[str, Request], now: float) -> list[dict[str, Any]]:
     """Return everything that awaits the user as JSON objects, answerable items first.
 
     `by_keys` maps agent keys to the dialogs on their screens.
     """
     needs = []
-    for need in rules.collect_needs(fleet, now):
+    for need in rules.collect_attention_needs(fleet, now):
         agent = rules.find_agent(fleet, need.handle)
-        requests = _merge_dialog(rules.all_pending_requests(fleet, agent), by_keys.get(need.handle)) if agent else []
-        if not requests and not (agent and rules.get_verdict(fleet, agent, now).source == MAIL):
+        requests = (
+            _replace_request_with_dialog(rules.all_pending_requests(fleet, agent), by_keys.get(need.handle))
+            if agent
+            else []
+        )
+        if not requests and not (agent and rules.get_state_with_source(fleet, agent, now).source == MAIL):
             summary = (rules.display_status(fleet, agent, now).summary if agent else "") or need.why.value
             need_id = make_need_id(need.handle, need.why.name, agent and need.since)
             plain = Request(need_id, "", "", need.since or 0.0, need.why.name.lower(), summary, (summary,), ())
@@ -75,14 +79,14 @@ def list_needs(fleet: Fleet, by_keys: Mapping[str, Request], now: float) -> list
     return sorted(needs, key=lambda need: not need["door"])
 
 
-def _merge_dialog(requests: list[Request], dialog: Request | None) -> list[Request]:
+def _replace_request_with_dialog(requests: list[Request], dialog: Request | None) -> list[Request]:
     """Replace the request that matches the on-screen dialog with that dialog, so that it is not listed twice."""
     if dialog is None or not requests:
         return requests
     matches = [
         request
         for request in requests
-        if dialog_mentions(dialog.lines, request_subject(request.command, request.paths))
+        if dialog_contains_text(dialog.lines, request_subject(request.command, request.paths))
     ]
     same = max(matches, key=lambda request: len(request_subject(request.command, request.paths)), default=requests[0])
     return [dialog._replace(asker=same.asker), *(request for request in requests if request is not same)]
@@ -122,7 +126,7 @@ def _serialize_request(fleet: Fleet, agent: Agent | None, request: Request, *, i
 
 def _serialize_answers(request: Request) -> list[dict[str, Any]]:
     effects = request.effects or [
-        CHOICE if request.kind == QUESTION else classify_label(option) for option in request.options
+        CHOICE if request.kind == QUESTION else classify_option_label(option) for option in request.options
     ]
     numbered = enumerate(zip(request.options, effects, strict=False), 1)
     return [{"number": number, "label": label, "effect": effect} for number, (label, effect) in numbered]

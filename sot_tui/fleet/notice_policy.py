@@ -22,10 +22,10 @@ FALLBACK_AFTER_SECS = 60.0
 _CHANNEL_LABELS = {BY_SIGNAL_FILE: "a hook", BY_SERVER: "its server", BY_QUEUE: "codex queue"}
 
 
-def uses_typed_wake(fleet: Fleet, agent: Agent) -> bool:
+def is_notified_by_typing(fleet: Fleet, agent: Agent) -> bool:
     """Return whether the agent is notified of mail primarily by typing a line into its terminal."""
     row = rules.find_row(fleet, agent)
-    return catalog.get_definition(row.agent).woken if row else False
+    return catalog.get_agent_definition(row.agent).woken if row else False
 
 
 def notifiable_sessions(fleet: Fleet) -> dict[str, Session]:
@@ -34,7 +34,7 @@ def notifiable_sessions(fleet: Fleet) -> dict[str, Session]:
     return {agent.handle: session for agent, session in pairs if session and session.door}
 
 
-def can_start_turn(session: Session, *, in_turn: bool) -> bool:
+def can_notification_start_turn(session: Session, *, in_turn: bool) -> bool:
     """Return whether a mail notification may start a new turn in an agent session.
 
     The main turn must have ended without interruption, the user must not have left the session, and no dialog may be
@@ -42,7 +42,7 @@ def can_start_turn(session: Session, *, in_turn: bool) -> bool:
     file also reports `busy` while only sub-agents run.
     """
     report = session.report
-    is_over = report.state in {IDLE, ERROR} or catalog.get_definition(session.agent).woken
+    is_over = report.state in {IDLE, ERROR} or catalog.get_agent_definition(session.agent).woken
     return is_over and not in_turn and not report.is_blocked and report.kind != INTERRUPTED and not session.maybe_left
 
 
@@ -50,7 +50,7 @@ def describe_notification_method(fleet: Fleet, entry: Agent) -> str:
     """Describe how an agent is notified of mail. Returns "" if nothing is known about its session."""
     session, row = rules.find_session(fleet, entry), rules.find_row(fleet, entry)
     channel = _CHANNEL_LABELS.get(session.door, "") if session else ""
-    if uses_typed_wake(fleet, entry):
+    if is_notified_by_typing(fleet, entry):
         return (
             f"a line typed into its terminal; {channel} if its input box stays in use for a minute"
             if channel

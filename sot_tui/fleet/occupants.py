@@ -20,7 +20,7 @@ def list_occupants(fleet: Fleet, now: float, names: Mapping[str, str]) -> list[F
     occupants = []
     for agent in rules.list_agents(fleet):
         row, state = rules.find_row(fleet, agent), rules.get_state(fleet, agent, now)
-        in_dialog = state is State.BLOCKED and rules.get_verdict(fleet, agent, now).fact != "question"
+        in_dialog = state is State.BLOCKED and rules.get_state_with_source(fleet, agent, now).fact != "question"
         at_prompt = state is State.SHELL and row is not None and not row.running
         if state is not State.YOU:
             occupants.append(

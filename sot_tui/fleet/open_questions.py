@@ -24,7 +24,10 @@ def add_open_questions(
 ) -> Mail:
     """Add the user's open questions to `mail`. A question whose sender is not in `listed` also counts as a message."""
     try:
-        asked, answered = questions.read_questions(home, operator).values(), questions.read_replied_ids(home, operator)
+        asked, answered = (
+            questions.read_questions(home, operator).values(),
+            questions.read_replied_question_ids(home, operator),
+        )
     except UnreadableError as error:
         return mail._replace(trust=MailCountStatus.FAULT, words=mail.words or error.message)
     unopened = {item.line for item in unopened_messages}

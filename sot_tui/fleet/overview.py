@@ -88,14 +88,14 @@ class Overview(NamedTuple):
     """The number of agents that need the user. Messages to the user are counted separately."""
 
 
-identity = labels.stable_key
+identity = labels.stable_agent_key
 
 
 def build_overview(fleet: Fleet, marks: UserMarks, now: float) -> Overview:
     entries = []
     for agent in rules.list_agents(fleet):
         mark = marks.for_agent(identity(fleet, agent))
-        state, need = rules.get_state(fleet, agent, now), rules.get_need(fleet, agent, now)
+        state, need = rules.get_state(fleet, agent, now), rules.get_attention_need(fleet, agent, now)
         why = need.why if need else None
         if mark.unseen and why is None and state not in _BUSY and not rules.is_snoozed(fleet, agent):
             state, why = State.DONE, NeedReason.DONE
@@ -108,18 +108,18 @@ def build_overview(fleet: Fleet, marks: UserMarks, now: float) -> Overview:
             sort_key = (ListSection.WORKING if state in _BUSY else ListSection.QUIET, rank, 0.0, project, agent.handle)
         entries.append(AgentListEntry(agent, labels.build_label(fleet, agent, marks), state, why, mark, sort_key))
     entries.sort(key=lambda entry: entry.sort_key)
-    return Overview({entry.agent.handle: entry for entry in entries}, count_needing_user(entries))
+    return Overview({entry.agent.handle: entry for entry in entries}, count_agents_needing_user(entries))
 
 
-def count_needing_user(entries: Iterable[AgentListEntry]) -> int:
+def count_agents_needing_user(entries: Iterable[AgentListEntry]) -> int:
     return sum(entry.why is not None and entry.why is not NeedReason.MAIL for entry in entries)
 
 
-def describe_need(why: NeedReason) -> str:
+def describe_why_user_is_needed(why: NeedReason) -> str:
     return _REASONS.get(why, why.value)
 
 
-def format_needs_count(count: int) -> str:
+def format_need_you_count(count: int) -> str:
     """Format the number of agents waiting for the user as "2 need you", or "Nobody needs you"."""
     return f"{count} need{'s' if count == 1 else ''} you" if count else "Nobody needs you"
 
@@ -137,4 +137,4 @@ def format_window_title(fleet: Fleet, overview: Overview) -> str:
     working = sum(entry.sort_key[0] is ListSection.WORKING for entry in overview.entries.values())
     mail = fleet.get_mail(fleet.operator).unseen_count
     suffix = (f", {mail} message{'s' * (mail > 1)}" if mail else "") + (f", {working} working" if working else "")
-    return f"{name}: {format_needs_count(overview.needs).lower()}{suffix}"
+    return f"{name}: {format_need_you_count(overview.needs).lower()}{suffix}"

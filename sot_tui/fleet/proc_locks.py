@@ -79,7 +79,7 @@ def scan_inbox_locks(home: CommHome) -> InboxLocks:
         held = _find_held_locks(home, table, mount, mono) if table else ()
     except OSError as error:
         return InboxLocks(unknown=f"the kernel's list could not be read: {error.strerror}", mono=mono)
-    return InboxLocks(held, unseen=_describe_blind_spots(home, mount), mono=mono)
+    return InboxLocks(held, unseen=_describe_undetectable_locks(home, mount), mono=mono)
 
 
 def keep_first_seen_times(previous: InboxLocks, current: InboxLocks) -> InboxLocks:
@@ -100,7 +100,7 @@ def describe_process(process: LockProcess) -> str:
     return f"pid {process.pid}{name}"
 
 
-def describe_holders(lock: InboxLockHolders) -> str:
+def describe_lock_holders(lock: InboxLockHolders) -> str:
     """Describe whether the lock's holders are still alive."""
     if not lock.holders:
         return "its holder is not shown; somebody waits for it"
@@ -110,7 +110,7 @@ def describe_holders(lock: InboxLockHolders) -> str:
     return "alive: the kernel lets the lock go by itself when its holder ends"
 
 
-def suggest_next_step(lock: InboxLockHolders) -> str:
+def suggest_fix_for_stuck_lock(lock: InboxLockHolders) -> str:
     """Return advice for the user about a lock that is not being released."""
     pids = " ".join(str(process.pid) for process in lock.holders if process.pid > 0 and not process.gone)
     if not pids:
@@ -128,8 +128,8 @@ def _find_held_locks(
     for name in sorted(_list_lock_files(home)):
         lines = _locks_on_file(home, f"{home.inboxes}/{name}", mount, by_file)
         if lines:
-            holders = tuple(_inspect_process(home, line) for line in lines if not line.waiting)
-            waiters = tuple(_inspect_process(home, line) for line in lines if line.waiting)
+            holders = tuple(_inspect_lock_process(home, line) for line in lines if not line.waiting)
+            waiters = tuple(_inspect_lock_process(home, line) for line in lines if line.waiting)
             locks.append(InboxLockHolders(name.removesuffix(_LOCK_SUFFIX), holders, waiters, mono))
     return tuple(locks)
 
@@ -156,7 +156,7 @@ def _locks_on_file(
     return [line for device in devices for line in by_file.get((device, status.st_ino), [])]
 
 
-def _inspect_process(home: CommHome, line: KernelLockEntry) -> LockProcess:
+def _inspect_lock_process(home: CommHome, line: KernelLockEntry) -> LockProcess:
     if line.pid <= 0:
         return LockProcess(line.pid, line.exclusive)
     start = home.procs.start_time(line.pid)
@@ -169,7 +169,7 @@ def _inspect_process(home: CommHome, line: KernelLockEntry) -> LockProcess:
     return LockProcess(line.pid, line.exclusive, "" if start == UNREADABLE_FIELD else start, name)
 
 
-def _describe_blind_spots(home: CommHome, mount: Mount | None) -> str:
+def _describe_undetectable_locks(home: CommHome, mount: Mount | None) -> str:
     """Describe the locks that are invisible here because of the file system type or the pid namespace."""
     caveats = []
     if mount is None:

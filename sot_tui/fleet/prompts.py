@@ -34,13 +34,13 @@ def agent_kind_in_row(row: RowSnapshot | None) -> str:
     """Return the kind of agent (such as `codex`) that runs in one of our terminals, or "" if there is none."""
     if row is None:
         return ""
-    reporting = catalog.find_by_app_name(row.report.app) if row.running != "" else None
+    reporting = catalog.find_agent_by_app_name(row.report.app) if row.running != "" else None
     return row.agent if row.is_agent else row.runs or (reporting.key if reporting else "")
 
 
 def session_queue_key(session: Session) -> str:
     """Return the queue key of a session in another terminal, or an empty string if prompts cannot reach it."""
-    route = "" if session.elsewhere else catalog.get_definition(session.agent).prompts_by
+    route = "" if session.elsewhere else catalog.get_agent_definition(session.agent).prompts_by
     if route == PLUGIN:
         return f"process:{session.agent}:{session.pid}"
     return f"thread:{session.agent}:{session.id}" if route == SERVER else ""

@@ -78,7 +78,7 @@ def to_lock_state(home: CommHome, inspection: lock_inspection.LockSnapshot) -> L
     )
 
 
-def count_mail(home: CommHome, handle: str, *, locked: bool = True) -> Mail:
+def count_unread_mail(home: CommHome, handle: str, *, locked: bool = True) -> Mail:
     """Count the unread mail of an address (handle). A failure is reported in `Mail.trust`, never as a count of 0.
 
     Locking creates the lock file if it is missing. Without it, a line that a writer later rolls back may be counted.
@@ -105,9 +105,10 @@ def read_fleet(home: CommHome, environ: Mapping[str, str], settings: Config) -> 
         read_agent_states(home, environ, settings, snapshot),
         unopened_mail.read(home, paths.tui_state_folder(environ)),
     )
-    handles = filter(names.is_file_safe, scanned.agents)
+    handles = filter(names.is_file_safe_handle, scanned.agents)
     counts = {
-        name: unopened_mail.add_unopened_count(count_mail(home, name), unopened.get(name, ())) for name in handles
+        name: unopened_mail.add_unopened_count(count_unread_mail(home, name), unopened.get(name, ()))
+        for name in handles
     }
     if (operator := scanned.operator) in counts:
         counts[operator] = open_questions.add_open_questions(
@@ -131,11 +132,11 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
             mail={scanned.operator: open_questions.add_open_questions(home, scanned.operator, Mail(), (), ())}
         )
     daemon_rows, machine = (
-        fetch_rows(home, environ, scanned.host),
+        fetch_rows_from_daemon(home, environ, scanned.host),
         SessionScanner(home, environ, settings.get_str("agent_folders")),
     )
     try:
-        sessions, linked = machine.scan_sessions(), handle_links.read_links(home, environ, scanned.agents)
+        sessions, linked = machine.scan_sessions(), handle_links.read_handle_links(home, environ, scanned.agents)
     finally:
         machine.close()
     try:
@@ -150,14 +151,16 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
     }
     faults = tuple(ServiceFailure(service, message, home.clock.now()) for service, message in errors.items() if message)
     scanned = scanned._replace(rows={row.id: row for row in daemon_rows or ()}, links=linked, faults=faults)
-    scanned = scanned._replace(sessions=session_matching.match_sessions(scanned, sessions, linked, home.clock.now()))
+    scanned = scanned._replace(
+        sessions=session_matching.match_sessions_to_agents(scanned, sessions, linked, home.clock.now())
+    )
     lines = {prompts.queue_key(scanned, agent): agent.handle for agent in rules.list_agents(scanned)} if queues else {}
     return scanned._replace(
         queues={key: queue.to_prompt_queue(line=lines.get(key, "")) for key, queue in queues.items()}
     )
 
 
-def fetch_rows(home: CommHome, environ: Mapping[str, str], host: str) -> tuple[RowSnapshot, ...] | None:
+def fetch_rows_from_daemon(home: CommHome, environ: Mapping[str, str], host: str) -> tuple[RowSnapshot, ...] | None:
     """Ask the local daemon for its agent terminals (rows).
 
     Returns () if no daemon runs, and None if it gives no usable answer.
@@ -179,13 +182,15 @@ def fetch_rows(home: CommHome, environ: Mapping[str, str], host: str) -> tuple[R
 
 def _has_local_rows(environ: Mapping[str, str], scanned: Fleet) -> bool:
     """Return whether any registered agent runs in a terminal (row) whose socket exists on this machine."""
-    row_ids = (agent.workspace_id for agent in scanned.agents.values() if names.is_file_safe(agent.workspace_id))
+    row_ids = (agent.workspace_id for agent in scanned.agents.values() if names.is_file_safe_handle(agent.workspace_id))
     return any(os.path.exists(paths.capsule_socket_path(paths.row_folder(environ, row))) for row in row_ids)
 
 
 def _parse_row(payload: Any) -> RowSnapshot:
     row = RowSnapshot(*payload[: len(RowSnapshot._fields)])
-    return row._replace(report=report.report_from_json(row.report), screen=report.report_from_json(row.screen))
+    return row._replace(
+        report=report.status_report_from_json(row.report), screen=report.status_report_from_json(row.screen)
+    )
 
 
 def _parse_legacy_row(payload: Any) -> RowSnapshot:

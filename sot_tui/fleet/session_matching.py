@@ -23,7 +23,7 @@ _SKEW_SECS = 10.0
 """The largest expected delay between an agent's session file and its terminal reporting the same change."""
 
 
-def match_sessions(
+def match_sessions_to_agents(
     fleet: Fleet, sessions: Iterable[Session], links: Mapping[str, HandleLink], now: float
 ) -> dict[str, Session]:
     """Return the sessions keyed by the list entry that each belongs to."""
@@ -55,7 +55,7 @@ def match_sessions(
         conversations = {item.workspace_id: links[item.handle].session for item in local_agents if item.handle in links}
         for row, session in _match_container_sessions(fleet, matched, unmatched, conversations, now):
             unmatched.remove(session)
-            if not rules.describe_row_end(row):  # a killed container leaves its session file behind
+            if not rules.describe_how_row_ended(row):  # a killed container leaves its session file behind
                 matched[rules.row_key(row.id)] = session._replace(row=row.id)
     available = [
         item for item in rowless if item.handle not in matched and item.root and rules.is_live(fleet, item, now)
@@ -100,7 +100,7 @@ def _could_run_in_row(fleet: Fleet, row: RowSnapshot, session: Session, conversa
     folder.
     """
     report = session.report
-    if rules.describe_row_end(row):
+    if rules.describe_how_row_ended(row):
         return session.id == conversation and report.since <= row.since + _SKEW_SECS
     if session.id == conversation:
         return True

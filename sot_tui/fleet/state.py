@@ -1,6 +1,7 @@
 """Derives the agent list: its entries, their status and order, which of them need the user, and the counts.
 
-The list, header, window title, notifications and all `--json` output use this module; `evidence.derive_verdict` decides
+The list, header, window title, notifications and all `--json` output use this module; `evidence.derive_agent_state`
+decides
 the state itself. Liveness depends only on `last_seen`: a registered agent that is not live is `stale`, unless its
 session or terminal (row) provides evidence. No state defaults to idle. No I/O: the current time is an argument.
 """
@@ -17,8 +18,8 @@ from sot_tui.agents.report import ASKED, BLOCKED, ERROR, FILE, NO_REPORT, REPORT
 from sot_tui.agents.sessions.usage import NO_USAGE
 from sot_tui.base.clock import format_age, is_live_timestamp, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.evidence import NO_LINK, NO_SESSION, NONE, REGISTRY, StateEvidence, StateVerdict, derive_verdict
-from sot_tui.fleet.usage import UsagePlan, format_limit_summary
+from sot_tui.fleet.evidence import NO_LINK, NO_SESSION, NONE, REGISTRY, StateEvidence, StateVerdict, derive_agent_state
+from sot_tui.fleet.usage import UsagePlan, format_usage_limit_summary
 from sot_tui.fleet.values import MAIL, Agent, Fleet, LockPhase, Request, RowSnapshot, Snooze, State
 
 if TYPE_CHECKING:
@@ -209,7 +210,7 @@ def answerable_requests(fleet: Fleet, agent: Agent, now: float) -> list[Request]
     """Return the agent's requests that the number keys can answer, in the order they are answered."""
     return (
         mailed_questions(fleet, agent)
-        if get_verdict(fleet, agent, now).source == MAIL
+        if get_state_with_source(fleet, agent, now).source == MAIL
         else pending_requests(fleet, agent)
     )
 
@@ -264,7 +265,7 @@ def program_kind(row: RowSnapshot | None) -> str:
     return "shell" if program == "shell" else "agent" if program in {"", *catalog.BUILT_IN} else "command"
 
 
-def describe_row_end(row: RowSnapshot | None) -> str:
+def describe_how_row_ended(row: RowSnapshot | None) -> str:
     """Describe how the program in a terminal (row) ended. Returns "" if it is not known to have ended."""
     if row is None or row.phase not in _ENDED_PHASES:
         return ""
@@ -295,7 +296,7 @@ def is_done_on_other_machine(fleet: Fleet, handle: str) -> bool:
     return agent is not None and agent.done and not is_local(fleet, agent)
 
 
-def collect_evidence(fleet: Fleet, agent: Agent) -> StateEvidence:
+def collect_state_evidence(fleet: Fleet, agent: Agent) -> StateEvidence:
     """Collect the evidence about an agent's state from its registry entry, terminal, session and pending requests."""
     row, session = find_row(fleet, agent), find_session(fleet, agent)
     link = fleet.links.get(agent.handle, NO_LINK) if is_local(fleet, agent) else NO_LINK
@@ -312,64 +313,64 @@ def collect_evidence(fleet: Fleet, agent: Agent) -> StateEvidence:
             session_report.since if session_report.is_blocked else request.since,
             request.kind,
         )
-        hidden = request.asker or (session and catalog.get_definition(session.agent).hook_hides_dialog)
+        hidden = request.asker or (session and catalog.get_agent_definition(session.agent).hook_hides_dialog)
         report = NO_REPORT if hidden and not report.is_blocked else report
     if row is None:
         return StateEvidence(
             agent, link, session_report, NO_REPORT, NO_REPORT, "", None, 0.0, False, usage, 0.0, session or NO_SESSION
         )
-    if session and session.unseen and _reports_done(row, session):
+    if session and session.unseen and _reports_finished_turns(row, session):
         session = session._replace(unseen=False)  # the terminal knows whether it was viewed
-    run = (describe_row_end(row), row.running, row.since)
+    run = (describe_how_row_ended(row), row.running, row.since)
     return StateEvidence(
         agent, link, session_report, report, row.screen, *run, True, usage, row.interrupted, session or NO_SESSION
     )
 
 
-def _reports_done(row: RowSnapshot, session: Session) -> bool:
+def _reports_finished_turns(row: RowSnapshot, session: Session) -> bool:
     """Return whether the agent in a terminal reports when it finishes a turn.
 
     Agents whose state is otherwise read from the screen only do so in newer versions.
     """
-    table = catalog.get_definition(session.agent)
+    table = catalog.get_agent_definition(session.agent)
     return table.reports_done and (row.report.source == REPORT or not table.screen)
 
 
-def get_verdict(fleet: Fleet, agent: Agent, now: float) -> StateVerdict:
+def get_state_with_source(fleet: Fleet, agent: Agent, now: float) -> StateVerdict:
     """Derive an agent's state from the evidence and its mailed questions, regardless of liveness."""
-    derived = _verdict_from_evidence(fleet, agent, now)
+    derived = _derive_state_from_evidence(fleet, agent, now)
     if fleet.get_mail(fleet.operator).questions and agent.handle != fleet.operator:
         in_dialog = derived.state is State.BLOCKED and derived.fact != "question"
         if (
             (questions := mailed_questions(fleet, agent))
             and not in_dialog
-            and not describe_row_end(find_row(fleet, agent))
+            and not describe_how_row_ended(find_row(fleet, agent))
         ):
             return StateVerdict(State.BLOCKED, questions[0].title, MAIL, questions[0].since or None)
     return derived
 
 
-def _verdict_from_evidence(fleet: Fleet, agent: Agent, now: float) -> StateVerdict:
+def _derive_state_from_evidence(fleet: Fleet, agent: Agent, now: float) -> StateVerdict:
     has_more = agent.handle in fleet.links or (fleet.sessions and find_session(fleet, agent))
     if not has_more and (not fleet.rows or find_row(fleet, agent) is None):
-        return _verdict_from_registry(agent)
+        return _derive_state_from_entry(agent)
     if is_standalone_session(agent) and (session := find_session(fleet, agent)) is not None and session.elsewhere:
         report = session.report
         if not (report.is_blocked or report.state == ERROR) or now - report.since >= UNPROVED_NEED_SECS:
             summary = f"last {report.state or 'seen'}, in a container or on another machine"
             return StateVerdict(State.ELSEWHERE, summary, FILE, report.since or None)
-    return derive_verdict(collect_evidence(fleet, agent), now)
+    return derive_agent_state(collect_state_evidence(fleet, agent), now)
 
 
 @lru_cache(_VERDICT_CACHE_SIZE)
-def _verdict_from_registry(agent: Agent) -> StateVerdict:
+def _derive_state_from_entry(agent: Agent) -> StateVerdict:
     """Derive a state from the registry entry alone. Cached, because each repaint asks several times per agent."""
-    return derive_verdict(StateEvidence(agent), 0.0)
+    return derive_agent_state(StateEvidence(agent), 0.0)
 
 
 def get_state(fleet: Fleet, agent: Agent, now: float) -> State:
     """Return the state by which an agent is displayed, counted and sorted, including STALE and YOU."""
-    return _state_from_verdict(fleet, agent, get_verdict(fleet, agent, now), now)
+    return _state_from_verdict(fleet, agent, get_state_with_source(fleet, agent, now), now)
 
 
 def _state_from_verdict(fleet: Fleet, agent: Agent, derived: StateVerdict, now: float) -> State:
@@ -385,20 +386,20 @@ def _state_from_verdict(fleet: Fleet, agent: Agent, derived: StateVerdict, now: 
 
 def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
     """Return the state, summary and age that the list displays for an agent."""
-    derived = get_verdict(fleet, agent, now)
+    derived = get_state_with_source(fleet, agent, now)
     state, summary = _state_from_verdict(fleet, agent, derived, now), derived.summary
     if state is State.YOU:
-        return _operator_status(fleet, agent)
+        return _user_entry_status(fleet, agent)
     if agent.malformed:
         return DisplayStatus(
             State.SILENT, State.SILENT.value, "its registry entry is not a JSON object", None, doubtful=True
         )
     if state is State.STALE:
-        return _stale_status(fleet, agent, now)
+        return _stale_agent_status(fleet, agent, now)
     if state is State.LIMITED:
         others = len(agents_sharing_limit(fleet, agent, now)) if _is_first_to_hit_limit(fleet, agent, now) else 0
-        summary = format_limit_summary(derived.until, summary, now) + f", with {others} more" * bool(others)
-    if is_working_uncertain(fleet, derived, now):
+        summary = format_usage_limit_summary(derived.until, summary, now) + f", with {others} more" * bool(others)
+    if is_working_state_uncertain(fleet, derived, now):
         return DisplayStatus(state, "working?", summary, derived.since, doubtful=True)
     if state is State.DONE and not is_local(fleet, agent):
         return DisplayStatus(
@@ -415,7 +416,7 @@ def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
     return DisplayStatus(state, state.value, summary, derived.since, dim)
 
 
-def is_working_uncertain(fleet: Fleet, derived: StateVerdict, now: float) -> bool:
+def is_working_state_uncertain(fleet: Fleet, derived: StateVerdict, now: float) -> bool:
     """Return whether a `working` state is uncertain, because its source is ambiguous or the registry entry is old."""
     old = derived.source == REGISTRY and (derived.since is None or now - derived.since >= fleet.doubt_secs)
     return derived.state is State.WORKING and (old or derived.unsure)
@@ -426,10 +427,10 @@ def has_unseen_result(fleet: Fleet, agent: Agent, now: float) -> bool:
 
     That is the `done` flag in its registry entry or, if that sets no state, a finished turn.
     """
-    return agent.done or (agent.state is None and get_verdict(fleet, agent, now).state is State.DONE)
+    return agent.done or (agent.state is None and get_state_with_source(fleet, agent, now).state is State.DONE)
 
 
-def _operator_status(fleet: Fleet, agent: Agent) -> DisplayStatus:
+def _user_entry_status(fleet: Fleet, agent: Agent) -> DisplayStatus:
     mail = fleet.get_mail(agent.handle)
     if mail.unseen_count:
         summary = f"{mail.unseen_count} message{'s' if mail.unseen_count > 1 else ''} for you"
@@ -437,7 +438,7 @@ def _operator_status(fleet: Fleet, agent: Agent) -> DisplayStatus:
     return DisplayStatus(State.YOU, State.YOU.value, "no new mail", None, doubtful=True)
 
 
-def _stale_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
+def _stale_agent_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
     last_seen = parse_timestamp(agent.last_seen)
     parts = [f"last seen {format_age(now - last_seen)} ago" if last_seen is not None else "never seen"]
     unread = fleet.get_mail(agent.handle).unread
@@ -448,10 +449,10 @@ def _stale_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
     return DisplayStatus(State.STALE, State.STALE.value, " · ".join(parts), last_seen, doubtful=True)
 
 
-def get_need(fleet: Fleet, agent: Agent, now: float) -> Need | None:
+def get_attention_need(fleet: Fleet, agent: Agent, now: float) -> Need | None:
     """Return why an agent needs the user, or None if it does not or the user has snoozed it."""
     agent_need = get_need_ignoring_snooze(fleet, agent, now)
-    if agent_need and agent_need.why is NeedReason.LIMITED and get_verdict(fleet, agent, now).has_reset(now):
+    if agent_need and agent_need.why is NeedReason.LIMITED and get_state_with_source(fleet, agent, now).has_reset(now):
         return agent_need  # snoozing a limit only lasts until it resets
     return None if agent_need is None or is_snoozed(fleet, agent) else agent_need
 
@@ -459,7 +460,7 @@ def get_need(fleet: Fleet, agent: Agent, now: float) -> Need | None:
 def make_snooze(fleet: Fleet, agent: Agent) -> Snooze:
     """Capture the agent's current state and mail. A snooze lasts while these stay the same."""
     mail = fleet.get_mail(agent.handle)
-    derived = get_verdict(fleet, agent, float("inf"))  # a snooze outlasts background work
+    derived = get_state_with_source(fleet, agent, float("inf"))  # a snooze outlasts background work
     if derived.source not in {REGISTRY, NONE} and not derived.fact:
         newest = mailed_questions(fleet, agent)[-1].id if derived.source == MAIL else ""
         return Snooze(derived.state.value, newest or f"{derived.since}", mail.unseen_count, mail.oldest_unseen_at)
@@ -478,7 +479,7 @@ def get_need_ignoring_snooze(fleet: Fleet, agent: Agent, now: float) -> Need | N
         return (
             Need(agent.handle, NeedReason.MAIL, parse_timestamp(mail.oldest_unseen_at)) if mail.unseen_count else None
         )
-    derived = get_verdict(fleet, agent, now)
+    derived = get_state_with_source(fleet, agent, now)
     if derived.state in {State.BLOCKED, State.ERROR, State.INTERRUPTED} or (
         derived.state is State.LIMITED and _is_first_to_hit_limit(fleet, agent, now)
     ):
@@ -501,7 +502,7 @@ def get_need_ignoring_snooze(fleet: Fleet, agent: Agent, now: float) -> Need | N
 _last_limited: list[tuple[Fleet, int, dict[UsagePlan, list[tuple[Agent, StateVerdict]]]]] = []
 
 
-def limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[UsagePlan, list[tuple[Agent, StateVerdict]]]:
+def group_limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[UsagePlan, list[tuple[Agent, StateVerdict]]]:
     """Group the agents that are stopped by a usage limit by their subscription plan.
 
     Only the first of each group is shown as needing the user. The last result is cached, because this is called once
@@ -514,12 +515,15 @@ def limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[UsagePlan, list[
     stopped = [
         (agent, derived)
         for agent in list_agents(fleet)
-        if (derived := get_verdict(fleet, agent, now)).state is State.LIMITED
+        if (derived := get_state_with_source(fleet, agent, now)).state is State.LIMITED
     ]
     for agent, derived in sorted(
         stopped, key=lambda pair: (pair[1].has_reset(now), pair[1].since or 0.0, pair[0].handle)
     ):
-        session, table = find_session(fleet, agent), catalog.find_by_app_name(collect_evidence(fleet, agent).report.app)
+        session, table = (
+            find_session(fleet, agent),
+            catalog.find_agent_by_app_name(collect_state_evidence(fleet, agent).report.app),
+        )
         unknown = UsagePlan((table or catalog.DEFAULT).key, "", "" if is_local(fleet, agent) else agent.host or "?")
         if _state_from_verdict(fleet, agent, derived, now) is State.LIMITED:
             plans.setdefault(UsagePlan(session.agent, session.account) if session else unknown, []).append(
@@ -531,46 +535,50 @@ def limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[UsagePlan, list[
 
 def local_limited_agents(fleet: Fleet, now: float) -> list[tuple[Agent, StateVerdict]]:
     """Return the local agents that are stopped by a usage limit, across all plans."""
-    return [pair for plan, stopped in limited_agents_by_plan(fleet, now).items() if not plan.host for pair in stopped]
+    return [
+        pair for plan, stopped in group_limited_agents_by_plan(fleet, now).items() if not plan.host for pair in stopped
+    ]
 
 
 def local_interrupted_agents(fleet: Fleet, now: float) -> list[tuple[Agent, StateVerdict]]:
     """Return the local agents whose turn was interrupted, whether or not they have been restarted."""
     agents = (find_agent(fleet, row_key(row.id)) for row in fleet.rows.values() if row.interrupted)
-    verdicts = ((agent, get_verdict(fleet, agent, now)) for agent in agents if agent)
+    verdicts = ((agent, get_state_with_source(fleet, agent, now)) for agent in agents if agent)
     return [(agent, derived) for agent, derived in verdicts if derived.state in {State.INTERRUPTED, State.ENDED}]
 
 
 def agents_sharing_limit(fleet: Fleet, agent: Agent, now: float) -> list[Agent]:
     """Return the other agents that are stopped by the same usage limit."""
-    groups = ({other.handle: other for other, _ in stopped} for stopped in limited_agents_by_plan(fleet, now).values())
+    groups = (
+        {other.handle: other for other, _ in stopped} for stopped in group_limited_agents_by_plan(fleet, now).values()
+    )
     return [
         other for group in groups if agent.handle in group for other in group.values() if other.handle != agent.handle
     ]
 
 
 def _is_first_to_hit_limit(fleet: Fleet, agent: Agent, now: float) -> bool:
-    return any(stopped[0][0].handle == agent.handle for stopped in limited_agents_by_plan(fleet, now).values())
+    return any(stopped[0][0].handle == agent.handle for stopped in group_limited_agents_by_plan(fleet, now).values())
 
 
-def collect_needs(fleet: Fleet, now: float) -> tuple[Need, ...]:
+def collect_attention_needs(fleet: Fleet, now: float) -> tuple[Need, ...]:
     """Return everything that needs the user's attention: a stuck registry lock first, then the rest, oldest first."""
-    needs = [agent_need for agent in list_agents(fleet) if (agent_need := get_need(fleet, agent, now))]
-    needs.sort(key=_oldest_first)
+    needs = [agent_need for agent in list_agents(fleet) if (agent_need := get_attention_need(fleet, agent, now))]
+    needs.sort(key=_oldest_first_sort_key)
     if fleet.lock.is_stuck:
         why = NeedReason.UNREADABLE if fleet.lock.phase is LockPhase.UNREADABLE else NeedReason.WEDGED
         needs.insert(0, Need("", why, now - fleet.lock.held_seconds(now)))
     return tuple(needs)
 
 
-def _oldest_first(agent_need: Need) -> tuple[float, str]:
+def _oldest_first_sort_key(agent_need: Need) -> tuple[float, str]:
     # A need of unknown age may be the oldest, so it sorts first.
     return (agent_need.since if agent_need.since is not None else 0.0, agent_need.handle)
 
 
 def sorted_agent_keys(fleet: Fleet, now: float) -> tuple[str, ...]:
     """Return the agents' keys in list order: those that need the user (oldest first), then by state and name."""
-    needed = [agent_need.handle for agent_need in collect_needs(fleet, now) if agent_need.handle]
+    needed = [agent_need.handle for agent_need in collect_attention_needs(fleet, now) if agent_need.handle]
     needed_keys = set(needed)
     rest = [agent for agent in list_agents(fleet) if agent.handle not in needed_keys]
     rest.sort(
@@ -584,14 +592,14 @@ def sorted_agent_keys(fleet: Fleet, now: float) -> tuple[str, ...]:
     return (*needed, *(agent.handle for agent in rest))
 
 
-def count_fleet(fleet: Fleet, now: float) -> FleetCounts:
+def compute_fleet_counts(fleet: Fleet, now: float) -> FleetCounts:
     """Count the items that need the user, the agents in each state and the user's unopened mail."""
     by_state = dict.fromkeys(State, 0)
     doubted = 0
     for agent in list_agents(fleet):
-        derived = get_verdict(fleet, agent, now)
+        derived = get_state_with_source(fleet, agent, now)
         state = _state_from_verdict(fleet, agent, derived, now)
         by_state[state] += 1
-        doubted += state is State.WORKING and is_working_uncertain(fleet, derived, now)
+        doubted += state is State.WORKING and is_working_state_uncertain(fleet, derived, now)
     mail = fleet.get_mail(fleet.operator).unseen_count
-    return FleetCounts(len(collect_needs(fleet, now)), MappingProxyType(by_state), mail, doubted)
+    return FleetCounts(len(collect_attention_needs(fleet, now)), MappingProxyType(by_state), mail, doubted)

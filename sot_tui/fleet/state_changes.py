@@ -44,12 +44,14 @@ class UsageLimitNotice(NamedTuple):
     message: str
 
 
-def find_new_limits(fleet: Fleet, now: float, reported_keys: Collection[str]) -> Iterator[UsageLimitNotice]:
+def find_unreported_usage_limits(
+    fleet: Fleet, now: float, reported_keys: Collection[str]
+) -> Iterator[UsageLimitNotice]:
     """Yield the usage limits that agents have hit and that have not been reported yet.
 
     An agent that stops before a reported limit resets is part of that limit.
     """
-    for plan, stopped in rules.limited_agents_by_plan(fleet, now).items():
+    for plan, stopped in rules.group_limited_agents_by_plan(fleet, now).items():
         agent, verdict = stopped[0]
         since, prefix = verdict.since or 0.0, f"limit:{plan.agent}:{plan.account!a}"
         ends = (
@@ -59,7 +61,7 @@ def find_new_limits(fleet: Fleet, now: float, reported_keys: Collection[str]) ->
         if is_due and all(float(end) < since for end in ends):
             end = max(verdict.until or since + _LIMIT_SECS, since + 60)
             names = labels.display_name(fleet, agent) + (f" and {len(stopped) - 1} more" if stopped[1:] else "")
-            message = f"{names}: {usage.format_limit_summary(verdict.until, verdict.summary, now)}"
+            message = f"{names}: {usage.format_usage_limit_summary(verdict.until, verdict.summary, now)}"
             yield UsageLimitNotice(
                 f"{prefix}:{end:.0f}", agent, f"{sanitize(plan.name, 64)} limit reached", sanitize(message, 300)
             )
@@ -117,7 +119,7 @@ class StateChangeTracker:
             previous, seen_states, verdict = (
                 last.get(known_key),
                 dates.get(known_key, {}),
-                rules.get_verdict(fleet, agent, now),
+                rules.get_state_with_source(fleet, agent, now),
             )
             if _is_summary_pending(verdict, session) and now - (verdict.since or 0.0) < SETTLE_SECS:
                 verdict = previous or verdict._replace(state=State.SILENT)
@@ -131,16 +133,16 @@ class StateChangeTracker:
                 and (agent.handle in self._ended_handles or agent.handle in self._fleet.sessions)
             )
             is_reported = verdict.state is State.ENDED and has_left
-            if not is_old and not is_repeat and not is_reported and self._is_change(previous, verdict):
+            if not is_old and not is_repeat and not is_reported and self._is_new_state_change(previous, verdict):
                 changes.append(StateChange(agent, verdict.state, previous.state if previous else None))
             self._last |= dict.fromkeys(keys, verdict)
             self._signatures |= dict.fromkeys(keys, seen_states | {verdict.state: signature})
         changes += self._detect_ended_sessions(fleet, last)
         self._fleet, self._ended_handles = fleet, (self._ended_handles & fleet.agents.keys()) - fleet.sessions.keys()
         self._unread_rows -= {row.id for row in fleet.rows.values() if row.screen.source}
-        for limit in list(find_new_limits(fleet, now, self._limits)):
+        for limit in list(find_unreported_usage_limits(fleet, now, self._limits)):
             self._limits.add(limit.key)
-            if (rules.get_verdict(fleet, limit.first_agent, now).since or 0.0) >= self._started_at:
+            if (rules.get_state_with_source(fleet, limit.first_agent, now).since or 0.0) >= self._started_at:
                 changes.append(StateChange(limit.first_agent, State.LIMITED, None))
         return changes
 
@@ -158,7 +160,7 @@ class StateChangeTracker:
                 self._ended_handles.add(agent.handle)
                 yield StateChange(agent, State.ENDED, last[agent.handle].state, self._fleet)
 
-    def _is_change(self, previous: StateVerdict | None, verdict: StateVerdict) -> bool:
+    def _is_new_state_change(self, previous: StateVerdict | None, verdict: StateVerdict) -> bool:
         began = int(self._started_at) if verdict.source == REGISTRY else self._started_at
         if verdict.state is State.LIMITED or (verdict.since or 0.0) < began:
             return False

@@ -63,7 +63,7 @@ def write(home: CommHome, own_state: str, by_handle: Mapping[str, Sequence[Unope
     file.save({home_path: rows for home_path, rows in by_home.items() if rows})
 
 
-def record_batch(home: CommHome, own_state: str, handle: str, batch: UnreadBatch) -> None:
+def record_messages_as_unopened(home: CommHome, own_state: str, handle: str, batch: UnreadBatch) -> None:
     """Record the messages that `poll` has just listed for the user as unopened. Raises UnreadableError."""
     unopened = read(home, own_state)
     fresh = {

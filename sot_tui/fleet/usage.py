@@ -50,7 +50,7 @@ def format_local_time(timestamp: float, now: float) -> str:
     return time.strftime("%H:%M" if near else "%a %H:%M" if distance < _WEEKDAY_SECS else "%b %d %H:%M", local)
 
 
-def format_limit_summary(until: float, text: str, now: float) -> str:
+def format_usage_limit_summary(until: float, text: str, now: float) -> str:
     """Return the summary for an agent stopped by a usage limit. Uses the agent's text if the reset time is unknown."""
     if not until:
         return f"limited: {text}"
@@ -61,7 +61,7 @@ def format_limit_summary(until: float, text: str, now: float) -> str:
     )
 
 
-def most_used_windows(fleet: Fleet, now: float) -> dict[UsagePlan, RateLimitWindow]:
+def most_used_rate_limit_windows(fleet: Fleet, now: float) -> dict[UsagePlan, RateLimitWindow]:
     """Return each plan's most used rate-limit window, sorted by ascending usage.
 
     The maximum is taken because idle sessions keep reporting old, lower figures.
@@ -77,9 +77,9 @@ def most_used_windows(fleet: Fleet, now: float) -> dict[UsagePlan, RateLimitWind
     return dict(sorted(by_plan.items(), key=lambda pair: pair[1].used))
 
 
-def format_usage_headlines(fleet: Fleet, now: float) -> tuple[list[str], bool]:
+def format_top_bar_usage(fleet: Fleet, now: float) -> tuple[list[str], bool]:
     """Return alternative usage texts for the top bar, longest first, and whether usage is high."""
-    plans = most_used_windows(fleet, now)
+    plans = most_used_rate_limit_windows(fleet, now)
     if not plans:
         return [], False
     plan, window = plans.popitem()
@@ -89,13 +89,13 @@ def format_usage_headlines(fleet: Fleet, now: float) -> tuple[list[str], bool]:
     return [text + _format_reset_time(window, now) * high, text, f"plan {int(window.used)}%{age}"], high
 
 
-def format_high_context(session: Session | None, *, short: bool) -> str:
+def format_context_usage_if_high(session: Session | None, *, short: bool) -> str:
     """Format a session's context usage if it is high, otherwise return ""."""
     used = session.usage.context if session else None
     return f" {'' if short else 'context '}{int(used)}%" if used and used > HIGH_PERCENT else ""
 
 
-def format_window_usage(window: RateLimitWindow, now: float) -> str:
+def format_rate_limit_usage(window: RateLimitWindow, now: float) -> str:
     """Format a rate-limit window's usage, the figure's age and the reset time."""
     if not window.is_current(now):
         return "not known since its reset"
@@ -109,7 +109,7 @@ def describe_usage(usage: SessionUsage, now: float) -> Iterator[tuple[str, str]]
         yield from (("model", usage.model or "not known"), ("context", used or "not known"))
         for window in usage.windows:
             label = {0: "plan", WEEK: "week"}.get(window.minutes, f"{window.minutes / 60:.3g} hours")
-            yield label, format_window_usage(window, now)
+            yield label, format_rate_limit_usage(window, now)
         if not usage.windows:
             yield "plan", "usage limits not reported"
 

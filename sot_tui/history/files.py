@@ -19,7 +19,7 @@ from sot_tui.agents.sessions.session import CachedFileReader, parse_json_object
 from sot_tui.agents.transcripts import claude_records, codex_records
 from sot_tui.agents.transcripts.events import SUBAGENT
 from sot_tui.base import config
-from sot_tui.base.disk import read_head
+from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -102,22 +102,24 @@ class TranscriptArchive:
                 for name, depth in transcript_format.trees:
                     if (real := os.path.realpath(f"{folder}/{name}")) not in seen:
                         seen.add(real)
-                        self._collect_files(
+                        self._collect_transcript_files(
                             files, TranscriptSource(transcript_format, folder), f"{folder}/{name}", depth
                         )
         return sorted(files, key=attrgetter("modified_at"), reverse=True)
 
-    def _collect_files(self, files: list[TranscriptFile], source: TranscriptSource, folder: str, depth: int) -> None:
+    def _collect_transcript_files(
+        self, files: list[TranscriptFile], source: TranscriptSource, folder: str, depth: int
+    ) -> None:
         try:
             names = os.listdir(folder)
             folder_fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)  # avoids resolving the full path for each file
         except OSError as error:
-            self._record_skipped(folder, error)
+            self._record_skipped_file(folder, error)
             return
         for name in names:
             try:
                 if depth:
-                    self._collect_files(files, source, f"{folder}/{name}", depth - 1)
+                    self._collect_transcript_files(files, source, f"{folder}/{name}", depth - 1)
                 elif name.endswith(".jsonl") and stat.S_ISREG((info := os.stat(name, dir_fd=folder_fd)).st_mode):
                     version = hash((info.st_ino, info.st_size, info.st_ctime_ns))
                     files.append(
@@ -128,10 +130,10 @@ class TranscriptArchive:
                 elif name.endswith(".jsonl.zst"):
                     self.skipped[f"{folder}/{name}"] = "it is compressed"
             except OSError as error:
-                self._record_skipped(f"{folder}/{name}", error)
+                self._record_skipped_file(f"{folder}/{name}", error)
         os.close(folder_fd)
 
-    def _record_skipped(self, path: str, error: OSError) -> None:
+    def _record_skipped_file(self, path: str, error: OSError) -> None:
         if not isinstance(error, FileNotFoundError | NotADirectoryError):
             self.skipped[path] = error.strerror or "it cannot be read"
 
@@ -140,7 +142,7 @@ class TranscriptArchive:
         if not needle or file.size > _SMALL_FILE_BYTES:
             return True
         try:
-            data = read_head(self.home.disk, file.path, file.size)
+            data = read_first_bytes(self.home.disk, file.path, file.size)
         except OSError:
             return True
         transcript_format, lines = file.source.format, io.BytesIO(data)
@@ -175,7 +177,7 @@ class TranscriptArchive:
                 yield from compress(enumerate(lines, number), wanted)
                 number += len(lines)
         except OSError as error:
-            self._record_skipped(file.path, error)
+            self._record_skipped_file(file.path, error)
 
     def _read_line_batches(self, file: TranscriptFile) -> Iterator[list[bytes]]:
         """Yield a file's lines in batches. A line that is too long is replaced by an empty one."""
@@ -199,7 +201,7 @@ class TranscriptArchive:
         finally:
             os.close(descriptor)
 
-    def describe_skipped(self) -> str:
+    def describe_skipped_files(self) -> str:
         """Return a message about the files that could not be read in full, or "" if there were none."""
         for path, reason in self.skipped.items():
             more = f" (and {len(self.skipped) - 1:,} more)" if len(self.skipped) > 1 else ""

@@ -10,7 +10,7 @@ import time
 from functools import cache, partial
 from itertools import groupby
 
-from sot_tui.agents.conversations import is_valid_id
+from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.agents.sessions.session import parse_timestamp
 from sot_tui.agents.transcripts import events
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -59,15 +59,15 @@ def list_finished_turns(archive: TranscriptArchive, *, only_today: bool = False)
     day = time.localtime(archive.home.clock.now())
     today, monday = (time.mktime((*day[:2], day[2] - days_back, 0, 0, 0, 0, 0, -1)) for days_back in (0, day.tm_wday))
     since = today if only_today else monday
-    files = (file for file in archive.list_files() if file.modified_at >= since and is_valid_id(file.id))
+    files = (file for file in archive.list_files() if file.modified_at >= since and is_valid_conversation_id(file.id))
     # Deduplicate by key, because not every forked conversation marks the turns that it copied.
-    turns = {key: turn for file in files for key, turn in _read_turns(archive, file) if turn.ended >= since}
+    turns = {key: turn for file in files for key, turn in _read_finished_turns(archive, file) if turn.ended >= since}
     get_branch = cache(partial(merge_status.BranchHistory, since=since))
     keyed_turns = []
     for turn in sorted(turns.values(), key=lambda turn: -turn.ended):
         if not archive.stopped:
             branch = get_branch(turn.hit.folder, turn.branch)
-            changed, state = branch.classify_turn(turn.files, turn.hit.at, turn.ended)
+            changed, state = branch.turn_files_and_merge_status(turn.files, turn.hit.at, turn.ended)
             keyed_turns.append(((turn.ended < today, branch.project), turn._replace(files=changed, state=state)))
     return [
         TurnGroup(THIS_WEEK if earlier else TODAY, project, [turn for _, turn in members])
@@ -75,7 +75,7 @@ def list_finished_turns(archive: TranscriptArchive, *, only_today: bool = False)
     ]
 
 
-def _read_turns(archive: TranscriptArchive, file: TranscriptFile) -> Iterator[tuple[object, FinishedTurn]]:
+def _read_finished_turns(archive: TranscriptArchive, file: TranscriptFile) -> Iterator[tuple[object, FinishedTurn]]:
     folder = branch = ""
     turn_events: list[TranscriptEvent] = []
     for event in parse_events(file, archive.read_lines(file, with_work=True)):
@@ -90,12 +90,12 @@ def _read_turns(archive: TranscriptArchive, file: TranscriptFile) -> Iterator[tu
         elif event.kind != events.NAME:
             turn_events.append(event._replace(text=search.clip_around_match(event.text, (), _MAX_TEXT_CHARS, 0)))
         if event.kind == events.ENDED:
-            if turn := _build_turn(file, folder, branch, turn_events):
+            if turn := _build_finished_turn(file, folder, branch, turn_events):
                 yield (event.timestamp, turn.hit.text, turn.answer), turn
             turn_events = []
 
 
-def _build_turn(
+def _build_finished_turn(
     file: TranscriptFile, folder: str, branch: str, turn_events: list[TranscriptEvent]
 ) -> FinishedTurn | None:
     prompts = [event for event in turn_events if event.kind in {events.USER, events.MAIL}]

@@ -87,7 +87,7 @@ class SearchIndexReader:
             self._db.close()
 
 
-def update_in_background(archive: TranscriptArchive, unindexed_bytes: int) -> None:
+def update_index_in_background(archive: TranscriptArchive, unindexed_bytes: int) -> None:
     """Update the search index in a background process, if a search had to read enough unindexed data."""
     if unindexed_bytes > UPDATE_THRESHOLD_BYTES:
         import subprocess  # noqa: PLC0415  (most users never need an index)

@@ -93,7 +93,9 @@ class BranchHistory:
         self._unmerged = set(_run_git(top, "rev-list", ref, "--not", base, *squashed, *tips, "--").split())
         return NOT_MERGED if self._unmerged else MERGED if merges or tips else ""
 
-    def classify_turn(self, edited: tuple[str, ...], began: float, ended: float) -> tuple[tuple[str, ...], str]:
+    def turn_files_and_merge_status(
+        self, edited: tuple[str, ...], began: float, ended: float
+    ) -> tuple[tuple[str, ...], str]:
         """Return the files that a turn changed, and their merge status ("" if there is nothing to merge)."""
         files = {path.removeprefix(f"{self.top}/") for path in edited}
         files |= {path for path, modified_at in self._dirty.items() if began <= modified_at <= ended}

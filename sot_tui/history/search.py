@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.agents.conversations import is_valid_id
+from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.agents.sessions.session import parse_timestamp
 from sot_tui.agents.transcripts import events
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -52,8 +52,8 @@ def search_conversations(
     """Yield the first match in each conversation, newest first. With no terms, every conversation matches."""
     files, seen = archive.list_files(), set()
     wanted_id = terms[0] if len(terms) == 1 and re.fullmatch(r"[0-9a-f]{8}[0-9a-f-]*", terms[0]) else ""
-    matching_names = {key: name for key, name in archive.names.items() if terms and contains_all(name, terms)}
-    index_reader, read_bytes, needle = None, 0, _raw_search_bytes(terms)
+    matching_names = {key: name for key, name in archive.names.items() if terms and contains_all_terms(name, terms)}
+    index_reader, read_bytes, needle = None, 0, _longest_unescaped_fragment(terms)
     hit: ConversationHit | None = None
     try:
         for number, file in enumerate(files):
@@ -81,7 +81,7 @@ def search_conversations(
             ):
                 hit = hit._replace(role=events.NAME, text=make_excerpt(name, terms))
             if (
-                hit and is_valid_id(conversation := file.id) and conversation not in seen
+                hit and is_valid_conversation_id(conversation := file.id) and conversation not in seen
             ):  # two accounts may have a copy
                 seen.add(conversation)
                 yield hit
@@ -89,10 +89,10 @@ def search_conversations(
         if index_reader:
             index_reader.close()
         if may_index and terms:
-            index.update_in_background(archive, read_bytes)
+            index.update_index_in_background(archive, read_bytes)
 
 
-def contains_all(text: str, terms: tuple[str, ...]) -> bool:
+def contains_all_terms(text: str, terms: tuple[str, ...]) -> bool:
     """Return whether `text` contains all of the search terms, ignoring case."""
     text = text.lower()
     return bool(text) and all(term in text or _find_term(text, term) >= 0 for term in terms)
@@ -116,7 +116,7 @@ def _find_first_hit(
     for event in (
         parse_events(file, _candidate_lines(archive.read_lines(file), terms, head)) if stored is None else stored
     ):
-        if event.kind in events.SEARCHABLE_KINDS and contains_all(event.text, terms):
+        if event.kind in events.SEARCHABLE_KINDS and contains_all_terms(event.text, terms):
             header = _folder_and_first_prompt(stored or parse_events(file, head))
             if not stored and not all(header):
                 header = _folder_and_first_prompt(parse_events(file, archive.read_lines(file)))
@@ -125,7 +125,7 @@ def _find_first_hit(
     return None
 
 
-def _raw_search_bytes(terms: tuple[str, ...]) -> bytes:
+def _longest_unescaped_fragment(terms: tuple[str, ...]) -> bytes:
     """Return the longest part of the search terms that JSON never escapes, for searching raw bytes."""
     parts: list[str] = _NEVER_ESCAPED.findall(" ".join(terms))
     return max(parts, key=len, default="").encode()
@@ -135,7 +135,7 @@ def _candidate_lines(
     lines: Iterable[tuple[int, bytes]], terms: tuple[str, ...], head: list[tuple[int, bytes]]
 ) -> Iterator[tuple[int, bytes]]:
     """Yield the lines that may contain the search terms, and append the file's first lines to `head`."""
-    needle = _raw_search_bytes(terms)
+    needle = _longest_unescaped_fragment(terms)
     head_bytes_left, is_non_ascii = _HEAD_BYTES, not needle and not "".join(terms).isascii()
     for numbered in lines:
         line = numbered[1]

@@ -43,7 +43,7 @@ def desired_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[Ho
 
     Ours is omitted for an event at which another entry already pushes. Raises RefusedError for malformed settings.
     """
-    push_owners = _push_owners_by_event(settings)
+    push_owners = _push_senders_by_event(settings)
     if not (notify or NAME in push_owners.values()):
         return WITH_HOOKS[agent].hooks
     push_entries = tuple(
@@ -62,7 +62,7 @@ def required_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[H
 
 def is_fully_installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
     """Return whether an install would change nothing, apart from adding optional entries."""
-    return _with_entries(settings, required_entries(settings, agent, notify=notify), agent, program) == settings
+    return _with_hook_entries(settings, required_entries(settings, agent, notify=notify), agent, program) == settings
 
 
 def with_hooks_installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> Settings:
@@ -70,11 +70,11 @@ def with_hooks_installed(settings: Settings, agent: str, program: str, *, notify
 
     Existing entries keep their position. Raises RefusedError for malformed settings.
     """
-    return _with_entries(settings, desired_entries(settings, agent, notify=notify), agent, program)
+    return _with_hook_entries(settings, desired_entries(settings, agent, notify=notify), agent, program)
 
 
-def _with_entries(settings: Settings, entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
-    remaining = {entry: _build_handler(entry, agent, program) for entry in entries}
+def _with_hook_entries(settings: Settings, entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
+    remaining = {entry: _build_hook_handler(entry, agent, program) for entry in entries}
 
     def keep(event: str, matcher: str, handler: Settings) -> Settings | None:
         for entry, expected in remaining.items():
@@ -83,7 +83,7 @@ def _with_entries(settings: Settings, entries: Iterable[HookSpec], agent: str, p
                 return handler
         return None
 
-    events = _map_handlers(settings, keep)
+    events = _transform_hook_handlers(settings, keep)
     return {**settings, "hooks": _append_handlers(events, remaining)}
 
 
@@ -95,11 +95,11 @@ def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Sett
     """
 
     def keep(_: str, __: str, handler: Settings) -> Settings | None:
-        if not only_notify or _parse_handler_verb(handler) == NOTIFY:
+        if not only_notify or _parse_handler_subcommand(handler) == NOTIFY:
             return None
         return _without_notify_option(handler)
 
-    events = _map_handlers(settings, keep)
+    events = _transform_hook_handlers(settings, keep)
     result = {**settings, "hooks": events}
     if not events and settings.get("hooks"):
         del result["hooks"]
@@ -109,7 +109,7 @@ def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Sett
 def missing_entries(settings: Settings, agent: str, program: str, *, notify: bool = False) -> list[HookSpec]:
     """Return the required entries that are absent from the settings or differ from what an install would write."""
     remaining = {
-        entry: _build_handler(entry, agent, program) for entry in required_entries(settings, agent, notify=notify)
+        entry: _build_hook_handler(entry, agent, program) for entry in required_entries(settings, agent, notify=notify)
     }
 
     def visit(event: str, matcher: str, handler: Settings) -> Settings:
@@ -121,11 +121,11 @@ def missing_entries(settings: Settings, agent: str, program: str, *, notify: boo
             del remaining[entry]
         return handler
 
-    _map_handlers(settings, visit)
+    _transform_hook_handlers(settings, visit)
     return list(remaining)
 
 
-def is_older_install(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
+def has_old_format_hooks(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
     """Return whether the settings hold a complete set of our hooks in the older format 1, which still works."""
     older = dict(WITH_HOOKS[agent].newer_hooks)
     old_entries = [
@@ -133,13 +133,13 @@ def is_older_install(settings: Settings, agent: str, program: str, *, notify: bo
         for entry in desired_entries(settings, agent, notify=notify)
     ]
     present: set[tuple[str, str]] = set()
-    _map_handlers(settings, lambda event, _, handler: present.add((event, handler["command"])))
+    _transform_hook_handlers(settings, lambda event, _, handler: present.add((event, handler["command"])))
     return present >= {(entry.event, f"{program} {entry.verb} {entry.words}") for entry in old_entries if entry.words}
 
 
 def entries_to_settings(entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
     """Return settings that hold just these entries, exactly as an install writes them."""
-    return {"hooks": _append_handlers({}, {entry: _build_handler(entry, agent, program) for entry in entries})}
+    return {"hooks": _append_handlers({}, {entry: _build_hook_handler(entry, agent, program) for entry in entries})}
 
 
 def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpec, str, str]]:
@@ -161,7 +161,7 @@ def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpe
         )
         return handler
 
-    _map_handlers(settings, visit)
+    _transform_hook_handlers(settings, visit)
     return matches
 
 
@@ -182,28 +182,28 @@ def has_push_hook(settings: Settings, event: str) -> bool:
 
     Raises RefusedError for malformed settings.
     """
-    return event in _push_owners_by_event(settings)
+    return event in _push_senders_by_event(settings)
 
 
-def _push_owners_by_event(settings: Settings) -> dict[str, str]:
+def _push_senders_by_event(settings: Settings) -> dict[str, str]:
     """Map each hook event that sends a push notification to its sender. Other programs take precedence over us."""
     owners: dict[str, str] = {}
 
     def visit(event: str, _: str, handler: Any) -> Any:
         command = handler.get("command") if isinstance(handler, dict) else None
-        if _parse_handler_verb(handler) == NOTIFY or (
-            _parse_handler_verb(handler) and str(command).endswith(_NOTIFY_SUFFIX)
+        if _parse_handler_subcommand(handler) == NOTIFY or (
+            _parse_handler_subcommand(handler) and str(command).endswith(_NOTIFY_SUFFIX)
         ):
             owners.setdefault(event, NAME)
         elif isinstance(command, str) and _NOTIFY_COMMAND.search(command) and "--dry-run" not in command:
             owners[event] = _OTHER_PROGRAM
         return handler
 
-    _map_handlers(settings, visit, is_ours=lambda _: True)
+    _transform_hook_handlers(settings, visit, is_ours=lambda _: True)
     return owners
 
 
-def _build_handler(entry: HookSpec, agent: str, program: str) -> Settings:
+def _build_hook_handler(entry: HookSpec, agent: str, program: str) -> Settings:
     command = build_hook_command(entry, program)
     timeout = entry.timeout_s * WITH_HOOKS[agent].timeouts_per_second
     return {"type": "command", "command": command, "timeout": timeout, **(_WAKE_FIELDS if entry.wakes else {})}
@@ -218,7 +218,7 @@ def _without_notify_option(handler: Settings) -> Settings:
     return {**handler, "command": command.removesuffix(_NOTIFY_SUFFIX), "timeout": plain.timeout_s}
 
 
-def _map_handlers(settings: Settings, keep: Any, is_ours: Any = None) -> dict[str, list[Any]]:
+def _transform_hook_handlers(settings: Settings, keep: Any, is_ours: Any = None) -> dict[str, list[Any]]:
     """Return the settings' hooks by event, with each of our handlers replaced by `keep(event, matcher, handler)`.
 
     Handlers for which `keep` returns None are dropped, as is anything that this leaves empty. Pass `is_ours` to visit
@@ -234,14 +234,15 @@ def _map_handlers(settings: Settings, keep: Any, is_ours: Any = None) -> dict[st
         new_groups = [
             new_group
             for group in groups
-            if (new_group := _map_group_handlers(event, group, keep, is_ours or _parse_handler_verb)) is not None
+            if (new_group := _transform_group_handlers(event, group, keep, is_ours or _parse_handler_subcommand))
+            is not None
         ]
         if new_groups or not groups:
             events[event] = new_groups
     return events
 
 
-def _map_group_handlers(event: str, group: Any, keep: Any, is_ours: Any) -> Any:
+def _transform_group_handlers(event: str, group: Any, keep: Any, is_ours: Any) -> Any:
     """Apply `keep` to our hook handlers in one group that shares a matcher. Returns None if the group ends up empty."""
     if not isinstance(group, dict) or not isinstance(handlers := group.get("hooks", []), list):
         raise RefusedError(f'its "hooks" have a group under "{event}" that is none')
@@ -253,7 +254,7 @@ def _map_group_handlers(event: str, group: Any, keep: Any, is_ours: Any) -> Any:
     return {**group, "hooks": remaining} if remaining else None
 
 
-def _parse_handler_verb(handler: Any) -> str:
+def _parse_handler_subcommand(handler: Any) -> str:
     """Return `hook` or `notify` if the handler is one of ours, whatever the executable's path; otherwise empty."""
     command = handler.get("command") if isinstance(handler, dict) and handler.get("type") == "command" else None
     if not isinstance(command, str):

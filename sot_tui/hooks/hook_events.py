@@ -69,7 +69,7 @@ def begin_turn(home: CommHome, context: SessionIdentity, prompt: str, session: s
     stop_feedback.clear_notices(home, session)
     origin = prompt_origin(prompt)
     turns.record_turn_start(home, context.self_file, session, origin)
-    return _update_status(home, context, StatusUpdate(StatusVerb.PROMPT, None, origin))
+    return _update_session_status(home, context, StatusUpdate(StatusVerb.PROMPT, None, origin))
 
 
 # -- Questions to the user ---------------------------------------------------------------------------------------------
@@ -92,7 +92,7 @@ def record_question(home: CommHome, context: SessionIdentity, event: HookInput) 
         scratch.write(
             home, scratch.question_marker_name(tool_use_id)
         )  # written first, because a stray marker is harmless
-    return _update_status(
+    return _update_session_status(
         home, context, StatusUpdate(StatusVerb.BLOCKED, summarize_question(event)), StatusUpdate(StatusVerb.STOP)
     )
 
@@ -102,7 +102,7 @@ def record_answer(home: CommHome, context: SessionIdentity, event: HookInput) ->
     tool_use_id = event.get_str("tool_use_id")
     if not tool_use_id or not scratch.exists(home, scratch.question_marker_name(tool_use_id)):
         return ""
-    line = _update_status(home, context, StatusUpdate(StatusVerb.PROMPT, None, USER))
+    line = _update_session_status(home, context, StatusUpdate(StatusVerb.PROMPT, None, USER))
     if not line:
         scratch.remove(home, scratch.question_marker_name(tool_use_id))
     return line
@@ -115,7 +115,7 @@ def record_permission_dialog(home: CommHome, context: SessionIdentity, event: Ho
     """Record that a permission dialog on the agent's screen needs an answer."""
     tool = event.get_str("tool_name")
     heartbeat.force_next_check(home, session)
-    return _update_status(
+    return _update_session_status(
         home, context, StatusUpdate(StatusVerb.DIALOG, f"Allow {tool}?" if tool else "a permission is asked for")
     )
 
@@ -147,7 +147,7 @@ def record_turn_failure(home: CommHome, context: SessionIdentity, event: HookInp
     """Record that an error ended the turn. The error is applied before the stop, so that `done` is not set."""
     turns.record_turn_end(home, context.self_file)
     error = event.get_str("last_assistant_message") or event.get_str("error") or "its turn failed"
-    return _update_status(
+    return _update_session_status(
         home,
         context,
         StatusUpdate(StatusVerb.BLOCKED, " ".join(error[:MAX_LINE_CHARS].split())),
@@ -186,7 +186,7 @@ def _is_status_stale(entry: dict[str, Any], now: float) -> bool:
     )
 
 
-def _update_status(home: CommHome, context: SessionIdentity, *updates: StatusUpdate) -> str:
+def _update_session_status(home: CommHome, context: SessionIdentity, *updates: StatusUpdate) -> str:
     """Update this session's registry entry, if it has one. Returns an error line for stderr, or empty."""
     if entry_updates.get_own_entry(context) is None:
         return ""

@@ -63,11 +63,11 @@ class InstallTarget(NamedTuple):
         return {name: skills.install_path(self.environ, self.table.key, name) for name in names if name}
 
     def _plugin_files(self, *, asked: bool) -> tuple[str, ...]:
-        wanted = plugin.is_installed(self.folder) or (asked and not plugin.is_name_taken(self.folder))
+        wanted = plugin.is_installed(self.folder) or (asked and not plugin.is_plugin_name_taken(self.folder))
         return plugin.INSTALLED_FILES if plugin.is_supported_by(self.table) and wanted else ()
 
 
-def targets_for_agent(table: AgentDefinition, environ: Mapping[str, str]) -> list[InstallTarget]:
+def install_targets_for_agent(table: AgentDefinition, environ: Mapping[str, str]) -> list[InstallTarget]:
     """Return where to install an agent's hooks: its default folder and one per account.
 
     If the environment selects an account, only that one is returned.
@@ -83,13 +83,13 @@ def targets_for_agent(table: AgentDefinition, environ: Mapping[str, str]) -> lis
 
 def install_for_new_account(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], account: str) -> None:
     """Copy the main account's hooks and skills to an account added since `hooks install`. `doctor` reports failures."""
-    main, *others = targets_for_agent(table, environ)
+    main, *others = install_targets_for_agent(table, environ)
     for target in (candidate for candidate in others if candidate.account == account):
         with suppress(SotError, OSError):
-            _copy_install(home, main, target)
+            _copy_hooks_and_skills(home, main, target)
 
 
-def _copy_install(home: CommHome, main: InstallTarget, target: InstallTarget) -> None:
+def _copy_hooks_and_skills(home: CommHome, main: InstallTarget, target: InstallTarget) -> None:
     main_settings, target_settings = (settings.read_settings(home, each.path).settings for each in (main, target))
     # A backup means that the user may have uninstalled, which must not be undone.
     was_changed = any(name.endswith("Z.bak") for name in home.disk.listdir(target.folder))
@@ -102,12 +102,12 @@ def _copy_install(home: CommHome, main: InstallTarget, target: InstallTarget) ->
     install(home, target, notify=hook_entries.with_hooks_removed(main_settings, only_notify=True) != main_settings)
 
 
-def existing_targets(environ: Mapping[str, str]) -> list[InstallTarget]:
+def existing_install_targets(environ: Mapping[str, str]) -> list[InstallTarget]:
     """Return where hooks can be installed, for every agent whose config folder exists."""
     return [
         candidate
         for table in catalog.WITH_HOOKS.values()
-        for candidate in targets_for_agent(table, environ)
+        for candidate in install_targets_for_agent(table, environ)
         if os.path.isdir(candidate.folder)
     ]
 

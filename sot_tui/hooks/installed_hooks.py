@@ -40,7 +40,9 @@ def find_installed_commands(
     for path in dict.fromkeys(path for source, path in files if source in sources):
         with suppress(SotError):  # the agent cannot use that file either
             entries = hook_entries.find_installed_entries(settings.read_effective_settings(home, path), table.key)
-            commands |= {entry: command for entry, executable, command in entries if _can_run(executable, environ)}
+            commands |= {
+                entry: command for entry, executable, command in entries if _is_runnable_program(executable, environ)
+            }
     return commands
 
 
@@ -63,7 +65,7 @@ def is_hook_superseded(home: CommHome, table: AgentDefinition, environ: Mapping[
             for entry, executable, command in hook_entries.find_installed_entries(
                 settings.read_effective_settings(home, path), table.key
             )
-            if entry.words == hook_args and _can_run(executable, environ)
+            if entry.words == hook_args and _is_runnable_program(executable, environ)
         ]
         is_other = bool(commands) and (from_plugin or all(command.endswith(" --notify") for command in commands))
         return is_other and _loads_user_hooks(home, table, environ)
@@ -80,7 +82,7 @@ def _loads_user_hooks(home: CommHome, table: AgentDefinition, environ: Mapping[s
     return bool(option) and not is_limited and not only_plugin_hooks_allowed(home, table, environ)
 
 
-def _can_run(executable: str, environ: Mapping[str, str]) -> bool:
+def _is_runnable_program(executable: str, environ: Mapping[str, str]) -> bool:
     """Return whether a shell word names an executable. A word with `$` or `~` is assumed to."""
     import shlex  # noqa: PLC0415  (only needed if hooks are installed)
 

@@ -23,11 +23,11 @@ def watch_mail_signal(home: CommHome, state: Mapping[str, str], event: HookInput
 
     The mark of a turn interrupted with Esc, and the record of announced mail, both survive a `/clear`.
     """
-    signal_file = mail_signals.get_signal_file(home, state, event.session)
+    signal_file = mail_signals.get_mail_signal_file(home, state, event.session)
     previous_session = signal_file.create(handle_links.find_ancestor_agent(home.procs.pid())[0])
     if previous_session and event.get_str("source") == "clear":
         announced_mail.copy_notice_state(home, previous_session, event.session)
-        if mail_signals.get_signal_file(home, state, previous_session).has_flag(mail_signals.TURN):
+        if mail_signals.get_mail_signal_file(home, state, previous_session).has_flag(mail_signals.TURN):
             signal_file.set_flag(mail_signals.TURN)
     name = event.get_str("hook_event_name") or "SessionStart"
     return {"hookSpecificOutput": {"hookEventName": name, "watchPaths": [signal_file.path]}}
@@ -44,7 +44,7 @@ def claim_notice_if_due(home: CommHome, handle: str, event: HookInput) -> bool:
         or handle_links.is_used_by_other_agent(home, os.environ, handle)
     ):
         return False
-    return announced_mail.claim_notice(home, event.session, count)
+    return announced_mail.claim_mail_notice(home, event.session, count)
 
 
 def build_notice_output(event: HookInput) -> dict[str, object]:
@@ -64,6 +64,6 @@ def _is_nested_agent(pid: int) -> bool:
         name = catalog.program_name_from_argv(processes.read_cmdline(ancestor))
         if name == "sot-capsule":
             break
-        if catalog.find_by_program(name):
+        if catalog.find_agent_by_program(name):
             kinds.add(name)
     return len(kinds) > 1

@@ -7,7 +7,7 @@ import os
 _PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 
-def _read_folder(folder: str, inner: str = "") -> dict[str, bytes]:
+def _read_packaged_files(folder: str, inner: str = "") -> dict[str, bytes]:
     contents = {}
     for name in os.listdir(f"{_PACKAGE}/{folder}"):
         if os.path.isfile(path := f"{_PACKAGE}/{folder}/{name}{inner}"):
@@ -16,4 +16,4 @@ def _read_folder(folder: str, inner: str = "") -> dict[str, bytes]:
     return contents
 
 
-CONTENTS = _read_folder("skills", "/SKILL.md") | _read_folder("agents/files")
+CONTENTS = _read_packaged_files("skills", "/SKILL.md") | _read_packaged_files("agents/files")

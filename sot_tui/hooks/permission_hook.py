@@ -104,7 +104,7 @@ class PermissionDialogWatcher:
             return False
 
 
-def forward_request(
+def forward_permission_request(
     home: CommHome, state: Mapping[str, str], dialog: PermissionDialogWatcher, write_answer: Callable[[bytes], None]
 ) -> None:
     """Send the request to the engine, wait for the user's answer, and pass it to `write_answer`."""
@@ -121,7 +121,7 @@ def forward_request(
     while connection is not None and len(request) < hook_to_engine.LINE_BYTES:
         with suppress(OSError):
             connection.sendall(request + b"\n")
-            if answer := _wait_for_answer(connection, dialog):
+            if answer := _wait_for_user_answer(connection, dialog):
                 write_answer(answer)
                 with suppress(OSError):
                     connection.sendall(hook_to_engine.ANSWER_CONFIRMED)
@@ -130,7 +130,7 @@ def forward_request(
         connection = _reconnect_to_engine(home, state, dialog)
 
 
-def _wait_for_answer(connection: socket, dialog: PermissionDialogWatcher) -> bytes:
+def _wait_for_user_answer(connection: socket, dialog: PermissionDialogWatcher) -> bytes:
     """Wait for the engine's answer; empty if the dialog closes first. Raises OSError if the connection is lost."""
     line = b""
     while dialog.is_open():

@@ -41,7 +41,7 @@ def is_installed(agent_folder: str) -> bool:
     return any(skills.has_seal(f"{agent_folder}/{name}") for name in INSTALLED_FILES)
 
 
-def is_name_taken(agent_folder: str) -> bool:
+def is_plugin_name_taken(agent_folder: str) -> bool:
     """Return whether the user has their own skill or plugin where ours would be installed."""
     folder = f"{agent_folder}/{INSTALL_FOLDER}"
     return not is_installed(agent_folder) and any(os.path.lexists(f"{folder}/{name}") for name in (*FILES, "SKILL.md"))
@@ -51,7 +51,7 @@ def is_current(home: CommHome, agent_folder: str) -> bool:
     """Return whether the installed plugin is complete and up to date."""
     with suppress(SotError):
         return all(
-            skills.check_file_state(home, f"{agent_folder}/{name}", name) is skills.SkillFileState.OURS
+            skills.check_skill_file_state(home, f"{agent_folder}/{name}", name) is skills.SkillFileState.OURS
             for name in INSTALLED_FILES
         )
     return False

@@ -45,8 +45,8 @@ def launch_arguments(
     options, argv = start_options.get_start_options(table), []
     if options.plugin and not plugin.plugin_option_blocker(home, table, environ):
         for name in _plugins_to_pass(home, table, environ, folder):
-            argv += [options.plugin, f"{start_options.setup_folder(environ)}/{name}"]
-    if options.settings and not _has_option(table, options.settings):
+            argv += [options.plugin, f"{start_options.agent_setup_folder(environ)}/{name}"]
+    if options.settings and not _has_command_line_option(table, options.settings):
         status_args = status_line.status_line_arguments(home, table, environ, folder, session)
         hooks = () if _hooks_need_plugin(home, table, environ) else _hooks_to_pass(home, table, environ, folder)
         argv += [
@@ -55,23 +55,25 @@ def launch_arguments(
                 {**(json.loads(status_args[1]) if status_args else {}), **_build_hook_settings(table, environ, hooks)}
             ),
         ]
-    if options.skill and not _has_option(table, *options.no_skills):
+    if options.skill and not _has_command_line_option(table, *options.no_skills):
         argv += [options.skill, start_options.skills_folder(environ)]
     if options.policy:
-        argv += [f"{options.policy}={path}" for path in _policy_paths(home, table, environ, folder)]
+        argv += [f"{options.policy}={path}" for path in _tool_policy_paths(home, table, environ, folder)]
     return tuple(argv)
 
 
 def launch_variables(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:  # noqa: ARG001
     """Return the variables to add to the agent's environment. Never overrides one that the user has set."""
     name = start_options.get_start_options(table).config_variable
-    return {name: f"{start_options.setup_folder(environ)}/{table.key}.json"} if name and name not in environ else {}
+    return (
+        {name: f"{start_options.agent_setup_folder(environ)}/{table.key}.json"} if name and name not in environ else {}
+    )
 
 
 def write_launch_files(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> None:
     """Write the files that the launch arguments and variables refer to, under the state root. Raises OSError."""
     for name, data in _build_launch_files(table, environ).items():
-        path = f"{start_options.setup_folder(environ)}/{name}"
+        path = f"{start_options.agent_setup_folder(environ)}/{name}"
         # Skip unchanged files, because an agent reloads a plugin whose files change.
         if not home.disk.exists(path) or home.disk.read(path) != data:
             paths.make_folder(home.disk, os.path.dirname(path))
@@ -85,22 +87,22 @@ def _build_launch_files(table: AgentDefinition, environ: Mapping[str, str]) -> d
     if not options.summary:
         return {}
     files = {f"{_SKILLS_PLUGIN}/skills/{_SKILL}/SKILL.md": skills.render_file(_SKILL)}
-    files |= _build_manifest(_SKILLS_PLUGIN, "How to exchange messages with other agents")
+    files |= _build_plugin_manifest(_SKILLS_PLUGIN, "How to exchange messages with other agents")
     if plugin.is_supported_by(table):
         files |= {f"{program.NAME}/{name}": skills.render_file(name) for name in plugin.FILES}
     if options.plugin:
         name = installed_hooks.plugin_name(table)
         files[f"{name}/{plugin.HOOKS_FILE}"] = json.dumps(_build_hook_settings(table, environ, table.hooks)).encode()
-        files |= _build_manifest(name, "Reports this session's state to sot-tui")
+        files |= _build_plugin_manifest(name, "Reports this session's state to sot-tui")
     if options.poll_event:
         entry = HookSpec(options.poll_event, f"allow-poll --agent {table.key}", "bash", timeout_s=5)
         files[f"{_POLL_PLUGIN}/{plugin.HOOKS_FILE}"] = json.dumps(
             _build_hook_settings(table, environ, [entry])
         ).encode()
-        files |= _build_manifest(_POLL_PLUGIN, "Lets this session read its own messages")
+        files |= _build_plugin_manifest(_POLL_PLUGIN, "Lets this session read its own messages")
     if options.policy:
         files |= {
-            _policy_file_name(line): _build_policy_rule(line)
+            _policy_file_name(line): _build_allow_command_rule(line)
             for line in (*poll_command.BY_NAME, poll_command.absolute_poll_command(environ))
         }
     if options.config_variable:
@@ -108,7 +110,7 @@ def _build_launch_files(table: AgentDefinition, environ: Mapping[str, str]) -> d
     return files
 
 
-def _build_manifest(name: str, description: str) -> dict[str, bytes]:
+def _build_plugin_manifest(name: str, description: str) -> dict[str, bytes]:
     manifest = {"name": name, "version": "1.0.0", "description": description}
     return {f"{name}/{plugin.MANIFEST}": json.dumps(manifest).encode()}
 
@@ -132,14 +134,14 @@ def _plugins_to_pass(home: CommHome, table: AgentDefinition, environ: Mapping[st
             _allows_settings_hooks(home, table, environ)
             and installed_hooks.find_installed_commands(home, table, environ, folder, _setting_sources(table))
         ),
-        _POLL_PLUGIN: options.poll_event and not _has_option(table, options.deny),
+        _POLL_PLUGIN: options.poll_event and not _has_command_line_option(table, options.deny),
     }
     return [name for name, is_wanted in wanted.items() if is_wanted]
 
 
 def _hooks_need_plugin(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
     option = start_options.get_start_options(table).settings
-    return not option or _has_option(table, option) or not _allows_settings_hooks(home, table, environ)
+    return not option or _has_command_line_option(table, option) or not _allows_settings_hooks(home, table, environ)
 
 
 def _allows_settings_hooks(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
@@ -168,11 +170,11 @@ def _setting_sources(table: AgentDefinition) -> tuple[str, ...]:
     return tuple(map(str.strip, values[-1].split(","))) if values else installed_hooks.SETTING_SOURCES
 
 
-def _has_option(table: AgentDefinition, *options: str) -> bool:
+def _has_command_line_option(table: AgentDefinition, *options: str) -> bool:
     return any(arg.partition("=")[0] in options for arg in table.start)
 
 
-def _policy_paths(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str) -> list[str]:
+def _tool_policy_paths(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str) -> list[str]:
     """Return the tool policy paths to pass to an agent: our files, plus the user's folder, which they would replace.
 
     Returns nothing if the user has configured other policies.
@@ -190,18 +192,18 @@ def _policy_paths(home: CommHome, table: AgentDefinition, environ: Mapping[str, 
         except OSError:
             return []
     our_policies = [
-        f"{start_options.setup_folder(environ)}/{_policy_file_name(command)}"
+        f"{start_options.agent_setup_folder(environ)}/{_policy_file_name(command)}"
         for command in poll_command.safe_poll_commands(environ, folder)
     ]
     files = [*our_policies, f"{agent_folder}/{options.policy_folder}"]
-    return [] if not our_policies or _has_option(table, options.policy) or "," in "".join(files) else files
+    return [] if not our_policies or _has_command_line_option(table, options.policy) or "," in "".join(files) else files
 
 
 def _policy_file_name(command: str) -> str:
     return f"policies/{command.replace(' ', '-') if command in poll_command.BY_NAME else 'poll-by-path'}.toml"
 
 
-def _build_policy_rule(command: str) -> bytes:
+def _build_allow_command_rule(command: str) -> bytes:
     """Return a policy rule that allows exactly this command, with lower priority than any of the user's rules."""
     pattern = re.sub(r"[^\w /-]", lambda match: f"\\{match[0]}", json.dumps(command)[1:-1]) + '"'
     rule = {"toolName": "run_shell_command", "commandRegex": pattern, "decision": "allow", "priority": 0}

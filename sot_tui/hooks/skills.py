@@ -56,15 +56,15 @@ def render_file(name: str) -> bytes:
 
     source = CONTENTS[os.path.basename(name)]
     if name in SKILLS:
-        return _add_seal(source)
+        return _add_content_hash_seal(source)
     executable = program.stable_executable_path(os.environ)
     if name.endswith(".json"):
         quoted = os.fsencode(json.dumps(program.shell_quote(executable), ensure_ascii=False)[1:-1])
         head, tail = (part.replace(b"PROGRAM", quoted) for part in source.split(b"SEAL"))
-        return _add_seal(head, tail)
+        return _add_content_hash_seal(head, tail)
     path_list = json.dumps(list(dict.fromkeys((executable, os.path.realpath(executable)))), ensure_ascii=False)
     comment = b"\n// " if name.endswith(".ts") else b" "  # the other files end in an open comment
-    return _add_seal(source.rstrip().replace(b"PATHS", os.fsencode(path_list)) + comment)
+    return _add_content_hash_seal(source.rstrip().replace(b"PATHS", os.fsencode(path_list)) + comment)
 
 
 def has_seal(path: str) -> bool:
@@ -76,7 +76,7 @@ def has_seal(path: str) -> bool:
     return False
 
 
-def check_file_state(home: CommHome, path: str, name: str) -> SkillFileState:
+def check_skill_file_state(home: CommHome, path: str, name: str) -> SkillFileState:
     """Return whether the file is missing, current, from another version, or the user's own. Raises UnreadableError."""
     try:
         if not stat.S_ISREG(home.disk.stat(path).st_mode):
@@ -90,7 +90,11 @@ def check_file_state(home: CommHome, path: str, name: str) -> SkillFileState:
     if data == expected:
         return SkillFileState.OURS
     body, _, rest = data.rpartition(_SEAL_PREFIX)
-    return SkillFileState.OTHER if _add_seal(body, rest.partition(_SEAL_SUFFIX)[2]) == data else SkillFileState.FOREIGN
+    return (
+        SkillFileState.OTHER
+        if _add_content_hash_seal(body, rest.partition(_SEAL_SUFFIX)[2]) == data
+        else SkillFileState.FOREIGN
+    )
 
 
 def install(home: CommHome, path: str, name: str) -> SkillFileState:
@@ -98,7 +102,7 @@ def install(home: CommHome, path: str, name: str) -> SkillFileState:
 
     Raises UnreadableError.
     """
-    state = check_file_state(home, path, name)
+    state = check_skill_file_state(home, path, name)
     if state in {SkillFileState.MISSING, SkillFileState.OTHER}:
         folder = os.path.dirname(path)
         try:
@@ -113,7 +117,7 @@ def install(home: CommHome, path: str, name: str) -> SkillFileState:
 
 def uninstall(home: CommHome, path: str, name: str) -> SkillFileState:
     """Remove a skill that we wrote, and any folders that this leaves empty. Returns the earlier state."""
-    state = check_file_state(home, path, name)
+    state = check_skill_file_state(home, path, name)
     if state in {SkillFileState.OURS, SkillFileState.OTHER}:
         try:
             home.disk.unlink(path)
@@ -126,6 +130,6 @@ def uninstall(home: CommHome, path: str, name: str) -> SkillFileState:
     return state
 
 
-def _add_seal(body: bytes, tail: bytes = b"\n") -> bytes:
+def _add_content_hash_seal(body: bytes, tail: bytes = b"\n") -> bytes:
     hashed = body if tail == b"\n" else body + b"\0" + tail
     return body + _SEAL_PREFIX + sha256(hashed).hexdigest().encode() + _SEAL_SUFFIX + tail

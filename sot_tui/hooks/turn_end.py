@@ -6,7 +6,8 @@ RDR-09). A batch of mail holds one turn end per session. Once the turn may end, 
 (WAK-15) and `stop_at` is cleared. An open question also holds one turn end; after that its asker is told that there is
 no answer (decision 0050).
 
-Nothing here prints. A hold is saved only after it was printed (`commit_hold`), so it is repeated if the hook dies in
+Nothing here prints. A hold is saved only after it was printed (`commit_turn_extension`), so it is repeated if the hook
+dies in
 between.
 """
 
@@ -89,7 +90,7 @@ class _HoldNotice(NamedTuple):
     """The last inbox line that the session has been notified of."""
 
 
-def read_hold_limit(environ: Mapping[str, str]) -> int:
+def read_turn_extension_limit(environ: Mapping[str, str]) -> int:
     """Return how many times in a row the Stop hook may keep a turn going. Parses the variable as Claude Code does."""
     try:
         return int(environ.get(HOLD_LIMIT_VARIABLE, ""))
@@ -99,9 +100,11 @@ def read_hold_limit(environ: Mapping[str, str]) -> int:
 
 def check_turn_end(home: CommHome, context: SessionIdentity, end: TurnEndEvent) -> TurnHeld | TurnEndAllowed:
     """Decide whether a registered session's turn must continue or may end, and record the end if it does."""
-    _set_stop_at(home, context)
+    _record_stop_hook_start(home, context)
     scratch.remove(home, _registry_error_file_name(end))
-    mail = _HoldNotice("") if end.is_other_agents_handle else _check_inbox(home, context.name, end.session)
+    mail = (
+        _HoldNotice("") if end.is_other_agents_handle else _check_for_unannounced_mail(home, context.name, end.session)
+    )
     notes: tuple[str, ...] = (mail.note,) if mail.note else ()
     earlier_notices = _notices_in_this_turn(home, end)
     is_deferred = end.notified_after_turn and [name for name, _ in mail.state_files] == [notice_file_name(end.session)]
@@ -117,7 +120,7 @@ def check_turn_end(home: CommHome, context: SessionIdentity, end: TurnEndEvent) 
     )
     notice = mail if mail.reason and not is_deferred else _build_question_reminder(home, context.name, open_questions)
     if notice.reason and not 0 < end.hold_limit <= len(earlier_notices):
-        hold = _prepare_hold(home, end, notice)
+        hold = _prepare_to_extend_turn(home, end, notice)
         if hold is not None:
             return hold._replace(notes=notes)
     notes += _record_turn_end(home, context, end, earlier_notices)
@@ -133,7 +136,11 @@ def _unanswered_questions(home: CommHome, handle: str) -> list[questions.MailQue
     """Return the questions to `handle` that have had no reply of any kind."""
     try:
         received = questions.read_questions(home, handle, recent=True)
-        replied = questions.read_replied_ids(home, handle, (questions.ANSWER, questions.UNANSWERED)) if received else ()
+        replied = (
+            questions.read_replied_question_ids(home, handle, (questions.ANSWER, questions.UNANSWERED))
+            if received
+            else ()
+        )
     except SotError:
         return []
     return [question for question in received.values() if question.id not in replied]
@@ -167,26 +174,29 @@ def check_turn_end_without_registry(
         "and comm-poll.sh shows it once the registry can be read. Tell the user (sot-tui doctor says what to do), "
         "then end the turn."
     )
-    return _prepare_hold(home, end, _HoldNotice(reason, ((_registry_error_file_name(end), ""),))) or TurnEndAllowed()
+    return (
+        _prepare_to_extend_turn(home, end, _HoldNotice(reason, ((_registry_error_file_name(end), ""),)))
+        or TurnEndAllowed()
+    )
 
 
 def _registry_error_file_name(end: TurnEndEvent) -> str:
     return f"registry-fault-{end.session}.tick"
 
 
-def commit_hold(home: CommHome, hold: TurnHeld) -> None:
+def commit_turn_extension(home: CommHome, hold: TurnHeld) -> None:
     """Save the record that the turn was kept going, once the notice to the agent has been printed."""
     for staged in hold.staged_files:
         scratch.commit_staged_file(home, staged)
 
 
-def discard_hold(home: CommHome, hold: TurnHeld) -> None:
+def discard_turn_extension(home: CommHome, hold: TurnHeld) -> None:
     """Discard the record that the turn was kept going, because the notice could not be printed."""
     for staged in hold.staged_files:
         scratch.discard_staged_file(home, staged)
 
 
-def _set_stop_at(home: CommHome, context: SessionIdentity) -> None:
+def _record_stop_hook_start(home: CommHome, context: SessionIdentity) -> None:
     """Set `stop_at` in the registry, so that no daemon types into the terminal during the check. Ignores failure."""
 
     def edit(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
@@ -195,7 +205,7 @@ def _set_stop_at(home: CommHome, context: SessionIdentity) -> None:
     entry_updates.edit_entry(home, context.name, context.row, edit, RegistryTimeout.TOUCH)
 
 
-def _check_inbox(home: CommHome, handle: str, session: str) -> _HoldNotice:
+def _check_for_unannounced_mail(home: CommHome, handle: str, session: str) -> _HoldNotice:
     """Check the inbox for mail and errors that this session has not been told about."""
     error_file, mail_file = f"lock-fault-{handle}.{session}.tick", notice_file_name(session)
     count = inbox.count_unread(home, handle, limit=1)  # one unread line is enough to hold the turn
@@ -225,7 +235,7 @@ def _check_inbox(home: CommHome, handle: str, session: str) -> _HoldNotice:
     return _HoldNotice("\n".join(reasons), tuple(state_files), announced_up_to=0 if reasons else int(total or 0))
 
 
-def _prepare_hold(home: CommHome, end: TurnEndEvent, notice: _HoldNotice) -> TurnHeld | None:
+def _prepare_to_extend_turn(home: CommHome, end: TurnEndEvent, notice: _HoldNotice) -> TurnHeld | None:
     """Prepare to keep the turn going.
 
     Returns None if that was already done once and cannot be recorded, to avoid an endless loop.
@@ -248,7 +258,7 @@ def _record_turn_end(
     """Record the end of the turn in one registry write. Returns lines for stderr."""
     turn = turns.get_running_turn(home, context.self_file, end.session)
     since = turn.since if turn else ""
-    marker = turn_report.find_turn_marker(home, end.transcript, end.last_message, since, earlier_notices)
+    marker = turn_report.find_turn_sitrep_marker(home, end.transcript, end.last_message, since, earlier_notices)
     updates = [StatusUpdate(marker.verb, marker.text)] if marker else []
     result = entry_updates.apply_status_updates(
         home, context.name, context.row, [*updates, StatusUpdate(StatusVerb.STOP)], RegistryTimeout.RULED

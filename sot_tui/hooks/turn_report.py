@@ -51,7 +51,7 @@ class _TranscriptMessage(NamedTuple):
     starts_turn: bool
 
 
-def find_last_marker(text: str) -> TurnReportMarker | None:
+def find_last_sitrep_marker(text: str) -> TurnReportMarker | None:
     """Return the last `SITREP` marker in a message.
 
     A marker may be formatted as a heading or in bold. If it has no text, the next non-empty line is used.
@@ -70,7 +70,7 @@ def find_last_marker(text: str) -> TurnReportMarker | None:
     return TurnReportMarker(_VERBS[last[1]], summary or None)
 
 
-def find_turn_marker(
+def find_turn_sitrep_marker(
     home: CommHome, transcript: str, last_message: str, since: str, notices: Sequence[str]
 ) -> TurnReportMarker | None:
     """Return the last `SITREP` marker of the turn that is about to end.
@@ -78,7 +78,7 @@ def find_turn_marker(
     `last_message` is the agent's final message, which may not be in the transcript yet. `since` is the timestamp of the
     turn's start, if known. `notices` are the notices that have held this turn.
     """
-    marker = find_last_marker(last_message)
+    marker = find_last_sitrep_marker(last_message)
     if marker is not None or not transcript:
         return marker
     for line in _read_lines_reversed(home, transcript):
@@ -91,7 +91,7 @@ def find_turn_marker(
             return None
         if entry.starts_turn:
             return None
-        if entry.role == "assistant" and (marker := find_last_marker(entry.text)) is not None:
+        if entry.role == "assistant" and (marker := find_last_sitrep_marker(entry.text)) is not None:
             return marker
     return None
 
@@ -116,7 +116,7 @@ def _parse_transcript_line(line: bytes, notices: Sequence[str]) -> _TranscriptMe
     if not isinstance(message, dict):
         return None
     role = message.get("role")
-    text = _extract_text(message.get("content"))
+    text = _extract_message_text(message.get("content"))
     if role not in {"user", "assistant"} or text is None:
         return None
     time = record.get("timestamp")
@@ -127,7 +127,7 @@ def _parse_transcript_line(line: bytes, notices: Sequence[str]) -> _TranscriptMe
     )
 
 
-def _extract_text(content: Any) -> str | None:
+def _extract_message_text(content: Any) -> str | None:
     """Return a message's text; None if it is a tool result."""
     if isinstance(content, str):
         return content

@@ -57,15 +57,15 @@ def list_completions(program: str, before: list[str], word: str) -> list[str]:
             for candidate in list_completions(program, [*before, option], value)
         ]
     all_candidates = (
-        _complete_argument(program, before, word) if before not in ([], ["help"]) else _complete_verb(program)
+        _complete_argument(program, before, word) if before not in ([], ["help"]) else _complete_subcommand(program)
     )
     visible = (candidate for candidate in dict.fromkeys(all_candidates) if word or candidate[0] != "-")
     return [candidate for candidate in visible if candidate[0] == ":" or candidate.lower().startswith(word.lower())]
 
 
-def _complete_verb(program: str) -> list[str]:
+def _complete_subcommand(program: str) -> list[str]:
     if program == "sotd":
-        return [*(form.split()[0] for form in usage.usage_forms(sotd.USAGE, program)), "--help"]
+        return [*(form.split()[0] for form in usage.extract_usage_lines(sotd.USAGE, program)), "--help"]
     return [
         *(f"{verb}\t{description}" for verb, description in cli.VERBS.items()),
         cli.READ_ONLY,
@@ -80,9 +80,9 @@ def _complete_argument(program: str, before: list[str], word: str) -> list[str]:
     if "--" in before or (program != "sotd" and verb not in cli.VERBS):
         return []
     syntax = (
-        usage.parse_syntax(sotd.USAGE, f"sotd {verb}")
+        usage.parse_usage_syntax(sotd.USAGE, f"sotd {verb}")
         if program == "sotd"
-        else usage.parse_syntax(usage.load_help(verb), f"sot-tui {verb}")
+        else usage.parse_usage_syntax(usage.load_help(verb), f"sot-tui {verb}")
     )
     if value := syntax.options.get(before[-1]):
         return _complete_placeholder("ACCOUNT" if before[-1] == "--account" else value, word)
@@ -114,4 +114,4 @@ def _complete_placeholder(placeholder: str, word: str) -> list[str]:
             custom_files = os.listdir(catalog.custom_agents_folder(os.environ))
             values += [name.removesuffix(".toml") for name in custom_files if name.endswith(".toml")]
     prefix = "@" * (placeholder.endswith("HANDLE") and (word or placeholder)[0] == "@")
-    return [prefix + name for name in values if names.is_file_safe(name)]
+    return [prefix + name for name in values if names.is_file_safe_handle(name)]

@@ -36,7 +36,7 @@ def load_help(verb: str) -> str:
 
     A literal `USAGE` is read from the source without importing it, because our dependencies are absent during a build.
     """
-    module = cli.verb_module_name(verb)
+    module = cli.subcommand_module_name(verb)
     with open(os.path.join(os.path.dirname(cli.__file__), *module.split(".")[1:]) + ".py", "rb") as file:
         for statement in ast.parse(file.read()).body:
             match statement:
@@ -45,15 +45,15 @@ def load_help(verb: str) -> str:
     return str(import_module(module).USAGE)
 
 
-def usage_forms(usage: str, command: str) -> list[str]:
+def extract_usage_lines(usage: str, command: str) -> list[str]:
     """Return the text that follows `command` in each `Usage:` line of a help text."""
     block = re.sub(r"\n +(?=[\[|-])", " ", usage.partition("Usage:")[2].partition("\n\n")[0])
     return re.findall(rf"(?m)^ *{re.escape(command)} (\S+(?: \S+)*)", block)
 
 
-def parse_syntax(usage: str, command: str) -> VerbSyntax:
+def parse_usage_syntax(usage: str, command: str) -> VerbSyntax:
     """Parse a help text for the arguments that may follow a command such as `sot-tui hooks`."""
-    text = "\n".join(usage_forms(usage, command))
+    text = "\n".join(extract_usage_lines(usage, command))
     rest = re.findall(r"@?\w[\w.-]*", _OPTION.sub("", _SUBCOMMAND_CHOICES.sub(r"\1", text)))
     words = [word for word in rest if word.islower()]
     for placeholder in _PLACEHOLDER_VALUES.keys() & rest:

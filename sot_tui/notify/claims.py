@@ -58,7 +58,7 @@ class CompletionClaims:
         """Mark a finished turn as being pushed, and return a token for `release`; None if it is a duplicate."""
         with self._lock:
             now = self._clock.monotonic()
-            for old in _expired_keys(self._claims, now):
+            for old in _expired_claim_keys(self._claims, now):
                 del self._claims[old]
             if key in self._claims:
                 return None
@@ -76,7 +76,7 @@ class CompletionClaims:
                 del self._claims[key]
 
 
-def _expired_keys(claims: dict[CompletionKey, _Claim], now: float) -> list[CompletionKey]:
+def _expired_claim_keys(claims: dict[CompletionKey, _Claim], now: float) -> list[CompletionKey]:
     """Return the keys of the expired claims, oldest first."""
     expired = []
     for key, claim in claims.items():

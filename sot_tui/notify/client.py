@@ -21,7 +21,7 @@ BUDGET_SECS = 0.25
 """The total time for connecting, sending and reading the reply (NAK-07)."""
 
 
-def submit_event(
+def submit_to_notify_daemon(
     frame: NotifyFrame, path: str, clock: Clock, budget: float = BUDGET_SECS, deadline: float | None = None
 ) -> bool:
     """Send an event to the notify daemon at `path`, and return whether it took responsibility for delivery.

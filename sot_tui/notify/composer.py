@@ -62,7 +62,7 @@ class ComposerConfig(NamedTuple):
     thinking: str
 
 
-class ComposeResult(NamedTuple):
+class SummaryResult(NamedTuple):
     """The push body that the summary program generated, or an error."""
 
     body: str = ""
@@ -79,7 +79,10 @@ def read_composer_config(environ: Mapping[str, str]) -> ComposerConfig | None:
     thinking = environ.get("STEWARD_MODEL_THINKING", "low")
     is_program = bool(program) and events.is_valid_metadata(program, events.CWD_BYTES)
     if not (
-        is_program and events.is_identifier(provider) and events.is_identifier(name) and thinking in THINKING_LEVELS
+        is_program
+        and events.is_valid_event_id(provider)
+        and events.is_valid_event_id(name)
+        and thinking in THINKING_LEVELS
     ):
         return None
     return ComposerConfig(program, provider, name, thinking)
@@ -99,7 +102,7 @@ def encode_request(
             return None
     except UnicodeEncodeError:
         return None
-    user, assistant = text.trim_to_shared_budget(event.user, event.assistant)
+    user, assistant = text.trim_texts_to_byte_limit(event.user, event.assistant)
     fields = {
         "version": 1,
         "operation": "compose",
@@ -111,7 +114,7 @@ def encode_request(
     return line if len(line) <= 65536 else None
 
 
-def parse_response(data: bytes, status: int, label: str = "", *, refresh: bool = False) -> ComposeResult:
+def parse_response(data: bytes, status: int, label: str = "", *, refresh: bool = False) -> SummaryResult:
     """Parse the summary program's output and exit status. Anything unexpected becomes an error result.
 
     The output may hold a new session label only if `refresh` asked for one. It may omit it if the session already has a
@@ -119,26 +122,28 @@ def parse_response(data: bytes, status: int, label: str = "", *, refresh: bool =
     """
     fields = frames.parse_json_line(data, len(data))
     if fields is None or type(fields.get("version")) is not int or fields["version"] != 1:
-        return ComposeResult(error=INVALID_PROTOCOL)
+        return SummaryResult(error=INVALID_PROTOCOL)
     if fields.get("ok") is False and fields.keys() == {"version", "ok", "error"} and status != 0:
         error = fields["error"]
-        return ComposeResult(
+        return SummaryResult(
             error=_HELPER_ERRORS.get(error, INVALID_PROTOCOL) if isinstance(error, str) else INVALID_PROTOCOL
         )
     allowed = [_KEYS | {"label"}] if refresh else []
     if not refresh or label:
         allowed.append(_KEYS)
     if fields.get("ok") is not True or fields.keys() not in allowed or status != 0:
-        return ComposeResult(error=INVALID_PROTOCOL)
+        return SummaryResult(error=INVALID_PROTOCOL)
     body, new_label = fields["body"], fields.get("label", "")
     if not isinstance(body, str) or not isinstance(new_label, str):
-        return ComposeResult(error=INVALID_PROTOCOL)
-    if not generated_text.is_valid_body(body) or ("label" in fields and not generated_text.is_valid_label(new_label)):
-        return ComposeResult(error=INVALID_RESULT)
-    return ComposeResult(body, new_label)
+        return SummaryResult(error=INVALID_PROTOCOL)
+    if not generated_text.is_valid_push_body(body) or (
+        "label" in fields and not generated_text.is_valid_session_label(new_label)
+    ):
+        return SummaryResult(error=INVALID_RESULT)
+    return SummaryResult(body, new_label)
 
 
-def make_text_generator(
+def make_push_text_generator(
     composer: SummaryComposer | None, labels: SessionLabelStore
 ) -> Callable[[NotifyEvent], GeneratedPushText]:
     """Return a function that gives an event's push its title (the session label) and a generated summary.
@@ -190,13 +195,13 @@ class SummaryComposer:
             self._is_canceled = True
             os.close(self._cancel)
 
-    def compose(self, event: NotifyEvent, label: str = "", *, refresh: bool = False) -> ComposeResult:
+    def compose(self, event: NotifyEvent, label: str = "", *, refresh: bool = False) -> SummaryResult:
         """Generate a push body for a finished turn, and a new session label if `refresh` is set."""
         line = encode_request(self._model, event, label, refresh=refresh)
         if line is None:
-            return ComposeResult(error=INVALID_REQUEST)
+            return SummaryResult(error=INVALID_REQUEST)
         if self._is_canceled:
-            return ComposeResult(error=CANCELED)
+            return SummaryResult(error=CANCELED)
         deadline = self._clock.monotonic() + self._timeout
         try:
             process = subprocess.Popen(
@@ -208,22 +213,22 @@ class SummaryComposer:
                 start_new_session=True,  # so that the whole process group can be killed
             )
         except FileNotFoundError:
-            return ComposeResult(error=NO_HELPER)
+            return SummaryResult(error=NO_HELPER)
         except (OSError, ValueError):
-            return ComposeResult(error=FAILED)
+            return SummaryResult(error=FAILED)
         with process:
             try:
                 result = self._communicate(process, line, deadline)
-                return result if isinstance(result, ComposeResult) else parse_response(*result, label, refresh=refresh)
+                return result if isinstance(result, SummaryResult) else parse_response(*result, label, refresh=refresh)
             except OSError:
-                return ComposeResult(error=FAILED)
+                return SummaryResult(error=FAILED)
             finally:
                 with suppress(OSError):  # the group has already exited
                     os.killpg(process.pid, signal.SIGKILL)
 
     def _communicate(
         self, process: subprocess.Popen[bytes], line: bytes, deadline: float
-    ) -> ComposeResult | tuple[bytes, int]:
+    ) -> SummaryResult | tuple[bytes, int]:
         """Send one request to the summary process. Return its output and exit status, or an error result."""
         assert process.stdin is not None  # noqa: S101  (both were opened as pipes)
         assert process.stdout is not None  # noqa: S101
@@ -239,11 +244,11 @@ class SummaryComposer:
             remaining = deadline - self._clock.monotonic()
             ready = dict(poll.poll(max(0, int(remaining * 1000) + 1))) if remaining > 0 else {}
             if self._canceled in ready:
-                return ComposeResult(error=CANCELED)
+                return SummaryResult(error=CANCELED)
             if remaining <= 0:
-                return ComposeResult(error=TIMED_OUT)
+                return SummaryResult(error=TIMED_OUT)
             if stdin_fd in ready:
-                unsent = _write_available(stdin_fd, unsent)
+                unsent = _write_without_blocking(stdin_fd, unsent)
                 if not unsent:
                     poll.unregister(stdin_fd)
                     process.stdin.close()
@@ -251,17 +256,17 @@ class SummaryComposer:
                 chunk = os.read(stdout_fd, OUTPUT_BYTES + 1)
                 output += chunk
                 if len(output) > OUTPUT_BYTES:
-                    return ComposeResult(error=INVALID_PROTOCOL)
+                    return SummaryResult(error=INVALID_PROTOCOL)
                 if not chunk:
                     break
         try:
             status = process.wait(max(0.0, deadline - self._clock.monotonic()))
         except subprocess.TimeoutExpired:
-            return ComposeResult(error=TIMED_OUT)
+            return SummaryResult(error=TIMED_OUT)
         return output, status
 
 
-def _write_available(descriptor: int, data: bytes) -> bytes:
+def _write_without_blocking(descriptor: int, data: bytes) -> bytes:
     """Write as many bytes as the pipe accepts, and return the rest.
 
     A closed pipe is not an error, because the summary process may already have answered.

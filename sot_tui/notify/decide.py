@@ -45,31 +45,31 @@ class PushNotification(NamedTuple):
 def decide_push(event: NotifyEvent) -> PushDecision:
     """Decide whether to push an event, and how urgently."""
     if event.agent_id or event.agent_type:
-        return _silent_decision("agent context")
+        return _no_push_decision("agent context")
     if event.source_event == events.SESSION_END:
-        return _silent_decision("session end")
+        return _no_push_decision("session end")
     if event.kind == events.COMPLETION:
         if event.goal_active:
-            return _silent_decision("goal active: deferring to built-in /goal")
+            return _no_push_decision("goal active: deferring to built-in /goal")
         return PushDecision(SEND, DONE, "root completion")
     if event.kind == events.INPUT:
-        return PushDecision(SEND, BLOCKED, _input_reason(event.notification_type))
+        return PushDecision(SEND, BLOCKED, _describe_input_request(event.notification_type))
     if event.source_event == events.NOTIFICATION:
-        return _silent_decision(f"unhandled notification type: {event.notification_type}")
-    return _silent_decision(f"unhandled event: {event.source_event}")
+        return _no_push_decision(f"unhandled notification type: {event.notification_type}")
+    return _no_push_decision(f"unhandled event: {event.source_event}")
 
 
-def is_claimable(event: NotifyEvent) -> bool:
+def can_deduplicate_event(event: NotifyEvent) -> bool:
     """Return whether the event is a finished turn that will be pushed and has the ids needed to deduplicate it."""
     has_ids = bool(event.session_id and event.completion_id)
     return has_ids and event.kind == events.COMPLETION and decide_push(event).outcome == SEND
 
 
-def _input_reason(notification_type: str) -> str:
+def _describe_input_request(notification_type: str) -> str:
     if notification_type == events.PERMISSION:
         return "permission prompt"
     return "background session needs input" if notification_type == events.NEEDS_INPUT else "elicitation dialog"
 
 
-def _silent_decision(reason: str) -> PushDecision:
+def _no_push_decision(reason: str) -> PushDecision:
     return PushDecision(SILENT, "", reason)

@@ -115,7 +115,7 @@ class DecisionLogFollower:
         except FileNotFoundError:
             return None
         try:
-            return _OpenLogFile(descriptor, _regular_file_identity(self._home.disk.fstat(descriptor)), 0)
+            return _OpenLogFile(descriptor, _file_device_and_inode(self._home.disk.fstat(descriptor)), 0)
         except OSError:
             self._home.disk.close(descriptor)
             raise
@@ -134,26 +134,28 @@ class DecisionLogFollower:
         if skipped:
             message = f"{skipped} bytes of decisions came at once and are not shown: {sanitize(self._path)}"
             self._pending.append(DecisionFeedEntry(message, good=False, pushed=False))
-        self._pending += [entry for line in data[:complete_bytes].split(b"\n") if (entry := parse_feed_entry(line))]
+        self._pending += [
+            entry for line in data[:complete_bytes].split(b"\n") if (entry := parse_decision_feed_entry(line))
+        ]
 
 
-def _regular_file_identity(status: os.stat_result) -> tuple[int, int]:
+def _file_device_and_inode(status: os.stat_result) -> tuple[int, int]:
     if not stat.S_ISREG(status.st_mode):
         raise OSError(errno.EINVAL, "it is no file")
     return status.st_dev, status.st_ino
 
 
-def parse_feed_entry(line: bytes) -> DecisionFeedEntry | None:
+def parse_decision_feed_entry(line: bytes) -> DecisionFeedEntry | None:
     """Describe one line of the log of push decisions for the user. Return None if the line is invalid."""
-    decision = decision_outcome.parse_decision(line)
+    decision = decision_outcome.parse_push_decision(line)
     if decision is None:
         return None
-    message, good = _describe_decision(decision)
+    message, good = _describe_push_decision(decision)
     pushed = decision.outcome not in {PushOutcome.UNPUSHED, PushOutcome.REHEARSED}
     return DecisionFeedEntry(message, good, pushed, decision_outcome.parse_timestamp(decision.timestamp))
 
 
-def _describe_decision(decision: LoggedDecision) -> tuple[str, bool]:
+def _describe_push_decision(decision: LoggedDecision) -> tuple[str, bool]:
     harness, event, reason, title = (
         sanitize(field, _MAX_FIELD_CHARS)
         for field in (decision.harness, decision.event, decision.reason, decision.title)

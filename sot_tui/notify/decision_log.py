@@ -94,7 +94,7 @@ def append(home: CommHome, state_dir: str, event: NotifyEvent, entry: DecisionLo
     path = f"{state_dir}/{FILE_NAME}"
     try:
         paths.make_folder(home.disk, state_dir)
-        _rotate_if_large(home, path)
+        _rotate_log_if_large(home, path)
         descriptor = home.disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
         try:
             home.disk.write(descriptor, line)
@@ -105,7 +105,7 @@ def append(home: CommHome, state_dir: str, event: NotifyEvent, entry: DecisionLo
     return True
 
 
-def append_engine_push(
+def log_engine_push_result(
     home: CommHome, state_dir: str, about: str, notice: PushNotification, sent: SendResult, key: str = ""
 ) -> bool:
     """Log the result of a push that did not come from a hook. Return whether that succeeded."""
@@ -113,7 +113,7 @@ def append_engine_push(
 
     reason = engine_pushes.REASONS[about] + sent.log_suffix
     entry = DecisionLogEntry(decide.SEND, reason, notice.urgency or decide.INFO, notice.title, notice.body)
-    return append(home, state_dir, engine_pushes.make_log_event(about, key), entry)
+    return append(home, state_dir, engine_pushes.make_placeholder_event(about, key), entry)
 
 
 def _encode_entry(home: CommHome, event: NotifyEvent, entry: DecisionLogEntry) -> bytes:
@@ -139,7 +139,7 @@ def _encode_entry(home: CommHome, event: NotifyEvent, entry: DecisionLogEntry) -
     return json.dumps(record, ensure_ascii=False, separators=(",", ":")).encode("utf-8") + b"\n"
 
 
-def _rotate_if_large(home: CommHome, path: str) -> None:
+def _rotate_log_if_large(home: CommHome, path: str) -> None:
     """Rotate the log file if it is too large. Only one process rotates it; the others keep writing."""
     try:
         if home.disk.stat(path).st_size <= ROTATE_BYTES:

@@ -45,7 +45,7 @@ class LoggedDecision(NamedTuple):
     """The reason to show to the user, without the outcome suffix."""
 
 
-def parse_decision(line: bytes) -> LoggedDecision | None:
+def parse_push_decision(line: bytes) -> LoggedDecision | None:
     """Parse a line of the log of push decisions. Return None if it is invalid, such as a partly read line."""
     try:
         fields = jsonline.decode_object(line)
@@ -66,11 +66,11 @@ def parse_decision(line: bytes) -> LoggedDecision | None:
         harness,
         event,
         title if outcome == decide.SEND else "",
-        _ENRICHMENT_NOTE.sub(_reword_enrichment_note, reason),
+        _ENRICHMENT_NOTE.sub(_explain_missing_summary, reason),
     )
 
 
-def _reword_enrichment_note(match: re.Match[str]) -> str:
+def _explain_missing_summary(match: re.Match[str]) -> str:
     reason = match[1]
     return (
         f"; in the agent's own words, not in one sentence: {reason}"

@@ -51,7 +51,7 @@ class DeliveryContext(NamedTuple):
     """Returns whether the engine pushes this need itself, with buttons."""
 
 
-class ServerDelivery(NamedTuple):
+class ServerDeliverySetup(NamedTuple):
     """Everything that a process serving the notify socket needs to turn events into pushes."""
 
     channel: DeliveryContext
@@ -59,7 +59,7 @@ class ServerDelivery(NamedTuple):
     """Stops the composer; None if there is none."""
 
 
-def create_server_delivery(
+def create_push_delivery_setup(
     home: CommHome,
     environ: Mapping[str, str],
     state_dir: str,
@@ -68,15 +68,15 @@ def create_server_delivery(
     *,
     say: Callable[[str], None],
     warn: Callable[[str], None],
-) -> ServerDelivery:
+) -> ServerDeliverySetup:
     """Set up push delivery for `notifyd` or the engine, including generated summaries and session labels."""
     from sot_tui.notify import composer, labels  # noqa: PLC0415  (a hook's fallback needs neither)
 
     model = composer.read_composer_config(environ)
     summary_composer = None if model is None else composer.SummaryComposer(model, environ, home.clock)
-    generate_text = composer.make_text_generator(summary_composer, labels.SessionLabelStore(home, state_dir))
+    generate_text = composer.make_push_text_generator(summary_composer, labels.SessionLabelStore(home, state_dir))
     channel = DeliveryContext(home, state_dir, host, send, say, warn, generate_text)
-    return ServerDelivery(channel, summary_composer.cancel if summary_composer else None)
+    return ServerDeliverySetup(channel, summary_composer.cancel if summary_composer else None)
 
 
 def deliver_event(channel: DeliveryContext, frame: NotifyFrame) -> bool:
@@ -87,9 +87,9 @@ def deliver_event(channel: DeliveryContext, frame: NotifyFrame) -> bool:
     if not is_dry and event.kind == events.INPUT and channel.has_buttons and channel.has_buttons(event):
         decision = decide.PushDecision(decide.SILENT, "", "the daemon pushes this need with its answers")
     if decision.outcome != decide.SEND:
-        _log_decision(channel, event, DecisionLogEntry(decision.outcome, decision.reason, dry_run=is_dry))
+        _log_push_decision(channel, event, DecisionLogEntry(decision.outcome, decision.reason, dry_run=is_dry))
         return True
-    push_text = _generate_text(channel, event, is_dry=is_dry)
+    push_text = _generate_push_text(channel, event, is_dry=is_dry)
     notice = push_wording.build_notification(
         event, decision.urgency, frame.workspace, channel.host, push_text.label, push_text.body
     )
@@ -98,17 +98,17 @@ def deliver_event(channel: DeliveryContext, frame: NotifyFrame) -> bool:
         sent = SendResult(delivered=True)
     else:
         sent = channel.send(notice)
-    _log_decision(
+    _log_push_decision(
         channel, event, _build_log_entry(event, decision, notice, push_text, sent.log_suffix)._replace(dry_run=is_dry)
     )
     return sent.delivered or bool(sent.postponed)
 
 
-def _generate_text(channel: DeliveryContext, event: NotifyEvent, *, is_dry: bool) -> GeneratedPushText:
+def _generate_push_text(channel: DeliveryContext, event: NotifyEvent, *, is_dry: bool) -> GeneratedPushText:
     is_completion = event.kind == events.COMPLETION
     if is_dry:
         return GeneratedPushText(error=DRY_RUN_REASON)
-    if is_completion and not decide.is_claimable(event):
+    if is_completion and not decide.can_deduplicate_event(event):
         return GeneratedPushText(error=NO_IDENTITY)
     if channel.generate_text is None:
         return GeneratedPushText(error=NO_COMPOSER)
@@ -126,18 +126,18 @@ def _build_log_entry(
         outcome, error = (
             (COMPOSED, NO_LABELS if push_text.labels_failed else "") if push_text.body else (FALLBACK, push_text.error)
         )
-        reason += _enrichment_suffix(push_text)
+        reason += _summary_status_for_log(push_text)
     reason += suffix
     return DecisionLogEntry(decision.outcome, reason, notice.urgency, notice.title, notice.body, outcome, error)
 
 
-def _enrichment_suffix(push_text: GeneratedPushText) -> str:
+def _summary_status_for_log(push_text: GeneratedPushText) -> str:
     if push_text.body:
         return " (enriched)"
     status = "skipped" if push_text.error in _SKIPPED else "disabled" if push_text.error in _DISABLED else "failed"
     return f" (enrichment {status}: {push_text.error})"
 
 
-def _log_decision(channel: DeliveryContext, event: NotifyEvent, entry: DecisionLogEntry) -> None:
+def _log_push_decision(channel: DeliveryContext, event: NotifyEvent, entry: DecisionLogEntry) -> None:
     if not decision_log.append(channel.home, channel.state_dir, event, entry):
         channel.warn("steward: decision log append failed")

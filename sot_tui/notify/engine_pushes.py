@@ -111,7 +111,7 @@ class PushLedger(NamedTuple):
     """The keys of the most recently pushed needs."""
 
 
-def find_unseen_lines(
+def find_new_inbox_lines(
     seen: Sequence[InboxLineMark], lines: Sequence[ScannedInboxLine]
 ) -> list[ScannedInboxLine] | None:
     """Return the inbox lines added since the last read, or None if no previously read line is still present."""
@@ -168,7 +168,7 @@ def queue_stuck_lock_push(
     return ledger._replace(lock=key, waiting=(*ledger.waiting, push)[-MAX_QUEUED:])
 
 
-def queue_need_pushes(ledger: PushLedger, pushes: Iterable[QueuedPush], closed: set[str]) -> PushLedger:
+def queue_attention_pushes(ledger: PushLedger, pushes: Iterable[QueuedPush], closed: set[str]) -> PushLedger:
     """Return the ledger with pushes about waiting agents queued, skipping any that were queued before.
 
     The keys in `closed` are forgotten, so that they can be pushed again.
@@ -197,14 +197,14 @@ def next_due_push(ledger: PushLedger, now: float) -> QueuedPush | None:
     return next((push for push in ledger.waiting if not push.begun and push.after <= now), None)
 
 
-def mark_sending(ledger: PushLedger, push: QueuedPush) -> PushLedger:
+def mark_push_as_sending(ledger: PushLedger, push: QueuedPush) -> PushLedger:
     """Return the ledger with `push` marked as being sent."""
-    return _replace_push(ledger, push.key, push._replace(begun=True))
+    return _replace_queued_push(ledger, push.key, push._replace(begun=True))
 
 
 def remove_push(ledger: PushLedger, push: QueuedPush) -> PushLedger:
     """Return the ledger without `push`, once it was delivered, held back or abandoned."""
-    return _replace_push(ledger, push.key, None)
+    return _replace_queued_push(ledger, push.key, None)
 
 
 def schedule_retry(ledger: PushLedger, push: QueuedPush, now: float) -> PushLedger:
@@ -212,7 +212,7 @@ def schedule_retry(ledger: PushLedger, push: QueuedPush, now: float) -> PushLedg
     if now - push.made >= MAX_AGE_SECS:
         return remove_push(ledger, push)
     after = now + retry_delay(push.tries)
-    return _replace_push(ledger, push.key, push._replace(begun=False, tries=push.tries + 1, after=after))
+    return _replace_queued_push(ledger, push.key, push._replace(begun=False, tries=push.tries + 1, after=after))
 
 
 def retry_delay(tries: int) -> float:
@@ -226,7 +226,7 @@ def drop_interrupted_pushes(ledger: PushLedger) -> tuple[PushLedger, int]:
     return ledger._replace(waiting=remaining), len(ledger.waiting) - len(remaining)
 
 
-def make_log_event(about: str, key: str) -> NotifyEvent:
+def make_placeholder_event(about: str, key: str) -> NotifyEvent:
     """Build a placeholder hook event, so that a push from the engine can be logged like any other."""
     return events.NotifyEvent(1, HARNESS, "", events.IGNORED, about, "", key, "", "", "", "", "", "", goal_active=False)
 
@@ -234,7 +234,7 @@ def make_log_event(about: str, key: str) -> NotifyEvent:
 # Storage
 
 
-def encode_ledger(ledger: PushLedger) -> dict[str, Any]:
+def encode_push_ledger(ledger: PushLedger) -> dict[str, Any]:
     """Convert the ledger to JSON data."""
     mail = {handle: [list(mark) for mark in marks] for handle, marks in ledger.mail.items()}
     return {
@@ -245,7 +245,7 @@ def encode_ledger(ledger: PushLedger) -> dict[str, Any]:
     }
 
 
-def decode_ledger(data: Any) -> PushLedger:
+def decode_push_ledger(data: Any) -> PushLedger:
     """Rebuild the ledger from JSON data. Raises StrictJsonError if the data is invalid."""
     try:
         mail = {str(handle): tuple(InboxLineMark(*mark) for mark in marks) for handle, marks in data["mail"].items()}
@@ -259,8 +259,8 @@ def decode_ledger(data: Any) -> PushLedger:
         raise jsonline.StrictJsonError("it is no book of pushes") from error
     marks = (mark for marks in mail.values() for mark in marks)
     if not (
-        _rows_have_types(marks, (int, str))
-        and _rows_have_types(ledger.waiting, _PUSH_FIELD_TYPES)
+        _tuples_match_types(marks, (int, str))
+        and _tuples_match_types(ledger.waiting, _PUSH_FIELD_TYPES)
         and isinstance(ledger.lock, str)
     ):
         raise jsonline.StrictJsonError("it is no book of pushes")
@@ -270,7 +270,7 @@ def decode_ledger(data: Any) -> PushLedger:
 _PUSH_FIELD_TYPES: tuple[type | tuple[type, ...], ...] = (str, str, str, str, (int, float), int, bool, (int, float))
 
 
-def _rows_have_types(rows: Iterable[Sequence[Any]], kinds: Sequence[type | tuple[type, ...]]) -> bool:
+def _tuples_match_types(rows: Iterable[Sequence[Any]], kinds: Sequence[type | tuple[type, ...]]) -> bool:
     return all(isinstance(value, kind) for row in rows for value, kind in zip(row, kinds, strict=True))
 
 
@@ -280,7 +280,7 @@ def _rows_have_types(rows: Iterable[Sequence[Any]], kinds: Sequence[type | tuple
 def _build_mail_pushes(handle: str, lines: Sequence[ScannedInboxLine], host: str, now: float) -> list[QueuedPush]:
     if len(lines) <= MAX_SEPARATE_PUSHES:
         return [_build_mail_push(handle, line, host, now) for line in lines]
-    senders = list(dict.fromkeys(f"@{_sender_name(line)}" for line in lines))
+    senders = list(dict.fromkeys(f"@{_mail_sender_name(line)}" for line in lines))
     body = text.truncate_end(text.strip_markdown(f"From {', '.join(senders)}"), text.COMPOSED_BYTES)
     last = lines[-1].at
     return [QueuedPush(f"{MAIL}:{handle}:{last.line}:{last.mark}", MAIL, f"{len(lines)} messages · {host}", body, now)]
@@ -293,15 +293,19 @@ def _build_mail_push(handle: str, line: ScannedInboxLine, host: str, now: float)
         or "a message without a text"
     )
     return QueuedPush(
-        f"{MAIL}:{handle}:{line.at.line}:{line.at.mark}", MAIL, f"mail from @{_sender_name(line)} · {host}", body, now
+        f"{MAIL}:{handle}:{line.at.line}:{line.at.mark}",
+        MAIL,
+        f"mail from @{_mail_sender_name(line)} · {host}",
+        body,
+        now,
     )
 
 
-def _sender_name(line: ScannedInboxLine) -> str:
+def _mail_sender_name(line: ScannedInboxLine) -> str:
     message = frames.parse_line(line.line)
     return text.truncate_end(text.strip_markdown(message.sender if message else ""), 64) or "?"
 
 
-def _replace_push(ledger: PushLedger, key: str, replacement: QueuedPush | None) -> PushLedger:
+def _replace_queued_push(ledger: PushLedger, key: str, replacement: QueuedPush | None) -> PushLedger:
     pushes = (replacement if push.key == key else push for push in ledger.waiting)
     return ledger._replace(waiting=tuple(push for push in pushes if push is not None))

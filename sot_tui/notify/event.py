@@ -77,7 +77,7 @@ def classify_event(harness: str, source_event: str, notification_type: str) -> s
     return CLEANUP if source_event == SESSION_END else IGNORED
 
 
-def is_identifier(value: str) -> bool:
+def is_valid_event_id(value: str) -> bool:
     """Return whether `value` is a valid session or completion id: 1 to 256 bytes, no control characters."""
     return bool(value) and is_valid_metadata(value, ID_BYTES)
 
@@ -94,12 +94,12 @@ def is_valid_metadata(value: object, limit: int) -> bool:
 
 def validate_event(event: NotifyEvent) -> NotifyEvent:
     """Return the event if its field types, sizes and combination are valid. Raises InvalidEvent otherwise."""
-    if not (_has_valid_fields(event) and _has_consistent_fields(event)):
+    if not (_are_event_fields_valid(event) and _are_event_fields_consistent(event)):
         raise InvalidEvent
     return event
 
 
-def _has_valid_fields(event: NotifyEvent) -> bool:
+def _are_event_fields_valid(event: NotifyEvent) -> bool:
     limits = (
         (event.harness, NAME_BYTES),
         (event.kind, NAME_BYTES),
@@ -119,11 +119,11 @@ def _has_valid_fields(event: NotifyEvent) -> bool:
         and _is_utf8_string(event.assistant)
         and text.utf8_size(event.user) + text.utf8_size(event.assistant) <= text.BUDGET_BYTES
         and _is_utf8_string(event.message)
-        and text.is_normalized_message(event.message)
+        and text.is_normalized_input_message(event.message)
     )
 
 
-def _has_consistent_fields(event: NotifyEvent) -> bool:
+def _are_event_fields_consistent(event: NotifyEvent) -> bool:
     if event.harness not in {CLAUDE, PI} or not event.source_event:
         return False
     # `kind` must agree with the kind derived from the source event.

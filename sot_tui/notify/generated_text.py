@@ -41,12 +41,12 @@ _MARKUP = tuple(
 )
 
 
-def is_valid_body(body: str) -> bool:
+def is_valid_push_body(body: str) -> bool:
     """Return whether generated text is short and plain enough to be a push body."""
     return len(body) <= BODY_CHARS and _is_plain_text(body)
 
 
-def is_valid_label(label: str) -> bool:
+def is_valid_session_label(label: str) -> bool:
     """Return whether generated text is short and plain enough to be a session label."""
     return text.utf8_size(label) <= LABEL_BYTES and len(_WORD.findall(label)) in LABEL_WORDS and _is_plain_text(label)
 

@@ -78,7 +78,7 @@ def parse_payload(data: bytes, harness: str = "") -> NotifyHookPayload:
     fields = _parse_first_json_object(data)
     is_canonical = "schema_version" in fields or "harness" in fields
     error_message = "invalid canonical payload" if is_canonical else "invalid Claude payload"
-    source_harness = _read_canonical_harness(fields, harness) if is_canonical else events.CLAUDE
+    source_harness = _read_harness_from_payload(fields, harness) if is_canonical else events.CLAUDE
     if not is_canonical and harness == events.PI:
         raise InvalidHookPayload("Pi payload must be canonical")
     payload = NotifyHookPayload._make(
@@ -95,7 +95,7 @@ def parse_payload(data: bytes, harness: str = "") -> NotifyHookPayload:
     session = payload.session_id
     if not session or session == "." or "/" in session or ".." in session:
         raise InvalidHookPayload("invalid session_id")
-    has_completion_id = events.is_identifier(payload.completion_id)
+    has_completion_id = events.is_valid_event_id(payload.completion_id)
     if not has_completion_id and (payload.completion_id or source_harness == events.PI):
         raise InvalidHookPayload("invalid completion_id")
     return payload
@@ -118,7 +118,7 @@ def build_event(home: CommHome, payload: NotifyHookPayload) -> NotifyEvent:
             scanned = transcript.scan_transcript(home, payload.transcript_path)
             completion_id, goal_active = scanned.completion_id, scanned.goal_active
             texts = (scanned.user, scanned.assistant) if scanned.is_reliable else texts
-    user, assistant = text.trim_to_shared_budget(*texts)
+    user, assistant = text.trim_texts_to_byte_limit(*texts)
     is_bare = kind in {events.COMPLETION, events.CLEANUP}
     event = events.NotifyEvent(
         version=events.VERSION,
@@ -131,7 +131,7 @@ def build_event(home: CommHome, payload: NotifyHookPayload) -> NotifyEvent:
         user=user,
         assistant=assistant,
         notification_type="" if is_bare else payload.notification_type,
-        message="" if is_bare else text.normalize_message(payload.message),
+        message="" if is_bare else text.normalize_input_message(payload.message),
         agent_id=payload.agent_id,
         agent_type=payload.agent_type,
         goal_active=goal_active,
@@ -148,10 +148,10 @@ def _parse_background_tasks(fields: dict[str, Any]) -> tuple[tuple[str, str], ..
 
 def _parse_first_json_object(data: bytes) -> dict[str, Any]:
     try:
-        decoded = _decode_valid_prefix(data).lstrip(" \t\r\n")
-        value, _ = json.JSONDecoder(object_pairs_hook=_normalize_keys, parse_constant=_reject_json_constant).raw_decode(
-            decoded
-        )
+        decoded = _decode_valid_utf8_prefix(data).lstrip(" \t\r\n")
+        value, _ = json.JSONDecoder(
+            object_pairs_hook=_normalize_payload_key_case, parse_constant=_reject_json_constant
+        ).raw_decode(decoded)
     except (ValueError, RecursionError) as error:
         raise InvalidHookPayload("not a JSON object") from error
     if not isinstance(value, dict):
@@ -159,7 +159,7 @@ def _parse_first_json_object(data: bytes) -> dict[str, Any]:
     return value
 
 
-def _decode_valid_prefix(data: bytes) -> str:
+def _decode_valid_utf8_prefix(data: bytes) -> str:
     """Decode up to the first invalid UTF-8 byte, since anything after the first JSON value is ignored."""
     try:
         return data.decode("utf-8")
@@ -167,7 +167,7 @@ def _decode_valid_prefix(data: bytes) -> str:
         return data[: error.start].decode("utf-8")
 
 
-def _normalize_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+def _normalize_payload_key_case(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     """Build a JSON object, matching known field names case-insensitively. The last duplicate wins.
 
     `schema_version` and `harness` must be spelled exactly.
@@ -183,7 +183,7 @@ def _reject_json_constant(constant: str) -> NoReturn:
     raise ValueError(constant)
 
 
-def _read_canonical_harness(fields: dict[str, Any], expected: str) -> str:
+def _read_harness_from_payload(fields: dict[str, Any], expected: str) -> str:
     version, harness = fields.get("schema_version"), fields.get("harness")
     if type(version) is not int or version != SCHEMA_VERSION or harness not in HARNESSES:
         raise InvalidHookPayload("unsupported canonical schema")

@@ -69,7 +69,7 @@ class LabelUpdatePlan(NamedTuple):
     """The stored record; None if it is unavailable."""
 
 
-def hash_pair(first: str, second: str) -> str:
+def hash_string_pair(first: str, second: str) -> str:
     """Return the SHA-256 hex digest of two strings, each prefixed with its length to avoid ambiguity."""
     hasher = hashlib.sha256()
     for part in (first.encode(), second.encode()):
@@ -126,7 +126,7 @@ class SessionLabelStore:
             previous = read_label_record(self._home, self._state_dir, event.harness, event.session_id)
             if previous is not None and previous.latest_completion_id == event.completion_id:
                 return LabelUpdatePlan(previous.label, False, previous)
-            fingerprint = hash_pair(*text.trim_to_shared_budget(event.user, event.assistant))
+            fingerprint = hash_string_pair(*text.trim_texts_to_byte_limit(event.user, event.assistant))
             count = previous.exchange_count if previous else 0
             if count >= MAX_COUNTER:
                 raise LabelsUnavailable
@@ -166,7 +166,7 @@ class SessionLabelStore:
             raise LabelsUnavailable
         with self._lock:
             current = read_label_record(self._home, self._state_dir, planned.harness, planned.session)
-            if current is not None and _is_same_completion(current, planned):
+            if current is not None and _is_same_finished_turn(current, planned):
                 self._write_record(
                     current._replace(label=label, last_successful_refresh_exchange=planned.exchange_count)
                 )
@@ -187,7 +187,7 @@ class SessionLabelStore:
             raise LabelsUnavailable from error
 
 
-def _is_same_completion(first: LabelRecord, second: LabelRecord) -> bool:
+def _is_same_finished_turn(first: LabelRecord, second: LabelRecord) -> bool:
     return (first.source_generation, first.latest_completion_id) == (
         second.source_generation,
         second.latest_completion_id,
@@ -195,7 +195,7 @@ def _is_same_completion(first: LabelRecord, second: LabelRecord) -> bool:
 
 
 def _record_path(state_dir: str, harness: str, session: str) -> str:
-    return f"{state_dir}/{FOLDER}/{hash_pair(harness, session)}.json"
+    return f"{state_dir}/{FOLDER}/{hash_string_pair(harness, session)}.json"
 
 
 def _check_label_folder(home: CommHome, state_dir: str, folder: str) -> bool:
@@ -222,7 +222,7 @@ def _decode_record(data: bytes, harness: str, session: str) -> LabelRecord:
     if not (
         _has_valid_types(record)
         and (record.harness, record.session) == (harness, session)
-        and _is_consistent_record(record)
+        and _is_label_record_consistent(record)
     ):
         raise LabelsUnavailable
     return record
@@ -238,15 +238,15 @@ def _has_valid_types(record: LabelRecord) -> bool:
     )
 
 
-def _is_consistent_record(record: LabelRecord) -> bool:
+def _is_label_record_consistent(record: LabelRecord) -> bool:
     last_refresh, fingerprint = record.last_successful_refresh_exchange, record.last_attempted_material_fingerprint
     return (
-        events.is_identifier(record.session)
-        and events.is_identifier(record.latest_completion_id)
+        events.is_valid_event_id(record.session)
+        and events.is_valid_event_id(record.latest_completion_id)
         and 1 <= record.source_generation == record.exchange_count
         and last_refresh <= record.exchange_count
         and len(fingerprint) == 64
         and _HEX.issuperset(fingerprint)
         and bool(record.label) == bool(last_refresh)
-        and (not record.label or generated_text.is_valid_label(record.label))
+        and (not record.label or generated_text.is_valid_session_label(record.label))
     )

@@ -88,13 +88,13 @@ def read_notifier_status(home: CommHome, environ: Mapping[str, str], config: Con
         quiet.format_hours(hours) if hours else "",
         hours is not None and quiet.is_quiet(hours, quiet.minute_of_day(home.clock.now())),
         held.HeldPushQueue(home, state_dir, hours).count(),
-        _read_last_push(home, f"{state_dir}/{decision_log.FILE_NAME}"),
-        serving.list_running_senders(home, environ),
-        (*settings.find_config_warnings(home, environ), *filter(None, [rate_limit_warning])),
+        _read_last_push_result(home, f"{state_dir}/{decision_log.FILE_NAME}"),
+        serving.list_running_push_senders(home, environ),
+        (*settings.find_push_config_warnings(home, environ), *filter(None, [rate_limit_warning])),
     )
 
 
-def _read_last_push(home: CommHome, path: str) -> LastPushResult | None:
+def _read_last_push_result(home: CommHome, path: str) -> LastPushResult | None:
     try:
         descriptor = home.disk.open(path, os.O_RDONLY)
     except OSError:
@@ -106,7 +106,7 @@ def _read_last_push(home: CommHome, path: str) -> LastPushResult | None:
     finally:
         home.disk.close(descriptor)
     for line in reversed(data.split(b"\n")):
-        decision = decision_outcome.parse_decision(line)
+        decision = decision_outcome.parse_push_decision(line)
         if decision is not None and decision.outcome in _PUSH_OUTCOMES and decision.timestamp:
             return LastPushResult(decision.timestamp, decision.outcome.value, decision.reason)
     return None

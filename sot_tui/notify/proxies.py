@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 
-def proxy_for(url: SplitResult, environ: Mapping[str, str]) -> SplitResult | None:
+def find_proxy_for_url(url: SplitResult, environ: Mapping[str, str]) -> SplitResult | None:
     """Return the proxy for an address, or None to connect directly; raises ValueError for a malformed one."""
     for_scheme, general, exempt = (
         (environ.get(name) or environ.get(name.upper(), "")).strip()
@@ -23,13 +23,13 @@ def proxy_for(url: SplitResult, environ: Mapping[str, str]) -> SplitResult | Non
     )
     configured = for_scheme or general
     patterns = ("localhost", "127.0.0.0/8", "::1", *exempt.lower().replace(",", " ").split())
-    if not configured or any(_matches_no_proxy(url, pattern) for pattern in patterns):
+    if not configured or any(_is_excluded_by_no_proxy(url, pattern) for pattern in patterns):
         return None
     proxy = urlsplit(configured if "://" in configured else f"http://{configured}")
     return proxy if proxy.scheme == "http" and proxy.hostname else None
 
 
-def _matches_no_proxy(url: SplitResult, pattern: str) -> bool:
+def _is_excluded_by_no_proxy(url: SplitResult, pattern: str) -> bool:
     host = url.hostname or ""
     with suppress(ValueError):
         return ip_address(host) in ip_network(pattern.strip("[]"), strict=False)

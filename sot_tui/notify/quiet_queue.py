@@ -36,7 +36,7 @@ _LOCK_EXCLUSIVE_NONBLOCKING = 2 | 4
 """flock(2) flags. Defined here so that only `Disk` imports fcntl."""
 
 
-class DigestResult(NamedTuple):
+class DigestSendResult(NamedTuple):
     """The result of sending a digest of held pushes."""
 
     push_count: int
@@ -91,7 +91,7 @@ class HeldPushQueue:
 
     def send_digest(
         self, host: str, send: Callable[[PushNotification], SendResult], about: str = ""
-    ) -> DigestResult | None:
+    ) -> DigestSendResult | None:
         """Send the held pushes as one digest if quiet hours are over. Return None if nothing is due.
 
         Raises OSError if the queue cannot be read, rather than treating it as empty.
@@ -110,8 +110,10 @@ class HeldPushQueue:
                 self._home.disk.unlink(self.path)
             from sot_tui.notify import engine_pushes  # noqa: PLC0415  (most hooks never send a digest)
 
-            decision_log.append_engine_push(self._home, self._state_dir, about or engine_pushes.DIGEST, digest, sent)
-            return DigestResult(len(notices), digest, sent.delivered)
+            decision_log.log_engine_push_result(
+                self._home, self._state_dir, about or engine_pushes.DIGEST, digest, sent
+            )
+            return DigestSendResult(len(notices), digest, sent.delivered)
         finally:
             self._home.disk.close(lock)
 
@@ -157,7 +159,7 @@ class HeldPushQueue:
         return [notice for line in data.split(b"\n") if (notice := _parse_held_push(line)) is not None]
 
 
-class _ConfiguredPushQueue(HeldPushQueue):
+class _LiveSettingsPushQueue(HeldPushQueue):
     """A queue that rereads the quiet hours from the settings each time, so that changes apply at once."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], state_dir: str) -> None:
@@ -174,7 +176,7 @@ class _ConfiguredPushQueue(HeldPushQueue):
 
 def open_held_push_queue(home: CommHome, environ: Mapping[str, str], state_dir: str) -> HeldPushQueue:
     """Return the queue of held pushes, following the quiet hours in the user's current settings."""
-    return _ConfiguredPushQueue(home, environ, state_dir)
+    return _LiveSettingsPushQueue(home, environ, state_dir)
 
 
 def _parse_held_push(line: bytes) -> PushNotification | None:

@@ -33,7 +33,7 @@ class RateLimitPause(NamedTuple):
         """Return the seconds left in the pause. Return 0 if the clock was set back by more than the longest pause."""
         return self.until - now if 0 < self.until - now <= PAUSES[-1] else 0.0
 
-    def after_refusal(self, now: float, retry_after: str) -> RateLimitPause:
+    def extend_after_refusal(self, now: float, retry_after: str) -> RateLimitPause:
         """Return the longer pause that follows another HTTP 429. Requests sent together count as one refusal."""
         refusals = max(1, min(self.refusals + (not self.seconds_left(now)), len(PAUSES)))
         seconds = max(PAUSES[refusals - 1], _parse_retry_after(retry_after, now), self.seconds_left(now))

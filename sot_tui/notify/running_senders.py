@@ -52,7 +52,7 @@ class SenderProcess(NamedTuple):
     """Whether a service manager started it."""
 
 
-def resolve_engine_target(home: CommHome, environ: Mapping[str, str], process_kind: str) -> PushTarget | None:
+def resolve_engine_push_topic(home: CommHome, environ: Mapping[str, str], process_kind: str) -> PushTarget | None:
     """Return the engine's push topic, and record its fingerprint if it has changed."""
     target = settings.read_push_target(home, environ)
     with suppress(OSError):  # the record is only informational
@@ -61,7 +61,7 @@ def resolve_engine_target(home: CommHome, environ: Mapping[str, str], process_ki
     return target
 
 
-def record_notifyd_target(
+def record_notifyd_push_topic(
     home: CommHome, environ: Mapping[str, str], state_dir: str, target: PushTarget | None
 ) -> None:
     """Record the fingerprint of the topic that this `notifyd` sends to."""
@@ -70,7 +70,7 @@ def record_notifyd_target(
         _write_sender_record(home, f"{state_dir}/{_NOTIFYD_FILE}", environ, NOTIFYD, target)
 
 
-def list_running_senders(home: CommHome, environ: Mapping[str, str]) -> tuple[SenderProcess, ...]:
+def list_running_push_senders(home: CommHome, environ: Mapping[str, str]) -> tuple[SenderProcess, ...]:
     """Return the running processes that send pushes, and whether each uses the current topic and settings."""
     files = (
         f"{paths.tui_state_folder(environ)}/{_ENGINE_FILE}",

@@ -22,5 +22,5 @@ def send_test_push(
     notice = PushNotification(f"sot-tui · {host}", "A push for a test.", INFO)
     sender = PushSender.with_shared_rate_limit(home, state_dir, target, host)
     sent = sender.send(notice)
-    logged = decision_log.append_engine_push(home, state_dir, engine_pushes.TEST, notice, sent)
-    return sent, logged, sender.current_pause().format_warning(home.clock.now())
+    logged = decision_log.log_engine_push_result(home, state_dir, engine_pushes.TEST, notice, sent)
+    return sent, logged, sender.current_rate_limit_pause().format_warning(home.clock.now())

@@ -19,7 +19,7 @@ from urllib.parse import SplitResult, unquote, urlsplit
 from sot_tui.base.clock import SystemClock
 from sot_tui.notify.decide import BLOCKED, DONE, WARNING
 from sot_tui.notify.decision_log import NOT_AUTHORISED, SendResult
-from sot_tui.notify.proxies import proxy_for
+from sot_tui.notify.proxies import find_proxy_for_url
 from sot_tui.notify.rate_limit import RateLimitFile, RateLimitPause
 
 if TYPE_CHECKING:
@@ -83,7 +83,7 @@ class PushSender:
         """Create a sender that shares its rate limit pause with other processes through `state_dir`."""
         return cls(target, host, home.clock, RateLimitFile(home, state_dir, target))
 
-    def switch_target(self, home: CommHome, state_dir: str, target: PushTarget) -> None:
+    def switch_push_topic(self, home: CommHome, state_dir: str, target: PushTarget) -> None:
         """Switch to another topic. The previous topic's rate limit pause no longer applies."""
         with self._lock:
             if target != self.target:
@@ -101,25 +101,25 @@ class PushSender:
         deadline = self._clock.monotonic() + TOTAL_SECS
         if not self._wait_out_rate_limit(deadline):
             return SendResult(delivered=False, status=_TOO_MANY, held=True)
-        sent = self._try_request(_HttpRequest("POST", headers, body), deadline)
+        sent = self._try_http_request(_HttpRequest("POST", headers, body), deadline)
         if (sent.status == 0 or sent.status >= _FIRST_SERVER_ERROR) and self._clock.monotonic() + RETRY_SECS < deadline:
             self._clock.sleep(RETRY_SECS)
-            sent = self._try_request(_HttpRequest("POST", headers, body), deadline)
+            sent = self._try_http_request(_HttpRequest("POST", headers, body), deadline)
         return sent
 
     def remove(self, sequence: str) -> bool:
         """Ask the server to delete a push from the user's phones. Return False if the caller should retry later."""
-        if self.current_pause().seconds_left(self._clock.now()):
+        if self.current_rate_limit_pause().seconds_left(self._clock.now()):
             return False
         request = _HttpRequest("DELETE", [], below_topic=f"/{sequence}")
-        return self._try_request(request, self._clock.monotonic() + ATTEMPT_SECS).status not in _TRANSIENT
+        return self._try_http_request(request, self._clock.monotonic() + ATTEMPT_SECS).status not in _TRANSIENT
 
-    def current_pause(self) -> RateLimitPause:
+    def current_rate_limit_pause(self) -> RateLimitPause:
         """Return the latest rate limit pause recorded by this process or another."""
         return self._shared.read() if self._shared and not self._pause.refusals else self._pause
 
     def _wait_out_rate_limit(self, deadline: float) -> bool:
-        remaining = self.current_pause().seconds_left(self._clock.now())
+        remaining = self.current_rate_limit_pause().seconds_left(self._clock.now())
         if self._clock.monotonic() + remaining > deadline:
             return False
         if remaining:
@@ -128,9 +128,9 @@ class PushSender:
 
     def _update_rate_limit(self, status: int, retry_after: str) -> None:
         with self._lock:
-            pause, now = self.current_pause(), self._clock.now()
+            pause, now = self.current_rate_limit_pause(), self._clock.now()
             if status == _TOO_MANY:
-                self._pause = pause.after_refusal(now, retry_after)
+                self._pause = pause.extend_after_refusal(now, retry_after)
             elif 0 < status < _SUCCESS_BELOW and pause.refusals and not pause.seconds_left(now):
                 self._pause = RateLimitPause()
             else:
@@ -138,7 +138,7 @@ class PushSender:
             if self._shared and self._shared.write(self._pause):
                 self._pause = RateLimitPause()  # the shared file is now authoritative
 
-    def _try_request(self, request: _HttpRequest, deadline: float) -> SendResult:
+    def _try_http_request(self, request: _HttpRequest, deadline: float) -> SendResult:
         attempt = _HttpRequestThread(self.target, request)
         attempt.start()
         attempt.join(min(ATTEMPT_SECS, max(0.0, deadline - self._clock.monotonic())))
@@ -178,7 +178,7 @@ class _HttpRequestThread(Thread):
 
     def _send_request(self) -> None:
         method, headers, body, below_topic = self._request
-        connection, path, credentials = prepare_connection(self._target, below_topic)
+        connection, path, credentials = prepare_ntfy_connection(self._target, below_topic)
         self._connection = connection
         connection.connect()
         connection.putrequest(method, path)
@@ -195,7 +195,7 @@ class _HttpRequestThread(Thread):
             self.status = response.status
 
 
-def prepare_connection(
+def prepare_ntfy_connection(
     target: PushTarget, below_topic: str = ""
 ) -> tuple[http.client.HTTPConnection, str, dict[str, str]]:
     """Return an unopened connection to the topic or its proxy, the request path and the auth headers.
@@ -206,7 +206,7 @@ def prepare_connection(
     connection_types = {"http": http.client.HTTPConnection, "https": http.client.HTTPSConnection}
     if parts.scheme not in connection_types or not parts.hostname:
         raise ValueError("no http or https address")
-    proxy = proxy_for(parts, os.environ)
+    proxy = find_proxy_for_url(parts, os.environ)
     host, port = (proxy.hostname or "", proxy.port or 80) if proxy else (parts.hostname, parts.port)
     connection = connection_types[parts.scheme](host, port, timeout=ATTEMPT_SECS)
     path = parts.path.rstrip("/") + below_topic if below_topic else parts.path or "/"

@@ -84,7 +84,7 @@ def listen(home: CommHome, environ: Mapping[str, str], path: str, process_kind: 
 
     `process_kind` is recorded in the lock file for status reports.
     """
-    if _is_socket_activated(home, environ):
+    if _is_systemd_socket_activated(home, environ):
         try:
             inherited = socket.socket(fileno=_ACTIVATION_FD)
             if not inherited.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
@@ -122,7 +122,7 @@ def close(home: CommHome, listening: NotifySocket) -> None:
         home.disk.close(listening.lock)
 
 
-def is_socket_intact(home: CommHome, listening: NotifySocket) -> bool:
+def is_socket_file_unchanged(home: CommHome, listening: NotifySocket) -> bool:
     """Return whether the socket file is still the one we bound. Assume so if it cannot be checked."""
     try:
         return not listening.path or home.disk.stat(listening.path).st_ino == listening.inode
@@ -147,7 +147,7 @@ def read_socket_owner(home: CommHome, path: str) -> NotifySocketOwner | None:
     return NotifySocketOwner(pid, fields[2]) if home.procs.start_time(pid) == fields[1] else None
 
 
-def _is_socket_activated(home: CommHome, environ: Mapping[str, str]) -> bool:
+def _is_systemd_socket_activated(home: CommHome, environ: Mapping[str, str]) -> bool:
     count, pid = environ.get("LISTEN_FDS", ""), environ.get("LISTEN_PID", "")
     if not (count.isascii() and count.isdigit() and int(count) >= 1):
         return False
@@ -284,7 +284,7 @@ class NotifyServer:
         error_message = ""
         try:
             while not self._stopping:
-                self._listen_if_below_limit(listener)
+                self._pause_or_resume_accepting(listener)
                 if listener.fileno() in self._poll_once():
                     self._accept_connections(listener)
         except OSError as error:
@@ -326,7 +326,7 @@ class NotifyServer:
             ends.append(self._clock.monotonic() + (0.0 if self._is_quiet else _QUIET_SECS))
         return max(0.0, min(ends) - self._clock.monotonic()) * 1000 if ends else None
 
-    def _listen_if_below_limit(self, listener: socket.socket) -> None:
+    def _pause_or_resume_accepting(self, listener: socket.socket) -> None:
         has_room = self._is_below_connection_limit()
         if has_room and not self._is_listening:
             self._poll.register(listener, select.POLLIN)
@@ -390,7 +390,7 @@ class NotifyServer:
         except frames.InvalidFrame:
             self._reject(reading.peer, "invalid_frame")
             return
-        key, token = self._claim_completion(frame)
+        key, token = self._deduplicate_finished_turn(frame)
         if key is not None and token is None:
             self._send_ack(reading.peer, frames.DUPLICATE)
             self._log(_format_log_line("notify frame duplicate", frame))
@@ -418,9 +418,9 @@ class NotifyServer:
             self._send_ack(peer, frames.REJECTED)
             self._log(f'msg="notify frame rejected" reason={reason}')
 
-    def _claim_completion(self, frame: NotifyFrame) -> tuple[CompletionKey | None, int | None]:
+    def _deduplicate_finished_turn(self, frame: NotifyFrame) -> tuple[CompletionKey | None, int | None]:
         is_dry = frame.dry_run or self._channel.send is None
-        if is_dry or not decide.is_claimable(frame.event):
+        if is_dry or not decide.can_deduplicate_event(frame.event):
             return None, None
         key = all_claims.completion_key(frame.event)
         return key, self._claims.claim(key)

@@ -42,10 +42,10 @@ def read_push_target(home: CommHome, environ: Mapping[str, str]) -> PushTarget |
 
 def read_saved_topic(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return the topic URL saved by the dashboard, or "" if the environment overrides it."""
-    return "" if overriding_variable(environ) else _read_secret_file(home, paths.ntfy_url_file(environ))
+    return "" if topic_override_env_var(environ) else _read_secret_file(home, paths.ntfy_url_file(environ))
 
 
-def overriding_variable(environ: Mapping[str, str]) -> str:
+def topic_override_env_var(environ: Mapping[str, str]) -> str:
     """Return the name of the environment variable that overrides the saved topic, or "" if none is set.
 
     Inside an agent terminal (row) the saved topic is ignored, because that terminal's daemon decides and may have
@@ -67,7 +67,7 @@ def is_disabled(environ: Mapping[str, str]) -> bool:
     return user_input.is_truthy(environ.get("STEWARD_NTFY_DISABLED", ""))
 
 
-def find_config_warnings(home: CommHome, environ: Mapping[str, str]) -> tuple[str, ...]:
+def find_push_config_warnings(home: CommHome, environ: Mapping[str, str]) -> tuple[str, ...]:
     """Return a warning for each unusable push setting. The warnings contain no secrets."""
     warnings = [
         f"{name}_FILE names a file that cannot be read or is empty, so it counts as none"

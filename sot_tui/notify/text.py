@@ -70,7 +70,7 @@ def first_bytes(text: str, limit: int) -> str:
     return text if len(data) <= limit else data[:limit].decode("utf-8", "ignore")
 
 
-def trim_to_shared_budget(user: str, assistant: str) -> tuple[str, str]:
+def trim_texts_to_byte_limit(user: str, assistant: str) -> tuple[str, str]:
     """Cut the start off the user's and the assistant's text until together they fit one byte limit.
 
     If one is short, the other may use the remaining bytes.
@@ -109,9 +109,9 @@ def _keep_last_words(text: str, available: int) -> str:
     return ELLIPSIS + (cut[space + 1 :] if 0 <= space < len(cut) - 1 else cut).lstrip(" ")
 
 
-def normalize_message(text: str) -> str:
+def normalize_input_message(text: str) -> str:
     """Reduce the message of an agent that asks for input to plain text of at most 160 bytes. Idempotent."""
-    text = _limit_input(text)
+    text = _cap_markdown_input_size(text)
     while True:
         stripped = truncate_end(_strip_markdown_once(text), MESSAGE_BYTES)
         if stripped == text:
@@ -119,8 +119,8 @@ def normalize_message(text: str) -> str:
         text = stripped
 
 
-def is_normalized_message(text: str) -> bool:
-    """Return whether `text` is already in the form that `normalize_message` produces."""
+def is_normalized_input_message(text: str) -> bool:
+    """Return whether `text` is already in the form that `normalize_input_message` produces."""
     return utf8_size(text) <= MESSAGE_BYTES and truncate_end(_strip_markdown_once(text), MESSAGE_BYTES) == text
 
 
@@ -129,7 +129,7 @@ def strip_markdown(text: str) -> str:
 
     The loop ends because each pass removes characters, or turns control characters into spaces.
     """
-    text = _limit_input(text)
+    text = _cap_markdown_input_size(text)
     while True:
         stripped = _strip_markdown_once(text)
         if stripped == text:
@@ -137,7 +137,7 @@ def strip_markdown(text: str) -> str:
         text = stripped
 
 
-def _limit_input(text: str) -> str:
+def _cap_markdown_input_size(text: str) -> str:
     text = text.encode("utf-8", "ignore").decode("utf-8")
     if utf8_size(text) <= _READ_BYTES:
         return text
@@ -204,7 +204,7 @@ def _strip_emphasis(line: str, marker: str) -> str:
     at = line.find(marker)
     while at >= 0:
         after = at + len(marker)
-        if not _is_opening_marker(line, at, after):
+        if not _is_opening_emphasis_marker(line, at, after):
             at = line.find(marker, at + 1)
             continue
         first, end = line.rfind(" ", 0, at) + 1, f"{line} ".find(" ", at)
@@ -219,7 +219,7 @@ def _strip_emphasis(line: str, marker: str) -> str:
     return line
 
 
-def _is_opening_marker(line: str, at: int, after: int) -> bool:
+def _is_opening_emphasis_marker(line: str, at: int, after: int) -> bool:
     followed = after < len(line) and line[after] not in WHITESPACE
     return followed and (at == 0 or line[at - 1] in WHITESPACE or line[at - 1] in _OPENS_AFTER)
 

@@ -29,7 +29,7 @@ MAX_NEED_AGE_SECS = 3600.0
 """A need older than this is not pushed."""
 
 
-def build_need_pushes(
+def build_attention_pushes(
     fleet: Fleet,
     host: str,
     now: float,
@@ -47,25 +47,27 @@ def build_need_pushes(
     """
     for key in dict.fromkeys((*map(rules.row_key, fleet.rows), *fleet.sessions)):
         agent = rules.find_agent(fleet, key)
-        need = agent and rules.get_need(fleet, agent, now)
+        need = agent and rules.get_attention_need(fleet, agent, now)
         if (
             agent
             and need
             and need.since
-            and (dialogs or need.why is not NeedReason.BLOCKED or not _has_buttons(fleet, agent))
+            and (dialogs or need.why is not NeedReason.BLOCKED or not _is_answerable_from_phone(fleet, agent))
             and (need.why is not NeedReason.BLOCKED or now - started >= DIALOG_DELAY_SECS)
             and now - need.since < MAX_NEED_AGE_SECS
-            and _needs_engine_push(fleet, agent, need, now, hooks_push)
+            and _should_push_without_hook(fleet, agent, need, now, hooks_push)
         ):
             summary = rules.display_status(fleet, agent, now).summary or need.why.value
             heading = text.strip_markdown(labels.build_label(fleet, agent, read_marks()).heading)
             title = f"{text.truncate_end(heading, 64)} · {host}"
             about = engine_pushes.FINISHED if need.why is NeedReason.DONE else engine_pushes.NEED
             body = text.truncate_end(text.strip_markdown(summary), text.COMPOSED_BYTES)
-            yield engine_pushes.QueuedPush(_push_key(fleet, key, agent, need, now), about, title, body, now)
+            yield engine_pushes.QueuedPush(
+                _push_deduplication_key(fleet, key, agent, need, now), about, title, body, now
+            )
 
 
-def server_dialog_keys(fleet: Fleet, now: float) -> Iterator[tuple[str, str, bool]]:
+def codex_dialog_push_keys(fleet: Fleet, now: float) -> Iterator[tuple[str, str, bool]]:
     """Yield the deduplication keys of each dialog that Codex's app server reports.
 
     Each item is the push key, a key that survives restarts, and whether the push is due. Two keys are needed because
@@ -73,18 +75,23 @@ def server_dialog_keys(fleet: Fleet, now: float) -> Iterator[tuple[str, str, boo
     """
     for key in dict.fromkeys((*map(rules.row_key, fleet.rows), *fleet.sessions)) if fleet.requests else ():
         agent = rules.find_agent(fleet, key)
-        if agent and (need := rules.get_need(fleet, agent, now)) and need.since and need.why is NeedReason.BLOCKED:
+        if (
+            agent
+            and (need := rules.get_attention_need(fleet, agent, now))
+            and need.since
+            and need.why is NeedReason.BLOCKED
+        ):
             for request in rules.pending_requests(fleet, agent)[:1]:
                 if request.door == SERVER:
                     lasting_key = f"{engine_pushes.NEED}:request:{request.id}"
                     is_due = fleet.away or now - request.since >= DIALOG_DELAY_SECS
-                    yield _push_key(fleet, key, agent, need, now), lasting_key, is_due
+                    yield _push_deduplication_key(fleet, key, agent, need, now), lasting_key, is_due
 
 
-def _push_key(fleet: Fleet, agent_key: str, agent: Agent, need: Need, now: float) -> str:
+def _push_deduplication_key(fleet: Fleet, agent_key: str, agent: Agent, need: Need, now: float) -> str:
     # A screen or title has no timestamp, so its dialog counts as the same need until it is seen to close.
-    if need.why is NeedReason.BLOCKED and rules.get_verdict(fleet, agent, now).source in {SCREEN, TITLE}:
-        return _open_dialog_key(agent_key)
+    if need.why is NeedReason.BLOCKED and rules.get_state_with_source(fleet, agent, now).source in {SCREEN, TITLE}:
+        return _open_dialog_push_key(agent_key)
     return (
         f"{engine_pushes.FINISHED if need.why is NeedReason.DONE else engine_pushes.NEED}:{agent_key}:{need.since:.3f}"
     )
@@ -92,21 +99,21 @@ def _push_key(fleet: Fleet, agent_key: str, agent: Agent, need: Need, now: float
 
 def shows_dialog(fleet: Fleet, agent: Agent) -> bool:
     """Return whether the agent runs in one of our terminals (rows) and has a dialog open there."""
-    evidence = rules.collect_evidence(fleet, agent)
+    evidence = rules.collect_state_evidence(fleet, agent)
     return evidence.in_row and not evidence.ended and (evidence.best_report.is_blocked or evidence.screen.is_blocked)
 
 
-def sessions_with_buttons(fleet: Fleet) -> list[str]:
+def sessions_with_phone_buttons(fleet: Fleet) -> list[str]:
     """Return the ids of the sessions whose dialogs are pushed with buttons, if buttons are enabled."""
     agents = ((session.id, rules.find_agent(fleet, key)) for key, session in fleet.sessions.items())
-    return [session_id for session_id, agent in agents if agent and _has_buttons(fleet, agent)]
+    return [session_id for session_id, agent in agents if agent and _is_answerable_from_phone(fleet, agent)]
 
 
-def _has_buttons(fleet: Fleet, agent: Agent) -> bool:
+def _is_answerable_from_phone(fleet: Fleet, agent: Agent) -> bool:
     return bool(rules.pending_requests(fleet, agent)) or shows_dialog(fleet, agent)
 
 
-def closed_dialog_keys(fleet: Fleet) -> set[str]:
+def closed_dialog_push_keys(fleet: Fleet) -> set[str]:
     """Return the push keys of the dialogs that are known to be closed."""
     inspected = (
         row
@@ -114,20 +121,22 @@ def closed_dialog_keys(fleet: Fleet) -> set[str]:
         if row.ended or row.screen.source or row.running == "" or row.report.source == REPORT
     )
     return {
-        _open_dialog_key(rules.row_key(row.id))
+        _open_dialog_push_key(rules.row_key(row.id))
         for row in inspected
         if not (row.screen.is_blocked or row.report.is_blocked)
     }
 
 
-def _open_dialog_key(key: str) -> str:
+def _open_dialog_push_key(key: str) -> str:
     return f"{engine_pushes.NEED}:{key}:open"
 
 
-def _needs_engine_push(fleet: Fleet, agent: Agent, need: Need, now: float, hooks_push: Callable[[str], bool]) -> bool:
-    evidence, row, since = rules.collect_evidence(fleet, agent), rules.find_row(fleet, agent), need.since or now
+def _should_push_without_hook(
+    fleet: Fleet, agent: Agent, need: Need, now: float, hooks_push: Callable[[str], bool]
+) -> bool:
+    evidence, row, since = rules.collect_state_evidence(fleet, agent), rules.find_row(fleet, agent), need.since or now
     session, is_old_enough = evidence.session, now - since >= DIALOG_DELAY_SECS
-    table = catalog.find_by_app_name(evidence.report.app) or catalog.get_definition(
+    table = catalog.find_agent_by_app_name(evidence.report.app) or catalog.get_agent_definition(
         session.agent or (row.agent if row else "")
     )
     # An agent with no local session file and no hook report runs in a container without our hooks.

@@ -490,7 +490,7 @@ _KEY_LABELS = {
 }
 
 
-def actions_in(context: KeyContext) -> tuple[UserAction, ...]:
+def actions_for_context(context: KeyContext) -> tuple[UserAction, ...]:
     """Return the actions of a key context, excluding the global ones."""
     return tuple(action for action in TABLE if action.where is context)
 
@@ -515,12 +515,12 @@ def qualified_action_string(action: UserAction) -> str:
 def make_bindings(context: KeyContext, scope: str = "") -> list[Binding]:
     return [
         Binding(keys, scope + target, action.label or action.help, show=False)
-        for action in actions_in(context)
-        for keys, target in _binding_pairs(action)
+        for action in actions_for_context(context)
+        for keys, target in _key_action_pairs(action)
     ]
 
 
-def _binding_pairs(action: UserAction) -> list[tuple[str, str]]:
+def _key_action_pairs(action: UserAction) -> list[tuple[str, str]]:
     """Return the (keys, Textual action string) pairs to bind for an action."""
     if action.takes_key:
         return [(key, action_string_for_key(action, key)) for key in action.keys]

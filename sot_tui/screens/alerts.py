@@ -50,7 +50,7 @@ class ToastNotification(Notification):
         return super().time_left <= 0
 
 
-class NewNeedDetector:
+class WaitingAgentDetector:
     """Detects when an agent starts to need the user, by comparing each state of the agents with the previous one."""
 
     def __init__(self) -> None:
@@ -66,12 +66,12 @@ class NewNeedDetector:
         is_complete = fleet.registry.reading is RegistryReadStatus.PRESENT and fleet.mail.keys() >= fleet.agents.keys()
         if not is_complete:
             return ()
-        needs, known = rules.collect_needs(fleet, now), self._known
-        self._known = frozenset(map(_need_key, needs))
-        return () if known is None else tuple(need for need in needs if _need_key(need) not in known)
+        needs, known = rules.collect_attention_needs(fleet, now), self._known
+        self._known = frozenset(map(_alert_dedup_key, needs))
+        return () if known is None else tuple(need for need in needs if _alert_dedup_key(need) not in known)
 
 
-def _need_key(need: Need) -> tuple[str, NeedReason]:
+def _alert_dedup_key(need: Need) -> tuple[str, NeedReason]:
     """Return a key that identifies why an agent needs the user. Agents stopped by one usage limit share a key."""
     return "" if need.why is NeedReason.LIMITED else need.handle, need.why
 
@@ -107,7 +107,8 @@ def format_notification(fleet: Fleet, need: Need, now: float, marks: UserMarks |
     )
     prefix = f"{labels.build_label(fleet, agent, marks).heading}: " if agent else ""
     return sanitize(
-        f"{prefix}{overview.describe_need(need.why)}{f' · {summary}' if summary else ''}", MAX_NOTIFICATION_CHARS
+        f"{prefix}{overview.describe_why_user_is_needed(need.why)}{f' · {summary}' if summary else ''}",
+        MAX_NOTIFICATION_CHARS,
     )
 
 
@@ -121,7 +122,7 @@ def notification_sequence(osc: str, text: str, environ: Mapping[str, str]) -> st
     return escape
 
 
-def format_toasts(events: Iterable[EventLogEntry]) -> list[tuple[str, bool]]:
+def format_push_toasts(events: Iterable[EventLogEntry]) -> list[tuple[str, bool]]:
     """Return a (text, succeeded) pair for each toast. Many push notifications are merged into one summary."""
     pushes = [(sanitize(event.text), event.good) for event in events]
     if len(pushes) <= MAX_TOASTS:

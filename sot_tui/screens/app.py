@@ -128,7 +128,7 @@ class SotApp(App[None]):
         self._unsubscribe: Callable[[], None] | None = None
         self._window_title = ""
         self._osc, self._bell = osc, bell
-        self._needs = alerts.NewNeedDetector()
+        self._needs = alerts.WaitingAgentDetector()
         self._pushes = alerts.ShownPushes(self.window_state.now())
         self._event_reader = EventLogReader(client)
         self._event_count = 0
@@ -261,13 +261,13 @@ class SotApp(App[None]):
     def on_live_terminal_copied(self, event: LiveTerminal.Copied) -> None:
         """Put text that a program copied on the clipboard, and tell the user: it must never change silently."""
         self.copy_to_clipboard(event.text)
-        self.window_state.show_success(show.copied_message(show.pluralize(len(event.text), "character")))
+        self.window_state.show_success(show.format_clipboard_notice(show.pluralize(len(event.text), "character")))
 
     def on_fleet_changed(self) -> None:
         """Update every open screen, including those visible below a dialog."""
         self._load_drafts()
         self._update_window_title()
-        self._announce_new_needs()
+        self._announce_waiting_agents()
         self._check_for_pushes()
         if self.window_state.git:
             self.window_state.git.fleet_changed()
@@ -289,7 +289,7 @@ class SotApp(App[None]):
 
     def _refresh_screens(self) -> None:
         self._update_window_title()
-        self._announce_new_needs()
+        self._announce_waiting_agents()
         for screen in self._open_screens():
             screen.time_passed()
             screen.update_status_lines()
@@ -301,7 +301,7 @@ class SotApp(App[None]):
             self._window_title = self.title = title
             self._write_to_terminal(f"\x1b]2;{title}\x07")
 
-    def _announce_new_needs(self) -> None:
+    def _announce_waiting_agents(self) -> None:
         """Send the configured terminal notification or bell when an agent starts to need the user. Not in a browser."""
         if not isinstance(self._driver, TerminalDriver) or (self._osc == alerts.OFF and not self._bell):
             return
@@ -319,13 +319,13 @@ class SotApp(App[None]):
             self._event_count = self.window_state.fleet.events
             if self.window_state.drafts.list_unsent():  # another window may have sent one of them
                 self.run_worker(self.window_state.drafts.load(reload=True), group="drafts", exit_on_error=False)
-            self.run_worker(self._toast_pushes(), group="toasts", exclusive=True, exit_on_error=False)
+            self.run_worker(self._show_push_toasts(), group="toasts", exclusive=True, exit_on_error=False)
 
-    async def _toast_pushes(self) -> None:
+    async def _show_push_toasts(self) -> None:
         events = (await self._event_reader.read_new_events()).lines
         if any(event.what is EventTopic.NOTICE for event in events):  # the engine may have turned a queue into drafts
             self.run_worker(self._reload_drafts(), group="drafts", exit_on_error=False)
-        for text, good in alerts.format_toasts(self._pushes.take_new_pushes(events)):
+        for text, good in alerts.format_push_toasts(self._pushes.take_new_pushes(events)):
             if isinstance(self.screen, BaseScreen) and self.screen.show_push_inline(text, good=good):
                 continue
             self.show_toast(text, good=good)
@@ -360,7 +360,7 @@ class SotApp(App[None]):
     # -- global actions ------------------------------------------------------------------------------------------------
 
     def action_next_need(self) -> None:
-        self.nav.terminal.go_to_next_need()
+        self.nav.terminal.go_to_next_waiting_agent()
 
     def action_show(self, what: str) -> None:
         """Show the items behind a count in the top bar."""
@@ -436,7 +436,7 @@ async def _run_dashboard(*, readonly: bool) -> int:
         asyncio.get_running_loop().add_signal_handler(number, app.exit)
     if config.sources["theme"] is SettingSource.DEFAULT and not chosen_theme:
         app.adapt_theme_to_terminal()
-    starting = asyncio.create_task(_finish_start(app, connection, home))
+    starting = asyncio.create_task(_load_engine_and_screens(app, connection, home))
     watching = asyncio.create_task(_exit_when_terminal_closes(app))
     try:
         await app.run_async(mouse=config.get_bool("mouse"))
@@ -460,17 +460,17 @@ async def _exit_when_terminal_closes(app: SotApp) -> None:
         app.exit()
 
 
-async def _finish_start(app: SotApp, connection: EngineConnection, home: CommHome) -> None:
+async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, home: CommHome) -> None:
     """After the first frame, start the engine and then load the remaining screens."""
     await app.shown.wait()
     try:
-        await _paint_preview(app, connection)
+        await _paint_agent_names_early(app, connection)
         connection.start().add_done_callback(lambda _: app.exit())  # `close` raises the error that ended it
         await connection.wait_ready()
         if connection.upgrade_news:
             app.window_state.show_success(connection.upgrade_news)
         await asyncio.sleep(_PRELOAD_DELAY_SECS)
-        await opener.import_all()
+        await opener.import_screens_and_engine()
         from sot_tui.screens.dialogs import set_up
 
         app.call_later(app.start_git_watch, home)
@@ -484,12 +484,12 @@ async def _finish_start(app: SotApp, connection: EngineConnection, home: CommHom
     gc.enable()
 
 
-async def _paint_preview(app: SotApp, connection: EngineConnection) -> None:
+async def _paint_agent_names_early(app: SotApp, connection: EngineConnection) -> None:
     """Draw the agents' names early, before importing the engine slows the interpreter. Skipped if the disk is slow."""
     painted = asyncio.Event()
     with suppress(TimeoutError):
         async with asyncio.timeout(_PREVIEW_SECS):
-            if app.is_running and await connection.load_preview() and app.call_after_refresh(painted.set):
+            if app.is_running and await connection.load_registry_preview() and app.call_after_refresh(painted.set):
                 await painted.wait()
 
 

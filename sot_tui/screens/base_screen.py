@@ -72,7 +72,7 @@ class BaseScreen(Screen[T]):
         self.workers_awaiting_user: set[object] = set()
         """Workers that are waiting for the user's answer. Key presses must not be queued behind them."""
 
-    def get_part(self, name: str, kind: type[W]) -> W:
+    def get_cached_child(self, name: str, kind: type[W]) -> W:
         """Return the child widget with this id. Cached, because an update may arrive while the screen is closing."""
         widget = self._parts.get(name)
         if widget is None:
@@ -83,7 +83,7 @@ class BaseScreen(Screen[T]):
 
     def set_text(self, name: str, content: Content) -> None:
         """Show content in the text widget with this id."""
-        self.get_part(name, show.SafeText).set_content(content)
+        self.get_cached_child(name, show.SafeText).set_content(content)
 
     @work(exit_on_error=False)
     async def start_worker(self, job: Callable[[], Awaitable[None]]) -> None:
@@ -137,12 +137,12 @@ class BaseScreen(Screen[T]):
 
     async def action_act(self, name: str, key: str = "") -> None:
         """Run the named action, or show why it is refused. Keys, clicks and the palette all go through here."""
-        if self.check_allowed(name):
+        if self.check_action_allowed(name):
             result = getattr(self, f"action_{name}")(*([key] if key else []))
             if isawaitable(result):
                 await result
 
-    def check_allowed(self, name: str) -> bool:
+    def check_action_allowed(self, name: str) -> bool:
         """Return whether an action is possible now. If it is not, show the reason on the message line."""
         reason = self.refusal_reason(name)
         if reason:
@@ -191,7 +191,7 @@ class BaseScreen(Screen[T]):
             top.update_text()
 
     @on(LineList.Missed)
-    def _report_missed_click(self) -> None:
+    def _report_ignored_click(self) -> None:
         """Explain that a click was ignored because the entry had only just moved under the pointer."""
         self.window_state.show_error("The list moved just as you clicked. Please click again")
 
@@ -246,7 +246,7 @@ class BaseScreen(Screen[T]):
         self.call_later(self.update_key_line)
 
     @on(LineList.Moved)
-    def _update_keys_on_move(self) -> None:
+    def _update_key_hints_on_move(self) -> None:
         self.update_key_line()
 
     def action_typed(self, name: str) -> None:

@@ -86,7 +86,7 @@ class EventsScreen(BaseScreen[None]):
 
     @on(FilterLine.Changed)
     def _show_events(self) -> None:
-        lines, at_end = self.get_part("events", LineList), self._is_at_end()
+        lines, at_end = self.get_cached_child("events", LineList), self._is_at_end()
         terms = filters.parse_filter(self._filter.text, _FIELDS)
         shown = tuple(key for key, event in self._events.items() if all(_matches_term(event, term) for term in terms))
         lines.show(shown)
@@ -98,7 +98,7 @@ class EventsScreen(BaseScreen[None]):
         self._filter.show_count(show.safe_content(filter_error, "$error") if filter_error else count)
         where = f"also in {self._file}" if self._file else "not saved, because this dashboard is read-only"
         subtitle = f"{len(self._events)} line{'' if len(self._events) == 1 else 's'} · {where}"
-        title = show.fill_markup(" [b]Events[/]  [$faint]$told[/]", told=subtitle)
+        title = show.fill_markup_template(" [b]Events[/]  [$faint]$told[/]", told=subtitle)
         self.set_text("events-title", title)
         self._show_detail()
 
@@ -117,11 +117,11 @@ class EventsScreen(BaseScreen[None]):
         self.set_text("events-detail", detail)
 
     def _selected_event(self) -> EventLogEntry | None:
-        selected = self.get_part("events", LineList).selected
+        selected = self.get_cached_child("events", LineList).selected
         return self._events.get(selected) if selected is not None else None
 
     def _is_at_end(self) -> bool:
-        lines = self.get_part("events", LineList)
+        lines = self.get_cached_child("events", LineList)
         return lines.selected is None or lines.selected == (lines.keys[-1] if lines.keys else None)
 
     def show_push_inline(self, words: str, *, good: bool) -> bool:
@@ -156,7 +156,7 @@ class EventsScreen(BaseScreen[None]):
 
     @property
     def _filter(self) -> FilterLine:
-        return self.get_part("filter", FilterLine)
+        return self.get_cached_child("filter", FilterLine)
 
     def refusal_reason(self, name: str) -> str:
         nothing = name == "copy" and self._selected_event() is None
@@ -170,7 +170,7 @@ class EventsScreen(BaseScreen[None]):
         event = self._selected_event()
         if event is not None:
             self.app.copy_to_clipboard(show.sanitize(event.text))
-            self.window_state.show_outcome(CommandOutcome(good=True, sentence=show.copied_message("the line")))
+            self.window_state.show_outcome(CommandOutcome(good=True, sentence=show.format_clipboard_notice("the line")))
 
     def symbol_legend(self) -> tuple[tuple[str, str], ...]:
         return (("!", "Something failed or was refused."),)

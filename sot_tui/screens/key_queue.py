@@ -44,14 +44,14 @@ class KeyQueue:
     def put(self, event: Event) -> None:
         self._waiting.append(event)
         if self.is_empty:
-            self._task = asyncio.create_task(self._deliver_queued(), name="keys")
+            self._task = asyncio.create_task(self._deliver_queued_events(), name="keys")
 
     def close(self) -> None:
         """Stop delivering the queued events."""
         if self._task is not None:
             self._task.cancel()
 
-    async def _deliver_queued(self) -> None:
+    async def _deliver_queued_events(self) -> None:
         while self._waiting:
             await self._wait_until_idle()
             delivered = asyncio.Event()

@@ -108,19 +108,20 @@ class LocksScreen(BaseScreen[None]):
 
     def _show_locks(self) -> None:
         fleet = self.window_state.fleet
-        title = show.fill_markup(" [b]Locks[/]  [$faint]$home[/]", home=fleet.home)
+        title = show.fill_markup_template(" [b]Locks[/]  [$faint]$home[/]", home=fleet.home)
         self.set_text("locks-title", title)
         self.set_text("locks-columns", Content.styled(self._format_header(), "$faint"))
         locks = self._locks
-        note = self.get_part("locks-note", show.SafeText)
+        note = self.get_cached_child("locks-note", show.SafeText)
         if locks is None:
             note.set_content(Content.styled("  Checking …", "$faint"))
             return
         self._rows = _build_entries(locks, self.window_state.now())
-        lines = self.get_part("locks", LineList)
+        lines = self.get_cached_child("locks", LineList)
         lines.show(tuple(self._rows))
         paragraphs = [
-            show.hanging_indent("  ", line, self.size.width - 1, 2, _MAX_DETAIL_LINES) for line in _build_notes(locks)
+            show.hanging_indent("  ", line, self.size.width - 1, 2, _MAX_DETAIL_LINES)
+            for line in _build_lock_notes(locks)
         ]
         note.set_content(Content("\n").join(paragraphs).stylize_before("$faint"))
         self._show_detail()
@@ -128,11 +129,11 @@ class LocksScreen(BaseScreen[None]):
 
     @on(LineList.Moved, "#locks")
     def _show_detail(self) -> None:
-        selected = self.get_part("locks", LineList).selected
+        selected = self.get_cached_child("locks", LineList).selected
         row = self._rows.get(selected) if selected is not None else None
         if row is None:
             return
-        self.set_text("locks-detail-title", show.titled_rule(show.sanitize(row.name), self.size.width))
+        self.set_text("locks-detail-title", show.titled_divider_line(show.sanitize(row.name), self.size.width))
         room = self.size.width - 1
         paragraphs = [
             show.hanging_indent(f"  {label}", text, room, _LABEL_CELLS + 2, _MAX_DETAIL_LINES)
@@ -177,13 +178,13 @@ class LocksScreen(BaseScreen[None]):
     # -- user actions --------------------------------------------------------------------------------------------------
 
     @on(LineList.Opened, "#locks")
-    def _recover_selected(self) -> None:
-        if self.check_allowed("recover"):
+    def _recover_selected_lock(self) -> None:
+        if self.check_action_allowed("recover"):
             self.action_recover()
 
     def refusal_reason(self, name: str) -> str:
         """Also refuse to recover an inbox lock: only the registry lock can be recovered."""
-        if name == "recover" and (self.get_part("locks", LineList).selected or _REGISTRY).startswith(_INBOX):
+        if name == "recover" and (self.get_cached_child("locks", LineList).selected or _REGISTRY).startswith(_INBOX):
             return "An inbox lock needs no clearing: it is released when its holder ends"
         return super().refusal_reason(name)
 
@@ -204,7 +205,7 @@ def _build_entries(locks: AllLockStates, now: float) -> dict[str, LockListEntry]
     """Return the list entries by key: the registry lock, its markers, and the inbox locks that are held."""
     rows = {_REGISTRY: _registry_lock_entry(locks.registry, now)}
     for number, marker in enumerate(locks.markers.chain):
-        rows[f"{_MARKER} {number}"] = _marker_entry(marker)
+        rows[f"{_MARKER} {number}"] = _lock_marker_entry(marker)
     for hold in locks.inboxes.held:
         rows[f"{_INBOX} {hold.handle}"] = _inbox_lock_entry(hold, locks.inboxes.observed_seconds(hold))
     return rows
@@ -237,7 +238,7 @@ def _registry_lock_entry(lock: LockState, now: float) -> LockListEntry:
     return LockListEntry("!" if lock.is_stuck else "◐", part, "address book", holder, age, "unknown", detail)
 
 
-def _marker_entry(marker: ReclaimMarker) -> LockListEntry:
+def _lock_marker_entry(marker: ReclaimMarker) -> LockListEntry:
     by = f"{marker.by.name} pid {marker.by.pid} start {marker.by.start}" if marker.by else "an unknown process"
     detail = (
         ("of", f"{marker.of.name} pid {marker.of.pid} start {marker.of.start}, which it found dead"),
@@ -253,8 +254,8 @@ def _inbox_lock_entry(hold: InboxLockHolders, seen_s: float) -> LockListEntry:
     waits = ", ".join(map(_format_process, hold.waiters))
     detail = (
         ("holder", "; ".join(map(_format_process_detail, hold.holders)) or "not shown"),
-        ("proof", proc_locks.describe_holders(hold)),
-        ("next", proc_locks.suggest_next_step(hold)),
+        ("proof", proc_locks.describe_lock_holders(hold)),
+        ("next", proc_locks.suggest_fix_for_stuck_lock(hold)),
         ("waiting", "; ".join(map(_format_process_detail, hold.waiters)) or "nobody"),
         ("held for", f"at least {format_age(seen_s)}, since this window first saw it"),
     )
@@ -270,7 +271,7 @@ def _format_process_detail(process: LockProcess) -> str:
     return f"{proc_locks.describe_process(process)}{start}, as a {'writer' if process.writes else 'reader'}"
 
 
-def _build_notes(locks: AllLockStates) -> list[str]:
+def _build_lock_notes(locks: AllLockStates) -> list[str]:
     """Return the notes below the list: which locks are free, and what cannot be seen from here."""
     inboxes, others = locks.inboxes, locks.markers.others
     notes = []

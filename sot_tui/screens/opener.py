@@ -30,7 +30,7 @@ def deferred_stylesheets() -> list[Path]:
     return sorted(paths, key=lambda path: (path.parent.name != "widgets", path))
 
 
-async def import_all() -> None:
+async def import_screens_and_engine() -> None:
     """Import every screen and the whole engine now, so that an upgrade cannot mix two versions in a dashboard."""
     steps = preload.import_incrementally("sot_tui.screens.app")
     while await asyncio.to_thread(next, steps, None):  # in a thread, so that keys do not wait for imports

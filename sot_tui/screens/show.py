@@ -160,13 +160,13 @@ def hanging_indent(
     return Content("\n").join(rows)
 
 
-def titled_rule(name: str, cells: int) -> Content:
+def titled_divider_line(name: str, cells: int) -> Content:
     """Return a horizontal rule `cells` wide with a sanitised title in it."""
     rule = "─" * max(0, cells - cell_width(name) - 4)
     return Content.assemble(("── ", "$foreground 30%"), (name, "b"), (f" {rule}", "$foreground 30%"))
 
 
-def copied_message(what: str) -> str:
+def format_clipboard_notice(what: str) -> str:
     """Return the message shown after copying to the clipboard. Terminals never confirm a copy; tmux may ignore it."""
     return f"Copied {what} (if your terminal allows it)"
 
@@ -231,7 +231,7 @@ def safe_content(text: str, style: str = "") -> Content:
     return Content.styled(sanitize(text), style) if style else Content(sanitize(text))
 
 
-def fill_markup(markup: str, **values: str) -> Content:
+def fill_markup_template(markup: str, **values: str) -> Content:
     """Parse trusted markup. Each `$name` value is untrusted, so it is sanitised and never parsed."""
     return Content.from_markup(markup, **{name: sanitize(value) for name, value in values.items()})
 

@@ -57,7 +57,7 @@ _FOREGROUND_POLL_S = 0.25
 """Shells send no signal when they bring a running job to the foreground."""
 
 
-def _in_background(descriptor: int) -> bool:
+def _is_background_job(descriptor: int) -> bool:
     try:
         return os.tcgetpgrp(descriptor) != os.getpgrp()
     except OSError:  # not our controlling terminal, or gone: job control does not apply
@@ -93,7 +93,7 @@ class TerminalOutput:
         data = memoryview(text.encode(self._encoding, "backslashreplace"))
         start = self._writing_since = get_time()
         with suppress(OSError):
-            while data and not _in_background(self._descriptor):
+            while data and not _is_background_job(self._descriptor):
                 try:
                     data = data[os.write(self._descriptor, data) :]
                 except BlockingIOError:  # another program left the terminal non-blocking
@@ -197,7 +197,7 @@ class TerminalDriver(LinuxDriver):
 
     def start_application_mode(self) -> None:
         """Take over the terminal or, in a background job, wait until it is in the foreground."""
-        if _in_background(self.fileno):
+        if _is_background_job(self.fileno):
             self._poll_for_foreground()
         else:
             super().start_application_mode()  # type: ignore[no-untyped-call]
@@ -208,7 +208,7 @@ class TerminalDriver(LinuxDriver):
 
     def stop_application_mode(self) -> None:
         """Restore the terminal's settings. In a background job the shell owns the terminal, so only stop reading."""
-        if not _in_background(self.fileno):
+        if not _is_background_job(self.fileno):
             super().stop_application_mode()
         elif self._key_thread is not None:
             self.exit_event.set()
@@ -216,7 +216,7 @@ class TerminalDriver(LinuxDriver):
 
     def disable_input(self) -> None:
         """Stop reading keys, and discard pending input unless it belongs to the shell."""
-        if not _in_background(self.fileno):
+        if not _is_background_job(self.fileno):
             super().disable_input()
 
     def _sigtstp_application(self, *_: object) -> None:
@@ -230,7 +230,7 @@ class TerminalDriver(LinuxDriver):
     def _retake_terminal(self) -> None:
         if not (self._auto_restart and self._app.is_running):
             return  # an editor has the terminal, or the app has ended
-        if _in_background(self.fileno):
+        if _is_background_job(self.fileno):
             self._poll_for_foreground()
         else:
             self.suspend_application_mode()
@@ -279,7 +279,7 @@ class TerminalDriver(LinuxDriver):
                 ready = [key.fd for key, _ in selector.select(parser.input_timeout)]
                 if self._stop.readable in ready:
                     os.read(self._stop.readable, _READ_BYTES)
-                elif ready and _in_background(self.fileno):
+                elif ready and _is_background_job(self.fileno):
                     self.exit_event.wait(_FOREGROUND_POLL_S)  # the input is the shell's
                 elif ready and select.select([self.fileno], [], [], 0)[0]:  # the shell may have just read it: `fg`
                     parser.exact = self.exact
@@ -293,12 +293,12 @@ class TerminalDriver(LinuxDriver):
                         return  # the terminal is gone and the app will end, or SIGCONT will start a new thread
                     # An incomplete UTF-8 character decodes to "", which the parser would take as end of input.
                     if text := decode(data):
-                        parser = self._dispatch_parsed(parser, parser.feed(text))
+                        parser = self._dispatch_parsed_input(parser, parser.feed(text))
                         if parser.exact and text[-1] == "\x1b":
                             parser.shorten_escape_timeout()
-                parser = self._dispatch_parsed(parser, parser.tick())
+                parser = self._dispatch_parsed_input(parser, parser.tick())
 
-    def _dispatch_parsed(self, parser: KeyParser, messages: Iterable[Message]) -> KeyParser:
+    def _dispatch_parsed_input(self, parser: KeyParser, messages: Iterable[Message]) -> KeyParser:
         """Dispatch parsed input messages, and return the parser to use next: a new one if this one raised.
 
         The parser raises on a key code beyond Unicode, or on a key with the event type that some terminals append.

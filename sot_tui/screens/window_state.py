@@ -220,8 +220,8 @@ class WindowState:
     def record_answer(self, handle: str) -> None:
         """Record that the user has just answered an agent. Ignored unless the agent is blocked."""
         agent = self.fleet.agents.get(handle)
-        if agent is not None and rules.get_verdict(self.fleet, agent, self.now()).state is State.BLOCKED:
-            self.answered[handle] = (rules.get_verdict(self.fleet, agent, self.now()), self.now())
+        if agent is not None and rules.get_state_with_source(self.fleet, agent, self.now()).state is State.BLOCKED:
+            self.answered[handle] = (rules.get_state_with_source(self.fleet, agent, self.now()), self.now())
             self.on_answered(handle)
 
     def answered_at(self, handle: str) -> float | None:
@@ -231,7 +231,7 @@ class WindowState:
             answer[1]
             if answer is not None
             and agent is not None
-            and answer[0] == rules.get_verdict(self.fleet, agent, self.now())
+            and answer[0] == rules.get_state_with_source(self.fleet, agent, self.now())
             else None
         )
 
@@ -266,7 +266,7 @@ class WindowState:
         """Show on the message line why an action did nothing."""
         self.show_outcome(CommandOutcome(good=False, sentence=reason))
 
-    def current_status(self, *, in_list: bool) -> CommandOutcome | None:
+    def current_status_message(self, *, in_list: bool) -> CommandOutcome | None:
         """Return the status message to show: a recent command result, else an engine error, else a setup hint."""
         if self.last_outcome is not None and 0 <= self.now() - self.last_outcome_at < MESSAGE_SECS:
             return self.last_outcome

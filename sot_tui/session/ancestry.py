@@ -177,7 +177,7 @@ def read_ancestors(home: CommHome, pid: int) -> AncestorChain:
     return _read_ancestors_from_proc(home, pid) if listing is None else read_ancestors_from_ps(listing, pid)
 
 
-def read_full_lineage(home: CommHome, pid: int) -> AncestorChain:
+def read_process_and_ancestors(home: CommHome, pid: int) -> AncestorChain:
     """Read the process `pid` and all its ancestors, without the early stops of `read_ancestors`."""
     listing = home.procs.ps_output()
     ancestors = (
@@ -185,7 +185,7 @@ def read_full_lineage(home: CommHome, pid: int) -> AncestorChain:
         if listing is None
         else read_ancestors_from_ps(listing, pid)
     )
-    process = _read_command_line(home, pid) if listing is None else _find_in_ps_output(listing, pid)
+    process = _read_command_line(home, pid) if listing is None else _find_process_in_ps_output(listing, pid)
     return (
         AncestorChain((process, *ancestors.chain), ancestors.complete)
         if process is not None
@@ -199,7 +199,7 @@ def non_user_reason(home: CommHome, pid: int) -> str:
     Agents are recognized by name (SUB-06), and an incomplete walk means refusal (SUB-07). A process under an agent or
     inside a row's capsule acts for that session, not for the user.
     """
-    walk = read_full_lineage(home, pid)
+    walk = read_process_and_ancestors(home, pid)
     analysis = analyze_ancestry(walk, "")
     if analysis.agents:
         return f"it runs below {analysis.agents[0]}, an agent"
@@ -289,7 +289,7 @@ def read_ancestors_from_ps(listing: str, pid: int) -> AncestorChain:
     return AncestorChain(tuple(chain), complete=False)
 
 
-def _find_in_ps_output(listing: str, pid: int) -> AncestorProcess | None:
+def _find_process_in_ps_output(listing: str, pid: int) -> AncestorProcess | None:
     table, duplicates = _parse_ps_output(listing)
     return _parse_ps_command(table[pid][1]) if pid in table and pid not in duplicates else None
 

@@ -39,7 +39,7 @@ def count_if_unannounced(home: CommHome, handle: str, session: str) -> inbox.Unr
     return count if isinstance(count, inbox.UnreadCount) and has_unannounced_mail(home, session, count) else None
 
 
-def claim_notice(home: CommHome, session: str, count: inbox.UnreadCount) -> bool:
+def claim_mail_notice(home: CommHome, session: str, count: inbox.UnreadCount) -> bool:
     """Mark the unread mail as announced. Returns True if no other process did so first: the caller then notifies."""
     try:
         paths.make_folder(home.disk, home.state_folder)
@@ -61,6 +61,6 @@ def copy_notice_state(home: CommHome, previous_session: str, session: str) -> No
         scratch.write(home, notice_file_name(session), announced)
 
 
-def release_notice(home: CommHome, session: str) -> None:
+def release_mail_notice(home: CommHome, session: str) -> None:
     """Forget the last notice, for example if it could not be delivered, so that the mail is announced again."""
     scratch.remove(home, notice_file_name(session))

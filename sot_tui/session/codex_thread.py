@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog, codex, poll_command
-from sot_tui.agents.conversations import is_valid_id
+from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths, processes
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -36,7 +36,9 @@ _INHERITED_VARIABLES = (
 def nearest_agent_argv(pid: int) -> list[str]:
     """Return the command line of the nearest ancestor that is an agent."""
     command_lines = map(processes.read_cmdline, processes.iter_ancestors(pid))
-    return next((argv for argv in command_lines if catalog.find_by_program(catalog.program_name_from_argv(argv))), [])
+    return next(
+        (argv for argv in command_lines if catalog.find_agent_by_program(catalog.program_name_from_argv(argv))), []
+    )
 
 
 def apply_thread_identity(
@@ -48,17 +50,19 @@ def apply_thread_identity(
     for name in (*_INHERITED_VARIABLES, catalog.DEFAULT.session_variable):
         environ.pop(name, None)
     slot = f"{terminal_self_files.threads_folder(environ)}/{thread}.txt"
-    if is_valid_id(thread) and (joins or os.path.exists(slot) or _is_shared_slot_taken(home, environ)):
+    if is_valid_conversation_id(thread) and (
+        joins or os.path.exists(slot) or _is_shared_self_file_taken(home, environ)
+    ):
         paths.make_folder(home.disk, os.path.dirname(slot))
         environ["SOT_COMM_SELF_FILE"] = slot
 
 
-def _is_shared_slot_taken(home: CommHome, environ: Mapping[str, str]) -> bool:
+def _is_shared_self_file_taken(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether the shared identity (self) file belongs to another agent, not to a user who joined by hand."""
     project = identity.find_project(home, environ, identity.working_folder())
     slot = identity.shared_self_file_path(home, environ, names.declared_host(environ, home.procs), project)
     handle = identity.read_self_file_handle(home, slot)
-    return names.is_file_safe(handle) and handle_links.is_used_by_other_agent(home, environ, handle)
+    return names.is_file_safe_handle(handle) and handle_links.is_used_by_other_agent(home, environ, handle)
 
 
 def prepare_verb_environment(home: CommHome, environ: MutableMapping[str, str], verb: str) -> None:
@@ -68,7 +72,7 @@ def prepare_verb_environment(home: CommHome, environ: MutableMapping[str, str], 
         environ[NO_PROGRAMS_VARIABLE] = "1"
 
 
-def sandbox_notes(home: CommHome, environ: Mapping[str, str], verb: str) -> list[str]:
+def codex_sandbox_advice(home: CommHome, environ: Mapping[str, str], verb: str) -> list[str]:
     """Return advice for stderr if Codex's sandbox is about to block a subcommand that could run outside it."""
     if verb not in UNSANDBOXED_VERBS or os.access(
         home.path if os.path.exists(home.path) else os.path.dirname(home.path), os.W_OK

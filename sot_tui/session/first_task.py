@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 _POLL_SECS = 0.2
 
 
-def queue_prompt(daemon: rows.DaemonTarget, row: str, task: str) -> None:
+def queue_task_as_prompt(daemon: rows.DaemonTarget, row: str, task: str) -> None:
     """Queue the task as the user's first prompt; raises SotError. Repeating this does not queue it twice."""
     failure = rows.send_prompt(daemon, row, task, f"first-task-{row}"[-64:])
     if failure:

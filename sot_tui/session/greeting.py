@@ -48,7 +48,7 @@ def join_and_greet(home: CommHome, context: SessionIdentity, environ: Mapping[st
         home, context.self_file
     )  # a turn that a previous process left unfinished ended with that process
     if context.row:
-        started = _start_with_retries(home, context, environ, cwd)
+        started = _start_session_with_retries(home, context, environ, cwd)
         greeting = _format_greeting(context, started.handle) if started.handle else ""
         return "\n".join((*started.lines, *(() if started.handle else started.notes))) + "\n" + greeting
     if not joined:
@@ -59,7 +59,7 @@ def join_and_greet(home: CommHome, context: SessionIdentity, environ: Mapping[st
     return _format_greeting(context, context.name)
 
 
-def _start_with_retries(
+def _start_session_with_retries(
     home: CommHome, context: SessionIdentity, environ: Mapping[str, str], cwd: str
 ) -> session_start.SessionStartResult:
     """Start the session, retrying while the registry is locked and there is time for another full wait."""

@@ -11,7 +11,7 @@ import os
 from contextlib import suppress
 
 from sot_tui.base import config, paths, text_encoding
-from sot_tui.base.disk import read_head
+from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
@@ -34,13 +34,13 @@ class HandleOwners:
         self._home, self._environ, self.project = home, environ, project
         claims = (
             self_files.parse_self_file(data)
-            for path, data in _read_files(home, home.self_folder, ".txt")
+            for path, data in _read_matching_files(home, home.self_folder, ".txt")
             if path != own_slot
         )
         self._self_file_claims = [(claim.handle, claim.root) for claim in claims if claim.root.startswith("/")]
         self._row_claims = list(_read_row_handles(home, environ))
 
-    def other_owner(self, snapshot: Registry, handle: str) -> str:
+    def other_owning_project(self, snapshot: Registry, handle: str) -> str:
         """Return the root of another project that owns `handle`; empty if there is none."""
         return next((root for root in self._owner_roots(snapshot, handle) if root != self.project.root), "")
 
@@ -59,7 +59,7 @@ class HandleOwners:
             (
                 tier
                 for tier in self.candidate_handles(snapshot, raw_host)
-                if tier not in exclude and not self.other_owner(snapshot, tier)
+                if tier not in exclude and not self.other_owning_project(snapshot, tier)
             ),
             "",
         )
@@ -85,16 +85,16 @@ def has_mail(home: CommHome, handle: str) -> bool:
 def _read_row_handles(home: CommHome, environ: Mapping[str, str]) -> Iterator[tuple[str, str]]:
     """Yield (address, project root) from each agent terminal's config file, even ended ones. Needs no daemon."""
     folder = f"{paths.config_folder(environ)}/workspaces-{names.declared_host(environ, home.procs)}"
-    for _, data in _read_files(home, folder, ".toml"):
+    for _, data in _read_matching_files(home, folder, ".toml"):
         with suppress(ValueError):
             row_config = config.parse_toml(text_encoding.decode_text(data))
             root = os.path.realpath(get_str(row_config, "project_root") or "/")
             yield from ((get_str(row_config, key), root) for key in ("agent_name", "agent_handle"))
 
 
-def _read_files(home: CommHome, folder: str, suffix: str) -> Iterator[tuple[str, bytes]]:
+def _read_matching_files(home: CommHome, folder: str, suffix: str) -> Iterator[tuple[str, bytes]]:
     """Yield the path and contents of matching files, skipping unreadable ones, which cannot grant an address."""
     with suppress(OSError):
         for path in [f"{folder}/{name}" for name in home.disk.listdir(folder) if name.endswith(suffix)]:
             with suppress(OSError, ValueError):
-                yield path, read_head(home.disk, path, self_files.MAX_SELF_FILE_BYTES)
+                yield path, read_first_bytes(home.disk, path, self_files.MAX_SELF_FILE_BYTES)

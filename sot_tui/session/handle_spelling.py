@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from sot_tui.session.identity import SessionIdentity
 
 
-def resolve_spelling(home: CommHome, snapshot: Registry | RegistryReadFailed, text: str) -> str:
+def resolve_handle_spelling(home: CommHome, snapshot: Registry | RegistryReadFailed, text: str) -> str:
     """Return a typed address (handle) as it is spelled in the registry. Raises UsageError if several match."""
     name = user_input.parse_handle(text)
     if not isinstance(snapshot, Registry) or name in snapshot.agents:
@@ -34,9 +34,9 @@ def resolve_spelling(home: CommHome, snapshot: Registry | RegistryReadFailed, te
 def resolve_spelling_for_join(home: CommHome, context: SessionIdentity, text: str) -> tuple[str, tuple[str, ...]]:
     """Return the address to register, and any warning. Another project's address must be spelled exactly."""
     name = user_input.parse_handle(text) or text
-    known = resolve_spelling(home, context.registry_snapshot, text) if text and not context.row else name
+    known = resolve_handle_spelling(home, context.registry_snapshot, text) if text and not context.row else name
     if not known or known == name or not isinstance(context.registry_snapshot, Registry):
         return name, ()
-    if identity.registered_root(context.registry_snapshot, known) == context.project.root:
+    if identity.registered_project_root(context.registry_snapshot, known) == context.project.root:
         return known, ()
     return name, (f"comm-join.sh: WARNING — @{name} differs only in letter case from another project's @{known}",)

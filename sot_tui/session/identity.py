@@ -12,12 +12,12 @@ import os
 import stat
 from enum import Enum
 
-from sot_tui.base.disk import read_head
+from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.errors import RefusedError, UnreadableError, UsageError, describe_error
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
-from sot_tui.comm.home import ensure_home
+from sot_tui.comm.home import ensure_comm_home
 from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.session import ancestry, terminal_self_files
 from sot_tui.session.self_files import MAX_SELF_FILE_BYTES, is_damaged, last_owner_root, parse_self_file
@@ -68,7 +68,7 @@ class SelfFile(NamedTuple):
     """The legacy path, named after the raw host name, if the contents were read from there."""
     damaged: bool = False
 
-    def describe_claim(self) -> str:
+    def describe_owning_project(self) -> str:
         """Describe the project that claimed this file, for an error message."""
         return f"root='{self.root}'" if self.root else f"repo='{self.repo}' (legacy slot, no root=)"
 
@@ -143,7 +143,7 @@ def resolve_identity(
     if refusal := analysis.refusal_reason(slot.row):
         return context._replace(refusal=refusal)
     try:
-        ensure_home(home)
+        ensure_comm_home(home)
     except OSError as error:
         raise UnreadableError(f"the comm home {home.path} cannot be used: {describe_error(error)}") from error
     return _resolve_handle(
@@ -164,7 +164,7 @@ def row_binding(snapshot: Registry | RegistryReadFailed, handle: str, row: str) 
     return (RowBinding.OWNER if bound_row == row else RowBinding.OTHER), bound_row
 
 
-def registered_root(snapshot: Registry, handle: str) -> str:
+def registered_project_root(snapshot: Registry, handle: str) -> str:
     """Return the project root in the registry entry of an address; empty if there is none."""
     return get_str(snapshot.entry(handle) or {}, "root")
 
@@ -288,7 +288,7 @@ def _locate_self_file(home: CommHome, environ: Mapping[str, str], cwd: str, host
             pinned=True,
         )
     row = environ.get("SOT_WORKSPACE_ID", "")
-    if row and not names.is_file_safe(row):
+    if row and not names.is_file_safe_handle(row):
         raise UsageError(f"SOT_WORKSPACE_ID={row!r} is no row id")
     if row:
         return SelfFile(f"{home.self_folder}/{host}__{row}.txt", row, shared=False, pinned=False)
@@ -333,12 +333,12 @@ def _load_self_file(home: CommHome, slot: SelfFile, raw_host: str, project: Proj
     """
     data = _read_self_file(home, slot.path)
     if data is not None:
-        return _with_parsed_contents(slot, data)
+        return _with_self_file_contents(slot, data)
     legacy_path = f"{home.self_folder}/{raw_host}__{slot.row or NO_ROW}.txt"
     if slot.pinned or legacy_path == slot.path or "/" in raw_host:
         return slot
     data = _read_self_file(home, legacy_path)
-    if data is None or (parsed := _with_parsed_contents(slot, data)).root != project.root:
+    if data is None or (parsed := _with_self_file_contents(slot, data)).root != project.root:
         return slot
     return parsed._replace(legacy_path=legacy_path)
 
@@ -346,7 +346,7 @@ def _load_self_file(home: CommHome, slot: SelfFile, raw_host: str, project: Proj
 def _read_self_file(home: CommHome, path: str) -> bytes | None:
     """Return the bytes of an identity (self) file; None if it does not exist."""
     try:
-        return read_head(home.disk, path, MAX_SELF_FILE_BYTES)
+        return read_first_bytes(home.disk, path, MAX_SELF_FILE_BYTES)
     except FileNotFoundError:
         return None
     except (OSError, ValueError) as error:
@@ -362,7 +362,7 @@ def read_self_file_handle(home: CommHome, path: str) -> str:
     return "" if is_damaged(data) else parse_self_file(data).handle
 
 
-def _with_parsed_contents(slot: SelfFile, data: bytes) -> SelfFile:
+def _with_self_file_contents(slot: SelfFile, data: bytes) -> SelfFile:
     if is_damaged(data):
         return slot._replace(present=True, damaged=True)
     claim = parse_self_file(data)
@@ -378,15 +378,15 @@ def _resolve_handle(
     """Add the stored address to `context` if it is valid for this project, the registry and this terminal."""
     slot = context.self_file
     if slot.damaged:
-        return _add_note(context, f"self-file {slot.path} is damaged — discarding; join again")
+        return _add_stderr_note(context, f"self-file {slot.path} is damaged — discarding; join again")
     if not slot.handle:
         return context
-    if not names.is_file_safe(slot.handle):
-        return _add_note(context, f"self-file {slot.path} names no valid handle — discarding")
+    if not names.is_file_safe_handle(slot.handle):
+        return _add_stderr_note(context, f"self-file {slot.path} names no valid handle — discarding")
     context = context._replace(registry_snapshot=registry.read(home))
     reason = _project_mismatch_reason(slot, context.project, context.registry_snapshot)
     if reason:
-        return _add_note(context, reason)
+        return _add_stderr_note(context, reason)
     owner = (
         ""
         if isinstance(context.registry_snapshot, RegistryReadFailed)
@@ -398,12 +398,12 @@ def _resolve_handle(
     binding, row = row_binding(context.registry_snapshot, slot.handle, context.row)
     if binding is RowBinding.OTHER and not (rebind and context.row):
         carried = context.row or "no row id"
-        return _add_note(
+        return _add_stderr_note(
             context._replace(held_by_row=row),
             f"@{slot.handle} belongs to row {row}; this process carries {carried}, so it is not this row's inbox",
         )
     if is_lost and binding is not RowBinding.OTHER:
-        return _add_note(
+        return _add_stderr_note(
             context._replace(taken_by_project=owner), f"@{slot.handle} was taken by {owner} — discarding; join again"
         )
     return context._replace(name=slot.handle)
@@ -433,7 +433,7 @@ def _project_mismatch_reason(slot: SelfFile, project: Project, snapshot: Registr
             f"could not read/parse the sot-comm registry while validating {subject} — refusing to trust or heal a "
             "basename match with no verifiable registry evidence; discarding"
         )
-    registry_root = registered_root(snapshot, slot.handle)
+    registry_root = registered_project_root(snapshot, slot.handle)
     if registry_root == project.root:
         return None
     if registry_root:
@@ -464,18 +464,18 @@ def _upgrade_legacy_self_file(home: CommHome, context: SessionIdentity) -> Sessi
     try:
         write_self_file(home, slot.path, slot.handle, project)
     except OSError as error:
-        return _add_note(
+        return _add_stderr_note(
             context, f"the legacy self-file for '{slot.handle}' could not be completed: {describe_error(error)}"
         )
     context = context._replace(self_file=slot._replace(repo=project.repo, root=project.root))
-    return _add_note(
+    return _add_stderr_note(
         context,
         f"self-healed legacy self-file for '{slot.handle}' (pre-#148 format had no root=) — added "
         f"root='{project.root}'; every read after this one is fully validated",
     )
 
 
-def _add_note(context: SessionIdentity, line: str) -> SessionIdentity:
+def _add_stderr_note(context: SessionIdentity, line: str) -> SessionIdentity:
     return context._replace(notes=(*context.notes, f"comm-context: {line}"))
 
 

@@ -39,14 +39,14 @@ def join_environment(
     with ExitStack() as stack:
         prepared = environ
         with suppress(OSError, SotError):
-            if _uses_default_self_file(environ) and _needs_isolation(home, environ, cwd):
+            if _uses_default_self_file(environ) and _join_needs_isolation(home, environ, cwd):
                 stack.enter_context(
                     terminal_self_files.join_lock(home, environ, names.declared_host(environ, home.procs))
                 )
                 context = identity.resolve_identity(home, environ, cwd)
                 prepared = _isolate_identity(home, environ, context, name or environ.get("SOT_COMM_NAME", ""))
         yield prepared
-        if context and _is_interactive() and not terminal_self_files.is_under_agent(home, environ):
+        if context and _is_attached_to_terminal() and not terminal_self_files.is_under_agent(home, environ):
             with suppress(OSError, SotError):
                 if handle := identity.resolve_identity(home, prepared, cwd).name:
                     terminal_self_files.record_terminal_join(home, environ, context.host, handle)
@@ -73,11 +73,11 @@ def find_free_handle(home: CommHome, environ: Mapping[str, str], context: Sessio
     owners = HandleOwners(home, environ, context.project, context.self_file.path)
     project, host = names.sanitize_name(context.project.repo, names.BASE_LIMIT), names.host_suffix(context.handle_host)
     numbered = (f"{project}-term{number if number > 1 else ''}-{host}" for number in range(1, _MAX_SESSIONS + 1))
-    for name in filter(names.is_file_safe, (environ.get("SOT_COMM_NAME", ""), *numbered)):
+    for name in filter(names.is_file_safe_handle, (environ.get("SOT_COMM_NAME", ""), *numbered)):
         is_row_handle = bool((snapshot.entry(name) or {}).get("workspace_id"))
         if (
             not is_row_handle
-            and not owners.other_owner(snapshot, name)
+            and not owners.other_owning_project(snapshot, name)
             and not _is_handle_in_use(home, environ, context, name)
         ):
             return name
@@ -92,11 +92,11 @@ def _uses_default_self_file(environ: Mapping[str, str]) -> bool:
     return not environ.get("SOT_WORKSPACE_ID")
 
 
-def _is_interactive() -> bool:
+def _is_attached_to_terminal() -> bool:
     return any(map(os.isatty, range(3)))
 
 
-def _needs_isolation(home: CommHome, environ: Mapping[str, str], cwd: str) -> bool:
+def _join_needs_isolation(home: CommHome, environ: Mapping[str, str], cwd: str) -> bool:
     """Return whether this registration needs protecting: it is by an agent or a terminal, or would displace one.
 
     If only scripts are involved, the last join wins (LAY-15).
@@ -104,7 +104,7 @@ def _needs_isolation(home: CommHome, environ: Mapping[str, str], cwd: str) -> bo
     context = identity.resolve_identity(home, environ, cwd)
     if context.refusal:
         return False
-    if _is_interactive() or terminal_self_files.is_under_agent(home, environ):
+    if _is_attached_to_terminal() or terminal_self_files.is_under_agent(home, environ):
         return True
     return _is_handle_in_use(home, environ, context, context.self_file.handle)
 
@@ -125,7 +125,7 @@ def _isolate_identity(
     if snapshot.entry(default) is None or not _is_handle_in_use(home, environ, context, default):
         return environ
     private_file = slot.path if not slot.shared else terminal_self_files.agent_self_file(home, environ, context.host)
-    if not private_file and _is_interactive():
+    if not private_file and _is_attached_to_terminal():
         private_file = terminal_self_files.terminal_self_file(home, environ, context.host, context.project.root)
     name = name or find_free_handle(home, environ, context)
     return {**environ, "SOT_COMM_SELF_FILE": private_file, "SOT_COMM_NAME": name} if private_file and name else environ
@@ -133,7 +133,7 @@ def _isolate_identity(
 
 def _is_handle_in_use(home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handle: str) -> bool:
     """Return whether a handle belongs to another running agent, or to another terminal that is still open."""
-    if not names.is_file_safe(handle) or handle_links.is_used_by_this_session(home, environ, handle):
+    if not names.is_file_safe_handle(handle) or handle_links.is_used_by_this_session(home, environ, handle):
         return False
     if handle_links.is_used_by_other_agent(home, environ, handle) or handle_links.is_used_by_other_thread(
         home, environ, handle

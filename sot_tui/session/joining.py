@@ -109,13 +109,16 @@ def join(
     if context.row and isinstance(outcome, JoinSuccess):
         scratch.remove(home, scratch.pending_join_marker_name(context.row))
     elif (
-        context.row and isinstance(outcome, JoinFailure) and outcome.code is ExitCode.FAILED and not _has_entry(context)
+        context.row
+        and isinstance(outcome, JoinFailure)
+        and outcome.code is ExitCode.FAILED
+        and not _has_registry_entry(context)
     ):
         scratch.write(home, scratch.pending_join_marker_name(context.row), request.name)
     return outcome
 
 
-def _has_entry(context: SessionIdentity) -> bool:
+def _has_registry_entry(context: SessionIdentity) -> bool:
     return isinstance(context.registry_snapshot, Registry) and context.registry_snapshot.entry(context.name) is not None
 
 
@@ -136,7 +139,7 @@ def _register_handle(
         choice = _choose_handle(_HandleChoiceInputs(snapshot, owners, clearance, home.clock.now()), context, request)
         if not choice.handle:
             return False
-        entry = _build_entry(context, request, format_timestamp(home.clock.now()))
+        entry = _build_registry_entry(context, request, format_timestamp(home.clock.now()))
         turn = turns.get_running_turn(home, context.self_file, scratch.session_key(environ))
         if turn:  # the turn's prompt was not recorded, or only in the entry that this join replaces
             entry = facts.apply_status(entry, StatusVerb.PROMPT, None, turn.origin, entry["joined"])
@@ -147,7 +150,7 @@ def _register_handle(
         line = "comm: the registry could not be read, so no handle was derived; nothing was written"
         return JoinFailure((*earlier_notes, line), ExitCode.FAILED)
     if not context.row:  # query the daemon first, so that the registry lock is not held while waiting for it
-        clearance = row_claims.query_daemon_rulings(home, environ, context, _candidate_handles(context, request))
+        clearance = row_claims.ask_daemon_about_handles(home, environ, context, _candidate_handles(context, request))
         earlier_notes = (*earlier_notes, *clearance.notes)
     written = registry.update(home, take, request.wait)
     if isinstance(written, RegistryWriteFailed):
@@ -166,10 +169,10 @@ def _register_handle(
                 else ""
             )
             joined = joined._replace(
-                notes=(*joined.notes, *_format_displacement_warning(home, displaced, suggested or choice.handle))
+                notes=(*joined.notes, *_format_lost_handle_warning(home, displaced, suggested or choice.handle))
             )
-        self_files.record_owner(home, environ, choice.handle, context.project.root)
-        handle_links.record_link(home, environ, choice.handle, asked="", joins=True)
+        self_files.record_owning_project(home, environ, choice.handle, context.project.root)
+        handle_links.link_handle_to_session(home, environ, choice.handle, asked="", joins=True)
     warning = row_claims.report_handle_to_daemon(home, environ, context, choice.handle) if context.row else ""
     return joined._replace(skipped_live_handle=choice.skipped_live_handle, notes=(*joined.notes, *warning.splitlines()))
 
@@ -181,7 +184,7 @@ def _find_displaced_handle(
     if handle_links.is_used_by_other_agent(home, environ, joined.handle):
         return joined.handle
     slot = joined.context.self_file
-    entry = snapshot.entry(slot.handle) if slot.shared and names.is_file_safe(slot.handle) else None
+    entry = snapshot.entry(slot.handle) if slot.shared and names.is_file_safe_handle(slot.handle) else None
     if entry is None or slot.handle == joined.handle or joined.context.held_by_row or joined.context.taken_by_project:
         return ""
     with suppress(OSError):
@@ -197,7 +200,7 @@ def _private_self_file_path(home: CommHome, handle: str) -> str:
     return f"{home.self_folder}/own-{names.short_name_hash(handle)}.txt"
 
 
-def _format_displacement_warning(home: CommHome, displaced: str, suggested: str) -> tuple[str, ...]:
+def _format_lost_handle_warning(home: CommHome, displaced: str, suggested: str) -> tuple[str, ...]:
     return (
         (
             f"comm-join.sh: WARNING — this join takes over the address of the terminal that joined as @{displaced}. To "
@@ -212,8 +215,8 @@ def _format_displacement_warning(home: CommHome, displaced: str, suggested: str)
 
 def _check_join_preconditions(context: SessionIdentity, request: JoinRequest) -> JoinFailure | None:
     """Run the join checks that do not need the registry; None if they pass."""
-    if request.name and not names.is_file_safe(request.name):
-        return JoinFailure((f"comm-join.sh: {names.format_invalid_handle(request.name)}",), ExitCode.USAGE)
+    if request.name and not names.is_file_safe_handle(request.name):
+        return JoinFailure((f"comm-join.sh: {names.format_invalid_handle_error(request.name)}",), ExitCode.USAGE)
     if "\n" in context.project.root or "\n" in context.project.repo:
         line = "comm-join.sh: this project's path holds a line break, which no self file can carry; nothing was written"
         return JoinFailure((line,), ExitCode.FAILED)
@@ -225,7 +228,9 @@ def _check_join_preconditions(context: SessionIdentity, request: JoinRequest) ->
         if not slot.pinned
         else "it is the one this shell's $SOT_COMM_SELF_FILE names"
     )
-    claimed = f"the identity slot '{slot.path}' already names @{slot.handle}, claimed for {slot.describe_claim()}"
+    claimed = (
+        f"the identity slot '{slot.path}' already names @{slot.handle}, claimed for {slot.describe_owning_project()}"
+    )
     refusal = (
         f"comm-join.sh: REFUSING to put a '{context.project.repo}' identity in that slot — {origin}, and a row that "
         "comes to name another project's session reads that session's mail. Either run this from inside the row it "
@@ -266,33 +271,33 @@ def _choose_handle(state: _HandleChoiceInputs, context: SessionIdentity, request
     """Choose the address to register: the requested one, the session's stored one, or a default one."""
     snapshot, _, clearance, _ = state
     if request.name:
-        row = _find_blocking_row(snapshot, request.name, context, clearance)
+        row = _find_row_holding_handle(snapshot, request.name, context, clearance)
         return (
             _HandleChoice("", (_format_held_by_row_error(request.name, row),))
             if row
-            else _HandleChoice(request.name, _takeover_warning(state, request.name))
+            else _HandleChoice(request.name, _handle_takeover_warning(state, request.name))
         )
     previous = _self_file_handle(context)
     if not previous:
         return _choose_derived_handle(state, context)
     # A handle known only from the self file is not pinned, so it is skipped like a derived one (HLD-11).
-    if _find_blocking_row(snapshot, previous, context, clearance):
+    if _find_row_holding_handle(snapshot, previous, context, clearance):
         skip = _SkippedHandleNote(
             f"comm: @{previous} (named by this session's self file) is held by a row; {_FROM_OUTSIDE}"
         )
     elif _belongs_to_other_project(snapshot, previous, context) or (
-        context.taken_by_project and state.owners.other_owner(snapshot, previous)
+        context.taken_by_project and state.owners.other_owning_project(snapshot, previous)
     ):
-        skip = _describe_collision(state, previous)
+        skip = _describe_handle_collision(state, previous)
     else:
         return _HandleChoice(previous)
     derived = _choose_derived_handle(state, context)
     return skip.to_choice(derived.handle) if derived.handle else derived
 
 
-def _takeover_warning(state: _HandleChoiceInputs, handle: str) -> tuple[str, ...]:
+def _handle_takeover_warning(state: _HandleChoiceInputs, handle: str) -> tuple[str, ...]:
     """Return a warning if an explicitly requested handle is taken over from another project (NAM-10)."""
-    other = state.owners.other_owner(state.snapshot, handle)
+    other = state.owners.other_owning_project(state.snapshot, handle)
     if not other or (other == UNKNOWN_PROJECT and not registry.is_live(state.snapshot.entry(handle), state.now)):
         return ()
     return (f"comm-join.sh: WARNING — @{handle} was held by {other}; from now on its mail is read here, and not there",)
@@ -306,11 +311,11 @@ def _choose_derived_handle(state: _HandleChoiceInputs, context: SessionIdentity)
     handle = row = ""
     first_skip: _SkippedHandleNote | None = None
     for handle in state.owners.candidate_handles(state.snapshot, context.handle_host):
-        row = _find_blocking_row(state.snapshot, handle, context, state.clearance)
+        row = _find_row_holding_handle(state.snapshot, handle, context, state.clearance)
         if row:
             first_skip = first_skip or _SkippedHandleNote(f"comm: @{handle} is held by a row; {_FROM_OUTSIDE}")
-        elif state.owners.other_owner(state.snapshot, handle):
-            first_skip = first_skip or _describe_collision(state, handle)
+        elif state.owners.other_owning_project(state.snapshot, handle):
+            first_skip = first_skip or _describe_handle_collision(state, handle)
         else:
             return first_skip.to_choice(handle) if first_skip else _HandleChoice(handle)
     if row:
@@ -340,8 +345,8 @@ class _SkippedHandleNote(NamedTuple):
         )
 
 
-def _describe_collision(state: _HandleChoiceInputs, handle: str) -> _SkippedHandleNote:
-    holder = state.owners.other_owner(state.snapshot, handle)
+def _describe_handle_collision(state: _HandleChoiceInputs, handle: str) -> _SkippedHandleNote:
+    holder = state.owners.other_owning_project(state.snapshot, handle)
     live = handle if registry.is_live(state.snapshot.entry(handle), state.now) else ""
     return _SkippedHandleNote(f"comm: '@{handle}' is already held by {holder} — joining as '@", "' instead", live)
 
@@ -355,10 +360,12 @@ def _format_live_handle_warning(live: str, taken: str) -> str:
 
 def _belongs_to_other_project(snapshot: Registry, handle: str, context: SessionIdentity) -> bool:
     """Return whether a handle's registry entry names another project."""
-    return identity.registered_root(snapshot, handle) not in {"", context.project.root}
+    return identity.registered_project_root(snapshot, handle) not in {"", context.project.root}
 
 
-def _find_blocking_row(snapshot: Registry, handle: str, context: SessionIdentity, clearance: DaemonRulings) -> str:
+def _find_row_holding_handle(
+    snapshot: Registry, handle: str, context: SessionIdentity, clearance: DaemonRulings
+) -> str:
     """Return the id of the agent terminal (row) that keeps this process from taking `handle`; empty if none.
 
     A join from inside a row may take a handle back from any row.
@@ -376,7 +383,7 @@ def _format_held_by_row_error(handle: str, row: str) -> str:
 # -- Writing the entry and files ---------------------------------------------------------------------------------------
 
 
-def _build_entry(context: SessionIdentity, request: JoinRequest, now: str) -> dict[str, Any]:
+def _build_registry_entry(context: SessionIdentity, request: JoinRequest, now: str) -> dict[str, Any]:
     """Build a new registry entry, which keeps nothing from an earlier session with the same handle."""
     return {
         "host": context.host,
@@ -407,12 +414,12 @@ def _create_inbox_and_self_file(
         )
         return JoinFailure((*notes, line), ExitCode.FAILED)
     if snapshot.version != PROTOCOL_VERSION:
-        notes = (*notes, _format_version_warning(snapshot.version))
+        notes = (*notes, _format_protocol_mismatch(snapshot.version))
     others = tuple(name for name in snapshot.agents if name != handle)
     return JoinSuccess(handle, context._replace(name=handle), inbox, others, notes)
 
 
-def _format_version_warning(version: object) -> str:
+def _format_protocol_mismatch(version: object) -> str:
     label = "null" if version is None else version
     return (
         f"WARNING: registry protocol v{label} != client v{PROTOCOL_VERSION} — "
@@ -451,7 +458,7 @@ def leave(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailu
         return LeaveSuccess("Not joined — nothing to do.")
     if isinstance(context.registry_snapshot, registry.RegistryReadFailed):
         return LeaveFailure(_NOTHING_REMOVED)
-    _record_last_owner(home, os.environ, context.registry_snapshot, context.name)
+    _record_handle_owner(home, os.environ, context.registry_snapshot, context.name)
 
     def drop(snapshot: Registry) -> bool:
         other_row = identity.row_binding(snapshot, context.name, context.row)[0] is RowBinding.OTHER
@@ -493,9 +500,9 @@ def remove_entry(
         return LeaveFailure(_NOTHING_REMOVED)
     if reason := operators.operator_refusal_reason(home, handle, home.procs.pid()):
         return LeaveFailure(f"comm-leave.sh: REFUSING: {reason}")
-    _record_last_owner(home, environ, snapshot, handle)
+    _record_handle_owner(home, environ, snapshot, handle)
     if identity.row_binding(snapshot, handle, context.row)[0] is RowBinding.OTHER:
-        clearance = row_claims.query_daemon_rulings(home, environ, context, (handle,))
+        clearance = row_claims.ask_daemon_about_handles(home, environ, context, (handle,))
     written = registry.update(home, drop, RegistryTimeout.RULED)
     if isinstance(written, RegistryWriteFailed):
         return LeaveFailure(written.message, clearance.notes)
@@ -510,10 +517,10 @@ def remove_entry(
     )
 
 
-def _record_last_owner(home: CommHome, environ: Mapping[str, str], snapshot: Registry, handle: str) -> None:
+def _record_handle_owner(home: CommHome, environ: Mapping[str, str], snapshot: Registry, handle: str) -> None:
     """Record which project owns a removed address's inbox, in case an older version or another client registered it."""
-    if names.is_file_safe(handle) and (root := identity.registered_root(snapshot, handle)):
-        self_files.record_owner(home, environ, handle, root)
+    if names.is_file_safe_handle(handle) and (root := identity.registered_project_root(snapshot, handle)):
+        self_files.record_owning_project(home, environ, handle, root)
 
 
 _NOTHING_REMOVED = "FAILED: the registry could not be read; nothing was removed"

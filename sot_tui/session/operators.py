@@ -6,7 +6,7 @@ name alone is not enough, because a repository may be called `operator`.
 
 from __future__ import annotations
 
-from sot_tui.base.disk import read_head
+from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.errors import UnreadableError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.session import ancestry
@@ -28,7 +28,8 @@ def is_operator_handle(home: CommHome, handle: str) -> bool:
             if name.startswith(PREFIX) and name.endswith(".txt") and "__" not in name
         ]
         claims = [
-            parse_self_file(read_head(home.disk, f"{home.self_folder}/{name}", MAX_SELF_FILE_BYTES)) for name in slots
+            parse_self_file(read_first_bytes(home.disk, f"{home.self_folder}/{name}", MAX_SELF_FILE_BYTES))
+            for name in slots
         ]
     except FileNotFoundError:
         return False

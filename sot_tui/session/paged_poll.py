@@ -21,11 +21,11 @@ def is_run_by_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
         environ.get(name) for agent in catalog.BUILT_IN.values() for name in (*agent.telltales, agent.session_variable)
     ):
         return True
-    tables = custom_agents.load_agents(home.disk, environ).tables
+    tables = custom_agents.load_agent_definitions(home.disk, environ).tables
     for pid in processes.iter_ancestors(home.procs.pid()):
         name = catalog.program_name_from_argv(processes.read_cmdline(pid))
         if name.rstrip("0123456789.") not in catalog.INTERPRETERS:  # skip shells that only run a command line
-            return catalog.find_by_program(name, tables) is not None
+            return catalog.find_agent_by_program(name, tables) is not None
     return False
 
 
@@ -34,13 +34,15 @@ def next_page(
 ) -> PollPage:
     """Return the next page of `entries`, which begin at inbox line `start`. A new session restarts a long message."""
     position, _, offset = scratch.read(home, _position_file_name(handle)).rpartition(" ")
-    is_continuation = position == _position_key(environ, start, entries[0]) and offset.isascii() and offset.isdecimal()
+    is_continuation = (
+        position == _read_position_key(environ, start, entries[0]) and offset.isascii() and offset.isdecimal()
+    )
     return poll_pages.next_page(
         entries, int(offset[:12]) if is_continuation and int(offset[:12]) < len(entries[0]) else 0, page_size
     )
 
 
-def save_position(
+def save_read_position(
     home: CommHome, environ: Mapping[str, str], handle: str, start: int, entries: Sequence[bytes], page: PollPage
 ) -> bool:
     """Save the position within a message after showing a page. Returns whether it was saved.
@@ -48,11 +50,11 @@ def save_position(
     Remaining mail is marked as unannounced, so that an agent that stops reading is notified again.
     """
     if page.entries < len(entries) and (session := _session_key(environ)):
-        announced_mail.release_notice(home, session)
+        announced_mail.release_mail_notice(home, session)
     if not page.offset:
         scratch.remove(home, _position_file_name(handle))
         return True
-    position = _position_key(environ, start + page.entries, entries[page.entries])
+    position = _read_position_key(environ, start + page.entries, entries[page.entries])
     return scratch.write(home, _position_file_name(handle), f"{position} {page.offset}")
 
 
@@ -60,7 +62,7 @@ def _position_file_name(handle: str) -> str:
     return f"poll-part-{handle}.tick"
 
 
-def _position_key(environ: Mapping[str, str], line: int, entry: bytes) -> str:
+def _read_position_key(environ: Mapping[str, str], line: int, entry: bytes) -> str:
     return f"{_session_key(environ)} {line} {cursor.line_hash(entry)}"
 
 

@@ -40,12 +40,12 @@ def run_probe(
     if refused:
         return RowCommandFailure(refused)
     handle = f"probe-{name}-{names.host_suffix(context.handle_host)}"
-    if not names.is_file_safe(handle):
-        return RowCommandFailure(f"comm-probe.sh: {names.format_invalid_handle(handle)}")
+    if not names.is_file_safe_handle(handle):
+        return RowCommandFailure(f"comm-probe.sh: {names.format_invalid_handle_error(handle)}")
     daemon = rows.find_daemon(home, environ, context, endpoint)
     if isinstance(daemon, RowRequestFailure):
         return _probe_failure(daemon)
-    row = _find_or_create_row(home, daemon, handle)
+    row = _find_or_create_probe_row(home, daemon, handle)
     not_ready = row if isinstance(row, RowRequestFailure) else rows.wait_until_ready(daemon, row, timeout)
     if isinstance(row, RowRequestFailure) or not_ready is not None:
         return _probe_failure(not_ready or RowRequestFailure(""), daemon.notes)
@@ -63,7 +63,7 @@ def probe_folder(home: CommHome, handle: str) -> str:
     return f"{home.path}/probe/{handle}"
 
 
-def _find_or_create_row(home: CommHome, daemon: DaemonTarget, handle: str) -> str | RowRequestFailure:
+def _find_or_create_probe_row(home: CommHome, daemon: DaemonTarget, handle: str) -> str | RowRequestFailure:
     """Return the id of the terminal (row) that runs a scratch shell (probe), creating it if needed."""
     existing_rows = rows.list_rows(daemon)
     if isinstance(existing_rows, RowRequestFailure):

@@ -36,8 +36,8 @@ def send_reply(
         raise RefusedError(f"an answer has 1 to {questions.MAX_TEXT_CHARS:,} characters")
     final_kinds = (questions.ANSWER, reply.kind)
     too_late = RefusedError(f"question {question.id} is already answered; nothing was sent")
-    with _lock_marks_file(home, question.to) as marks:
-        if question.id in questions.read_replied_ids(home, question.to, final_kinds):
+    with _lock_question_state_file(home, question.to) as marks:
+        if question.id in questions.read_replied_question_ids(home, question.to, final_kinds):
             raise too_late
         effective_reply = questions.find_reply(home, question)
         if effective_reply is None or effective_reply.kind not in final_kinds:
@@ -56,7 +56,7 @@ def send_reply(
 
 
 @contextmanager
-def _lock_marks_file(home: CommHome, handle: str) -> Iterator[int]:
+def _lock_question_state_file(home: CommHome, handle: str) -> Iterator[int]:
     path, deadline = questions.reply_log_path(home, handle), home.clock.monotonic() + LOCK_SECS
     marks = None
     try:

@@ -72,8 +72,8 @@ def send(
 
     Raises UsageError if an environment variable for the lock timeout or liveness is invalid.
     """
-    if not names.is_file_safe(to):
-        return _send_failure(to, names.format_invalid_handle(to))
+    if not names.is_file_safe_handle(to):
+        return _send_failure(to, names.format_invalid_handle_error(to))
     snapshot = registry.read(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         return _send_failure(
@@ -91,7 +91,7 @@ def send(
         return _send_via_daemon(home, environ, message, listed=True)
     line = frames.encode_frame(sender, "" if broadcast else to, repo, msg, format_timestamp(home.clock.now()))
     outcome = inbox.append_lines(home, to, line, manager)
-    note = inbox.format_truncation_note(to, outcome)
+    note = inbox.format_partial_line_note(to, outcome)
     if isinstance(outcome, inbox.NotFiled):
         return _send_failure(to, outcome.reason, note)
     return SendSuccess(f"filed -> @{to}", note)

@@ -48,7 +48,7 @@ NO_RULINGS = DaemonRulings({})
 """The empty result, for when the daemon was not asked."""
 
 
-def query_daemon_rulings(
+def ask_daemon_about_handles(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handles: Iterable[str]
 ) -> DaemonRulings:
     """Ask the local daemon whether an agent terminal holds each address. Stops at the first unanswered request."""
@@ -69,7 +69,9 @@ def query_daemon_rulings(
             row_ids = (get_str(answer.payload, key) for key in ("held_by_row", "row", "workspace_id"))
             rulings[handle] = HandleRuling(held=True, row=next(filter(None, row_ids), ""), prior_binding=None)
         elif answer.payload.get("ok") is True and not answer.error:
-            rulings[handle] = HandleRuling(held=False, row="", prior_binding=_binding_fingerprint(snapshot, handle))
+            rulings[handle] = HandleRuling(
+                held=False, row="", prior_binding=_registration_fingerprint(snapshot, handle)
+            )
     return DaemonRulings(rulings, lookup.warnings)
 
 
@@ -83,7 +85,7 @@ def find_holding_row(snapshot: Registry, handle: str, context: SessionIdentity, 
         return ""
     if (
         ruling is None
-        or ruling.prior_binding != _binding_fingerprint(snapshot, handle)
+        or ruling.prior_binding != _registration_fingerprint(snapshot, handle)
         or not registry.belongs_to_host(snapshot.entry(handle) or {}, context.host)
     ):
         return row
@@ -111,7 +113,7 @@ def report_handle_to_daemon(home: CommHome, environ: Mapping[str, str], context:
     return ""
 
 
-def _binding_fingerprint(snapshot: Registry | RegistryReadFailed, handle: str) -> tuple[object, ...] | None:
+def _registration_fingerprint(snapshot: Registry | RegistryReadFailed, handle: str) -> tuple[object, ...] | None:
     """Return the fields that tell one registration of an address from a later one: row, host and join time."""
     if isinstance(snapshot, registry.RegistryReadFailed):
         return None

@@ -82,7 +82,7 @@ def find_daemon(
 
 def query_daemon_host(daemon: DaemonTarget) -> str | RowRequestFailure:
     """Return the host name that the daemon declares."""
-    response = _send_request(daemon, "version.query", {})
+    response = _send_daemon_request(daemon, "version.query", {})
     if isinstance(response, RowRequestFailure):
         return response
     daemon_info = response.get("daemon")
@@ -92,13 +92,13 @@ def query_daemon_host(daemon: DaemonTarget) -> str | RowRequestFailure:
 
 def supports_agent_arguments(daemon: DaemonTarget) -> bool:
     """Return whether the daemon passes extra arguments to an agent. An older one would silently ignore them."""
-    response = _send_request(daemon, "version.query", {})
+    response = _send_daemon_request(daemon, "version.query", {})
     daemon_info = None if isinstance(response, RowRequestFailure) else response.get("daemon")
     return isinstance(daemon_info, dict) and daemon_info.get("row_arguments") is True
 
 
 def list_rows(daemon: DaemonTarget) -> list[ListedRow] | RowRequestFailure:
-    response = _send_request(daemon, "workspace.list", {})
+    response = _send_daemon_request(daemon, "workspace.list", {})
     if isinstance(response, RowRequestFailure):
         return response
     rows = response.get("workspaces")
@@ -157,7 +157,7 @@ def type_line(daemon: DaemonTarget, row: str, line: str, origin: str) -> str | R
 
     data = base64.b64encode(line.encode("utf-8", "replace")).decode()
     request = {"workspace_id": row, "data_b64": data, "enter": True, "origin": origin}
-    response = _send_request(daemon._replace(timeout=max(daemon.timeout, INPUT_SECS)), "pty.input", request)
+    response = _send_daemon_request(daemon._replace(timeout=max(daemon.timeout, INPUT_SECS)), "pty.input", request)
     if isinstance(response, RowRequestFailure):
         return response
     return (
@@ -171,7 +171,7 @@ def send_prompt(daemon: DaemonTarget, row: str, text: str, prompt_id: str) -> Ro
     """Queue the user's first task for a new agent. Returns None on success, or the failure."""
     fields = {"to": f"row:{row}", "text": text, "id": prompt_id, "first_task": True}
     request = {"command": "send_prompt", "fields": fields}
-    response = _send_request(daemon._replace(timeout=max(daemon.timeout, INPUT_SECS)), "tui.do", request)
+    response = _send_daemon_request(daemon._replace(timeout=max(daemon.timeout, INPUT_SECS)), "tui.do", request)
     if isinstance(response, RowRequestFailure):
         return response
     outcome = response.get("outcome")
@@ -182,7 +182,7 @@ def send_prompt(daemon: DaemonTarget, row: str, text: str, prompt_id: str) -> Ro
 
 def _request_row_change(daemon: DaemonTarget, op: str, request: Mapping[str, Any]) -> str | RowRequestFailure:
     """Send the daemon a request that changes an agent terminal (row) and returns its id on success."""
-    response = _send_request(daemon, op, request)
+    response = _send_daemon_request(daemon, op, request)
     if isinstance(response, RowRequestFailure):
         return response
     return get_str(response, "workspace_id") or RowRequestFailure(
@@ -190,7 +190,9 @@ def _request_row_change(daemon: DaemonTarget, op: str, request: Mapping[str, Any
     )
 
 
-def _send_request(daemon: DaemonTarget, op: str, request: Mapping[str, Any]) -> dict[str, Any] | RowRequestFailure:
+def _send_daemon_request(
+    daemon: DaemonTarget, op: str, request: Mapping[str, Any]
+) -> dict[str, Any] | RowRequestFailure:
     answer = wire.send_request(daemon.home.clock, daemon.endpoint, daemon.caller, op, request, daemon.timeout)
     if isinstance(answer, wire.NoResponse):
         return RowRequestFailure(answer.reason, outcome_unknown=not answer.unsent)

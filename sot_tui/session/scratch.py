@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base.disk import read_head
+from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ def pending_join_marker_name(row: str) -> str:
 def read(home: CommHome, name: str) -> str:
     """Return a scratch file's contents; empty if it is missing or unreadable."""
     try:
-        return read_head(home.disk, f"{home.state_folder}/{name}", _MAX_READ_BYTES).decode("utf-8", "replace")
+        return read_first_bytes(home.disk, f"{home.state_folder}/{name}", _MAX_READ_BYTES).decode("utf-8", "replace")
     except OSError:
         return ""
 

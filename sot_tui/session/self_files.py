@@ -80,15 +80,15 @@ def last_owner_root(home: CommHome, environ: Mapping[str, str], snapshot: Regist
     """Return the project root that last joined as `handle`, from the registry or our record; empty if unknown."""
     if (entry := snapshot.entry(handle)) is not None:
         return get_str(entry, "root")
-    return read_recorded_owner(home, environ, handle)
+    return read_owning_project(home, environ, handle)
 
 
-def read_recorded_owner(home: CommHome, environ: Mapping[str, str], handle: str) -> str:
-    """Return the project root that `record_owner` stored for a handle in this comm home; empty if there is none."""
+def read_owning_project(home: CommHome, environ: Mapping[str, str], handle: str) -> str:
+    """Return the project root that `record_owning_project` stored for a handle in this comm home, or ""."""
     try:
-        recorded_home, _, root = home.disk.read_up_to(_owner_file(environ, handle), MAX_SELF_FILE_BYTES).partition(
-            b"\0"
-        )
+        recorded_home, _, root = home.disk.read_up_to(
+            _handle_owner_file(environ, handle), MAX_SELF_FILE_BYTES
+        ).partition(b"\0")
     except OSError:
         return ""
     # If the recorded comm home no longer exists, it may have been moved here.
@@ -98,9 +98,9 @@ def read_recorded_owner(home: CommHome, environ: Mapping[str, str], handle: str)
     return "" if is_other_home else root.decode("utf-8", "replace")
 
 
-def record_owner(home: CommHome, environ: Mapping[str, str], handle: str, root: str) -> None:
+def record_owning_project(home: CommHome, environ: Mapping[str, str], handle: str, root: str) -> None:
     """Record which project owns an address (handle). Write errors are ignored."""
-    path = _owner_file(environ, handle)
+    path = _handle_owner_file(environ, handle)
     with suppress(OSError):
         paths.make_folder(home.disk, os.path.dirname(path))
         home.disk.replace(
@@ -108,7 +108,7 @@ def record_owner(home: CommHome, environ: Mapping[str, str], handle: str, root: 
         )
 
 
-def _owner_file(environ: Mapping[str, str], handle: str) -> str:
+def _handle_owner_file(environ: Mapping[str, str], handle: str) -> str:
     return f"{paths.tui_state_folder(environ)}/owners/{handle}.root"
 
 
@@ -131,10 +131,10 @@ def _audit_self_file(file: str, data: bytes) -> SelfFileAudit:
     slug, dash, _ = key.removeprefix("ws-").rpartition("-")
     if not key.startswith("ws-") or not dash or not slug:
         return SelfFileAudit("", "", handle, repo, SlugMatch.NOT_KEYED)
-    return SelfFileAudit(key, slug, handle, repo, _compare_slug(slug, repo, root))
+    return SelfFileAudit(key, slug, handle, repo, _compare_slug_with_repo(slug, repo, root))
 
 
-def _compare_slug(slug: str, repo: str, root: str) -> SlugMatch:
+def _compare_slug_with_repo(slug: str, repo: str, root: str) -> SlugMatch:
     if not repo:
         return SlugMatch.NO_REPO
     project = names.slugify(repo)

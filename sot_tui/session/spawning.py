@@ -97,10 +97,12 @@ def spawn(
     attempts_left = len(names.TIERS)  # a concurrent spawn may take a handle first
     while True:
         attempts_left -= 1
-        plan = _plan_row(daemon, context, snapshot, HandleOwners(home, environ, project), request, ended)
+        plan = _choose_row_handle_and_label(
+            daemon, context, snapshot, HandleOwners(home, environ, project), request, ended
+        )
         if not isinstance(plan, SpawnPlan):
             return plan._replace(notes=daemon.notes)
-        row_id = rows.create_row(daemon, _build_create_request(plan, request))
+        row_id = rows.create_row(daemon, _build_create_row_request(plan, request))
         if (
             not attempts_left
             or not isinstance(row_id, RowRequestFailure)
@@ -132,7 +134,7 @@ def _wait_and_deliver_task(
     has_task = bool(request.task.strip()) and request.agent != catalog.SHELL.key
     if has_task and not non_user_reason:
         with suppress(SotError):  # queued early, so that Ctrl+C during the wait loses nothing; repeated below
-            first_task.queue_prompt(daemon, row_id, request.task)
+            first_task.queue_task_as_prompt(daemon, row_id, request.task)
     not_ready = rows.wait_until_ready(daemon, row_id, timeout)
     message = f"Spawned @{plan.handle} (row {row_id}, '{plan.label}') at {plan.folder or plan.project.root}."
     if not_ready:
@@ -145,7 +147,7 @@ def _wait_and_deliver_task(
             )
             notes += (f"note: the task was sent as mail from @{context.name}; only the user can give a prompt",)
         elif has_task:
-            first_task.queue_prompt(daemon, row_id, request.task)
+            first_task.queue_task_as_prompt(daemon, row_id, request.task)
         elif request.task.strip():
             notes += ("note: a shell takes no prompt, so the task only describes it",)
     except SotError as error:
@@ -169,7 +171,7 @@ def _resolve_agent_arguments(
             note = f"note: using the remembered arguments {sanitize(' '.join(remembered))} (a bare -- clears them)"
             request, daemon = request._replace(arguments=remembered), daemon._replace(notes=(*daemon.notes, note))
     if reason := arguments.find_argument_error(
-        catalog.get_definition(request.agent), request.arguments or (), from_user=from_user
+        catalog.get_agent_definition(request.agent), request.arguments or (), from_user=from_user
     ):
         return _spawn_failure(RowRequestFailure(reason))
     if request.arguments and not rows.supports_agent_arguments(daemon):
@@ -181,7 +183,7 @@ def _resolve_agent_arguments(
 
 def ended_handles(home: CommHome, environ: Mapping[str, str], snapshot: Registry, project: Project) -> set[str]:
     """Return a project's addresses whose agent ran in another terminal and has exited. New agents do not reuse them."""
-    links = handle_links.read_links(home, environ, snapshot.agents)
+    links = handle_links.read_handle_links(home, environ, snapshot.agents)
     return {
         name for name, link in links.items() if link.gone and (snapshot.entry(name) or {}).get("root") == project.root
     }
@@ -298,7 +300,7 @@ def _validate_spawn_project(
     return RowCommandFailure(f"comm-spawn.sh: {error}; say the task with --task") if error else project
 
 
-def _plan_row(
+def _choose_row_handle_and_label(
     daemon: DaemonTarget,
     context: SessionIdentity,
     snapshot: Registry,
@@ -341,7 +343,7 @@ def _plan_row(
     )
 
 
-def _build_create_request(plan: SpawnPlan, request: SpawnRequest) -> dict[str, Any]:
+def _build_create_row_request(plan: SpawnPlan, request: SpawnRequest) -> dict[str, Any]:
     """Build the `workspace.create` request, with its fields in protocol order."""
     return {
         "label": plan.label,
@@ -385,7 +387,7 @@ def preregister_row(home: CommHome, plan: SpawnPlan, row: str, agent: str) -> tu
         if inherits
         else ()
     )
-    self_files.record_owner(home, os.environ, plan.handle, plan.project.root)
+    self_files.record_owning_project(home, os.environ, plan.handle, plan.project.root)
 
     def add(snapshot: Registry) -> bool:
         if snapshot.entry(plan.handle) is not None:

@@ -36,7 +36,7 @@ class StartDefaults(NamedTuple):
 
 def read(home: CommHome, environ: Mapping[str, str], root: str) -> StartDefaults:
     """Return the start defaults of the project at `root`. Raises SotError if the file cannot be read."""
-    return _parse_entry(_read_projects(home, environ).get(_main_checkout(home, root)))
+    return _parse_project_defaults(_read_all_project_defaults(home, environ).get(_main_checkout(home, root)))
 
 
 def save_defaults(
@@ -46,15 +46,15 @@ def save_defaults(
     if agent == catalog.SHELL.key:
         return
     with _WRITE_LOCK:
-        projects, key = _read_projects(home, environ), _main_checkout(home, root)
-        by_agent = _parse_entry(projects.pop(key, None)).arguments
+        projects, key = _read_all_project_defaults(home, environ), _main_checkout(home, root)
+        by_agent = _parse_project_defaults(projects.pop(key, None)).arguments
         if argv is not None:
-            by_agent[agent] = arguments.repeatable_arguments(catalog.get_definition(agent), argv)
+            by_agent[agent] = arguments.arguments_for_restart(catalog.get_agent_definition(agent), argv)
         projects[key] = {"agent": agent, "arguments": {name: list(args) for name, args in by_agent.items()}}
         JsonFile(home.disk, _defaults_path(environ)).save({"projects": dict(list(projects.items())[-MAX_PROJECTS:])})
 
 
-def _read_projects(home: CommHome, environ: Mapping[str, str]) -> dict[str, Any]:
+def _read_all_project_defaults(home: CommHome, environ: Mapping[str, str]) -> dict[str, Any]:
     path = _defaults_path(environ)
     try:
         return JsonFile(home.disk, path).read(lambda fields: expect_type(dict, fields["projects"]))
@@ -66,7 +66,7 @@ def _read_projects(home: CommHome, environ: Mapping[str, str]) -> dict[str, Any]
         raise SotError(f"{path} could not be read: {error.strerror}") from error
 
 
-def _parse_entry(entry: object) -> StartDefaults:
+def _parse_project_defaults(entry: object) -> StartDefaults:
     fields = entry if isinstance(entry, dict) else {}
     stored = fields.get("arguments")
     by_agent = {

@@ -44,7 +44,7 @@ def auto_leave(home: CommHome, environ: Mapping[str, str], cwd: str) -> None:
             joining.leave(home, context)
 
 
-def extend_path(home: CommHome, environ: Mapping[str, str]) -> None:
+def add_commands_to_path(home: CommHome, environ: Mapping[str, str]) -> None:
     """Append the folders of `sot-tui` and the comm scripts to the session's PATH if needed. Raises OSError."""
     wanted = {
         "comm-send.sh": f"{home.path}/bin",

@@ -63,7 +63,7 @@ def project_self_file(home: CommHome, environ: Mapping[str, str], host: str, roo
 
 def find_private_self_file(home: CommHome, environ: Mapping[str, str], host: str, root: str = "") -> str:
     """Return the existing identity file of the parent agent, or else of this terminal and project; empty if neither."""
-    files = _list_files(home, environ, host)
+    files = _list_private_self_files(home, environ, host)
     if not any(name[0].isdecimal() and name.endswith(".txt") for name in files):
         return ""
     if os.path.basename(agent_file := agent_self_file(home, environ, host)) in files:
@@ -76,7 +76,7 @@ def record_terminal_join(home: CommHome, environ: Mapping[str, str], host: str, 
     """Record that this process's terminal has joined as `handle`. Raises OSError."""
     if name := _process_key(home, str(os.getsid(0))):
         suffix = _join_marker_suffix(home, handle)
-        for earlier in _list_files(home, environ, host):
+        for earlier in _list_private_self_files(home, environ, host):
             if earlier.endswith(suffix):
                 home.disk.unlink(f"{terminals_folder(environ, host)}/{earlier}")
         home.disk.close(home.disk.open(f"{terminals_folder(environ, host)}/{name}{suffix}", os.O_WRONLY | os.O_CREAT))
@@ -86,7 +86,9 @@ def is_joined_in_other_terminal(home: CommHome, environ: Mapping[str, str], host
     """Return whether another terminal that is still open has joined as `handle`."""
     suffix = _join_marker_suffix(home, handle)
     marks = [
-        name for name in _list_files(home, environ, host) if name.endswith(suffix) and not _has_owner_exited(home, name)
+        name
+        for name in _list_private_self_files(home, environ, host)
+        if name.endswith(suffix) and not _has_owner_process_exited(home, name)
     ]
     return bool(marks) and not _find_ancestor_file(home, marks, suffix)
 
@@ -98,8 +100,8 @@ def join_lock(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator
     lock = home.disk.open(f"{terminals_folder(environ, host)}/lock", os.O_RDWR | os.O_CREAT)
     try:
         home.disk.lock(lock, fcntl.LOCK_EX)
-        for name in _list_files(home, environ, host):
-            if _has_owner_exited(home, name):
+        for name in _list_private_self_files(home, environ, host):
+            if _has_owner_process_exited(home, name):
                 with suppress(OSError):
                     home.disk.unlink(f"{terminals_folder(environ, host)}/{name}")
         yield
@@ -117,7 +119,7 @@ def _find_ancestor_file(home: CommHome, files: list[str], suffix: str) -> str:
     return next((name for pid in pids if (name := _process_key(home, str(pid)) + suffix) in files), "")
 
 
-def _list_files(home: CommHome, environ: Mapping[str, str], host: str) -> list[str]:
+def _list_private_self_files(home: CommHome, environ: Mapping[str, str], host: str) -> list[str]:
     """List the private self files. Raises UnreadableError, so that a session never uses another's identity."""
     try:
         return (
@@ -132,7 +134,7 @@ def _list_files(home: CommHome, environ: Mapping[str, str], host: str) -> list[s
         ) from error
 
 
-def _has_owner_exited(home: CommHome, file: str) -> bool:
+def _has_owner_process_exited(home: CommHome, file: str) -> bool:
     pid = file.partition("-")[0]
     if not _is_pid(pid) or home.procs.start_time(int(pid)) == UNREADABLE_FIELD:
         return False
@@ -146,14 +148,14 @@ def _process_key(home: CommHome, pid: str) -> str:
 
 
 def _project_key(home: CommHome, root: str) -> str:
-    return f"{names.sanitize_name(os.path.basename(root), 32)}-{_checksum(home, root)}"
+    return f"{names.sanitize_name(os.path.basename(root), 32)}-{_checksum_with_home_path(home, root)}"
 
 
 def _join_marker_suffix(home: CommHome, handle: str) -> str:
-    return f"-{_checksum(home, handle)}.joined"
+    return f"-{_checksum_with_home_path(home, handle)}.joined"
 
 
-def _checksum(home: CommHome, text: str) -> str:
+def _checksum_with_home_path(home: CommHome, text: str) -> str:
     """Hash `text` with the comm home's path, since several homes can share a state root.
 
     Uses CRC-32 because every hook runs this, and `hashlib` is slow to import.

@@ -43,7 +43,7 @@ def is_same_server(session: Session, environ: Mapping[str, str]) -> bool:
 
 def select_pane(session: Session) -> None:
     """Make a session's pane the current one of its tmux session; raises TmuxError."""
-    _verify_pane(session)
+    _verify_pane_has_session(session)
     _run_tmux(session, "select-window", "-t", session.pane, ";", "select-pane", "-Z", "-t", session.pane)
 
 
@@ -52,7 +52,7 @@ def switch_client(session: Session) -> None:
     _run_tmux(session, "switch-client", "-Z", "-t", session.pane)
 
 
-def _verify_pane(session: Session) -> None:
+def _verify_pane_has_session(session: Session) -> None:
     if not has_pane(session):
         raise TmuxError("its tmux pane is not known")
     try:

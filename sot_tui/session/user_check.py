@@ -30,8 +30,8 @@ _INIT_PROGRAMS = frozenset({"systemd", "init", "launchd", "tini", "dumb-init", "
 
 def user_refusal_reason(home: CommHome, environ: Mapping[str, str], pid: int) -> str:
     """Return why the process `pid` does not count as the user and may not answer an agent; empty if it does."""
-    chain = [process.args for process in ancestry.read_full_lineage(home, pid).chain]
-    custom = custom_agents.load_agents(home.disk, environ)
+    chain = [process.args for process in ancestry.read_process_and_ancestors(home, pid).chain]
+    custom = custom_agents.load_agent_definitions(home.disk, environ)
     for table in (
         *catalog.BUILT_IN.values(),
         *custom.tables.values(),
@@ -42,7 +42,7 @@ def user_refusal_reason(home: CommHome, environ: Mapping[str, str], pid: int) ->
     if variables := processes.read_env_vars(pid, AGENT_VARIABLES):
         return f"it has {min(variables)} in its environment, as the commands of agents and rows do"
     # Checked last, so that a parent that exits in between is caught by one of the two checks.
-    return ancestry.non_user_reason(home, pid) or ("its parent has left it behind" if _is_orphaned(pid) else "")
+    return ancestry.non_user_reason(home, pid) or ("its parent has left it behind" if _is_orphaned_process(pid) else "")
 
 
 def _is_agent_command(argv: Sequence[str], table: AgentDefinition) -> bool:
@@ -55,7 +55,7 @@ def _is_agent_command(argv: Sequence[str], table: AgentDefinition) -> bool:
     return bool(name and argv and (name == catalog.program_name_from_argv(argv).lstrip(".") or by_package))
 
 
-def _is_orphaned(pid: int) -> bool:
+def _is_orphaned_process(pid: int) -> bool:
     """Return whether a process was reparented. A real child shares its parent's session or leads its own."""
     parent = next(processes.iter_ancestors(pid), 0)
     try:

@@ -18,7 +18,7 @@ from sot_tui.base.program import INSTALL_ADVICE
 _COMPARISONS = {"==": operator.eq, ">=": operator.ge, "<": operator.lt}
 
 
-def describe_conflict(*, pinned_only: bool = False) -> str:
+def describe_library_conflict(*, pinned_only: bool = False) -> str:
     """Describe the first library that is missing or has the wrong version; empty if all match.
 
     With `pinned_only`, only `==` requirements are checked, since a version outside a range may still work.

@@ -10,7 +10,7 @@ import os
 from contextlib import suppress
 
 from sot_tui.agents import catalog
-from sot_tui.agents.doors.own_server import launcher_prefix
+from sot_tui.agents.doors.own_server import private_server_command_prefix
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -49,9 +49,9 @@ class LiveAgentTest:
         findings, what = [], f"answers to {self._table.key}"
         try:
             self._start_session()
-            need = self._wait_for(self._poll_request, "it asked for no permission")
+            need = self._wait_for(self._poll_permission_request, "it asked for no permission")
             self._engine.run_command("answer_need", id=need["id"], text="The test is over. Just say OK.")
-            line = self._wait_for(self._read_agent_if_idle, "its turn did not end after the answer")
+            line = self._wait_for(self._fetch_agent_state_if_idle, "its turn did not end after the answer")
             findings.append(
                 DoctorFinding(FindingLevel.OK, what, f"a permission request was answered through its {need['door']}")
             )
@@ -60,7 +60,9 @@ class LiveAgentTest:
                 "comm.file", to=line["handle"], text="This is a test. Do nothing.", **{"from": "doctor"}
             )
             self._wait_for(lambda: scratch.read(self._home, mark_path), "it was not notified of the message")
-            self._wait_for(lambda: self._read_agent()["since"] != line["since"], "it did not react to the message")
+            self._wait_for(
+                lambda: self._fetch_test_agent_state()["since"] != line["since"], "it did not react to the message"
+            )
             findings.append(DoctorFinding(FindingLevel.OK, what, "it reacted to a message without any typing"))
         except RefusedError as error:
             findings.append(
@@ -85,7 +87,10 @@ class LiveAgentTest:
             raise RefusedError(f"{self._folder} is not empty")
         argv = [table.program, *table.trial, PROMPT]
         if table.server:
-            argv = [*launcher_prefix(table.key, paths.answer_socket_path(self._folder + "-server")), *argv]
+            argv = [
+                *private_server_command_prefix(table.key, paths.answer_socket_path(self._folder + "-server")),
+                *argv,
+            ]
             paths.make_folder(self._home.disk, os.path.dirname(paths.answer_socket_path(self._folder + "-server")))
         join_script = '"$0" join && "$0" poll >/dev/null; exec "$@"'
         command = ["/bin/sh", "-c", join_script, executable_path(), *argv]
@@ -93,7 +98,7 @@ class LiveAgentTest:
             "create_row", label="", root=self._folder, agent=catalog.SHELL.key, command=command
         )["row"]
 
-    def _poll_request(self) -> Mapping[str, Any] | None:
+    def _poll_permission_request(self) -> Mapping[str, Any] | None:
         now = self._home.clock.monotonic()
         for need in self._engine.fetch_needs()["needs"]:
             if need["row"] != self._row:
@@ -113,7 +118,7 @@ class LiveAgentTest:
                 )
         return None
 
-    def _read_agent(self) -> Mapping[str, Any]:
+    def _fetch_test_agent_state(self) -> Mapping[str, Any]:
         line = next(
             (agent for agent in self._engine.send_request("tui.fleet")["agents"] if agent["row"] == self._row), None
         )
@@ -121,8 +126,8 @@ class LiveAgentTest:
             raise RefusedError(f"its session has ended: {line['summary'] if line else 'its terminal is gone'}")
         return dict(line)
 
-    def _read_agent_if_idle(self) -> Mapping[str, Any] | None:
-        line = self._read_agent()
+    def _fetch_agent_state_if_idle(self) -> Mapping[str, Any] | None:
+        line = self._fetch_test_agent_state()
         return line if line["state"] in {"idle", "done"} and (line["age_s"] or 0) >= 2 else None
 
     def _wait_for(self, probe: Callable[[], Any], failure: str) -> Any:

@@ -84,11 +84,15 @@ def plan_setup(home: CommHome, environ: Mapping[str, str], *, remove: bool = Fal
     `notify` adds the hooks that send push notifications.
     """
     changes, problems, notes = [], [], []
-    targets = install_targets.existing_targets(environ)
+    targets = install_targets.existing_install_targets(environ)
     for target in targets:
         try:
-            parts = _components_to_remove(home, target) if remove else _components_to_add(home, target, notify=notify)
-            notes += _list_kept_files(home, target, remove=remove)
+            parts = (
+                _setup_components_to_remove(home, target)
+                if remove
+                else _setup_components_to_add(home, target, notify=notify)
+            )
+            notes += _list_user_files_to_keep(home, target, remove=remove)
         except SotError as error:
             problems.append(f"{target.title}: {error.message}")
         else:
@@ -113,8 +117,8 @@ def is_plugin_outdated(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether any account's installed plugin is incomplete or from another version."""
     with suppress(SotError):
         return any(
-            skills.check_file_state(home, path, name) in {SkillFileState.MISSING, SkillFileState.OTHER}
-            for target in install_targets.existing_targets(environ)
+            skills.check_skill_file_state(home, path, name) in {SkillFileState.MISSING, SkillFileState.OTHER}
+            for target in install_targets.existing_install_targets(environ)
             for name, path in target.extra_files().items()
             if name in plugin.INSTALLED_FILES
         )
@@ -129,9 +133,9 @@ def apply_plan(home: CommHome, environ: Mapping[str, str], planned: SetupPlan) -
     for change in planned.changes:
         try:
             backup = (
-                _remove_components(home, change.target)
+                _uninstall_from_account(home, change.target)
                 if planned.removes
-                else _install_components(home, change, notify=planned.notify)
+                else _install_into_account(home, change, notify=planned.notify)
             )
         except (SotError, OSError) as error:
             problems.append(f"{change.title}: {_describe_error(error)}")
@@ -139,7 +143,7 @@ def apply_plan(home: CommHome, environ: Mapping[str, str], planned: SetupPlan) -
             done.append(change)
             backups += [backup] if backup else []
     try:
-        _apply_scripts(home, environ, planned)
+        _install_or_remove_scripts(home, environ, planned)
     except (SotError, OSError) as error:
         problems.append(f"Scripts: {_describe_error(error)}")
     steps = () if planned.removes else _list_manual_steps(home, environ, done)
@@ -155,25 +159,27 @@ def _component_for_file(target: InstallTarget, name: str) -> SetupComponent:
     return SetupComponent.SKILLS if name in skills.SKILLS else named.get(name, SetupComponent.PLUGIN)
 
 
-def _list_all_files(target: InstallTarget) -> dict[str, str]:
+def _list_installable_files(target: InstallTarget) -> dict[str, str]:
     return target.extra_files(sandbox=True, with_plugin=True)
 
 
 def _components_with_file_state(
     home: CommHome, target: InstallTarget, states: set[SkillFileState]
 ) -> set[SetupComponent]:
-    files = _list_all_files(target).items()
+    files = _list_installable_files(target).items()
     return {
-        _component_for_file(target, name) for name, path in files if skills.check_file_state(home, path, name) in states
+        _component_for_file(target, name)
+        for name, path in files
+        if skills.check_skill_file_state(home, path, name) in states
     }
 
 
-def _components_to_add(home: CommHome, target: InstallTarget, *, notify: bool) -> tuple[SetupComponent, ...]:
+def _setup_components_to_add(home: CommHome, target: InstallTarget, *, notify: bool) -> tuple[SetupComponent, ...]:
     current = settings.read_settings(home, target.path).settings
     parts = _components_with_file_state(home, target, {SkillFileState.MISSING, SkillFileState.OTHER})
     if _add_hook_entries(target, current, notify=notify) != current:
         parts.add(SetupComponent.HOOKS)
-    with suppress(RefusedError):  # `_list_kept_files` reports this
+    with suppress(RefusedError):  # `_list_user_files_to_keep` reports this
         if target.table.status_line and status_line.with_status_line(current, target.environ) != current:
             parts.add(SetupComponent.STATUS_LINE)
     return tuple(part for part in SetupComponent if part in parts)
@@ -188,7 +194,7 @@ def _add_hook_entries(target: InstallTarget, current: dict[str, Any], *, notify:
         raise RefusedError(f"{target.path} is left alone: {error.message}") from error
 
 
-def _components_to_remove(home: CommHome, target: InstallTarget) -> tuple[SetupComponent, ...]:
+def _setup_components_to_remove(home: CommHome, target: InstallTarget) -> tuple[SetupComponent, ...]:
     current = settings.read_settings(home, target.path).settings
     parts = _components_with_file_state(home, target, {SkillFileState.OURS, SkillFileState.OTHER})
     if hook_entries.with_hooks_removed(current) != current:
@@ -198,13 +204,13 @@ def _components_to_remove(home: CommHome, target: InstallTarget) -> tuple[SetupC
     return tuple(part for part in SetupComponent if part in parts)
 
 
-def _list_kept_files(home: CommHome, target: InstallTarget, *, remove: bool) -> list[str]:
+def _list_user_files_to_keep(home: CommHome, target: InstallTarget, *, remove: bool) -> list[str]:
     user_files = [
         path
-        for name, path in _list_all_files(target).items()
-        if skills.check_file_state(home, path, name) is SkillFileState.FOREIGN
+        for name, path in _list_installable_files(target).items()
+        if skills.check_skill_file_state(home, path, name) is SkillFileState.FOREIGN
     ]
-    if not remove and plugin.is_supported_by(target.table) and plugin.is_name_taken(target.folder):
+    if not remove and plugin.is_supported_by(target.table) and plugin.is_plugin_name_taken(target.folder):
         user_files.append(f"{target.folder}/{plugin.INSTALL_FOLDER}")
     notes = [f"{path} is your own or was edited, and stays as it is" for path in user_files]
     current = settings.read_settings(home, target.path).settings
@@ -218,7 +224,7 @@ def _list_kept_files(home: CommHome, target: InstallTarget, *, remove: bool) -> 
     return notes
 
 
-def _install_components(home: CommHome, change: AccountChange, *, notify: bool) -> str:
+def _install_into_account(home: CommHome, change: AccountChange, *, notify: bool) -> str:
     """Install the planned components. Return the path of the settings backup, or "" if none was made."""
     target, parts = change
 
@@ -231,13 +237,13 @@ def _install_components(home: CommHome, change: AccountChange, *, notify: bool) 
     if not os.path.lexists(target.path):
         _update_created_paths(home, target.environ, target.path, created=True)
     outcome = settings.edit_settings(home, target.path, edit)
-    for name, path in _list_all_files(target).items():
+    for name, path in _list_installable_files(target).items():
         if _component_for_file(target, name) in parts:
             skills.install(home, path, name)
     return outcome.backup if isinstance(outcome, settings.SettingsChanged) else ""
 
 
-def _remove_components(home: CommHome, target: InstallTarget) -> str:
+def _uninstall_from_account(home: CommHome, target: InstallTarget) -> str:
     """Remove everything that sot-tui installed. Return the path of the settings backup, or "" if none was made."""
 
     def edit(current: dict[str, Any]) -> dict[str, Any]:
@@ -262,7 +268,7 @@ def _remove_components(home: CommHome, target: InstallTarget) -> str:
     return backup
 
 
-def _apply_scripts(home: CommHome, environ: Mapping[str, str], planned: SetupPlan) -> None:
+def _install_or_remove_scripts(home: CommHome, environ: Mapping[str, str], planned: SetupPlan) -> None:
     """Install or remove the `comm-*.sh` scripts. Any from before setup are kept, since other machines may use them."""
     if planned.scripts and planned.removes:
         scripts.uninstall(home)

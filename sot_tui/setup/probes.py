@@ -92,7 +92,7 @@ def ping_daemon(home: CommHome, host: str, endpoint: str) -> str:
     return answer.reason if isinstance(answer, wire.NoResponse) else ""
 
 
-def query_links(home: CommHome, host: str) -> LinkProbe | None:
+def query_machine_links(home: CommHome, host: str) -> LinkProbe | None:
     """Ask the local daemon about its connections to other machines. Return None if `hosts.toml` requires none."""
     concern = links.expected_links(topology.read(os.environ, home.disk), host)
     if concern is None:

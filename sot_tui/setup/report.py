@@ -65,7 +65,7 @@ _SILENT_WHEN_OK = frozenset(
 def format_report(findings: list[DoctorFinding]) -> str:
     """Return the faults, the warnings, the checks that passed and a summary, in that order."""
     faults, warnings, passed = (
-        [finding for finding in findings if finding.level is level and _is_shown(finding)]
+        [finding for finding in findings if finding.level is level and _should_show_finding(finding)]
         for level in (FindingLevel.FAULT, FindingLevel.WARN, FindingLevel.OK)
     )
     sections = ["".join(map(_format_finding, section)) for section in (faults + warnings, passed) if section]
@@ -74,7 +74,7 @@ def format_report(findings: list[DoctorFinding]) -> str:
     return "\n".join([*sections, f"{', '.join(counts) or 'No problems found.'}\n"])
 
 
-def _is_shown(finding: DoctorFinding) -> bool:
+def _should_show_finding(finding: DoctorFinding) -> bool:
     return not finding.quiet and not (finding.level is FindingLevel.OK and finding.what in _SILENT_WHEN_OK)
 
 

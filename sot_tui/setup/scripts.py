@@ -17,7 +17,7 @@ from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.paths import make_folder
-from sot_tui.comm.home import ensure_home
+from sot_tui.comm.home import ensure_comm_home
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
@@ -170,7 +170,7 @@ def install(home: CommHome, release: str, *, force: bool = False, steward: bool 
     Unreadable if a disk operation fails.
     """
     try:
-        ensure_home(home)
+        ensure_comm_home(home)
         return _write_scripts(home, release, force=force, steward=steward)
     except OSError as error:
         raise UnreadableError(

@@ -129,7 +129,9 @@ def build_service_file(environ: Mapping[str, str], command: str, platform: str =
     variables |= {name: environ[name] for name in _PROXIES if environ.get(name) and "@" not in environ[name]}
     # The service manager starts the daemon in a different working directory.
     variables |= {
-        name: os.path.abspath(variables[name]) for name in map(_file_variable_name, _SECRETS) if name in variables
+        name: os.path.abspath(variables[name])
+        for name in map(_secret_file_variable_name, _SECRETS)
+        if name in variables
     }
     for name, value in {**variables, NAME: command}.items():
         if not value.isprintable():
@@ -154,7 +156,7 @@ def inspect_service_file(disk: Disk, service_file: ServiceFile) -> ServiceFileSt
     try:
         text = _read_text_or_none(disk, service_file.path)
         enabled = service_file.manager is ServiceManager.SYSTEMD and _path_exists(
-            disk, _enable_symlink_path(service_file)
+            disk, _enabled_unit_symlink_path(service_file)
         )
     except OSError as error:
         raise UnreadableError(f"{service_file.path} could not be read: {error.strerror}") from error
@@ -188,7 +190,7 @@ def _path_exists(disk: Disk, path: str) -> bool:
     return True
 
 
-def _enable_symlink_path(service_file: ServiceFile) -> str:
+def _enabled_unit_symlink_path(service_file: ServiceFile) -> str:
     """Return the path of the symlink that `systemctl enable` creates for the unit."""
     return f"{os.path.dirname(service_file.path)}/default.target.wants/{NAME}.service"
 
@@ -285,13 +287,13 @@ def _read_unit_assignments(disk: Disk, service_file: ServiceFile, text: str) -> 
 
 def find_omitted_secrets(environ: Mapping[str, str]) -> tuple[str, ...]:
     """Return the secret variables that are set without a `_FILE` variant, and so cannot go into a service file."""
-    return tuple(name for name in _SECRETS if environ.get(name) and not environ.get(_file_variable_name(name)))
+    return tuple(name for name in _SECRETS if environ.get(name) and not environ.get(_secret_file_variable_name(name)))
 
 
 def describe_omitted_secrets(secrets: tuple[str, ...]) -> str:
     """Return a message that says which secrets the service file omits, the consequence, and the fix."""
     is_single = len(secrets) == 1
-    names, files = " and ".join(f"${name}" for name in secrets), " and ".join(map(_file_variable_name, secrets))
+    names, files = " and ".join(f"${name}" for name in secrets), " and ".join(map(_secret_file_variable_name, secrets))
     omission = (
         f"{names} {'is' if is_single else 'are'} secret, so the service file leaves {'it' if is_single else 'them'} out"
     )
@@ -310,7 +312,7 @@ def read_push_state(disk: Disk, service_file: ServiceFile, text: str) -> Service
         return ServicePushState.OFF
     if variables.get(_TOPIC):
         return ServicePushState.HAS
-    path = variables.get(_file_variable_name(_TOPIC), "")
+    path = variables.get(_secret_file_variable_name(_TOPIC), "")
     if path:
         # A path that starts with a systemd specifier, such as %h, is not resolved here.
         return (
@@ -358,7 +360,7 @@ def _is_nonempty_file(disk: Disk, path: str) -> bool:
         return False
 
 
-def _file_variable_name(name: str) -> str:
+def _secret_file_variable_name(name: str) -> str:
     return f"{name}_FILE"
 
 

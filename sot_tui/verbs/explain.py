@@ -51,7 +51,9 @@ def main(argv: list[str]) -> int:
 
 
 def _reasons_as_json(fleet: Fleet, agent: Agent, now: float) -> list[dict[str, str]]:
-    return [{"label": reason.label, "text": reason.text} for reason in explanation.explain_agent(fleet, agent, now)]
+    return [
+        {"label": reason.label, "text": reason.text} for reason in explanation.explain_agent_state(fleet, agent, now)
+    ]
 
 
 def _format_explanation(fleet: Fleet, agent: Agent, now: float) -> str:
@@ -60,7 +62,9 @@ def _format_explanation(fleet: Fleet, agent: Agent, now: float) -> str:
     age = "" if status.since is None else format_age(now - status.since)
     name = labels.display_name(fleet, agent) if agent.label else f"@{agent.handle}"
     lines = ["  ".join(part for part in (name, status.word, status.summary, age) if part)]
-    reasons = [(explanation.display_label(label), text) for label, text in explanation.explain_agent(fleet, agent, now)]
+    reasons = [
+        (explanation.display_label(label), text) for label, text in explanation.explain_agent_state(fleet, agent, now)
+    ]
     width = max(len(label) for label, _ in reasons)
     lines += [f"  {label:<{width}}  {text}" for label, text in reasons]
     return "".join(sanitize(line) + "\n" for line in lines)

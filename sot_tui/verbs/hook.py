@@ -157,7 +157,7 @@ def _is_plugin_installed(agent: str) -> bool:
     return plugin.is_installed(catalog.WITH_HOOKS[agent].config_folder(os.environ))
 
 
-def _auto_approve_poll(agent: str, event: HookInput) -> None:
+def _auto_approve_mail_poll(agent: str, event: HookInput) -> None:
     if "poll" not in (
         event.get_object("tool_input").get_str("command") or event.get_object("toolArgs").get_str("command")
     ):
@@ -170,7 +170,7 @@ def _auto_approve_poll(agent: str, event: HookInput) -> None:
         _print_json_line(answer)
 
 
-def _join_or_leave_plain_terminal(home: CommHome, event: str, agent: str, payload: HookInput) -> bool:
+def _update_external_registration(home: CommHome, event: str, agent: str, payload: HookInput) -> bool:
     """Register a session that runs outside the dashboard when it starts, and unregister it when it ends."""
     from sot_tui.session import terminal_join  # noqa: PLC0415  (each event imports only what it needs)
 
@@ -179,7 +179,7 @@ def _join_or_leave_plain_terminal(home: CommHome, event: str, agent: str, payloa
     elif event == "session-start" and _is_plugin_installed(agent):
         if payload.get_str("source") not in {"clear", "compact"}:  # it may have left on purpose
             print_stderr(*terminal_join.auto_join(home, os.environ, _session_start_folder(os.environ)))
-        terminal_join.extend_path(home, os.environ)
+        terminal_join.add_commands_to_path(home, os.environ)
     return False
 
 
@@ -197,10 +197,10 @@ def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | Inv
         return False
     if event in {"subagent", "allow-poll"}:
         _deny_subagent_mail(payload)
-        _auto_approve_poll(agent, payload)
+        _auto_approve_mail_poll(agent, payload)
         return False
     if event in {"session-start", "session-end"} and not os.environ.get("SOT_WORKSPACE_ID"):
-        _run_catching_errors(event, lambda: _join_or_leave_plain_terminal(home, event, agent, payload))
+        _run_catching_errors(event, lambda: _update_external_registration(home, event, agent, payload))
     if event == "session-end":
         return False
     if agent == codex.TABLE.key:
@@ -209,7 +209,7 @@ def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | Inv
         codex_thread.apply_thread_identity(home, os.environ, payload.session)
     _run_catching_errors(event, lambda: _retry_failed_join(home, event))
     call = _HookInvocation(event, agent, payload, scratch.session_key(os.environ, payload.get_str("session_id")))
-    return _handle_protocol_event(home, call) if event == "heartbeat" else _dispatch_event(home, call)
+    return _update_status_for_event(home, call) if event == "heartbeat" else _dispatch_event(home, call)
 
 
 def _retry_failed_join(home: CommHome, event: str) -> bool:
@@ -236,7 +236,7 @@ def _dispatch_event(home: CommHome, call: _HookInvocation) -> bool:
     from sot_tui.wire import hook_to_engine  # noqa: PLC0415  (as above)
 
     payload, state = call.input, hook_to_engine.engine_environ_for_process(home.procs.pid(), os.environ)
-    bell, is_main = mail_signals.get_signal_file(home, state, payload.session), not payload.get_str("agent_id")
+    bell, is_main = mail_signals.get_mail_signal_file(home, state, payload.session), not payload.get_str("agent_id")
     if is_main and call.event in {"prompt", "after-tool"}:
         bell.set_flag(mail_signals.TURN)
     match call.event:
@@ -253,10 +253,10 @@ def _dispatch_event(home: CommHome, call: _HookInvocation) -> bool:
             _announce_new_mail(home, call)
         case "after-tool" | "tool-failed":
             bell.clear_flag(payload.tool_call_hash(os.environ))
-            _handle_protocol_event(home, call._replace(event="heartbeat"))
+            _update_status_for_event(home, call._replace(event="heartbeat"))
             _announce_new_mail(home, call)
         case _:
-            held = _handle_protocol_event(home, call)
+            held = _update_status_for_event(home, call)
             if is_main and not held and call.event in {*_STOP_EVENTS, "failure"}:
                 bell.clear_flag(mail_signals.TURN)
             return held
@@ -271,8 +271,8 @@ def _forward_permission_request(
     table = catalog.WITH_HOOKS[call.agent]
     dialog = permission_hook.PermissionDialogWatcher(home, os.environ, table, bell, call.input)
     if table in catalog.PROTOCOL_AGENTS and call.event == "ask":
-        _run_catching_errors(call.event, lambda: _handle_protocol_event(home, call._replace(event="permission")))
-    permission_hook.forward_request(home, state, dialog, write_stdout)
+        _run_catching_errors(call.event, lambda: _update_status_for_event(home, call._replace(event="permission")))
+    permission_hook.forward_permission_request(home, state, dialog, write_stdout)
 
 
 def _announce_new_mail(home: CommHome, call: _HookInvocation) -> bool:
@@ -298,7 +298,7 @@ def _announce_new_mail(home: CommHome, call: _HookInvocation) -> bool:
     return True
 
 
-def _handle_protocol_event(home: CommHome, call: _HookInvocation) -> bool:
+def _update_status_for_event(home: CommHome, call: _HookInvocation) -> bool:
     """Update the session's status as the protocol requires. Return whether its turn must continue."""
     event, payload = call.event, call.input
     if not os.path.isdir(home.path) and not (event == "session-start" and os.environ.get("SOT_WORKSPACE_ID")):
@@ -324,7 +324,7 @@ def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
         if handle_links.is_used_by_other_agent(home, os.environ, caller.name):
             caller = caller._replace(name="")  # this session has not joined; the name belongs to another agent
     if call.event == "session-start":
-        _print_greeting(home, caller, call)
+        _print_session_identity(home, caller, call)
         _record_conversation(home, caller, call)
         return False
     from sot_tui.comm.registry import RegistryReadFailed  # noqa: PLC0415  (as above)
@@ -382,11 +382,11 @@ def _record_conversation(home: CommHome, caller: SessionIdentity, call: _HookInv
     if call.input.get_str("agent_id"):
         session = ""
     if caller.name:
-        handle_links.record_link(home, os.environ, caller.name, session, asked)
+        handle_links.link_handle_to_session(home, os.environ, caller.name, session, asked)
     if caller.row:
         from sot_tui.agents import conversations  # noqa: PLC0415  (as above)
 
-        folder = os.path.abspath(catalog.get_definition(call.agent).config_folder(os.environ))
+        folder = os.path.abspath(catalog.get_agent_definition(call.agent).config_folder(os.environ))
         conversations.record_reported_conversation(
             home, paths.row_folder(os.environ, caller.row), call.agent, session, folder
         )
@@ -418,7 +418,7 @@ def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocat
         call.input.is_true("stop_hook_active"),
         call.input.get_str("transcript_path"),
         call.input.get_str("last_assistant_message"),
-        turn_end.read_hold_limit(os.environ),
+        turn_end.read_turn_extension_limit(os.environ),
         _will_engine_queue_notice(home, call),
         is_installed and handle_links.is_used_by_other_agent(home, os.environ, caller.name),
     )
@@ -430,9 +430,9 @@ def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocat
         try:
             _print_json_line(_build_continue_response(call, outcome.reason))
         except StdoutWriteError:
-            turn_end.discard_hold(home, outcome)
+            turn_end.discard_turn_extension(home, outcome)
             raise
-        turn_end.commit_hold(home, outcome)
+        turn_end.commit_turn_extension(home, outcome)
     return isinstance(outcome, turn_end.TurnHeld)
 
 
@@ -471,7 +471,7 @@ def _deny_subagent_mail(event: HookInput) -> None:
         _print_json_line({"hookSpecificOutput": {"hookEventName": "PreToolUse", **decision}})
 
 
-def _print_greeting(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
+def _print_session_identity(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
     """Tell a starting session its identity, and register it if it runs in the dashboard or had joined before.
 
     After its context is compacted or cleared, the session keeps its address (CAS-02).

@@ -82,7 +82,11 @@ def main(argv: list[str]) -> int:
     home = current_home()
     if positional[0] == "install":
         require_permanent_install(os.environ)
-    known = [target for agent in agents for target in install_targets.targets_for_agent(WITH_HOOKS[agent], os.environ)]
+    known = [
+        target
+        for agent in agents
+        for target in install_targets.install_targets_for_agent(WITH_HOOKS[agent], os.environ)
+    ]
     targets = [target for target in known if "--agent" in values or os.path.isdir(target.folder)]
     notify = notify or (positional[0] != "uninstall" and settings.read_push_target(home, os.environ) is not None)
     if as_json:
@@ -91,10 +95,10 @@ def main(argv: list[str]) -> int:
         return report_failure(
             f"sot-tui hooks: no agent found: there is no {' and no '.join(target.folder for target in known)}"
         )
-    return max(_run_for_account(home, target, subcommand, notify=notify) for target in targets)
+    return max(_run_subcommand_for_account(home, target, subcommand, notify=notify) for target in targets)
 
 
-def _run_for_account(
+def _run_subcommand_for_account(
     home: CommHome,
     target: InstallTarget,
     subcommand: Callable[[CommHome, InstallTarget, bool], ExitCode],
@@ -153,7 +157,7 @@ def _install_hooks(
         state = skills.install(home, file, name)
         action = "was added" if state is SkillFileState.MISSING else "was updated"
         print_result(
-            f"  {_describe_file(name)} "
+            f"  {_describe_skill_or_file(name)} "
             f"{state.value if state in {SkillFileState.OURS, SkillFileState.FOREIGN} else action}: {file}"
         )
     if WITH_HOOKS[agent].sandbox_rules not in {"", *files}:
@@ -161,18 +165,18 @@ def _install_hooks(
             "  its sandbox blocks the message commands; to allow them: "
             f"{make_command_runnable(SANDBOX_STEP, os.environ)}"
         )
-    _warn_if_disabled(home, target)
+    _warn_if_hooks_disabled(home, target)
     return ExitCode.OK
 
 
-def _warn_if_disabled(home: CommHome, target: InstallTarget) -> bool:
+def _warn_if_hooks_disabled(home: CommHome, target: InstallTarget) -> bool:
     blockers = disabled_hooks.find_hook_blockers(home, target.environ, target.table)
     for blocker in blockers:
         print_result(f"  but {blocker.reason}; next: {blocker.fix}")
     return bool(blockers)
 
 
-def _describe_file(name: str) -> str:
+def _describe_skill_or_file(name: str) -> str:
     return f"the skill {name}" if name in skills.SKILLS else f"the file {os.path.basename(name)}"
 
 
@@ -207,7 +211,8 @@ def _uninstall_hooks(home: CommHome, target: InstallTarget, notify: bool, *, usa
         state = skills.uninstall(home, file, name)
         if state is not SkillFileState.MISSING:
             print_result(
-                f"  {_describe_file(name)} {state.value if state is SkillFileState.FOREIGN else 'was removed'}: {file}"
+                f"  {_describe_skill_or_file(name)} "
+                f"{state.value if state is SkillFileState.FOREIGN else 'was removed'}: {file}"
             )
     return ExitCode.OK
 
@@ -226,10 +231,10 @@ def _print_status(home: CommHome, target: InstallTarget, notify: bool, *, usage:
     if absent or status_line.is_installed(current):
         print_result("  missing: the status line that reports usage" if absent else _STATUS_LINE_NOTE)
     for name, file in target.extra_files().items():
-        state = skills.check_file_state(home, file, name)
-        print_result(f"  {_describe_file(name)} {state.value}")
+        state = skills.check_skill_file_state(home, file, name)
+        print_result(f"  {_describe_skill_or_file(name)} {state.value}")
         absent = absent or state in {SkillFileState.MISSING, SkillFileState.OTHER}
-    if _warn_if_disabled(home, target) or missing or absent:
+    if _warn_if_hooks_disabled(home, target) or missing or absent:
         return ExitCode.FAILED
     if not hook_entries.is_fully_installed(current, agent, program, notify=notify):
         print_result("  it also has hooks from another sot-tui version or path; sot-tui hooks install removes them")
@@ -253,7 +258,7 @@ def _print_status_json(home: CommHome, targets: list[InstallTarget], *, notify: 
             status["usage"] = status_line.is_installed(current)
             code = ExitCode.FAILED if usage and _lacks_status_line(target, current) else code
             status["skills"] = {
-                name: skills.check_file_state(home, target.extra_files()[name], name).name.lower()
+                name: skills.check_skill_file_state(home, target.extra_files()[name], name).name.lower()
                 for name in skills.SKILLS
             }
         except SotError as error:
@@ -274,7 +279,7 @@ def _print_diff(home: CommHome, target: InstallTarget, notify: bool, *, usage: b
     if after == before.settings:
         return ExitCode.OK
     write_stdout(_format_diff(path, before.data, hook_settings.serialize_settings(after, before.data)))
-    is_older = hook_entries.is_older_install(before.settings, agent, executable_command(os.environ), notify=notify)
+    is_older = hook_entries.has_old_format_hooks(before.settings, agent, executable_command(os.environ), notify=notify)
     is_complete = hook_entries.is_fully_installed(
         before.settings, agent, hook_settings.quoted_executable(os.environ), notify=notify
     )

@@ -68,13 +68,13 @@ def _gather_info(home: CommHome, settings: Config) -> dict[str, Any]:
             {"key": key.name, "value": settings.values[key.name], "source": settings.sources[key.name].value}
             for key in config.KEYS
         ],
-        "variables": [_describe_variable(variable) for variable in probes.DURATION_VARIABLES],
+        "variables": [_describe_env_variable(variable) for variable in probes.DURATION_VARIABLES],
         "topology": _gather_topology(home, host),
-        "endpoints": _gather_endpoints(home, host),
-        "links": _gather_links(home, host),
+        "endpoints": _gather_daemon_endpoints(home, host),
+        "links": _gather_machine_links(home, host),
         "scripts": _gather_script_status(home),
         "notifier": _gather_notifier_status(home, settings),
-        "mount": _gather_mount(home),
+        "mount": _gather_file_system_info(home),
         "lock_manager": _gather_lock_manager(home),
     }
 
@@ -111,7 +111,7 @@ def _gather_paths(home: CommHome, settings: Config) -> list[dict[str, Any]]:
     return entries
 
 
-def _describe_variable(variable: probes.DurationVariable) -> dict[str, Any]:
+def _describe_env_variable(variable: probes.DurationVariable) -> dict[str, Any]:
     error = probes.find_variable_error(variable)
     source = SettingSource.ENVIRONMENT if os.environ.get(variable.name) else SettingSource.DEFAULT
     return {
@@ -134,7 +134,7 @@ def _gather_topology(home: CommHome, host: str) -> dict[str, Any]:
     }
 
 
-def _gather_endpoints(home: CommHome, host: str) -> dict[str, Any]:
+def _gather_daemon_endpoints(home: CommHome, host: str) -> dict[str, Any]:
     own = endpoints.find_local_daemon(home, os.environ)
     hub = endpoints.find_hub(home, os.environ, host)
     return {
@@ -145,8 +145,8 @@ def _gather_endpoints(home: CommHome, host: str) -> dict[str, Any]:
     }
 
 
-def _gather_links(home: CommHome, host: str) -> dict[str, Any] | None:
-    probe = probes.query_links(home, host)
+def _gather_machine_links(home: CommHome, host: str) -> dict[str, Any] | None:
+    probe = probes.query_machine_links(home, host)
     if probe is None:
         return None
     link_state = probe.standing._asdict() if probe.standing is not None else None
@@ -195,13 +195,13 @@ def _gather_notifier_status(home: CommHome, settings: Config) -> dict[str, Any]:
     }
 
 
-def _gather_mount(home: CommHome) -> dict[str, Any]:
+def _gather_file_system_info(home: CommHome) -> dict[str, Any]:
     mount = mounts.home_mount(home)
     return {
         "point": mount.point if mount else None,
         "kind": mount.fs_type if mount else None,
         "source": mount.source if mount else None,
-        "fresh_reads": mounts.home_has_fresh_reads(home),
+        "fresh_reads": mounts.home_reads_are_never_stale(home),
     }
 
 
@@ -256,7 +256,7 @@ def _format_info(facts: dict[str, Any]) -> list[str]:
     record = manager["recorded"] or (f"could not be read: {manager['fault']}" if manager["fault"] else "none")
     delivery = "sending works without a daemon" if manager["files_here"] else "sending needs a running daemon"
     machines, routes, script_facts = facts["topology"], facts["endpoints"], facts["scripts"]
-    role = daemon_checks.reword_role(machines["role"] or "")
+    role = daemon_checks.format_machine_role(machines["role"] or "")
     state = f"{script_facts['state']}{': ' + script_facts['fault'] if script_facts['fault'] else ''}"
     lines += [
         "",
@@ -265,7 +265,7 @@ def _format_info(facts: dict[str, Any]) -> list[str]:
         _format_line("daemon", routes["daemon"] or "not running"),
         _format_line("hub", routes["relay"] or "none"),
         *(_format_line("", note) for note in routes["notes"]),
-        *_format_links(facts["links"]),
+        *_format_machine_links(facts["links"]),
         _format_line(
             "scripts",
             f"{state}{', ' + script_facts['version'] if script_facts['version'] else ''}, in {script_facts['folder']}",
@@ -276,7 +276,7 @@ def _format_info(facts: dict[str, Any]) -> list[str]:
             if script_facts["state"] != scripts.ScriptsState.MISSING.value
         ),
     ]
-    lines += ["", *_format_notifier(facts["notifier"])]
+    lines += ["", *_format_notifier_status(facts["notifier"])]
     lines += [
         "",
         _format_line("file system", f"{file_system}; {fresh}"),
@@ -287,7 +287,7 @@ def _format_info(facts: dict[str, Any]) -> list[str]:
     return lines
 
 
-def _format_links(links: dict[str, Any] | None) -> list[str]:
+def _format_machine_links(links: dict[str, Any] | None) -> list[str]:
     if links is None:
         return []
     link_state, hub = links["standing"], links["to"]
@@ -306,7 +306,7 @@ def _format_links(links: dict[str, Any] | None) -> list[str]:
     return [_format_line("link", f"disconnected from {link_state['hub']} for {age}: {why}{retry}")]
 
 
-def _format_notifier(notifier: dict[str, Any]) -> list[str]:
+def _format_notifier_status(notifier: dict[str, Any]) -> list[str]:
     server, last, held = notifier["served_by"], notifier["last"], notifier["held"]
     sender = "switched off ($STEWARD_NTFY_DISABLED)" if notifier["disabled"] else "off: no topic is configured"
     hours = (

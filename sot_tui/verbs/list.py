@@ -122,7 +122,7 @@ def _format_status_line(fleet: Fleet, agent: Agent, now: float) -> str:
     """Format an agent's status line. A stale agent shows its last known status; another line marks it stale."""
     if agent.handle == fleet.operator:
         return f"    [{State.YOU.value}]"
-    verdict = rules.get_verdict(fleet, agent, now)
+    verdict = rules.get_state_with_source(fleet, agent, now)
     if verdict.state is State.SILENT and not rules.is_local(fleet, agent):
         return "    [idle]"  # the default without evidence, and what other clients print
     summary = verdict.summary if verdict.fact or verdict.source == REGISTRY else sanitize(verdict.summary)

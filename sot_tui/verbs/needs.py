@@ -44,18 +44,21 @@ def main(argv: list[str]) -> int:
         fleet = fleet_snapshot.read_fleet(home)
         if fleet is None:
             return ExitCode.FAILED
-        listing = {"away": None, "needs": needs.list_needs(fleet, {}, home.clock.now())}
+        listing = {"away": None, "needs": needs.list_items_needing_user(fleet, {}, home.clock.now())}
     if args.has("--json"):
         print_json(listing)
     else:
-        blocks = ("".join(f"{sanitize(line, len(line))}\n" for line in _format_need(need)) for need in listing["needs"])
+        blocks = (
+            "".join(f"{sanitize(line, len(line))}\n" for line in _format_pending_request(need))
+            for need in listing["needs"]
+        )
         write_stdout("\n".join(blocks) or "nobody needs you\n")
     if not engine.endpoint and any(need["where"] for need in listing["needs"]):
         print_stderr(f"note: nothing can be answered, as {NO_ENGINE}")
     return ExitCode.OK
 
 
-def _format_need(need: dict[str, Any]) -> Iterator[str]:
+def _format_pending_request(need: dict[str, Any]) -> Iterator[str]:
     sender = f"@{need['handle']}" if need["handle"] else need["name"]
     sender += f" ({need['agent']} in {need['folder']})" if need["agent"] and need["folder"] else ""
     yield f"{need['id']}  {sender}{f', sub-agent {name}' if (name := need['subagent']) else ''}: {need['kind']}"

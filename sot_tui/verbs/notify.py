@@ -84,7 +84,7 @@ def _notify_if_configured(options: NotifyOptions, data: bytes | None = None) -> 
         print_stderr(f"{_PREFIX}: does not accept positional arguments")
     else:
         _set_exit_timer()
-        _parse_and_deliver(home, options, target, data)
+        _parse_input_and_send_push(home, options, target, data)
 
 
 def parse_notify_options(argv: list[str], usage: str) -> NotifyOptions | str:
@@ -108,7 +108,9 @@ def parse_notify_options(argv: list[str], usage: str) -> NotifyOptions | str:
     return options
 
 
-def _parse_and_deliver(home: CommHome, options: NotifyOptions, target: PushTarget | None, data: bytes | None) -> None:
+def _parse_input_and_send_push(
+    home: CommHome, options: NotifyOptions, target: PushTarget | None, data: bytes | None
+) -> None:
     from sot_tui.notify.socket_lines import NotifyFrame  # noqa: PLC0415  (not needed when pushes are not configured)
 
     try:
@@ -128,14 +130,14 @@ def _parse_and_deliver(home: CommHome, options: NotifyOptions, target: PushTarge
     if _defer_for_background_work(home, options, payload, event):
         return
     if not options.dry_run:
-        from sot_tui.notify.client import submit_event  # noqa: PLC0415  (a dry run does not contact the daemon)
+        from sot_tui.notify.client import submit_to_notify_daemon  # noqa: PLC0415  (a dry run does not contact the daemon)
 
-        if submit_event(frame, settings.socket_path(os.environ), home.clock):
+        if submit_to_notify_daemon(frame, settings.socket_path(os.environ), home.clock):
             return
         if target is None:
             print_stderr(_NO_URL_MESSAGE)
             return
-    _deliver_without_daemon(home, options, target, frame)
+    _send_push_without_daemon(home, options, target, frame)
 
 
 def _can_daemon_push_for_row() -> bool:
@@ -171,7 +173,7 @@ def _defer_for_background_work(
     return True
 
 
-def _deliver_without_daemon(
+def _send_push_without_daemon(
     home: CommHome, options: NotifyOptions, target: PushTarget | None, frame: NotifyFrame
 ) -> None:
     """Send the push notification from this process, without a model-written summary or session labels."""
@@ -197,7 +199,7 @@ def _deliver_without_daemon(
 def _send_test_push(home: CommHome) -> int:
     """Send a test push and print the result."""
     target = settings.read_push_target(home, os.environ)
-    print_stderr(*(f"sot-tui notify: {warning}" for warning in settings.find_config_warnings(home, os.environ)))
+    print_stderr(*(f"sot-tui notify: {warning}" for warning in settings.find_push_config_warnings(home, os.environ)))
     if settings.is_disabled(os.environ):
         print_stderr("sot-tui notify: pushes are turned off; unset STEWARD_NTFY_DISABLED to turn them on")
         return ExitCode.FAILED

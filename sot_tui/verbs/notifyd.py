@@ -51,7 +51,7 @@ def main(argv: list[str]) -> int:
     return _run_push_server(home, options.state_base or settings.notify_state_dir(os.environ), target)
 
 
-def _engine_pushes_dialog(home: CommHome, target: PushTarget | None, session: str) -> bool:
+def _is_dialog_pushed_by_engine(home: CommHome, target: PushTarget | None, session: str) -> bool:
     """Return whether the engine already notifies the same ntfy topic of this session's dialog, with answer buttons."""
     from sot_tui.notify.phone import switch  # noqa: PLC0415  (only needed once the server runs)
     from sot_tui.wire.local_engine import LocalEngineClient  # noqa: PLC0415
@@ -70,11 +70,11 @@ def _run_push_server(home: CommHome, base: str, target: PushTarget | None) -> in
     from sot_tui.notify import delivery, quiet_queue, running_senders as records, server  # noqa: PLC0415
     from sot_tui.notify.sender import PushSender  # noqa: PLC0415
 
-    preload.import_reachable(__name__)
+    preload.import_reachable_modules(__name__)
     host = settings.short_host_name(home)
     send = None if target is None else PushSender.with_shared_rate_limit(home, base, target, host).send
     gate = quiet_queue.open_held_push_queue(home, os.environ, base)
-    served = delivery.create_server_delivery(
+    served = delivery.create_push_delivery_setup(
         home,
         os.environ,
         base,
@@ -83,17 +83,19 @@ def _run_push_server(home: CommHome, base: str, target: PushTarget | None) -> in
         say=write_stdout,
         warn=print_stderr,
     )
-    channel = served.channel._replace(has_buttons=lambda event: _engine_pushes_dialog(home, target, event.session_id))
+    channel = served.channel._replace(
+        has_buttons=lambda event: _is_dialog_pushed_by_engine(home, target, event.session_id)
+    )
     push_server = server.NotifyServer(channel, print_stderr, cancel=served.cancel)
     push_server.stop_on_signals(signal.SIGTERM, signal.SIGINT)
     try:
         listening = server.listen(home, os.environ, settings.socket_path(os.environ))
     except server.CannotListen as error:
         return report_failure(f"steward notifyd: {error.message}")
-    records.record_notifyd_target(home, os.environ, base, target)
+    records.record_notifyd_push_topic(home, os.environ, base, target)
     stopped = Flag()
     if send is not None:
-        Thread(target=_send_digests, args=(gate, host, send, stopped), daemon=True, name="digest").start()
+        Thread(target=_send_quiet_hours_digests, args=(gate, host, send, stopped), daemon=True, name="digest").start()
     try:
         failure = push_server.serve(listening.listener)
     finally:
@@ -104,7 +106,7 @@ def _run_push_server(home: CommHome, base: str, target: PushTarget | None) -> in
     return ExitCode.OK
 
 
-def _send_digests(
+def _send_quiet_hours_digests(
     gate: HeldPushQueue, host: str, send: Callable[[PushNotification], SendResult], stopped: Event
 ) -> None:
     """Send a digest of held notifications whenever quiet hours end, until `stopped` is set."""

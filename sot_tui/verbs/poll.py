@@ -59,7 +59,7 @@ def main(argv: list[str]) -> int:
         return ExitCode.FAILED
     if isinstance(caller.registry_snapshot, RegistryReadFailed):
         return report_failure("FAILED: the registry could not be read; nothing was read")
-    batch = inbox.read_batch(home, caller.name)
+    batch = inbox.read_unread_batch(home, caller.name)
     if isinstance(batch, inbox.InboxBusy):
         print_result(batch.message)
         return ExitCode.BUSY
@@ -80,7 +80,7 @@ def _print_messages(home: CommHome, handle: str, batch: inbox.UnreadBatch, *, pa
         write_stdout("No messages.\n" if batch.missing else "No new messages.\n")
         return ExitCode.OK
     entries = [
-        format_stdout_entry(shown.decode()).encode() if (shown := frames.format_for_poll(line)) else b""
+        format_stdout_entry(shown.decode()).encode() if (shown := frames.format_message_for_poll(line)) else b""
         for line in batch.lines
     ]
     max_bytes = poll_pages.PAGE_BYTES - sum(
@@ -93,7 +93,7 @@ def _print_messages(home: CommHome, handle: str, batch: inbox.UnreadBatch, *, pa
         from sot_tui.fleet import unopened_mail  # noqa: PLC0415  (only needed for the user's own inbox)
 
         try:
-            unopened_mail.record_batch(home, paths.tui_state_folder(os.environ), handle, batch)
+            unopened_mail.record_messages_as_unopened(home, paths.tui_state_folder(os.environ), handle, batch)
         except UnreadableError as error:
             return report_failure(f"comm-poll: {error.message}; these messages stay unread")
     return _advance_read_cursor(home, handle, batch)
@@ -112,7 +112,7 @@ def _print_next_page(
 
     page = paged_poll.next_page(home, os.environ, handle, batch.start, entries, max_bytes)
     write_stdout(page.text)
-    if not paged_poll.save_position(home, os.environ, handle, batch.start, entries, page):
+    if not paged_poll.save_read_position(home, os.environ, handle, batch.start, entries, page):
         return report_failure(
             f"comm-poll: {home.state_folder} cannot be written, so this part will show again; use poll --all > FILE"
         )

@@ -39,7 +39,7 @@ def main(argv: list[str]) -> int:
     """Relay until the plugin closes stdin. Exit codes: 0, 2 (usage)."""
     if stray := options.parse_args(argv, USAGE).options_only_error:
         return report_usage_error(USAGE, f"sot-tui prompt-channel: {stray}")
-    preload.import_reachable(__name__)
+    preload.import_reachable_modules(__name__)
     gc.enable()  # subcommands start with it disabled, as most exit at once
     home, plugin = current_home(), _PluginLineReader()
     state = hook_to_engine.engine_environ_for_process(home.procs.pid(), os.environ)
@@ -47,7 +47,7 @@ def main(argv: list[str]) -> int:
         while True:
             if engine := hook_to_engine.connect(home, state):
                 with suppress(OSError):
-                    _relay_lines(plugin, engine)
+                    _relay_plugin_messages(plugin, engine)
                 engine.close()
             if select.select([_STDIN], [], [], RETRY_SECS)[0]:
                 plugin.read()
@@ -72,7 +72,7 @@ class _PluginLineReader:
         return b"".join(line + b"\n" for line in lines)
 
 
-def _relay_lines(plugin: _PluginLineReader, engine: socket) -> None:
+def _relay_plugin_messages(plugin: _PluginLineReader, engine: socket) -> None:
     engine.settimeout(None)
     engine.sendall(hook_to_engine.PROMPT_CHANNEL + plugin.state)
     partial = b""

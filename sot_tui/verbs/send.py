@@ -51,7 +51,7 @@ def main(argv: list[str]) -> int:
         return send_message(target, " ".join(operands))
     if operands or len(args.options) > 1:
         return report_usage_error(USAGE, "comm-send: --file takes one path, and no further words")
-    return _send_file(target, user_input.parse_path(args.values["--file"], os.environ))
+    return _send_file_as_message(target, user_input.parse_path(args.values["--file"], os.environ))
 
 
 def text_after(argv: list[str]) -> int:
@@ -99,7 +99,7 @@ def send_message(target: str, body: str) -> int:
 def _send_direct_message(home: CommHome, caller: SessionIdentity, target: str, body: str) -> bool:
     exact, listed = (
         user_input.parse_handle(target),
-        handle_spelling.resolve_spelling(home, caller.registry_snapshot, target),
+        handle_spelling.resolve_handle_spelling(home, caller.registry_snapshot, target),
     )
     is_local = listed.lower().endswith(f"-{names.host_suffix(caller.handle_host).lower()}")
     if exact == listed or is_local or not os.path.lexists(paths.topology_file(os.environ)):
@@ -121,8 +121,8 @@ def _broadcast_message(home: CommHome, caller: SessionIdentity, snapshot: Regist
 def _deliver_to_handle(
     home: CommHome, caller: SessionIdentity, handle: str, body: str, *, broadcast: bool = False
 ) -> bool:
-    if not names.is_file_safe(handle):
-        print_stderr(f"FAILED -> @{handle}: {names.format_invalid_handle(handle)}")
+    if not names.is_file_safe_handle(handle):
+        print_stderr(f"FAILED -> @{handle}: {names.format_invalid_handle_error(handle)}")
         return False
     outcome = routes.send(home, caller.name, caller.project.repo, handle, body, broadcast=broadcast)
     if outcome.note:
@@ -134,7 +134,7 @@ def _deliver_to_handle(
     return True
 
 
-def _send_file(target: str, path: str) -> int:
+def _send_file_as_message(target: str, path: str) -> int:
     try:
         descriptor = 0 if path == "-" else os.open(path, os.O_RDONLY)
         with open(descriptor, "rb", closefd=path != "-") as file:

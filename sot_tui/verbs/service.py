@@ -98,7 +98,7 @@ def _print_status(home: CommHome, service_file: ServiceFile) -> ExitCode:
         secrets = services.find_omitted_secrets(os.environ)
         if secrets:
             print_result(f"  {services.describe_omitted_secrets(secrets)}")
-    holder = daemon_lock.find_current_holder(home, os.environ)
+    holder = daemon_lock.find_current_lock_holder(home, os.environ)
     if holder.pid:
         print_result(f"  running now: {holder.process_kind or 'process'}, pid {holder.pid}")
     else:

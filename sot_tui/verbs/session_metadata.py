@@ -65,7 +65,7 @@ def _parse_request(argv: list[str]) -> tuple[str, str, str] | None:
     if args.options_only_error or len(values) < len(args.options):
         return None
     harness, session = values.get("--harness", ""), values.get("--session-id", "")
-    if harness not in hook.HARNESSES or not events.is_identifier(session) or "\0" in values.get("--state-base", ""):
+    if harness not in hook.HARNESSES or not events.is_valid_event_id(session) or "\0" in values.get("--state-base", ""):
         return None
     return harness, session, user_input.parse_path(values.get("--state-base", ""), os.environ)
 

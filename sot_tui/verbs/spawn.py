@@ -41,8 +41,8 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, f"comm-spawn.sh: {error or 'one folder only'}")
     if not catalog.is_known_agent(fields.get("agent", catalog.DEFAULT.key), os.environ):
         return report_usage_error(USAGE, f"comm-spawn.sh: no such agent: {fields['agent']}")
-    if "name" in fields and not names.is_file_safe(user_input.parse_handle(fields["name"])):
-        return report_usage_error(USAGE, f"comm-spawn.sh: {names.format_invalid_handle(fields['name'])}")
+    if "name" in fields and not names.is_file_safe_handle(user_input.parse_handle(fields["name"])):
+        return report_usage_error(USAGE, f"comm-spawn.sh: {names.format_invalid_handle_error(fields['name'])}")
     if agent_args and fields.get("agent") == catalog.SHELL.key:
         return report_usage_error(USAGE, "comm-spawn.sh: a shell takes no arguments")
     fields["name"] = user_input.parse_handle(fields.get("name", ""))

@@ -86,7 +86,7 @@ def _update_session_status(home: CommHome, verb: StatusVerb, text: str | None) -
     if isinstance(caller.registry_snapshot, RegistryReadFailed):
         return report_failure("FAILED: the registry could not be read; stamp discarded")
     tool_call_id = os.environ.get(QUESTION_ID_VARIABLE, "")
-    handle_links.record_link(
+    handle_links.link_handle_to_session(
         home, os.environ, caller.name, asked=(tool_call_id and text) or "" if verb is StatusVerb.BLOCKED else None
     )
     if verb is StatusVerb.BLOCKED and tool_call_id:
@@ -113,7 +113,7 @@ def _update_row_status(home: CommHome, handle: str, verb: StatusVerb, text: str 
         print_stderr(f"comm-status.sh: SOT_COMM_ROW_HANDLE takes only dialog and resumed, not {verb.value}")
         return ExitCode.USAGE
     if not names.is_handle(handle):
-        print_stderr(f"comm-status.sh: SOT_COMM_ROW_HANDLE: {names.format_invalid_handle(handle)}")
+        print_stderr(f"comm-status.sh: SOT_COMM_ROW_HANDLE: {names.format_invalid_handle_error(handle)}")
         return ExitCode.USAGE
     if ancestry.parent_name(home, home.procs.pid()) != "sotd":
         print_stderr(

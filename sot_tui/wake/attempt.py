@@ -12,11 +12,11 @@ from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from sot_tui.wake import policy, prompt
-from sot_tui.wake.policy import UNSEEN, StillnessTracker, WakeAction
+from sot_tui.wake.policy import UNSEEN, ScreenStillnessTracker, WakeAction
 from sot_tui.wake.prompt import PromptVerdict
 
 if TYPE_CHECKING:
-    from sot_tui.wake.policy import RowWakeContext, TerminalObservation
+    from sot_tui.wake.policy import TerminalObservation, TerminalWakeContext
 
 HOLD_SECS = 4.0
 """Seconds to wait for the screen to stop changing before leaving the attempt to the next tick."""
@@ -32,7 +32,7 @@ class WaitStep(NamedTuple):
     reason: str
 
 
-class TypeLineStep(NamedTuple):
+class TypeWakeLineStep(NamedTuple):
     """A step in waking an agent: type the new-mail notice, unless the screen has changed since `revision`."""
 
     revision: int
@@ -51,7 +51,7 @@ class StopStep(NamedTuple):
     """Why the attempt stopped early. Empty if it succeeded."""
 
 
-WakeStep: TypeAlias = WaitStep | TypeLineStep | PressEnterStep | StopStep
+WakeStep: TypeAlias = WaitStep | TypeWakeLineStep | PressEnterStep | StopStep
 
 
 class WakeGoal(Enum):
@@ -72,14 +72,16 @@ class _WakeStage(Enum):
 class WakeAttempt:
     """One attempt to wake an agent by typing the new-mail notice into its terminal and pressing Enter."""
 
-    def __init__(self, goal: WakeGoal, row: RowWakeContext, now: float, rest: StillnessTracker = UNSEEN) -> None:
+    def __init__(
+        self, goal: WakeGoal, row: TerminalWakeContext, now: float, rest: ScreenStillnessTracker = UNSEEN
+    ) -> None:
         """Start an attempt. `rest` holds how long earlier attempts saw the screen stay unchanged."""
         self._goal, self._row = goal, row
         self.rest = rest
         """How long the screen has been unchanged, across all attempts."""
         self._stage = _WakeStage.LOOKS
         self._started_at = now
-        self._stillness = StillnessTracker()
+        self._stillness = ScreenStillnessTracker()
         self._typed_at: float | None = None
         self._sent_at = 0.0
         self.enter_pending = False
@@ -112,7 +114,7 @@ class WakeAttempt:
                 return StopStep("the box does not hold the wake line")
             case WakeAction.TYPE:
                 self._stage, self._typed_at, self.enter_pending = _WakeStage.TYPED, now, True
-                return TypeLineStep(observation.screen.revision)
+                return TypeWakeLineStep(observation.screen.revision)
 
     def _step_after_typing(self, observation: TerminalObservation, now: float, typed_at: float) -> WakeStep:
         prompt_state = prompt.read_claude_prompt(observation.screen)

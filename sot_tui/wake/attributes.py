@@ -54,7 +54,9 @@ _MAX_UNDERLINE_STYLE = 5
 def apply_sgr_to_style(palette: CellPalette, style: CellStyle, params: str) -> CellStyle:
     """Return the style that results from applying SGR parameters to `style`. Transitions are cached."""
     cached = style.transitions.get(params)  # compare with None: a style with no cells is falsy
-    return palette.add_transition(style, params, apply_sgr(style.attributes, params)) if cached is None else cached
+    return (
+        palette.cache_style_transition(style, params, apply_sgr(style.attributes, params)) if cached is None else cached
+    )
 
 
 def apply_sgr(attributes: CellAttributes, params: str) -> CellAttributes:
@@ -63,13 +65,13 @@ def apply_sgr(attributes: CellAttributes, params: str) -> CellAttributes:
     parts = iter(params.split(";"))
     for part in parts:
         if ":" in part:
-            _apply_colon_parameter(fields, part.split(":"))
+            _apply_sgr_subparameters(fields, part.split(":"))
             continue
-        number = _parse_parameter(part)
+        number = _parse_sgr_parameter(part)
         if number == 0:
             fields = [*PLAIN[:-1], attributes[-1]]  # SGR 0 does not close a hyperlink
         elif number in _COLOR_CODES:
-            kind = _parse_parameter(next(parts, ""))
+            kind = _parse_sgr_parameter(next(parts, ""))
             if kind == 5:
                 color = _indexed_color(next(parts, "-"))
             elif kind == 2:
@@ -84,12 +86,12 @@ def apply_sgr(attributes: CellAttributes, params: str) -> CellAttributes:
     return tuple(fields)  # type: ignore[return-value]  # each place keeps its type
 
 
-def _apply_colon_parameter(fields: list[str | bool | int], parts: list[str]) -> None:
-    number = _parse_parameter(parts[0])
-    if number == 4 and len(parts) == 2 and _parse_parameter(parts[1]) <= _MAX_UNDERLINE_STYLE:
-        fields[UNDERLINE] = _parse_parameter(parts[1])
+def _apply_sgr_subparameters(fields: list[str | bool | int], parts: list[str]) -> None:
+    number = _parse_sgr_parameter(parts[0])
+    if number == 4 and len(parts) == 2 and _parse_sgr_parameter(parts[1]) <= _MAX_UNDERLINE_STYLE:
+        fields[UNDERLINE] = _parse_sgr_parameter(parts[1])
     elif number in _COLOR_CODES:
-        kind = _parse_parameter(parts[1])
+        kind = _parse_sgr_parameter(parts[1])
         color = ""
         if kind == 5 and len(parts) > 2:
             color = _indexed_color(parts[2])
@@ -100,7 +102,7 @@ def _apply_colon_parameter(fields: list[str | bool | int], parts: list[str]) -> 
             fields[_COLOR_CODES[number]] = color
 
 
-def _parse_parameter(part: str) -> int:
+def _parse_sgr_parameter(part: str) -> int:
     """Parse an SGR parameter. An empty one is 0."""
     return int(part) if part.isdecimal() else 0
 
@@ -109,7 +111,7 @@ def _indexed_color(part: str) -> str:
     """Return the colour for a 256-colour index, or "" if the index is missing or out of range."""
     if part == "-":
         return ""
-    number = _parse_parameter(part)
+    number = _parse_sgr_parameter(part)
     return COLORS[number] if number < len(COLORS) else ""
 
 
@@ -117,5 +119,5 @@ def _rgb_color(parts: list[str]) -> str:
     """Return the hex colour for red, green and blue parameters, or "" if one is missing or out of range."""
     if "-" in parts:
         return ""
-    levels = [_parse_parameter(part) for part in parts]
+    levels = [_parse_sgr_parameter(part) for part in parts]
     return "".join([f"{level:02x}" for level in levels]) if max(levels) < 256 else ""

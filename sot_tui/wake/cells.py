@@ -85,7 +85,7 @@ class CellStyle(dict[str, Cell]):
         self._palette = palette
 
     def __missing__(self, data: str) -> Cell:
-        self._palette.record_allocation(self)
+        self._palette.count_cached_cells(self)
         cell = self[data] = Cell._make((data, *self.attributes))
         return cell
 
@@ -103,20 +103,20 @@ class CellPalette:
         self._erased: dict[str, Cell] = {}
         self.plain = self.get_style(PLAIN)
 
-    def add_transition(self, style: CellStyle, params: str, attributes: CellAttributes) -> CellStyle:
+    def cache_style_transition(self, style: CellStyle, params: str, attributes: CellAttributes) -> CellStyle:
         """Return the style for `attributes`, and remember that the SGR codes `params` turn `style` into it."""
-        self.record_allocation(style)
+        self.count_cached_cells(style)
         target = style.transitions[params] = self.get_style(attributes)
         return target
 
-    def with_link(self, style: CellStyle, address: str) -> CellStyle:
+    def style_with_hyperlink(self, style: CellStyle, address: str) -> CellStyle:
         """Return `style` with a different hyperlink. A new URL counts towards the cache limit by its size."""
         attributes = (*style.attributes[:-1], address)
         if attributes not in self._styles:
-            self.record_allocation(style, 1 + len(address) // _CELL_BYTES)
+            self.count_cached_cells(style, 1 + len(address) // _CELL_BYTES)
         return self.get_style(attributes)
 
-    def record_allocation(self, style: CellStyle, cells: int = 1) -> None:
+    def count_cached_cells(self, style: CellStyle, cells: int = 1) -> None:
         """Count newly cached screen cells, and clear the caches if they have grown too large."""
         self.cells_created += cells
         self._cached_cells += cells

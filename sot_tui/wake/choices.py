@@ -68,10 +68,12 @@ class ParsedDialog(NamedTuple):
         return tuple(classify_dialog_option(self.kind, label) for label in self.labels[:_MAX_OPTIONS])
 
     @property
-    def refusal_index(self) -> int | None:
+    def refusal_option_index(self) -> int | None:
         """The 0-based index of the dialog's plain No, or None if it must be refused with Esc."""
         noes = (
-            choice for choice, effect in enumerate(self.effects) if effect == DENY and not self.needs_more_input(choice)
+            choice
+            for choice, effect in enumerate(self.effects)
+            if effect == DENY and not self.option_keeps_dialog_open(choice)
         )
         return next((choice for choice in noes if not _MORE_THAN_NO.search(self.labels[choice])), None)
 
@@ -80,7 +82,7 @@ class ParsedDialog(NamedTuple):
         """The number keys with which the user can choose an option."""
         return tuple(str(number) for number in range(1, min(len(self.labels), _MAX_OPTIONS) + 1))
 
-    def needs_more_input(self, choice: int) -> bool:
+    def option_keeps_dialog_open(self, choice: int) -> bool:
         """Return whether an option only toggles a checkbox or opens a text field, leaving the dialog open."""
         label = self.labels[choice]
         return self.space_ticks or bool(_TAKES_TEXT.match(label) or re.match(r"\[.\] ", label))
@@ -107,7 +109,7 @@ def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
     if below:
         offer = _parse_numbered_options(below) or _parse_unnumbered_options(below, screen.columns)
     else:
-        offer = _parse_key_hints(frame.lines) or _parse_buttons(screen, texts)
+        offer = _parse_options_from_key_hints(frame.lines) or _parse_dialog_buttons(screen, texts)
     if offer is None:
         return None
     cut = frame.partial or any(map(_TRUNCATED.search, frame.lines))
@@ -141,7 +143,7 @@ def _parse_numbered_options(lines: Sequence[str]) -> ParsedDialog | None:
     # selection.
     last = len(options) - 1 - any(line.startswith("───") for line in lines)  # an option below a rule is not an answer
     in_field = focused >= last or _TAKES_TEXT.match(options[focused]["label"])
-    only_moves = options[focused]["mark"] == "›" and not dialog.is_codex_approval(lines)
+    only_moves = options[focused]["mark"] == "›" and not dialog.is_codex_approval_dialog(lines)
     way = SelectionMethod.DOWN if in_field or only_moves else SelectionMethod.NUMBER
     return ParsedDialog((), tuple(match["label"] for match in options), way, focused, numbered=True)
 
@@ -165,7 +167,7 @@ def _parse_unnumbered_options(lines: Sequence[str], columns: int) -> ParsedDialo
     return ParsedDialog((), tuple(labels), SelectionMethod.DOWN, focused)
 
 
-def _parse_key_hints(lines: Sequence[str]) -> ParsedDialog | None:
+def _parse_options_from_key_hints(lines: Sequence[str]) -> ParsedDialog | None:
     hints = [match for hint in dialog.last_paragraph(lines).split(" · ") if (match := _NAMED_KEY.fullmatch(hint))]
     named = tuple(match[1].lower().replace("esc", "escape") for match in hints)
     return (
@@ -173,7 +175,7 @@ def _parse_key_hints(lines: Sequence[str]) -> ParsedDialog | None:
     )
 
 
-def _parse_buttons(screen: ScreenSnapshot, texts: Sequence[str]) -> ParsedDialog | None:
+def _parse_dialog_buttons(screen: ScreenSnapshot, texts: Sequence[str]) -> ParsedDialog | None:
     """Parse a line of buttons, in which the selected one has a different background colour."""
     for row in reversed(range(len(texts))):
         match = re.match(r" *┃ {3}([A-Z][a-z]+(?: [a-z]+)*(?: {3}[A-Z][a-z]+(?: [a-z]+)*)+)", texts[row])

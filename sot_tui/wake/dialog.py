@@ -67,7 +67,7 @@ class DialogDebouncer(NamedTuple):
     """The last result on which two consecutive reads agreed."""
     last: OpenDialog | None = None
 
-    def with_reading(self, seen: OpenDialog | None) -> DialogDebouncer:
+    def with_detected_dialog(self, seen: OpenDialog | None) -> DialogDebouncer:
         """Return the debouncer's new state, given the dialog detected in the latest read of the screen."""
         return DialogDebouncer(seen if seen == self.last else self.settled, seen)
 
@@ -148,14 +148,14 @@ def find_dialog_frame(lines: Sequence[str], columns: int) -> DialogFrame | None:
     if not lines or has_input_box(lines, columns):
         return None
     return (
-        _find_boxed_frame(lines)
-        or _find_frame_beside_bar(lines)
-        or _find_frame_below_transcript(lines)
-        or _find_frame_below_rule(lines, columns)
+        _find_dialog_in_box(lines)
+        or _find_dialog_beside_bar(lines)
+        or _find_dialog_below_transcript(lines)
+        or _find_dialog_below_divider(lines, columns)
     )
 
 
-def is_codex_approval(lines: Sequence[str]) -> bool:
+def is_codex_approval_dialog(lines: Sequence[str]) -> bool:
     """Return whether the lines end with the key hints of a Codex approval dialog, including a sub-agent's."""
     return bool(lines) and lines[-1].strip().startswith(APPROVAL)
 
@@ -172,12 +172,12 @@ def has_input_box(lines: Sequence[str], columns: int) -> bool:
     )
 
 
-def _find_frame_below_rule(lines: Sequence[str], columns: int) -> DialogFrame | None:
+def _find_dialog_below_divider(lines: Sequence[str], columns: int) -> DialogFrame | None:
     """Find a dialog that extends from a horizontal rule to the bottom of the screen (Claude Code)."""
     end = len(lines)
     rules = [row for row in range(end) if is_horizontal_rule(lines[row], columns) or lines[row] == "▔" * columns]
     marked = next((row for row in range(end - 1, -1, -1) if _MARKED.match(lines[row])), None)
-    if marked is None or (rules and marked < rules[-1] and not _continues_below_rule(lines, rules[-1])):
+    if marked is None or (rules and marked < rules[-1] and not _has_option_below_divider(lines, rules[-1])):
         if not rules or not _KEY_HINTS.search(last_paragraph(lines)):
             return None
         inside = tuple(lines[rules[-1] + 1 : end])
@@ -190,7 +190,10 @@ def _find_frame_below_rule(lines: Sequence[str], columns: int) -> DialogFrame | 
         return None
     last = max((row for row in range(marked, end) if _is_option_line(lines, row, marked)), default=marked)
     hints = [line for line in lines[last + 1 : end] if line]
-    if not any(_HINT.search(line) for line in lines[last:end]) or sum(map(_is_outside_option, hints)) > _HINT_LINES:
+    if (
+        not any(_HINT.search(line) for line in lines[last:end])
+        or sum(map(_is_unindented_after_options, hints)) > _HINT_LINES
+    ):
         return None
     count = sum(_is_option_line(lines, row, marked) for row in range(first, end))
     return DialogFrame(inside, first - top, has_menu=count > 1, partial=not above)
@@ -202,7 +205,7 @@ def last_paragraph(lines: Sequence[str]) -> str:
     return " ".join(line.strip() for line in lines[gap + 1 :][-_HINT_LINES:])
 
 
-def _continues_below_rule(lines: Sequence[str], rule: int) -> bool:
+def _has_option_below_divider(lines: Sequence[str], rule: int) -> bool:
     """Return whether a dialog continues with another numbered option below a horizontal rule."""
     return rule + 1 < len(lines) and _NUMBERED.match(lines[rule + 1]) is not None
 
@@ -230,7 +233,7 @@ def _find_first_option(lines: Sequence[str], marked: int) -> int:
     return marked
 
 
-def _is_outside_option(line: str) -> bool:
+def _is_unindented_after_options(line: str) -> bool:
     """Return whether a line below the last option is indented too little to be part of that option."""
     return len(line) - len(line.lstrip(" ")) < _OPENING
 
@@ -242,7 +245,7 @@ def classify_dialog(frame: DialogFrame) -> DialogKind | None:
         if pattern.search("\n".join(texts[:_OPENING] if heading_only else texts)):
             return kind
     above = [line.strip(" ") for line in frame.lines[: frame.options]]
-    if is_codex_approval(texts) or any(_ASKS.match(text) for text in above):
+    if is_codex_approval_dialog(texts) or any(_ASKS.match(text) for text in above):
         return DialogKind.PERMISSION
     if texts and ("enter submit" in texts[-1] or "esc dismiss" in texts[-1]):
         return DialogKind.QUESTION
@@ -271,7 +274,7 @@ def _is_question_line(text: str) -> bool:
     return text.removesuffix(" (select all that apply)").endswith("?") and not text.startswith("Reason:")
 
 
-def _find_frame_below_transcript(lines: Sequence[str]) -> DialogFrame | None:
+def _find_dialog_below_transcript(lines: Sequence[str]) -> DialogFrame | None:
     """Find an unframed dialog below the transcript, whose entries start at the left edge (Codex)."""
     marked = next((row for row in reversed(range(len(lines))) if _CODEX_MARKED.match(lines[row])), None)
     if marked is None or not _CODEX_ENDS.search(last_paragraph(lines)):
@@ -279,12 +282,14 @@ def _find_frame_below_transcript(lines: Sequence[str]) -> DialogFrame | None:
     below = max((row + 1 for row in range(marked) if lines[row].startswith(("•", "›"))), default=0)
     # Use the first possible heading, because a later one could be a line of the command to approve.
     top = next((row for row in range(below, marked) if _CODEX_BEGINS.match(lines[row])), None)
-    if top is None and not is_codex_approval(lines):
+    if top is None and not is_codex_approval_dialog(lines):
         return None
-    return _build_numbered_frame(lines[below if top is None else top :])._replace(partial=top is None and not below)
+    return _build_numbered_dialog_frame(lines[below if top is None else top :])._replace(
+        partial=top is None and not below
+    )
 
 
-def _find_boxed_frame(lines: Sequence[str]) -> DialogFrame | None:
+def _find_dialog_in_box(lines: Sequence[str]) -> DialogFrame | None:
     """Find a dialog drawn in a box at the bottom of the screen (Gemini CLI, Copilot CLI)."""
     left = lines[-1].find("╰")
     if left < 0 or lines[-1][:left].strip():
@@ -295,10 +300,10 @@ def _find_boxed_frame(lines: Sequence[str]) -> DialogFrame | None:
     inside = [line[left + 1 :].removesuffix("│").rstrip() for line in lines[top:-1]]
     if not any(match["mark"] for line in inside if (match := OPTION.match(line))):
         return None
-    return _build_numbered_frame(inside)._replace(partial=top == 0)
+    return _build_numbered_dialog_frame(inside)._replace(partial=top == 0)
 
 
-def _find_frame_beside_bar(lines: Sequence[str]) -> DialogFrame | None:
+def _find_dialog_beside_bar(lines: Sequence[str]) -> DialogFrame | None:
     """Find a dialog drawn next to a vertical bar at the bottom of the screen (opencode)."""
     top = len(lines)
     while top > 0 and lines[top - 1].lstrip().startswith("┃"):
@@ -307,11 +312,11 @@ def _find_frame_beside_bar(lines: Sequence[str]) -> DialogFrame | None:
     if not inside or not _BAR_ENDS.search(inside[-1]):
         return None
     if "ctrl+f " not in inside[-1]:
-        return _build_numbered_frame(inside)._replace(partial=top == 0)
+        return _build_numbered_dialog_frame(inside)._replace(partial=top == 0)
     # A permission dialog is answered with buttons, so any numbered lines in it belong to the command.
     return DialogFrame(tuple(inside), len(inside), has_menu=True, partial=top <= 1 or len(lines) - top >= _BAR_LINES)
 
 
-def _build_numbered_frame(inside: Sequence[str]) -> DialogFrame:
+def _build_numbered_dialog_frame(inside: Sequence[str]) -> DialogFrame:
     firsts = (row for row, line in enumerate(inside) if (match := OPTION.match(line)) and match["number"] == "1")
     return DialogFrame(tuple(inside), max(firsts, default=len(inside)), has_menu=True)

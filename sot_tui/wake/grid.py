@@ -111,17 +111,17 @@ class ScreenGrid(CursorMovements):
         self.columns, self.lines = columns, lines
         cursor = self.cursor
         if self.main_rows is None:
-            self.rows, cursor.y = self._fit_rows(self.rows, cursor.y, is_main=True)
+            self.rows, cursor.y = self._fit_rows_to_screen_size(self.rows, cursor.y, is_main=True)
         else:
-            self.rows, cursor.y = self._fit_rows(self.rows, cursor.y, is_main=False)
-            self.main_rows, y = self._fit_rows(self.main_rows, self._main_y, is_main=True)
+            self.rows, cursor.y = self._fit_rows_to_screen_size(self.rows, cursor.y, is_main=False)
+            self.main_rows, y = self._fit_rows_to_screen_size(self.main_rows, self._main_y, is_main=True)
             if self._main_cursor:
                 self._main_cursor = self._main_cursor._replace(y=y)
             self._main_y = y
         cursor.x = min(cursor.x, columns)  # a cursor that was further right now has a pending wrap
         self._top, self._bottom = 0, lines - 1
 
-    def _fit_rows(self, rows: list[GridRow], y: int, *, is_main: bool) -> tuple[list[GridRow], int]:
+    def _fit_rows_to_screen_size(self, rows: list[GridRow], y: int, *, is_main: bool) -> tuple[list[GridRow], int]:
         """Fit `rows` to the current screen size. Return them and the new index of the cursor's row."""
         y = min(y, len(rows) - 1)
         surplus = len(rows) - self.lines
@@ -153,7 +153,9 @@ class ScreenGrid(CursorMovements):
         if self._line_drawing[self._shifted]:
             data = data.translate(_LINE_DRAWING)
         modes = self.modes
-        is_narrow = data.isascii() or (set(map(WIDTHS.__getitem__, data)) == _NARROW and not self._follows_joiner())
+        is_narrow = data.isascii() or (
+            set(map(WIDTHS.__getitem__, data)) == _NARROW and not self._follows_zero_width_joiner()
+        )
         if INSERT in modes or not is_narrow:
             self._draw_each_char(data)
             return
@@ -190,7 +192,7 @@ class ScreenGrid(CursorMovements):
             cursor.x = end_x if end_x < columns or WRAP in modes else columns - 1
             offset = stop
 
-    def _follows_joiner(self) -> bool:
+    def _follows_zero_width_joiner(self) -> bool:
         """Return whether the cell before the cursor ends in a zero-width joiner, which the next character joins."""
         x = self.cursor.x
         cells = self.rows[self.cursor.y].cells
@@ -202,11 +204,11 @@ class ScreenGrid(CursorMovements):
             width = WIDTHS[char]
             if width < 0:
                 continue
-            if (width == 0 or char >= "\x80") and self._join_previous_cell(char, is_zero_width=width == 0):
+            if (width == 0 or char >= "\x80") and self._append_to_previous_cell(char, is_zero_width=width == 0):
                 continue
             self._put_char(char, width)
 
-    def _join_previous_cell(self, char: str, *, is_zero_width: bool) -> bool:
+    def _append_to_previous_cell(self, char: str, *, is_zero_width: bool) -> bool:
         """Append a zero-width character, or one that follows a joiner, to the cell before the cursor.
 
         Returns whether the character was consumed. A zero-width character with no cell before it is dropped.
@@ -222,7 +224,7 @@ class ScreenGrid(CursorMovements):
             return False
         if len(last.data) >= _MAX_CELL_CODE_POINTS:
             return is_zero_width
-        self.palette.record_allocation(self.style)
+        self.palette.count_cached_cells(self.style)
         row.cells[x] = last._replace(data=last.data + char)
         row.frozen = None
         return True
@@ -245,7 +247,7 @@ class ScreenGrid(CursorMovements):
         cells = row.cells
         row.frozen = None
         if INSERT in self.modes:
-            self._shift_right(cells, x, width, BLANK)
+            self._shift_cells_right(cells, x, width, BLANK)
         erase_split_wide_char(cells, x)
         erase_split_wide_char(cells, x + width)
         cells[x] = self.style[char]
@@ -260,7 +262,7 @@ class ScreenGrid(CursorMovements):
         row = self.rows[self.cursor.y]
         row.wrapped = True
         row.joined = min(self.cursor.x, self.columns)
-        self._move_down_or_scroll(BLANK)
+        self._move_cursor_down_or_scroll(BLANK)
         self.cursor.x = 0
 
     def repeat(self, char: str, count: int) -> None:
@@ -272,12 +274,12 @@ class ScreenGrid(CursorMovements):
     def index(self) -> None:
         """Move the cursor down a row (IND), scrolling at the bottom of the scroll region."""
         self.rows[self.cursor.y].clear_wrap()
-        self._move_down_or_scroll(self.style.erased)
+        self._move_cursor_down_or_scroll(self.style.erased)
 
     def linefeed(self) -> None:
         """Move the cursor down a row, and to the first column in newline mode."""
         self.rows[self.cursor.y].clear_wrap()
-        self._move_down_or_scroll(self.style.erased)
+        self._move_cursor_down_or_scroll(self.style.erased)
         if NEWLINE in self.modes:
             self.cursor.x = 0
 
@@ -310,7 +312,7 @@ class ScreenGrid(CursorMovements):
         del rows[0]
         return True
 
-    def _move_down_or_scroll(self, cell: Cell) -> None:
+    def _move_cursor_down_or_scroll(self, cell: Cell) -> None:
         cursor = self.cursor
         if cursor.y == self._bottom:
             self._scroll_up(self._top, self._bottom, 1, cell)
@@ -341,7 +343,7 @@ class ScreenGrid(CursorMovements):
     def delete_lines(self, count: int | None = None) -> None:
         """Delete rows starting at the cursor (DL), if it is inside the scroll region."""
         if self._top <= self.cursor.y <= self._bottom:
-            self._unwrap_row_above(self.cursor.y)
+            self._clear_wrap_on_row_above(self.cursor.y)
             self._delete_rows(self.cursor.y, self._bottom, count or 1, self.style.erased)
 
     def _scroll_up(self, top: int, bottom: int, count: int, cell: Cell) -> None:
@@ -361,13 +363,13 @@ class ScreenGrid(CursorMovements):
 
     def _scroll_down(self, top: int, bottom: int, count: int) -> None:
         count = min(count, bottom - top + 1)
-        self._unwrap_row_above(top)
+        self._clear_wrap_on_row_above(top)
         rows = self.rows
         del rows[bottom + 1 - count : bottom + 1]
         rows[top:top] = self._blank_rows(count, self.style.erased)
         rows[bottom].joined = 0
 
-    def _unwrap_row_above(self, y: int) -> None:
+    def _clear_wrap_on_row_above(self, y: int) -> None:
         """Mark the row above `y` as not wrapped, because its continuation was erased or moved."""
         if y:
             self.rows[y - 1].clear_wrap()
@@ -390,9 +392,9 @@ class ScreenGrid(CursorMovements):
         row = self.rows[self.cursor.y]
         if self.cursor.x < self.columns:
             row.frozen = None
-            self._shift_right(row.cells, self.cursor.x, count or 1, self.style.erased)
+            self._shift_cells_right(row.cells, self.cursor.x, count or 1, self.style.erased)
 
-    def _shift_right(self, cells: list[Cell], x: int, count: int, cell: Cell) -> None:
+    def _shift_cells_right(self, cells: list[Cell], x: int, count: int, cell: Cell) -> None:
         count = min(count, self.columns - x)
         erase_split_wide_char(cells, x)
         erase_split_wide_char(cells, self.columns - count)
@@ -416,17 +418,17 @@ class ScreenGrid(CursorMovements):
     def erase_characters(self, count: int | None = None) -> None:
         """Erase characters starting at the cursor (ECH)."""
         x = self.cursor.x
-        self._erase_span(self.cursor.y, x, min(x + (count or 1), self.columns))
+        self._erase_column_range(self.cursor.y, x, min(x + (count or 1), self.columns))
 
     def erase_in_line(self, how: int = 0, private: bool = False) -> None:  # noqa: ARG002  (pyte's signature)
         """Erase the row from the cursor (0), up to the cursor (1), or entirely (2)."""
         cursor = self.cursor
         if how == 0:
-            self._erase_span(cursor.y, cursor.x, self.columns)
+            self._erase_column_range(cursor.y, cursor.x, self.columns)
         elif how == 1:
-            self._erase_span(cursor.y, 0, min(cursor.x + 1, self.columns))
+            self._erase_column_range(cursor.y, 0, min(cursor.x + 1, self.columns))
         elif how == 2:
-            self._erase_span(cursor.y, 0, self.columns)
+            self._erase_column_range(cursor.y, 0, self.columns)
 
     def erase_in_display(self, how: int = 0, *args: Any, **kwargs: Any) -> None:  # noqa: ARG002  (pyte's signature)
         """Erase the screen from the cursor (0), up to the cursor (1) or entirely (2), or clear the history (3)."""
@@ -442,7 +444,7 @@ class ScreenGrid(CursorMovements):
         elif how == 3:
             self.history.clear()
 
-    def _erase_span(self, y: int, start: int, stop: int) -> None:
+    def _erase_column_range(self, y: int, start: int, stop: int) -> None:
         if start >= stop:
             return
         row = self.rows[y]
@@ -455,11 +457,11 @@ class ScreenGrid(CursorMovements):
             row.joined = 0  # a program that redraws a row erases the rest of it
         if stop - start == self.columns:
             row.clear_wrap()
-            self._unwrap_row_above(y)
+            self._clear_wrap_on_row_above(y)
 
     def _erase_rows(self, indexes: Iterable[int]) -> None:
         for y in indexes:
-            self._erase_span(y, 0, self.columns)
+            self._erase_column_range(y, 0, self.columns)
 
     def alignment_display(self) -> None:
         """Fill the screen with E (DECALN)."""

@@ -57,20 +57,20 @@ class InputBox(NamedTuple):
 def find_input_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox | None:
     """Return the input box that contains the cursor, or None."""
     if style.shape == BARRED:
-        return _find_barred_box(screen)
+        return _find_box_with_left_bar(screen)
     return _find_bordered_box(screen, style) if style.shape == BORDERED else _find_borderless_box(screen, style)
 
 
-def why_not_ready(screen: ScreenSnapshot, style: InputBoxStyle) -> str:
+def why_not_ready_for_prompt(screen: ScreenSnapshot, style: InputBoxStyle) -> str:
     """Return why a prompt must not be typed on this screen, or "" if it shows an idle agent's empty input box."""
     box = find_input_box(screen, style)
     if box is None:
         return DIALOG if dialog.detect_dialog(screen) else NO_BOX
-    if mode := _detect_special_mode(screen, style, box):
+    if mode := _detect_non_prompt_mode(screen, style, box):
         return mode
     if is_working(screen, style, box):
         return WORKING
-    if not _is_box_empty(screen, style, box):
+    if not _is_input_box_empty(screen, style, box):
         return DRAFT
     return STARTING if box.is_loading else ""
 
@@ -84,13 +84,13 @@ def is_working(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox) -> b
     )
 
 
-def contains_only(screen: ScreenSnapshot, style: InputBoxStyle, text: str) -> bool:
+def input_box_contains_only(screen: ScreenSnapshot, style: InputBoxStyle, text: str) -> bool:
     """Return whether the visible part of the input box contains only `text`, with the cursor at its end.
 
     Long text may be scrolled so that only its end is visible, or replaced by placeholders.
     """
     box = find_input_box(screen, style)
-    if box is None or _detect_special_mode(screen, style, box, with_hint=False):
+    if box is None or _detect_non_prompt_mode(screen, style, box, with_hint=False):
         return False
     shown = "".join("".join(_box_lines(screen, style, box, to_cursor=True)).split())
     if not shown:
@@ -110,15 +110,15 @@ def contains_only(screen: ScreenSnapshot, style: InputBoxStyle, text: str) -> bo
     return expected[offset:].endswith(parts[-1])
 
 
-def has_left_box(screen: ScreenSnapshot, style: InputBoxStyle, text: str) -> bool:
+def is_text_gone_from_input_box(screen: ScreenSnapshot, style: InputBoxStyle, text: str) -> bool:
     """Return whether `text` is no longer in the input box. The user may have started typing something else."""
     box = find_input_box(screen, style)
-    if box is None or _is_box_empty(screen, style, box):
+    if box is None or _is_input_box_empty(screen, style, box):
         return True
     shown = "".join("".join(_box_lines(screen, style, box)).split())
     start = _normalize_for_comparison(shown)[:20]
     is_ours = len(start) >= min(20, len(_normalize_for_comparison(text))) and start in _normalize_for_comparison(text)
-    return not (is_ours or contains_only(screen, style, text) or re.search(style.collapsed, shown))
+    return not (is_ours or input_box_contains_only(screen, style, text) or re.search(style.collapsed, shown))
 
 
 def selected_menu_entry(screen: ScreenSnapshot, style: InputBoxStyle, before: ScreenSnapshot) -> str:
@@ -135,7 +135,7 @@ def selected_menu_entry(screen: ScreenSnapshot, style: InputBoxStyle, before: Sc
     return next((entry[1] for line in new if (entry := re.match(style.menu_entry, line))), "")
 
 
-def detect_stop_cause(screen: ScreenSnapshot, agent: str) -> str:
+def detect_why_turn_stopped(screen: ScreenSnapshot, agent: str) -> str:
     """Return "esc" or "error" if the screen shows that the last turn was interrupted or failed, otherwise ""."""
     style = input_boxes.get_input_box_style(agent)
     box = find_input_box(screen, style) if style else None
@@ -182,7 +182,7 @@ def _find_borderless_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputB
     return None
 
 
-def _find_barred_box(screen: ScreenSnapshot) -> InputBox | None:
+def _find_box_with_left_bar(screen: ScreenSnapshot) -> InputBox | None:
     """Find an input box with a bar on its left, laid out as: empty line, text, empty line, model name."""
     rows, cursor = screen.rows, screen.cursor_y
     bar = screen_lines(screen)[cursor].find(_BAR)
@@ -204,7 +204,9 @@ def _find_barred_box(screen: ScreenSnapshot) -> InputBox | None:
     return InputBox(top + is_padded, max(cursor, name - 2), bar + 1, right, is_loading=not name)
 
 
-def _detect_special_mode(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox, *, with_hint: bool = True) -> str:
+def _detect_non_prompt_mode(
+    screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox, *, with_hint: bool = True
+) -> str:
     if box.in_shell_mode:
         return SHELL_MODE
     below = "\n".join(_cells_to_text(row[: box.right]) for row in screen.rows[box.last + 1 :])
@@ -216,7 +218,7 @@ def _detect_special_mode(screen: ScreenSnapshot, style: InputBoxStyle, box: Inpu
     return next((reason for reason, pattern in style.modes if re.search(pattern, f"{hint}\n{below}")), "")
 
 
-def _is_box_empty(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox) -> bool:
+def _is_input_box_empty(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox) -> bool:
     if screen.cursor_y != box.first or screen.cursor_x > box.left + _PADDING:
         return False
     if _cells_to_text(screen.rows[box.first][box.left : screen.cursor_x]).strip():

@@ -90,7 +90,7 @@ class TerminalObservation(NamedTuple):
     """The status that the agent has reported to the terminal. If None, it is taken from `screen`."""
 
 
-class RowWakeContext(NamedTuple):
+class TerminalWakeContext(NamedTuple):
     """The facts about an agent's terminal, other than its screen, that decide whether it may be woken."""
 
     agent: str = catalog.DEFAULT.key
@@ -104,19 +104,19 @@ class RowWakeContext(NamedTuple):
     """Whether the registry says that a dialog or a question is waiting for the user."""
 
 
-class StillnessTracker(NamedTuple):
+class ScreenStillnessTracker(NamedTuple):
     """Tracks how long an agent's screen, down to the bottom of its input box, has been unchanged."""
 
     part: object = None
     since: float = 0.0
 
-    def observe(self, screen: ScreenSnapshot, now: float) -> StillnessTracker:
+    def observe(self, screen: ScreenSnapshot, now: float) -> ScreenStillnessTracker:
         """Return this tracker, or a new one that starts at `now` if the screen has changed."""
         part = watched_screen_region(screen)
-        return self if part == self.part else StillnessTracker(part, now)
+        return self if part == self.part else ScreenStillnessTracker(part, now)
 
 
-UNSEEN = StillnessTracker()
+UNSEEN = ScreenStillnessTracker()
 """The initial value, for a screen that has not been observed yet."""
 DIALOG_OPEN = "dialog open"
 SCREEN_CHANGING = "screen moving"
@@ -133,14 +133,14 @@ def watched_screen_region(screen: ScreenSnapshot) -> object:
 
     That is the cursor and the rows down to the input box's lower border, or all rows if there is no box.
     """
-    lower = prompt.find_lower_border(screen)
+    lower = prompt.find_input_box_bottom_border(screen)
     rows = screen.rows if lower is None else screen.rows[: lower + 1]
     return (screen.columns, screen.cursor_x, screen.cursor_y, rows)
 
 
-def why_row_is_off_limits(row: RowWakeContext) -> str:
+def why_typing_is_forbidden(row: TerminalWakeContext) -> str:
     """Return why an agent's terminal must not be typed into, whatever its screen shows, or ""."""
-    if not catalog.get_definition(row.agent).woken:
+    if not catalog.get_agent_definition(row.agent).woken:
         return f"{row.agent}: never typed into"
     if row.vim:
         return VIM
@@ -149,8 +149,8 @@ def why_row_is_off_limits(row: RowWakeContext) -> str:
     return ""
 
 
-def find_work_evidence(
-    observation: TerminalObservation, row: RowWakeContext, prompt_state: PromptState, rest_s: float
+def find_sign_of_running_turn(
+    observation: TerminalObservation, row: TerminalWakeContext, prompt_state: PromptState, rest_s: float
 ) -> str:
     """Return a sign that the agent is still working although its input box looks idle, or "" if there is none."""
     screen, box = observation.screen, prompt_state.box
@@ -200,7 +200,7 @@ def has_background_agents(observation: TerminalObservation, prompt_state: Prompt
 
 
 def decide_wake(
-    observation: TerminalObservation, row: RowWakeContext, still_s: float, rest_s: float = 0.0
+    observation: TerminalObservation, row: TerminalWakeContext, still_s: float, rest_s: float = 0.0
 ) -> WakeDecision:
     """Decide what may be typed into the terminal of an agent that has unread mail.
 
@@ -212,7 +212,7 @@ def decide_wake(
     def refuse(reason: str, *, waits: bool = False) -> WakeDecision:
         return WakeDecision(WakeAction.NO, reason, prompt_state, waits)
 
-    refused = why_row_is_off_limits(row)
+    refused = why_typing_is_forbidden(row)
     if refused:
         return refuse(refused)
     if prompt_state.vim:
@@ -222,7 +222,7 @@ def decide_wake(
     if prompt_state.verdict is PromptVerdict.REFUSED:
         is_open = prompt_state.box is None and (row.dialog or dialog.detect_dialog(observation.screen) is not None)
         return refuse(DIALOG_OPEN if is_open else prompt_state.reason)
-    work = find_work_evidence(observation, row, prompt_state, max(still_s, rest_s))
+    work = find_sign_of_running_turn(observation, row, prompt_state, max(still_s, rest_s))
     if work:
         return refuse(f"{WORKING} ({work})", waits=has_background_agents(observation, prompt_state))
     if observation.queued:
@@ -264,7 +264,7 @@ class DueWakeAction(Enum):
     """Only press Enter, once the input box contains exactly the wake line."""
 
 
-def due_action(unread: int, newest: int, last_wake: LastWake | None, now: float) -> DueWakeAction:
+def next_wake_action(unread: int, newest: int, last_wake: LastWake | None, now: float) -> DueWakeAction:
     """Return what to do next to wake an agent that has `unread` messages, the newest on inbox line `newest`.
 
     If the new-mail notice was typed but not submitted, pressing Enter takes priority, even if the mail has since been

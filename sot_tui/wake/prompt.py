@@ -96,14 +96,14 @@ NO_GLYPH = "no prompt glyph under the cursor"
 def read_claude_prompt(screen: ScreenSnapshot, wake_line: str = WAKE_LINE) -> PromptState:
     """Return the state of the prompt on a Claude Code screen."""
     lines = screen_lines(screen)
-    box = _find_box(screen, lines)
+    box = _find_claude_input_box(screen, lines)
     if box is None:
-        return PromptState(PromptVerdict.REFUSED, _why_no_box(screen, lines))
+        return PromptState(PromptVerdict.REFUSED, _explain_missing_input_box(screen, lines))
     vim = any(_VIM.search(line) for line in lines[box.lower + 1 :])
-    refused = _check_box_surroundings(screen, lines, box) or (VIM_MODE if vim else "")
+    refused = _why_box_layout_forbids_typing(screen, lines, box) or (VIM_MODE if vim else "")
     if refused:
         return PromptState(PromptVerdict.REFUSED, refused, box, vim)
-    content = _read_box_text(screen, box)
+    content = _read_input_box_text(screen, box)
     if content == wake_line:
         if not _is_cursor_at_end(screen, box):
             return PromptState(PromptVerdict.REFUSED, NOT_AT_THE_END, box)
@@ -127,11 +127,11 @@ def read_codex_prompt(screen: ScreenSnapshot) -> PromptState:
     line = lines[cursor_row]
     if not line.startswith(f"{CODEX_GLYPH} ") and line != CODEX_GLYPH:
         return PromptState(PromptVerdict.REFUSED, NO_GLYPH)
-    content = text_without_dim(screen.rows[cursor_row][2:]).rstrip(" ")
+    content = text_without_dim_chars(screen.rows[cursor_row][2:]).rstrip(" ")
     if content == WAKE_LINE and screen.cursor_x == 2 + len(WAKE_LINE):
         return PromptState(PromptVerdict.HOLDS, f"it holds {WAKE_LINE}")
     below = screen.rows[cursor_row + 1] if cursor_row + 1 < screen.lines else ()
-    if content or text_without_dim(below).strip(" "):
+    if content or text_without_dim_chars(below).strip(" "):
         return PromptState(PromptVerdict.REFUSED, DRAFT)
     if screen.cursor_x != 2 or not screen.cursor_visible:
         return PromptState(PromptVerdict.REFUSED, CURSOR_ELSEWHERE)
@@ -155,7 +155,7 @@ def screen_lines(screen: ScreenSnapshot) -> tuple[str, ...]:
     return texts
 
 
-def text_without_dim(cells: Sequence[Cell]) -> str:
+def text_without_dim_chars(cells: Sequence[Cell]) -> str:
     """Return the text of `cells`, with dim characters replaced by spaces."""
     return "".join(" " * len(cell.data) if cell.dim else cell.data for cell in cells)
 
@@ -167,9 +167,9 @@ def is_horizontal_rule(line: str, columns: int) -> bool:
     return not line.strip(_RULE) or _LABEL.fullmatch(line) is not None
 
 
-def find_lower_border(screen: ScreenSnapshot) -> int | None:
+def find_input_box_bottom_border(screen: ScreenSnapshot) -> int | None:
     """Return the row of the main input box's lower border, or None if the cursor is not in such a box."""
-    box = _find_box(screen, screen_lines(screen))
+    box = _find_claude_input_box(screen, screen_lines(screen))
     return None if box is None else box.lower
 
 
@@ -189,7 +189,7 @@ def wake_line_height(width: int) -> int:
     return rows
 
 
-def _find_box(screen: ScreenSnapshot, lines: Sequence[str]) -> PromptBoxPosition | None:
+def _find_claude_input_box(screen: ScreenSnapshot, lines: Sequence[str]) -> PromptBoxPosition | None:
     """Find the input box around the cursor.
 
     It lies between the nearest horizontal rules above and below the cursor, and starts with the prompt symbol.
@@ -208,7 +208,7 @@ def _find_box(screen: ScreenSnapshot, lines: Sequence[str]) -> PromptBoxPosition
     return PromptBoxPosition(upper, lower, glyph)
 
 
-def _why_no_box(screen: ScreenSnapshot, lines: Sequence[str]) -> str:
+def _explain_missing_input_box(screen: ScreenSnapshot, lines: Sequence[str]) -> str:
     cursor_row, columns = screen.cursor_y, screen.columns
     if (
         0 < cursor_row < len(lines) - 1
@@ -221,7 +221,7 @@ def _why_no_box(screen: ScreenSnapshot, lines: Sequence[str]) -> str:
     return NO_BOX
 
 
-def _check_box_surroundings(screen: ScreenSnapshot, lines: Sequence[str], box: PromptBoxPosition) -> str:
+def _why_box_layout_forbids_typing(screen: ScreenSnapshot, lines: Sequence[str], box: PromptBoxPosition) -> str:
     """Return why the input box's size or surroundings forbid typing into it, or ""."""
     if any(_MORE.search(lines[row]) for row in (box.upper, box.lower)):
         return SCROLLED
@@ -234,7 +234,7 @@ def _check_box_surroundings(screen: ScreenSnapshot, lines: Sequence[str], box: P
     return ""
 
 
-def _read_box_text(screen: ScreenSnapshot, box: PromptBoxPosition) -> str:
+def _read_input_box_text(screen: ScreenSnapshot, box: PromptBoxPosition) -> str:
     """Return the text in the input box, with word-wrapped rows joined."""
     parts = []
     for row in range(box.upper + 1, box.lower):
@@ -242,9 +242,9 @@ def _read_box_text(screen: ScreenSnapshot, box: PromptBoxPosition) -> str:
         start = box.glyph + 2
         if row == screen.cursor_y:
             cells = _without_drawn_cursor(cells, screen.cursor_x)
-        if row != box.upper + 1 and text_without_dim(cells[:start]).strip(" "):
+        if row != box.upper + 1 and text_without_dim_chars(cells[:start]).strip(" "):
             return DRAFT  # a row that is not indented like the first is not a wrapped line
-        parts.append(text_without_dim(cells[start:]).rstrip(" "))
+        parts.append(text_without_dim_chars(cells[start:]).rstrip(" "))
     width = screen.columns - box.glyph - 2 - _WRAP_SLACK
     for part, following in pairwise(parts):
         if len(part) + 1 + len(following.partition(" ")[0]) <= width:

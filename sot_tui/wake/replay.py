@@ -14,7 +14,7 @@ from sot_tui.agents import catalog, codex, copilot, terminal_status
 from sot_tui.agents.report import NO_REPORT
 from sot_tui.fleet import evidence
 from sot_tui.wake import dialog, policy, prompt
-from sot_tui.wake.policy import RowWakeContext, StillnessTracker, TerminalObservation
+from sot_tui.wake.policy import ScreenStillnessTracker, TerminalObservation, TerminalWakeContext
 from sot_tui.wake.prompt import PromptVerdict
 from sot_tui.wake.terminal import TerminalEmulator
 
@@ -56,7 +56,7 @@ class RecordingPlayer:
 
     def __init__(self, columns: int, lines: int) -> None:
         self._terminal = TerminalEmulator(columns, lines)
-        self._stillness = StillnessTracker()
+        self._stillness = ScreenStillnessTracker()
         self._last_key_at: float | None = None
         self._table = catalog.DEFAULT
         self._signs = terminal_status.NO_TERMINAL_STATUS
@@ -77,7 +77,7 @@ class RecordingPlayer:
                     and not terminal_status.interpret_terminal_status(self._signs).is_blocked
                 ):
                     self._answered_at = at
-                self._table = catalog.find_by_app_name(self._signs.report.app) or self._table
+                self._table = catalog.find_agent_by_app_name(self._signs.report.app) or self._table
         elif kind == "r":
             columns, _, lines = data.partition("x")
             self._terminal.resize(int(columns), int(lines))
@@ -95,9 +95,9 @@ class RecordingPlayer:
         )
         user_idle_s = None if self._last_key_at is None else at - self._last_key_at
         observation = TerminalObservation(
-            screen, synchronizing=self._terminal.is_synchronizing(at), user_idle_s=user_idle_s, report=report
+            screen, synchronizing=self._terminal.is_in_synchronized_update(at), user_idle_s=user_idle_s, report=report
         )
-        decision = policy.decide_wake(observation, RowWakeContext(self._table.key), at - self._stillness.since)
+        decision = policy.decide_wake(observation, TerminalWakeContext(self._table.key), at - self._stillness.since)
         prompt_state = prompt.read_codex_prompt(screen) if self._table is codex.TABLE else decision.prompt
         screen_report = (
             waiting.as_report(at) if waiting and at - self._answered_at >= dialog.RECHECK_SECS else NO_REPORT
@@ -108,7 +108,7 @@ class RecordingPlayer:
             prompt_state,
             waiting,
             decision,
-            evidence.derive_verdict(evidence.StateEvidence(report=report, screen=screen_report), at),
+            evidence.derive_agent_state(evidence.StateEvidence(report=report, screen=screen_report), at),
         )
 
 
@@ -137,12 +137,12 @@ def snapshot_as_json(snapshot: ReplaySnapshot) -> dict[str, object]:
         "wake": snapshot.decision.action.value,
         "cursor": {"row": screen.cursor_y, "col": screen.cursor_x, "visible": screen.cursor_visible},
         "lines": list(prompt.screen_lines(screen)),
-        "dim": _dim_spans(screen),
+        "dim": _dim_text_column_ranges(screen),
         "alternate_screen": screen.alternate,
     }
 
 
-def _dim_spans(screen: ScreenSnapshot) -> list[list[int]]:
+def _dim_text_column_ranges(screen: ScreenSnapshot) -> list[list[int]]:
     """Return the column ranges `[from, to)` of dim text in the cursor's row."""
     spans: list[list[int]] = []
     for column, cell in enumerate(screen.rows[screen.cursor_y]):

@@ -151,7 +151,9 @@ class SequenceInterpreter:
             self._set_title(number, text)
         elif number == "8":
             grid = self._grid
-            grid.style = grid.palette.with_link(grid.style, passthrough.sanitize_link(text.partition(";")[2]))
+            grid.style = grid.palette.style_with_hyperlink(
+                grid.style, passthrough.sanitize_link(text.partition(";")[2])
+            )
         elif number == "52":
             self._copy = passthrough.parse_clipboard_write(text) or self._copy
         elif number == "7501":
@@ -159,7 +161,7 @@ class SequenceInterpreter:
         elif number == "9" and text.startswith("4;"):
             self._reports.append((PROGRESS, text[2:3]))
         elif number in _COLOR_REPLIES and text == "?":
-            self._queue_reply(f"\x1b]{number};{_COLOR_REPLIES[number]}{_reply_terminator(end)}")
+            self._queue_reply(f"\x1b]{number};{_COLOR_REPLIES[number]}{_osc_reply_terminator(end)}")
 
     # -- sequence handlers ---------------------------------------------------------------------------------------------
 
@@ -344,7 +346,7 @@ class SequenceInterpreter:
     def _begin_synchronized_frame(self) -> None:
         raise NotImplementedError
 
-    def _mode_status(self, number: int) -> int:
+    def _terminal_mode_status(self, number: int) -> int:
         """Return a mode's status for a DECRQM reply: 1 set, 2 reset, 0 unknown."""
         if number == SYNCHRONIZED:
             return 2 if self._frame_started_at is None else 1
@@ -376,7 +378,7 @@ class SequenceInterpreter:
     def _handle_status_report(self, text: str, end: str) -> None:
         if text == "?":
             # Echoing the query tells the program that status reports are supported.
-            self._queue_reply(f"\x1b]7501;?{_reply_terminator(end)}")
+            self._queue_reply(f"\x1b]7501;?{_osc_reply_terminator(end)}")
             return
         self._reports.append((REPORT, text))
         if not any(field.startswith("id=") for field in text.split(":")):
@@ -394,7 +396,7 @@ class SequenceInterpreter:
             self._queue_reply(f"\x1b[{grid.cursor.y + 1};{min(grid.cursor.x + 1, grid.columns)}R")
 
     def _reply_mode_status(self, numbers: list[int]) -> None:
-        self._queue_reply(f"\x1b[?{numbers[0]};{self._mode_status(numbers[0])}$y")
+        self._queue_reply(f"\x1b[?{numbers[0]};{self._terminal_mode_status(numbers[0])}$y")
 
     def _queue_reply(self, text: str) -> None:
         if self._replies_length + len(text) <= _MAX_REPLY_BYTES:
@@ -406,6 +408,6 @@ def _ignore_sequence() -> None:
     """Ignore an unknown sequence."""
 
 
-def _reply_terminator(end: str) -> str:
+def _osc_reply_terminator(end: str) -> str:
     """Return the terminator for an OSC reply, which matches that of the query."""
     return end if end == "\x07" else "\x1b\\"

@@ -72,7 +72,7 @@ class TerminalEmulator(SequenceInterpreter):
         self._chunk_ends_frame = data.endswith(b"\x1b[?2026l")
         self._tokenizer.feed(data)
 
-    def is_drawing_only(self, data: bytes) -> bool:
+    def is_output_drawing_only(self, data: bytes) -> bool:
         """Return whether the output in `data` would only draw on the screen if it were processed next.
 
         That excludes terminal queries, title or status reports, and unfinished escape sequences.
@@ -94,7 +94,7 @@ class TerminalEmulator(SequenceInterpreter):
             self._update_snapshot()
         return self._snapshot.revision
 
-    def is_synchronizing(self, now: float) -> bool:
+    def is_in_synchronized_update(self, now: float) -> bool:
         """Return whether the program is partway through a synchronized update (mode 2026) that has not timed out."""
         return self._frame_started_at is not None and now - self._frame_started_at < _SYNCHRONIZED_S
 

@@ -82,7 +82,7 @@ class OutputTokenizer:
         offset, end = 0, len(text)
         while offset < end:
             if self._state:
-                offset = self._resume_sequence(text, offset)
+                offset = self._resume_escape_sequence(text, offset)
                 continue
             for match in _TOKEN.finditer(text, offset):
                 kind = match.lastindex
@@ -110,7 +110,7 @@ class OutputTokenizer:
         self._buffer.clear()
         self._buffer_length = 0
 
-    def _append_to_buffer(self, text: str, limit: int) -> bool:
+    def _buffer_partial_sequence(self, text: str, limit: int) -> bool:
         """Buffer part of an unfinished sequence. Return whether it is still within `limit`."""
         self._buffer_length += len(text)
         if self._buffer_length > limit:
@@ -118,11 +118,11 @@ class OutputTokenizer:
         self._buffer.append(text)
         return True
 
-    def _resume_sequence(self, text: str, offset: int) -> int:
+    def _resume_escape_sequence(self, text: str, offset: int) -> int:
         """Continue an unfinished sequence until it or the text ends. Return the new offset."""
         while self._state and offset < len(text):
             if self._state in _STRING_INTRODUCERS.values():
-                offset = self._consume_string(text, offset)
+                offset = self._consume_string_sequence(text, offset)
                 continue
             char = text[offset]
             if char >= "\x80":
@@ -143,7 +143,7 @@ class OutputTokenizer:
     def _consume_sequence_char(self, char: str) -> None:
         """Process one printable character inside a sequence."""
         if self._state in {"csi", "skip"}:
-            within = self._append_to_buffer(char, _MAX_SEQUENCE_CHARS)
+            within = self._buffer_partial_sequence(char, _MAX_SEQUENCE_CHARS)
             if "@" <= char <= "~":
                 self._state = ""
                 body = "".join(self._buffer)
@@ -156,13 +156,13 @@ class OutputTokenizer:
             self._enter_state("csi")
         elif char < "0":
             self._state = "inter"
-            self._append_to_buffer(char, _MAX_SEQUENCE_CHARS)
+            self._buffer_partial_sequence(char, _MAX_SEQUENCE_CHARS)
         else:
             self._state = ""
-            if self._append_to_buffer(char, _MAX_SEQUENCE_CHARS):
+            if self._buffer_partial_sequence(char, _MAX_SEQUENCE_CHARS):
                 self._sink.handle_escape("".join(self._buffer))
 
-    def _consume_string(self, text: str, offset: int) -> int:
+    def _consume_string_sequence(self, text: str, offset: int) -> int:
         """Read the payload of an OSC, DCS or similar sequence, up to its terminator or the end of the text.
 
         Return the new offset.
@@ -171,7 +171,9 @@ class OutputTokenizer:
         match = _STRING_END.search(text, offset)
         stop = match.start() if match else len(text)
         is_copy = "".join([*self._buffer[:3], text[offset : offset + 3]]).startswith("52;")
-        fits = is_command and self._append_to_buffer(text[offset:stop], COPY_LIMIT if is_copy else _MAX_STRING_CHARS)
+        fits = is_command and self._buffer_partial_sequence(
+            text[offset:stop], COPY_LIMIT if is_copy else _MAX_STRING_CHARS
+        )
         if not match:
             return stop
         end = match[0]

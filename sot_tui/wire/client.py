@@ -183,7 +183,7 @@ def send_request(
     except OSError as error:
         reason = _describe_os_error(error)  # a daemon may refuse and close early, so still try to read
     try:
-        response = _find_response(_read_frames(clock, transport, deadline), op)
+        response = _read_until_response(_read_frames(clock, transport, deadline), op)
     except OSError as error:  # timeout or broken connection
         reason = reason or _describe_os_error(error)
     finally:
@@ -215,7 +215,7 @@ def encode_hello(identity: ClientIdentity, client_id: str = "sot-comm") -> bytes
     return encode(1, "req", "hello", payload)
 
 
-def _find_response(frames: Iterator[DaemonFrame], op: str) -> DaemonResponse | NoResponse | None:
+def _read_until_response(frames: Iterator[DaemonFrame], op: str) -> DaemonResponse | NoResponse | None:
     """Read frames until the response to the request `op` arrives; None if the stream ends first.
 
     A refusal of the opening hello frame is returned too. An older daemon refuses the hello with a protocol mismatch but
@@ -309,13 +309,13 @@ def _open_transport(clock: Clock, endpoint: str, deadline: float) -> _Transport 
     if isinstance(connection, str):
         return connection
     with suppress(OSError):
-        if stopped := stopped_engine_message(peers.get_peer_pid(connection)):
+        if stopped := suspended_engine_advice(peers.get_peer_pid(connection)):
             connection.close()
             return stopped
     return _SocketTransport(connection)
 
 
-def stopped_engine_message(pid: int) -> str | None:
+def suspended_engine_advice(pid: int) -> str | None:
     """Return advice for the user if the engine's process is suspended and cannot respond, otherwise None."""
     return f"its process {pid} is stopped; resume it with: kill -CONT {pid}" if processes.is_stopped(pid) else None
 
@@ -380,7 +380,7 @@ class _SshTransport:
         self._stderr = tempfile.TemporaryFile()  # noqa: SIM115  (closed with the bridge)
         try:
             self._process: Popen[bytes] = subprocess.Popen(
-                bridge_command(address, shared=_connection_sharing_options()),
+                build_ssh_bridge_command(address, shared=_ssh_multiplexing_options()),
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=self._stderr,
@@ -430,7 +430,7 @@ class _SshTransport:
             raise TimeoutError
 
 
-def bridge_command(address: SshEndpoint, *, shared: tuple[str, ...]) -> list[str]:
+def build_ssh_bridge_command(address: SshEndpoint, *, shared: tuple[str, ...]) -> list[str]:
     """Return the ssh command that runs the bridge on another machine.
 
     `shared` holds ssh's connection sharing options. The target follows `--` so that a host name is never parsed as an
@@ -440,7 +440,7 @@ def bridge_command(address: SshEndpoint, *, shared: tuple[str, ...]) -> list[str
     return [*_SSH, *shared, "--", address.target, f"sh -c '{_REMOTE_PATH_SETUP}; exec \"$@\"' sh {bridge}"]
 
 
-def _connection_sharing_options() -> tuple[str, ...]:
+def _ssh_multiplexing_options() -> tuple[str, ...]:
     """Return the ssh options that reuse one connection for later requests, or none if that is unavailable."""
     import subprocess  # noqa: PLC0415  (only needed for ssh)
 

@@ -73,7 +73,7 @@ def try_acquire(
     try:
         home.disk.lock(descriptor, _LOCK_EXCLUSIVE_NONBLOCKING)
     except BlockingIOError:
-        other_holder = _read_holder_record(home, descriptor)
+        other_holder = _read_lock_holder_record(home, descriptor)
         _close_quietly(home, descriptor)
         return other_holder
     except OSError as error:
@@ -115,21 +115,21 @@ def is_held(home: CommHome, environ: Mapping[str, str]) -> bool:
     return False
 
 
-def read_last_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonLockHolder:
+def read_last_lock_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonLockHolder:
     """Return the holder recorded in the lock file, without checking that it still holds the lock."""
     try:
         descriptor = home.disk.open(paths.daemon_lock(environ), os.O_RDONLY)
     except OSError:
         return DaemonLockHolder("", "")
     try:
-        return _read_holder_record(home, descriptor)
+        return _read_lock_holder_record(home, descriptor)
     finally:
         _close_quietly(home, descriptor)
 
 
-def find_current_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonLockHolder:
+def find_current_lock_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonLockHolder:
     """Return the verified current holder of the lock. The recorded pid alone may have been reused."""
-    recorded = read_last_holder(home, environ)
+    recorded = read_last_lock_holder(home, environ)
     with suppress(OSError):
         if sys.platform == "darwin":  # macOS does not report which process owns a lock
             return recorded if is_held(home, environ) else DaemonLockHolder("")
@@ -155,7 +155,7 @@ def process_holds_lock(home: CommHome, pid: int, path: str) -> bool:
     return False
 
 
-def _read_holder_record(home: CommHome, descriptor: int) -> DaemonLockHolder:
+def _read_lock_holder_record(home: CommHome, descriptor: int) -> DaemonLockHolder:
     try:
         lines = os.fsdecode(home.disk.read_at(descriptor, _MAX_RECORD_BYTES, 0)).split("\n")
     except OSError:

@@ -12,7 +12,13 @@ import os
 import re
 
 from sot_tui.base import paths, user_input
-from sot_tui.base.config import format_key_location, normalize_keys, quote_and_truncate, read_toml, unknown_key_warnings
+from sot_tui.base.config import (
+    format_key_location,
+    normalize_key_spelling,
+    quote_and_truncate,
+    read_toml,
+    unknown_key_warnings,
+)
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -58,7 +64,7 @@ def read(environ: Mapping[str, str], disk: Disk | None = None) -> Topology | NoR
     if document is None:
         return NoRoute(f"{path}: {error}") if error else None
     result = _parse_topology(
-        normalize_keys(document, ("hub", *_SECTIONS)), lambda *keys: format_key_location(path, disk, *keys)
+        normalize_key_spelling(document, ("hub", *_SECTIONS)), lambda *keys: format_key_location(path, disk, *keys)
     )
     return NoRoute(f"{path}: {result}") if isinstance(result, str) else result
 
@@ -142,11 +148,11 @@ def _parse_topology(document: dict[str, Any], locate: Callable[..., str]) -> Top
                 f"{quote_and_truncate(raw_name)} is not a plain host name{locate('host', raw_name)}; "
                 "use letters, digits and dashes"
             )
-        section = normalize_keys(table, _BOOLEAN_KEYS)
+        section = normalize_key_spelling(table, _BOOLEAN_KEYS)
         if (
             error := f"is listed twice{locate('host', name)}"
             if name in machines
-            else _find_section_error(name, section, locate)
+            else _find_host_section_error(name, section, locate)
         ):
             return f"[host.{name}]: {error}"
         machines[name] = MachineConfig(*(bool(user_input.parse_bool(section.get(switch))) for switch in _BOOLEAN_KEYS))
@@ -163,7 +169,7 @@ def _parse_topology(document: dict[str, Any], locate: Callable[..., str]) -> Top
     return Topology(hub, machines, tuple(warnings))
 
 
-def _find_section_error(name: str, section: dict[str, Any], locate: Callable[..., str]) -> str:
+def _find_host_section_error(name: str, section: dict[str, Any], locate: Callable[..., str]) -> str:
     """Return the first error in a machine's section, or "" if it is valid."""
     for key, value in section.items():
         if isinstance(value, dict) and key not in _BOOLEAN_KEYS:

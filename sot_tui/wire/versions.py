@@ -35,7 +35,9 @@ def is_older(engine: daemon_lock.DaemonLockHolder) -> bool:
 
 def is_upgrade_due(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether an older engine is running, or another command is in the middle of replacing one."""
-    return is_older(daemon_lock.find_current_holder(home, environ)) or os.path.exists(paths.upgrade_marker(environ))
+    return is_older(daemon_lock.find_current_lock_holder(home, environ)) or os.path.exists(
+        paths.upgrade_marker(environ)
+    )
 
 
 def _version_sort_key(version: str, built: str) -> tuple[int, ...]:
@@ -46,7 +48,7 @@ def _version_sort_key(version: str, built: str) -> tuple[int, ...]:
 
 def upgrade_advice(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return instructions for restarting whichever is out of date: the engine or this process."""
-    engine = daemon_lock.read_last_holder(home, environ)
+    engine = daemon_lock.read_last_lock_holder(home, environ)
     if _version_sort_key(engine.version, engine.built) > _version_sort_key(about.version(), about.build_time()):
         return REOPEN
     if engine.process_kind == "dashboard":

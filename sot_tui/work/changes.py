@@ -100,9 +100,9 @@ def read_changes(
                 work_tree=work_tree,
                 notes=work_tree.notes,
                 base=work_tree.base,
-                fingerprints=_git_fingerprints(work_tree),
+                fingerprints=_fingerprint_git_metadata(work_tree),
             )
-            snapshot = _compare_with_base(reader, snapshot)
+            snapshot = _compare_with_base_branch(reader, snapshot)
             started = time.monotonic()
             status = reader.output_bytes(
                 "status", "--porcelain=2", "-z", "-uall", "--no-renames", "--ignore-submodules=none"
@@ -136,7 +136,7 @@ def _file_fingerprint(path: str) -> object:
     return status.st_ino, status.st_mtime_ns, status.st_size
 
 
-def _git_fingerprints(work_tree: checkout.Checkout) -> tuple[tuple[str, object], ...]:
+def _fingerprint_git_metadata(work_tree: checkout.Checkout) -> tuple[tuple[str, object], ...]:
     refs = (
         f"heads/{work_tree.branch}",
         f"heads/{work_tree.base}" if work_tree.base else f"remotes/origin/{work_tree.branch}",
@@ -146,7 +146,7 @@ def _git_fingerprints(work_tree: checkout.Checkout) -> tuple[tuple[str, object],
     return tuple((path, _file_fingerprint(path)) for path in paths)
 
 
-def _compare_with_base(reader: GitReader, snapshot: GitSnapshot) -> GitSnapshot:
+def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSnapshot:
     work_tree = snapshot.work_tree
     if reader.output_text("rev-parse", "-q", "--verify", "HEAD") != work_tree.head:
         # HEAD moved before the fingerprints were taken.
@@ -180,8 +180,8 @@ def _write_working_tree(reader: GitReader, snapshot: GitSnapshot, index: str) ->
     if snapshot.clean:
         return head, ()
     reader.environ["GIT_INDEX_FILE"] = index
-    entries = list(_parse_status(snapshot.status))
-    removed, to_add, omitted = _classify_entries(snapshot.work_tree.top, entries)
+    entries = list(_parse_git_status(snapshot.status))
+    removed, to_add, omitted = _classify_status_entries(snapshot.work_tree.top, entries)
     # The staged entries also tell git how to treat each file's mode and line endings.
     if staged_entries := [f"{staged}\t{path}" for _, staged, path in entries if staged and path not in removed]:
         reader.output_bytes("update-index", "-z", "--index-info", stdin=git.join_with_nul(staged_entries))
@@ -195,7 +195,7 @@ def _write_working_tree(reader: GitReader, snapshot: GitSnapshot, index: str) ->
     return tree_edits.replace_files(reader, head, files), tuple(omitted)
 
 
-def _parse_status(status: bytes) -> Iterator[tuple[str, str, str]]:
+def _parse_git_status(status: bytes) -> Iterator[tuple[str, str, str]]:
     """Parse `git status --porcelain=2 -z`.
 
     Yields each file's status against the index (`U` for a conflict), its staged `MODE ID` if any, and its path.
@@ -209,7 +209,9 @@ def _parse_status(status: bytes) -> Iterator[tuple[str, str, str]]:
             yield code, f"{fields[4]} {blob}" if int(fields[4]) else "", fields[-1]
 
 
-def _classify_entries(top: str, entries: list[tuple[str, str, str]]) -> tuple[set[str], list[str], list[ChangedFile]]:
+def _classify_status_entries(
+    top: str, entries: list[tuple[str, str, str]]
+) -> tuple[set[str], list[str], list[ChangedFile]]:
     """Split `git status` entries into paths to remove from the index, paths to add, and files to list but not store."""
     removed: set[str] = set()
     to_add: list[str] = []

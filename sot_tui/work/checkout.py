@@ -59,7 +59,7 @@ def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
         origin = None
         if worktrees.ORIGIN_FILE in names:
             with open(f"{git_folder}/{worktrees.ORIGIN_FILE}", encoding="utf-8", errors="replace") as file:
-                origin = worktrees.parse_origin(file.read())
+                origin = worktrees.parse_worktree_origin(file.read())
     except OSError as error:
         raise UnreadableError(f"{git_folder}: {error.strerror}") from error
     branch, head = _current_branch(reader, git_folder), reader.output_text("rev-parse", "-q", "--verify", "HEAD")

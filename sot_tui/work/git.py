@@ -138,7 +138,8 @@ def find_repository(cwd: str) -> Repository:
     if not result.ok and "unknown switch" in result.error:  # -z came with git 2.36
         result = run(cwd, "worktree", "list", "--porcelain")
         trees = [
-            _add_missing_flags(tree) for tree in worktrees.parse_worktree_list(worktrees.to_nul_separated(result.out))
+            _add_locked_and_missing_flags(tree)
+            for tree in worktrees.parse_worktree_list(worktrees.to_nul_separated(result.out))
         ]
     if not result.ok or not trees:
         raise RefusedError(f"there is no repository to look at here: {result.error}")
@@ -149,7 +150,7 @@ def find_repository(cwd: str) -> Repository:
     return Repository(main, tuple(trees[1:]))
 
 
-def _add_missing_flags(tree: Worktree) -> Worktree:
+def _add_locked_and_missing_flags(tree: Worktree) -> Worktree:
     """Add the flags that git before 2.31 does not list: whether a worktree is locked or missing."""
     if not tree.bare and not os.path.lexists(f"{tree.path}/.git"):
         return tree._replace(missing=True)
@@ -175,7 +176,9 @@ def read_worktree_state(
     origin = None
     try:
         git_files = os.listdir(folder) if folder else []
-        origin = _read_origin(f"{folder}/{worktrees.ORIGIN_FILE}") if worktrees.ORIGIN_FILE in git_files else None
+        origin = (
+            _read_worktree_origin(f"{folder}/{worktrees.ORIGIN_FILE}") if worktrees.ORIGIN_FILE in git_files else None
+        )
     except OSError as error:
         errors.append(f"{folder}: {error.strerror}")
     base = base or (origin.base if origin else "") or repo.main.branch or repo.main.head
@@ -209,7 +212,7 @@ def count_hidden_files(path: str) -> int | None:
     return sum(os.path.lexists(os.path.join(os.fsencode(path), line[2:])) for line in flagged)
 
 
-def find_process_in(path: str, ignored_rows: Collection[str] = ()) -> str:
+def find_process_in_folder(path: str, ignored_rows: Collection[str] = ()) -> str:
     """Return the pid of a process whose working directory is inside `path`, or "" if there is none or no /proc."""
     folder = os.path.realpath(path)
     for pid in os.listdir("/proc") if os.path.isdir("/proc/self/cwd") else ():
@@ -270,10 +273,10 @@ def as_ref(base: str) -> str:
 def recorded_base(path: str) -> str:
     """Return the base branch that `worktree-new` recorded for a worktree, or "". May raise OSError."""
     origin_path = f"{git_folder(path)}/{worktrees.ORIGIN_FILE}"
-    origin = _read_origin(origin_path) if os.path.lexists(origin_path) else None
+    origin = _read_worktree_origin(origin_path) if os.path.lexists(origin_path) else None
     return origin.base if origin else ""
 
 
-def _read_origin(path: str) -> WorktreeOrigin | None:
+def _read_worktree_origin(path: str) -> WorktreeOrigin | None:
     with open(path, encoding="utf-8", errors="replace") as file:
-        return worktrees.parse_origin(file.read())
+        return worktrees.parse_worktree_origin(file.read())

@@ -61,7 +61,7 @@ def copy_included_files(source: str, top: str) -> tuple[str, ...]:
     return tuple(errors)
 
 
-def find_blocking_files(top: str, ignored: Sequence[str]) -> tuple[str, ...]:
+def find_files_blocking_removal(top: str, ignored: Sequence[str]) -> tuple[str, ...]:
     """Return a description of each `ignored` path that would be lost with the worktree.
 
     Raises RefusedError if git fails.

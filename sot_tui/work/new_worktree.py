@@ -29,7 +29,7 @@ def create_worktree(folder: str, shortname: str, requested_base: str = "") -> Ne
 
     Raises RefusedError if nothing was created.
     """
-    if not worktrees.is_shortname(shortname):
+    if not worktrees.is_valid_worktree_name(shortname):
         raise RefusedError("a branch name has up to 40 letters, digits, dots, dashes and underscores")
     repo = git.find_repository(folder)
     path, branch = worktrees.worktree_path(repo.project, shortname), worktrees.branch_name(shortname)
@@ -58,7 +58,9 @@ def create_worktree(folder: str, shortname: str, requested_base: str = "") -> Ne
     if not result.ok:
         raise RefusedError(result.error)
     recorded = _create_file_in_git_folder(
-        path, worktrees.ORIGIN_FILE, worktrees.format_origin(WorktreeOrigin("" if base == commit else base, commit))
+        path,
+        worktrees.ORIGIN_FILE,
+        worktrees.format_worktree_origin(WorktreeOrigin("" if base == commit else base, commit)),
     )
     errors = [] if recorded else [ORIGIN_NOT_RECORDED]
     if setup and not _create_file_in_git_folder(path, project.SETUP_PENDING_FILE, ""):

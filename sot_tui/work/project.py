@@ -78,22 +78,31 @@ def setup_command_prefix(top: str) -> tuple[str, ...]:
     """Return the arguments to put before an agent's command so that a pending set-up runs first in its terminal."""
     command, flag_file = pending_setup(top)
     return (
-        ("/bin/sh", "-c", _SETUP_WRAPPER_SCRIPT, "sh", *_confirmation_args(command, flag_file), top, command, flag_file)
+        (
+            "/bin/sh",
+            "-c",
+            _SETUP_WRAPPER_SCRIPT,
+            "sh",
+            *_setup_text_and_approval_file(command, flag_file),
+            top,
+            command,
+            flag_file,
+        )
         if command
         else ()
     )
 
 
-def confirm_setup(command: str, flag_file: str) -> bool:
+def confirm_setup_command(command: str, flag_file: str) -> bool:
     """Return whether a pending set-up command may run, asking the user in this terminal if it is new."""
     import subprocess  # noqa: PLC0415  (slow to import)
 
     return not subprocess.call(
-        ["/bin/sh", "-c", _CONFIRM_SCRIPT, "sh", *_confirmation_args(command, flag_file)], stdout=2
+        ["/bin/sh", "-c", _CONFIRM_SCRIPT, "sh", *_setup_text_and_approval_file(command, flag_file)], stdout=2
     )
 
 
-def _confirmation_args(command: str, flag_file: str) -> tuple[str, str]:
+def _setup_text_and_approval_file(command: str, flag_file: str) -> tuple[str, str]:
     """Return a set-up command escaped for display, and the file outside the repository that records its approval."""
     import hashlib  # noqa: PLC0415  (slow to import)
 

@@ -79,10 +79,10 @@ class PullRequestCache:
         """Fetch a repository's pull requests unless the last request was too recent, and return the whole cache."""
         if gh.is_installed():
             with suppress(OSError), self._file.locked(wait=False):  # another process is fetching, or the disk is full
-                self._fetch(checkout, timeout)
+                self._fetch_from_github(checkout, timeout)
         return self.read()
 
-    def _fetch(self, checkout: Checkout, timeout: float) -> None:
+    def _fetch_from_github(self, checkout: Checkout, timeout: float) -> None:
         now = self._clock.now()
         cache = {key: entry for key, entry in self.read().items() if now - entry.requested_at < CACHE_EXPIRY_S}
         if is_throttled(cache, now):

@@ -35,7 +35,9 @@ def read_removal_state(
             unsaved = git.output(tree.path, "rev-list", "--count", tree.head, "--not", *saved, "--")
             state = state._replace(unsaved=int(unsaved))
         return (
-            state._replace(blocking_ignored=ignored_files.find_blocking_files(tree.path, state.blocking_ignored))
+            state._replace(
+                blocking_ignored=ignored_files.find_files_blocking_removal(tree.path, state.blocking_ignored)
+            )
             if state.blocking_ignored
             else state
         )
@@ -43,7 +45,7 @@ def read_removal_state(
         return state._replace(error=error.message)
 
 
-def find_hidden_blocker(path: str, ending: Collection[str] = ()) -> str:
+def find_extra_removal_blocker(path: str, ending: Collection[str] = ()) -> str:
     """Return a reason to keep a worktree that neither `git status` nor the registry shows, or "".
 
     Processes in the agent terminals listed in `ending` are ignored.
@@ -55,7 +57,7 @@ def find_hidden_blocker(path: str, ending: Collection[str] = ()) -> str:
         return f"git was told not to look at {hidden} of its files, which may be changed"
     if os.path.isdir(f"{git.git_folder(path)}/modules"):
         return "it has submodules, which may have commits of their own"
-    pid = git.find_process_in(path, ending)
+    pid = git.find_process_in_folder(path, ending)
     return f"process {pid} works in it" if pid else ""
 
 
@@ -67,7 +69,7 @@ def save_commit_ref(folder: str, prefix: str, branch: str, commit: str) -> None:
         raise RefusedError(f"{ref} could not be written: {result.error}")
 
 
-def remove_with_branch(repo: Repository, tree: Worktree) -> str:
+def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
     """Remove a worktree that was found safe to remove, and then its branch.
 
     Returns the reason if only the branch could not be deleted, otherwise "". Raises RefusedError if nothing was

@@ -128,7 +128,7 @@ class CodeReview:
         if not (self._writes and os.access(self._objects, os.W_OK)):
             self._scratch = tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True)
             self._store = self._scratch.name
-        self.seen = self._read_record("seen.json", LastReviewed()) or LastReviewed()
+        self.seen = self._read_review_json("seen.json", LastReviewed()) or LastReviewed()
         return self._load_comments()
 
     def count_unsent_comments(self) -> int:
@@ -140,7 +140,9 @@ class CodeReview:
     def _load_comments(self) -> tuple[list[ReviewComment], list[str]]:
         names = sorted(os.listdir(self._review_folder)) if os.path.isdir(self._review_folder) else []
         by_name = {
-            name: self._read_record(name, ReviewComment()) for name in names if name.removesuffix(".json").isdecimal()
+            name: self._read_review_json(name, ReviewComment())
+            for name in names
+            if name.removesuffix(".json").isdecimal()
         }
         readable = [comment._replace(id=name.removesuffix(".json")) for name, comment in by_name.items() if comment]
         return readable, [f"{self._review_folder}/{name}" for name, comment in by_name.items() if not comment]
@@ -223,7 +225,7 @@ class CodeReview:
         changes.use_object_store(reader, snapshot.work_tree, self._store, *filter(os.path.isdir, [self._objects]))
         return reader
 
-    def _read_record(self, name: str, empty: Any) -> Any:
+    def _read_review_json(self, name: str, empty: Any) -> Any:
         fields = JsonFile(self._disk, f"{self._review_folder}/{name}").fields_or_empty()
         if all(type(fields.get(key)) is type(value) for key, value in empty._asdict().items()):
             return type(empty)(*(fields[key] for key in empty._fields))

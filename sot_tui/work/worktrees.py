@@ -99,7 +99,7 @@ class WorktreeState(NamedTuple):
         return None if self.ahead is None else self.ahead == 0
 
 
-def is_shortname(text: str) -> bool:
+def is_valid_worktree_name(text: str) -> bool:
     """Return whether `text` is valid as a worktree name, a branch name and part of an agent's address."""
     return bool(_SHORTNAME.fullmatch(text)) and ".." not in text and not text.endswith((".", ".lock"))
 
@@ -119,7 +119,7 @@ def worktree_shortname(main: str, tree: Worktree) -> str:
     name = tree.branch.removeprefix(BRANCH_PREFIX) if tree.branch.startswith(BRANCH_PREFIX) else ""
     return (
         name
-        if is_shortname(name) and os.path.realpath(worktree_path(main, name)) == os.path.realpath(tree.path)
+        if is_valid_worktree_name(name) and os.path.realpath(worktree_path(main, name)) == os.path.realpath(tree.path)
         else ""
     )
 
@@ -170,11 +170,11 @@ def operation_in_progress(names: list[str]) -> str:
     return next((operation for name, operation in _OPERATIONS.items() if name in names), "")
 
 
-def format_origin(origin: WorktreeOrigin) -> str:
+def format_worktree_origin(origin: WorktreeOrigin) -> str:
     return f"base={origin.base}\nstart={origin.start}\n"
 
 
-def parse_origin(text: str) -> WorktreeOrigin | None:
+def parse_worktree_origin(text: str) -> WorktreeOrigin | None:
     """Parse the file that records the branch and commit that a worktree was created from. None if it is incomplete."""
     fields = dict(line.partition("=")[::2] for line in text.splitlines())
     start = fields.get("start", "")
@@ -205,7 +205,7 @@ def find_removal_blocker(state: WorktreeState, cwd: str, *, named: bool, ignored
         return f"its status could not be read: {state.error or 'git did not say'}"
     if state.live:
         return f"@{state.live[0]} is running there"
-    if _is_inside(cwd, tree.path):
+    if _is_inside_folder(cwd, tree.path):
         return "this command is running in it"
     if state.operation:
         return f"{state.operation} is in progress there"
@@ -228,7 +228,7 @@ def sort_for_removal(states: Iterable[WorktreeState]) -> list[WorktreeState]:
     return sorted(states, key=base_chain_length, reverse=True)
 
 
-def find_dependent_blocker(state: WorktreeState, others: Iterable[WorktreeState]) -> str:
+def reason_to_keep_as_base(state: WorktreeState, others: Iterable[WorktreeState]) -> str:
     """Return a reason to keep a worktree whose branch is another worktree's base, or "".
 
     Two worktrees that were merged into each other are each other's base, and removing both would lose their commits.
@@ -255,6 +255,6 @@ def _describe_unsaved_work(state: WorktreeState, changes: UncommittedCounts, *, 
     return ""
 
 
-def _is_inside(path: str, folder: str) -> bool:
+def _is_inside_folder(path: str, folder: str) -> bool:
     path, folder = os.path.realpath(path), os.path.realpath(folder)
     return path == folder or path.startswith(folder.rstrip("/") + "/")

@@ -51,7 +51,7 @@ def test_dialog_when_a_notifyd_serves_the_hooks_then_it_is_pushed_once(machine, 
             current_home(), hook.parse_payload(json.dumps({**said, "session_id": session}).encode())
         )
         until(
-            lambda: client.submit_event(
+            lambda: client.submit_to_notify_daemon(
                 NotifyFrame(event, "", False), settings.socket_path(os.environ), current_home().clock, 60
             )
         )

@@ -12,7 +12,7 @@ from threading import Thread
 
 import pytest
 
-from sot_tui.notify.phone.listener import TapListener, probe_topic
+from sot_tui.notify.phone.listener import PhoneTapListener, check_topic_is_readable
 from sot_tui.notify.settings import PushTarget
 from tests.asking.ntfy_server import TOPIC, request
 from tests.machine import until
@@ -50,9 +50,9 @@ def test_listener_when_over_https_then_it_checks_hears_resumes_and_stops(server,
         address = f"{HOST}:{front.server_address[1]}"
         monkeypatch.setenv("https_proxy", address * by_proxy)
         topic = PushTarget(f"https://{address}/{TOPIC}", "")
-        listener = TapListener(topic, lambda _, code: heard.append(code), str)
+        listener = PhoneTapListener(topic, lambda _, code: heard.append(code), str)
         try:
-            assert probe_topic(topic).failure == "the server's certificate is not trusted"
+            assert check_topic_is_readable(topic).failure == "the server's certificate is not trusted"
             monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "cert"))
             listener.start()
             for code in "ab":

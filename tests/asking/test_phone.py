@@ -62,7 +62,7 @@ def test_permission_when_its_hook_notifies_then_one_push_whose_button_fits_no_ot
             current_home(), hook.parse_payload(json.dumps({**said, "session_id": session}).encode())
         )
         path = settings.socket_path(os.environ)
-        until(lambda: client.submit_event(NotifyFrame(event, "", False), path, current_home().clock, 60))
+        until(lambda: client.submit_to_notify_daemon(NotifyFrame(event, "", False), path, current_home().clock, 60))
 
     start(machine)
     machine.do("set_away", away=True)
@@ -146,9 +146,9 @@ def test_dashboard_when_hung_up_while_away_then_a_daemon_keeps_pushing(machine, 
     until(lambda: "are on" in machine.run("notify", "answers") and door_of(machine).exists())
     machine.run("away")
     terminal.shows("away")
-    window = int(daemon_lock.read_last_holder(current_home(), os.environ).pid)
+    window = int(daemon_lock.read_last_lock_holder(current_home(), os.environ).pid)
     os.kill(window, signal.SIGHUP)
-    until(lambda: daemon_lock.read_last_holder(current_home(), os.environ).process_kind == "daemon")
+    until(lambda: daemon_lock.read_last_lock_holder(current_home(), os.environ).process_kind == "daemon")
     try:
         until(lambda: "nothing listens" not in subprocess.getoutput(f"{COMMAND} notify answers"))
         until(lambda: machine.ask("tui.person")["live"])

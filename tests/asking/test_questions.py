@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm import mounts, questions
-from sot_tui.comm.home import current_home, ensure_home
+from sot_tui.comm.home import current_home, ensure_comm_home
 from sot_tui.fleet import needs, open_questions
 from sot_tui.fleet.values import Agent, Fleet, Mail
 from sot_tui.session import replying
@@ -23,7 +23,7 @@ pytestmark = pytest.mark.e2e
 
 @pytest.fixture
 def pair(machine):
-    ensure_home(current_home())
+    ensure_comm_home(current_home())
     mounts.record_lock_manager(current_home(), named_hub=True)
     return Member(machine.folder, "a"), Member(machine.folder, "b")
 
@@ -59,7 +59,7 @@ def test_answer_when_many_race_or_the_mark_is_lost_then_one_is_filed(pair):
         assert sum(pool.map(tries, "12345678")) == 1
     os.unlink(questions.reply_log_path(home, "b"))
     assert not tries("9")
-    assert questions.read_replied_ids(home, "b") == {name}
+    assert questions.read_replied_question_ids(home, "b") == {name}
 
 
 def test_turn_when_it_ends_without_an_answer_then_one_reminder_and_the_asker_is_told_once(pair):
@@ -125,4 +125,4 @@ def test_needs_when_an_asker_has_no_line_then_its_question_is_listed_though_read
     asked = open_questions.question_to_request(questions.MailQuestion("0" * 8, "far", "me", "which?", (), since=1.0))
     for unread, now, count in ((1, 2, 1), (0, 2, 1), (0, 100_000, 0)):
         fleet = Fleet(operator="me", agents={"me": Agent("me")}, mail={"me": Mail(unread=unread, questions=(asked,))})
-        assert [one["id"] for one in needs.list_needs(fleet, {}, now)].count(asked.id) == count
+        assert [one["id"] for one in needs.list_items_needing_user(fleet, {}, now)].count(asked.id) == count

@@ -35,7 +35,7 @@ class World:
         self.now += self.random.choice((1, 450, 901))
 
     def push(self, fates=("sent", "sent", "refused", "crashed")):
-        for need in sorted(self.waiting - self.book.pushed_needs()):
+        for need in sorted(self.waiting - self.book.already_pushed_request_keys()):
             (offer, codes), fate = self.book.add(need, need, (1, 2), self.now), self.random.choice(fates)
             self.save()
             if fate != "refused":
@@ -63,14 +63,17 @@ class World:
             if is_new:
                 self.judge(code)
                 self.judged += 1
-            if offer := self.book.find_tapped_offer(str(at), code):
+            if offer := self.book.find_push_for_button_tap(str(at), code):
                 assert is_new
-                late, crashes = self.book.accept_tap(offer, str(at), self.waiting, self.now), self.random.random() < 0.2
+                late, crashes = (
+                    self.book.accept_button_tap(offer, str(at), self.waiting, self.now),
+                    self.random.random() < 0.2,
+                )
                 self.save()
                 if not late:
                     self.given.append((offer.need, offer.answers[hash_secret(code)]))
                     self.waiting -= set() if crashes else {offer.need}
-                    self.restart() if crashes else self.book.finish_tap(offer, "")
+                    self.restart() if crashes else self.book.finish_button_tap(offer, "")
                     self.save()
                 assert len(self.book.notes) == notes + bool(late or crashes)
 

@@ -73,7 +73,7 @@ seen = 0
 with open(shown, "wb") as out:
     while seen < count:
         assert mounts.lock_manager_for_append(home)
-        batch = inbox.read_batch(home, "reader", None, wait)
+        batch = inbox.read_unread_batch(home, "reader", None, wait)
         assert isinstance(batch, inbox.UnreadBatch), batch
         assert not batch.note and not batch.warning, batch
         assert batch.start == seen, (batch.start, seen)

@@ -37,7 +37,7 @@ def loaded_by(code):
 
 @pytest.mark.parametrize("root", PRELOADING)
 def test_preload_when_done_then_no_module_is_left_to_import(graph, root):
-    loaded = loaded_by(f"from sot_tui.base import preload; preload.import_reachable('sot_tui.{root}')")
+    loaded = loaded_by(f"from sot_tui.base import preload; preload.import_reachable_modules('sot_tui.{root}')")
     assert graph.find_upstream_modules(f"sot_tui.{root}") - loaded == set()
 
 

@@ -45,7 +45,7 @@ def install(tmp_path_factory):
 
 
 def engine():
-    return daemon_lock.find_current_holder(current_home(), os.environ)
+    return daemon_lock.find_current_lock_holder(current_home(), os.environ)
 
 
 def start(machine, folder, command=f"exec {SOTD} run", **variables):

@@ -96,6 +96,9 @@ def test_keys_when_a_screen_had_them_then_it_still_has():
         screen, keys = line.split(": ")
         places = (KeyContext[screen.upper().replace("WRITING", "COMPOSE")], KeyContext.EVERYWHERE, KeyContext.LINES)
         bound = {
-            key for place in places for one in actions.actions_in(place) for key in actions.format_keys(one).split()
+            key
+            for place in places
+            for one in actions.actions_for_context(place)
+            for key in actions.format_keys(one).split()
         }
         assert set(keys.split()) <= bound, line

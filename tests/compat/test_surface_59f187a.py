@@ -139,7 +139,10 @@ def test_command_on_a_change_when_it_runs_then_it_has_its_variables(stored):
 def test_keys_when_a_screen_had_them_then_it_still_has(screen, place):
     places = (KeyContext[place], KeyContext.EVERYWHERE, KeyContext.LINES)
     bound = {
-        key for where in places for action in actions.actions_in(where) for key in actions.format_keys(action).split()
+        key
+        for where in places
+        for action in actions.actions_for_context(where)
+        for key in actions.format_keys(action).split()
     }
     settable = {"F8", "F12", "^g", "^]"}  # they come from the settings
     assert set(NAMES[f"keys in the help: {screen}"]) - bound - settable == set()

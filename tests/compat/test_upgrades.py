@@ -44,7 +44,7 @@ def kinds(home):
 
     def hosts():
         hosting = HostLock(home, env, "")
-        stance = hosting.try_to_host().role
+        stance = hosting.try_to_become_host().role
         hosting.release()
         return stance is EngineRole.HOST
 
@@ -64,8 +64,8 @@ def kinds(home):
             lambda: run_folder.read_record(home.disk, state, "r"),
         ),
         "session": (
-            lambda: handle_links.record_link(home, env, "a", "s"),
-            lambda: handle_links.read_links(home, env, {"a": 1}),
+            lambda: handle_links.link_handle_to_session(home, env, "a", "s"),
+            lambda: handle_links.read_handle_links(home, env, {"a": 1}),
         ),
         "machine": (hosts, hosts),
     }

@@ -14,7 +14,7 @@ import pytest
 
 from sot_tui.base.process_proof import ProcessRecord
 from sot_tui.comm import registry_lock
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.registry import RegistryWriteFailed, RegistryWritten, update
 from sot_tui.comm.registry_lock import (
     HeldRegistryLock,
@@ -72,7 +72,7 @@ class Here(CommHome):
 @pytest.fixture
 def here(tmp_path: Path) -> Iterator[Here]:
     home = Here(str(tmp_path / "comm"), MountedDisk(), JumpingClock(), Machine().start())
-    ensure_home(home)
+    ensure_comm_home(home)
     home.procs.machine.running[500] = "77"  # type: ignore[attr-defined]  # the holder runs
     yield home
     registry_lock._reset_mutex_after_fork()

@@ -73,24 +73,24 @@ def test_frame_when_written_then_the_five_keys_in_order_on_one_line() -> None:
 def test_cursor_when_two_frames_are_of_one_second_then_neither_is_lost(home: CommHome) -> None:
     """FRM-02: the cursor counts lines, so messages that share a timestamp are never skipped."""
     put(home, LINE)
-    first = inbox.read_batch(home, "h")
+    first = inbox.read_unread_batch(home, "h")
     assert isinstance(first, UnreadBatch)
     inbox.write_cursor(home, "h", first)
     inbox.append_lines(home, "h", LINE)
-    assert inbox.read_batch(home, "h") == UnreadBatch([LINE[:-1]], start=1, total=2)
+    assert inbox.read_unread_batch(home, "h") == UnreadBatch([LINE[:-1]], start=1, total=2)
 
 
 def test_cursor_when_a_legacy_timestamp_then_lines_before_the_first_later_one(home: CommHome) -> None:
     """FRM-04, FRM-05: an old timestamp cursor stops at the first newer line, and stays until a poll shows mail."""
     lines = [frames.encode_frame("b", "h", "r", "x", f"2026-01-0{day}T00:00:00Z") for day in (1, 2, 3)]
     put(home, b"".join(lines[:2]), "2026-01-02T00:00:00Z")
-    batch = inbox.read_batch(home, "h")
+    batch = inbox.read_unread_batch(home, "h")
     assert isinstance(batch, UnreadBatch)
     assert batch.lines == []
     inbox.write_cursor(home, "h", batch)
     assert content(home.cursor("h")) == b"2026-01-02T00:00:00Z"
     inbox.append_lines(home, "h", lines[2])
-    batch = inbox.read_batch(home, "h")
+    batch = inbox.read_unread_batch(home, "h")
     assert isinstance(batch, UnreadBatch)
     assert batch.lines == [lines[2][:-1]]
     inbox.write_cursor(home, "h", batch)
@@ -100,7 +100,7 @@ def test_cursor_when_a_legacy_timestamp_then_lines_before_the_first_later_one(ho
 def test_cursor_when_written_then_count_crc_and_len_of_the_last_line_without_nul_bytes(home: CommHome) -> None:
     """LAY-14, FRM-06: a cursor is `<count> <crc>-<len>`; it checksums the last line read, minus newline and NULs."""
     put(home, b'x\n{"from":"x","msg":"a\0b"}\n')
-    batch = inbox.read_batch(home, "h")
+    batch = inbox.read_unread_batch(home, "h")
     assert isinstance(batch, UnreadBatch)
     inbox.write_cursor(home, "h", batch)
     assert content(home.cursor("h")) == b"2 1102457470-23"
@@ -109,7 +109,7 @@ def test_cursor_when_written_then_count_crc_and_len_of_the_last_line_without_nul
 def test_cursor_when_its_line_no_longer_hashes_so_then_one_line_back_and_said(home: CommHome) -> None:
     """FRM-07: a checksum mismatch means the line was cut, so the reader backs up by one and reports it."""
     put(home, LINE * 2 + frames.encode_frame("c", "h", "r", "new", TS), "3 1-1")
-    batch = inbox.read_batch(home, "h")
+    batch = inbox.read_unread_batch(home, "h")
     assert isinstance(batch, UnreadBatch)
     assert batch.start == 2
     assert batch.note == "note: the last line read from @h's inbox was cut back; reading from the line before it"
@@ -118,14 +118,14 @@ def test_cursor_when_its_line_no_longer_hashes_so_then_one_line_back_and_said(ho
 def test_cursor_when_count_only_then_it_still_works(home: CommHome) -> None:
     """FRM-08: a cursor without a checksum is accepted."""
     put(home, LINE * 3, "2")
-    assert inbox.read_batch(home, "h") == UnreadBatch([LINE[:-1]], start=2, total=3)
+    assert inbox.read_unread_batch(home, "h") == UnreadBatch([LINE[:-1]], start=2, total=3)
 
 
 def test_count_when_the_last_line_is_unterminated_then_it_does_not_count(home: CommHome) -> None:
     """FRM-10: an unfinished last line does not count."""
     put(home, LINE + LINE[:-1])
     assert inbox.count_unread(home, "h") == UnreadCount(1, 1, TS, newest=1)
-    assert inbox.read_batch(home, "h") == UnreadBatch([LINE[:-1]], total=1)
+    assert inbox.read_unread_batch(home, "h") == UnreadBatch([LINE[:-1]], total=1)
 
 
 @pytest.mark.parametrize(
@@ -147,8 +147,8 @@ def test_count_when_each_kind_of_line_then_directed_mail_alone_and_all_are_shown
     found = inbox.count_unread(home, "h")
     assert isinstance(found, UnreadCount)
     assert found.unread == unread
-    assert frames.format_for_poll(line) is not None
-    assert inbox.read_batch(home, "h") == UnreadBatch([line], total=1)
+    assert frames.format_message_for_poll(line) is not None
+    assert inbox.read_unread_batch(home, "h") == UnreadBatch([line], total=1)
 
 
 @pytest.mark.parametrize(
@@ -166,7 +166,7 @@ def test_count_when_a_line_is_not_strict_json_then_not_counted_and_shown(home: C
     """FRM-14: a line that only a lenient JSON parser accepts never counts as unread, though poll shows it."""
     put(home, line + b"\n")
     assert inbox.count_unread(home, "h") == UnreadCount(0, 1)
-    assert frames.format_for_poll(line) is not None
+    assert frames.format_message_for_poll(line) is not None
 
 
 # -- filing
@@ -199,7 +199,7 @@ def test_filing_when_a_dead_writer_left_a_partial_then_cut_back_first_and_logged
     put(home, LINE + b'{"from":"y","to":')
     outcome = inbox.append_lines(home, "h", LINE)
     assert content(home.inbox("h")) == LINE * 2
-    assert inbox.format_truncation_note("h", outcome) == (
+    assert inbox.format_partial_line_note("h", outcome) == (
         "note: cut 17 bytes of an unterminated line a dead writer left in @h's inbox"
     )
 
@@ -242,7 +242,7 @@ def test_wait_when_no_bound_is_set_then_2_seconds_for_a_writer_and_3_for_a_reade
     )
     assert clock.monotonic() - began == pytest.approx(2)
     began = clock.monotonic()
-    assert isinstance(inbox.read_batch(there, "h", NFS), InboxBusy)
+    assert isinstance(inbox.read_unread_batch(there, "h", NFS), InboxBusy)
     assert clock.monotonic() - began == pytest.approx(3)
 
 
@@ -278,7 +278,7 @@ def test_reader_when_a_writer_holds_the_lock_then_try_again_and_never_a_skip(hom
     """RDR-04: a reader that times out reports a busy inbox and keeps its place."""
     del held
     put(home, LINE * 2, "1")
-    assert inbox.read_batch(home, "h", wait_s=0) == InboxBusy("the inbox for @h is being written; try again")
+    assert inbox.read_unread_batch(home, "h", wait_s=0) == InboxBusy("the inbox for @h is being written; try again")
     assert content(home.cursor("h")) == b"1"
 
 
@@ -286,7 +286,7 @@ def test_reader_when_the_lock_cannot_be_opened_then_named_and_read_unlocked(home
     """RDR-08: if the lock is broken rather than busy, the reader reports the fault and reads without it."""
     put(home, LINE)
     os.mkdir(home.inbox_lock("h"))
-    assert inbox.read_batch(home, "h") == UnreadBatch(
+    assert inbox.read_unread_batch(home, "h") == UnreadBatch(
         [LINE[:-1]],
         total=1,
         warning=(
@@ -306,7 +306,7 @@ def test_reader_when_flock_itself_fails_then_its_code_and_its_text(comm_home: Pa
 
     home = mail_home(comm_home, disk=NoLocks())
     put(home, LINE)
-    batch = inbox.read_batch(home, "h")
+    batch = inbox.read_unread_batch(home, "h")
     assert isinstance(batch, UnreadBatch)
     assert batch.warning == (
         "WARNING: the inbox lock for @h failed (flock 37: No locks available) — "
@@ -328,7 +328,7 @@ def test_reader_when_the_count_fails_then_named_like_a_lock_fault_and_never_0(ho
 def test_reader_when_its_last_line_was_cut_back_then_one_line_back(home: CommHome, now: bytes, start: int) -> None:
     """RDR-10: if the line read last has been cut, the checksum reveals it and the reader backs up by one."""
     put(home, now, cursor.format_cursor(2, b"the line that was cut back"))
-    batch = inbox.read_batch(home, "h")
+    batch = inbox.read_unread_batch(home, "h")
     assert isinstance(batch, UnreadBatch)
     assert batch.start == start
     assert batch.note

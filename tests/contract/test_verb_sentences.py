@@ -456,7 +456,7 @@ def test_verbs_when_asked_for_then_every_one_is_listed_and_light_words_only(run:
     folder = Path(cli.__file__).with_name("verbs")
     files = (path.relative_to(folder).with_suffix("").parts for path in folder.rglob("[a-z]*.py"))
     modules = {".".join(("sot_tui.verbs", *parts)) for parts in files if parts[0] != "shared"}
-    assert modules == set(map(cli.verb_module_name, set(cli.VERBS) - set(cli.EXTERNAL_MODULES)))
+    assert modules == set(map(cli.subcommand_module_name, set(cli.VERBS) - set(cli.EXTERNAL_MODULES)))
     for verb in cli.VERBS:
         assert f"\n  {verb}" in out
 

@@ -39,7 +39,7 @@ def test_own_server_when_it_comes_up_then_it_ends_with_its_terminal_else_none_is
     monkeypatch.setenv("SERVES", serves)
     program, path = machine.write("codex", f"#!{sys.executable}{CODEX}"), f"{machine.folder}/door.sock"
     program.chmod(0o700)
-    command = [*own_server.launcher_prefix("codex", path), program, "resume"]
+    command = [*own_server.private_server_command_prefix("codex", path), program, "resume"]
     with subprocess.Popen(command, cwd=machine.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as one:
         said = one.stdout.readline()
         one.kill()

@@ -15,7 +15,7 @@ def test_request_is_listed_once_and_removed_when_it_is_settled(comm_home):
     core = EngineCore(CommHome(str(comm_home)), os.environ, Fleet(home=str(comm_home), host="box"))
     door, form = (
         CodexServerRequests(PendingRequests(core), None, None),
-        server_forms.build_server_form(server_forms.COMMAND, {"command": "ls"}),
+        server_forms.form_from_codex_request(server_forms.COMMAND, {"command": "ls"}),
     )
     found = [(object(), CodexRequest(1, "thread", "turn", "item", 1.0, form, "thread", ""))]
     door.update(found)

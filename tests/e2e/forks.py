@@ -111,7 +111,7 @@ def _serve(line: socket.socket) -> None:
         for file in sorted((package / room).rglob("[a-z]*.py")):
             importlib.import_module(".".join(file.relative_to(package.parent).with_suffix("").parts))
     for verb in ("screen", "record"):
-        importlib.import_module(cli.verb_module_name(verb))
+        importlib.import_module(cli.subcommand_module_name(verb))
     while given := socket.recv_fds(line, 1, 4)[1]:
         if not (child := os.fork()):
             line.close()

@@ -181,7 +181,7 @@ class Terminal:
         subprocess.run([self._tmux, "-S", self._socket, "kill-server"], capture_output=True, check=False)
         for pid in dashboards:
             self._wait_for(pid)
-        left = daemon_lock.read_last_holder(CommHome("/"), os.environ)
+        left = daemon_lock.read_last_lock_holder(CommHome("/"), os.environ)
         if left.process_kind == "daemon" and SystemProcessInfo().start_time(int(left.pid)) is not None:
             parent = subprocess.run(["ps", "-o", "ppid=", "-p", left.pid], capture_output=True, text=True, check=False)
             if parent.stdout.strip() != str(os.getpid()):  # one that a test has started is that test's

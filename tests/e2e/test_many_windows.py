@@ -55,7 +55,7 @@ DONE: dict[str, object] = {"state": "done", "done": True, "summary": "built"}
 
 
 def holder() -> daemon_lock.DaemonLockHolder:
-    return daemon_lock.read_last_holder(CommHome("/"), os.environ)
+    return daemon_lock.read_last_lock_holder(CommHome("/"), os.environ)
 
 
 def until(fact: Callable[[], object], what: str, secs: float = DEADLINE_S) -> None:

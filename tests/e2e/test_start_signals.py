@@ -200,7 +200,7 @@ def test_dashboard_when_its_terminal_is_gone_and_nobody_passes_it_on_then_it_end
     command = f"trap : HUP; {sys.executable} -m sot_tui; :"
     leader = pexpect.spawn("sh", ["-c", command], dimensions=(30, 100), timeout=DEADLINE_SECS)
     leader.expect_exact(b"No new messages")
-    dashboard = int(daemon_lock.read_last_holder(home, os.environ).pid)
+    dashboard = int(daemon_lock.read_last_lock_holder(home, os.environ).pid)
     os.close(leader.child_fd)
     until(lambda: SystemProcessInfo().start_time(dashboard) is None, "it ends without a terminal")
     leader.wait()

@@ -61,7 +61,7 @@ def acts(session: JoinedSession) -> dict[str, Act]:
     def stop(home: CommHome) -> object:
         outcome = turn_end.check_turn_end(home, here, turn)
         if isinstance(outcome, turn_end.TurnHeld):
-            turn_end.commit_hold(home, outcome)
+            turn_end.commit_turn_extension(home, outcome)
         return outcome
 
     asked = session.event(tool_use_id="t", tool_input={"questions": [{"question": "q?"}]})

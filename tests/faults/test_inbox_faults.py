@@ -78,7 +78,7 @@ def next_is_filed(folder: Path, before: list[bytes]) -> None:
     """The next writer files behind whole lines, and a poll shows them all."""
     assert isinstance(inbox.append_lines(mail_home_here(folder, MountedDisk()), "a", NEXT, wait_s=0), Filed)
     assert (folder / "inbox" / "a.jsonl").read_bytes() == b"".join(before) + NEXT
-    batch = inbox.read_batch(mail_home_here(folder, MountedDisk()), "a", wait_s=0)
+    batch = inbox.read_unread_batch(mail_home_here(folder, MountedDisk()), "a", wait_s=0)
     assert isinstance(batch, UnreadBatch)
     assert [line + b"\n" for line in batch.lines] == [*before, NEXT]
 
@@ -167,7 +167,7 @@ def test_file_line_when_it_has_answered_then_only_closing_was_left_to_do(tmp_pat
 def polled(folder: Path, disk: Disk) -> list[bytes]:
     """Poll as the verb does: show, then move the cursor; return what was shown."""
     home = mail_home_here(folder, disk)
-    batch = inbox.read_batch(home, "a", wait_s=0)
+    batch = inbox.read_unread_batch(home, "a", wait_s=0)
     if not isinstance(batch, UnreadBatch):
         assert isinstance(batch, InboxReadFailed)
         return []

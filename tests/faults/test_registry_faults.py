@@ -1,4 +1,4 @@
-"""The registry, with the disk failing, lying or dying at every single step of a replace and of `ensure_home`.
+"""The registry, with the disk failing, lying or dying at every single step of a replace and of `ensure_comm_home`.
 
 The invariants: the registry is the old one or the new one, whole, never absent or partial; what was answered
 `RegistryWritten` stands there and what was answered "nothing was written" does not; nothing is ever repaired;
@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.comm import registry, registry_lock
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWriteFailed, RegistryWritten, update
 from tests.faults.disks import Counting, Dying, Failing, Step, dies, steps_of
 from tests.seams import JumpingClock, Machine, MountedDisk
@@ -51,7 +51,7 @@ class Scene:
         self.other = CommHome(f"{path}/comm", Quick(), clock, self.machine.start())
         self.outcome: RegistryWritten | RegistryWriteFailed | None = None
         if made:
-            ensure_home(self.other)
+            ensure_comm_home(self.other)
             with open(self.me.registry, "wb") as file:
                 file.write(OLD)
 
@@ -91,11 +91,11 @@ def _open_home(scene: Scene) -> None:
         with open(f"{scene.me.path}/{path}", "wb") as file:
             file.write(OLD if path == "registry.json" else b"x")
         os.chmod(f"{scene.me.path}/{path}", 0o644)
-    ensure_home(scene.me)
+    ensure_comm_home(scene.me)
 
 
 def _new_home(scene: Scene) -> None:
-    ensure_home(scene.me)
+    ensure_comm_home(scene.me)
 
 
 REPLACE = _count(Scene.replace, made=True)
@@ -191,7 +191,7 @@ def check_home(home: CommHome, *, older: bool) -> None:
         assert good.disk.read(home.registry) in ({OLD} if older else {b'{"protocol_version":1,"agents":{}}\n'})
     elif older:
         raise AssertionError("the registry is gone")
-    ensure_home(good)
+    ensure_comm_home(good)
     assert json.loads(good.disk.read(home.registry))["protocol_version"] == 1
     for name in ("", "inbox", "read", "self"):
         assert stat.S_IMODE(os.stat(f"{home.path}/{name}").st_mode) == 0o700
@@ -249,8 +249,8 @@ def test_ensure_home_when_two_make_it_at_once_then_one_registry_is_published_and
     """LAY-05: both publish by hard link, so the slower one finds the name taken and changes nothing."""
     disk = Beside(step)
     scene = Scene(str(tmp_path), disk, made=False)
-    disk.act += [lambda: ensure_home(scene.other), lambda: update(scene.other, joins_first, RegistryTimeout.RULED)]
-    ensure_home(scene.me)
+    disk.act += [lambda: ensure_comm_home(scene.other), lambda: update(scene.other, joins_first, RegistryTimeout.RULED)]
+    ensure_comm_home(scene.me)
     found = registry.read(scene.other)
     assert isinstance(found, Registry)
     assert found.entry("first") == {}

@@ -154,13 +154,13 @@ def _strictly(data: bytes) -> dict[str, object] | None:
     except (ValueError, RecursionError):
         return None
     is_one = isinstance(found, dict) and isinstance(found.get("agents"), dict)
-    return found if is_one and not jsonline.exceeds_depth(found, jsonline.MAX_DEPTH) else None
+    return found if is_one and not jsonline.exceeds_nesting_depth(found, jsonline.MAX_DEPTH) else None
 
 
 def inbox(data: bytes) -> None:
     """A line is one entry of text or nothing, and what counts is shown."""
     for text in data.split(b"\n"):
-        shown = frames.format_for_poll(text)
+        shown = frames.format_message_for_poll(text)
         assert shown is None or (shown.endswith(b"\n") and shown.decode("utf-8"))
         assert shown is not None or not frames.is_mail_for(text, "a")
 
@@ -194,7 +194,7 @@ def settings(data: bytes) -> None:
     readable(*found.warnings)
     assert len(found.warnings) <= 2 * len(config.KEYS)
     for key in config.KEYS:
-        assert config._coerce_value(key, found.values[key.name]) == found.values[key.name]
+        assert config._coerce_setting_value(key, found.values[key.name]) == found.values[key.name]
 
 
 def hosts(data: bytes) -> None:
@@ -216,11 +216,11 @@ def rows(data: bytes) -> None:
         row = store.parse_row(text, "api")
     except ValueError:
         return
-    assert names.is_file_safe(row.id)
-    foreign = store.extract_other_tables(text)
+    assert names.is_file_safe_handle(row.id)
+    foreign = store.extract_other_toml_tables(text)
     written = store.format_row(row, foreign)
     assert store.parse_row(written, "api") == row
-    assert store.extract_other_tables(written) == foreign
+    assert store.extract_other_toml_tables(written) == foreign
 
 
 # -- the screen -------------------------------------------------------------------------------------------------------

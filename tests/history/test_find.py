@@ -175,7 +175,7 @@ def test_index_when_much_had_to_be_read_then_it_is_made_behind_the_search(home, 
     archive = TranscriptArchive(current_home(), os.environ)
     run("find", "idea")
     assert not any((home.parent / "state").iterdir())
-    index.update_in_background(archive, index.UPDATE_THRESHOLD_BYTES + 1)
+    index.update_index_in_background(archive, index.UPDATE_THRESHOLD_BYTES + 1)
 
     def rules_out():
         with closing(index.SearchIndexReader(archive, ("idea",))) as reader:

@@ -49,36 +49,43 @@ def test_reset_when_named_in_words(words, reset):
     ],
 )
 def test_failure_when_no_limit_of_a_plan_then_each_is_a_need(words):
-    assert len(rules.collect_needs(fleet_of(*[HIT._replace(says=words)] * 2), NOW)) == 2
+    assert len(rules.collect_attention_needs(fleet_of(*[HIT._replace(says=words)] * 2), NOW)) == 2
 
 
 def test_twenty_when_they_stop_and_go_on_one_by_one_then_one_need_and_one_push_until_the_next_limit():
     stops, told = [HIT._replace(since=NOW + 3 * n) for n in range(20)], []
     for n in range(1, 40):
         fleet, now = fleet_of(*stops[max(0, n - 20) : n]), NOW + 3 * n
-        assert len(rules.collect_needs(fleet, now)) == 1
-        told += [one.key for one in state_changes.find_new_limits(fleet, now, told)]
+        assert len(rules.collect_attention_needs(fleet, now)) == 1
+        told += [one.key for one in state_changes.find_unreported_usage_limits(fleet, now, told)]
     assert len(told) == 1
     assert (
-        len(list(state_changes.find_new_limits(fleet_of(HIT, HIT._replace(since=RESET + 900)), RESET + 999, told))) == 1
+        len(
+            list(
+                state_changes.find_unreported_usage_limits(
+                    fleet_of(HIT, HIT._replace(since=RESET + 900)), RESET + 999, told
+                )
+            )
+        )
+        == 1
     )
 
 
 def test_limit_when_of_two_accounts_then_two_needs():
     fleet = fleet_of(HIT, HIT, HIT)._replace(sessions={"row:r0": Session("claude", "a", account="/work")})
-    assert len(rules.collect_needs(fleet, NOW)) == 2
+    assert len(rules.collect_attention_needs(fleet, NOW)) == 2
 
 
 def test_limit_when_snoozed_then_back_at_its_reset():
     fleet = fleet_of(HIT, HIT)
     fleet = fleet._replace(aside={"row:r0": rules.make_snooze(fleet, rules.find_agent(fleet, "row:r0"))})
-    assert [len(rules.collect_needs(fleet, now)) for now in (NOW, RESET)] == [0, 1]
+    assert [len(rules.collect_attention_needs(fleet, now)) for now in (NOW, RESET)] == [0, 1]
 
 
 def test_top_bar_when_a_window_resets_then_its_figure_is_gone():
     windows = (RateLimitWindow(300, 61.0, RESET, NOW), RateLimitWindow(10080, 20.0, RESET + 9, NOW))
     fleet = Fleet(sessions={"a": Session("claude", "a", usage=SessionUsage(windows=windows))})
-    said = [usage.format_usage_headlines(fleet, now)[0][:1] for now in (NOW, RESET, RESET + 9)]
+    said = [usage.format_top_bar_usage(fleet, now)[0][:1] for now in (NOW, RESET, RESET + 9)]
     assert said == [["61% of your plan used"], ["20% of your plan used (3h ago)"], []]
 
 

@@ -90,7 +90,7 @@ def test_figure_when_it_is_no_sensible_number_then_not_known(bad):
     said = {"context_window": {"used_percentage": bad}, "rate_limits": {"five_hour": {"used_percentage": bad}}}
     count = {"type": "token_count", "rate_limits": {"primary": {"used_percent": bad}, "secondary": bad}}
     count["info"] = {"last_token_usage": {"total_tokens": bad}, "model_context_window": 9}
-    of_claude = claude_files._parse_usage(json.dumps(said).encode())[1]
+    of_claude = claude_files._parse_usage_figures(json.dumps(said).encode())[1]
     for usage in (
         of_claude,
         follower.summarise_records(json.dumps({"payload": count}).encode(), codex_log.FORMAT).usage,

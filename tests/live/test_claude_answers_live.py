@@ -126,9 +126,7 @@ class Claude:
             need, here = self.try_digit(case, digit, in_dialog=False)
             _, there = self.try_digit(case, digit, in_dialog=True)
             assert (here, there, len(need["answers"])) == (result, result, len(expected)), (case, digit, need)
-            effect = (
-                "deny" if not result.ran else "mode" if result.mode != MANUAL else "lasting" * bool(result.rules)
-            )
+            effect = "deny" if not result.ran else "mode" if result.mode != MANUAL else "lasting" * bool(result.rules)
             assert effect in {"", need["answers"][digit - 1]["effect"]}
         return need
 

@@ -37,7 +37,7 @@ class Ntfy:
     def start(self, *options):
         files = [f"--config={self.folder}/server.yml", f"--cache-file={self.folder}/cache"]
         self.process = subprocess.Popen(["ntfy", "serve", f"--listen-http={self.address}", *files, *options])
-        until(lambda: listener.probe_topic(PushTarget(self.url, "")).status)
+        until(lambda: listener.check_topic_is_readable(PushTarget(self.url, "")).status)
 
     def stop(self):
         if self.process:

@@ -180,7 +180,7 @@ def test_merge_when_it_outlived_us_and_the_person_went_back_then_their_files_are
 def test_process_when_it_is_a_dashboards_look_then_it_holds_no_worktree(project):
     env = {**os.environ, "GIT_OPTIONAL_LOCKS": "0"}
     with subprocess.Popen(["git", "cat-file", "--batch"], cwd=project.work, env=env, stdin=subprocess.PIPE):
-        assert not git.find_process_in(str(project.work))
+        assert not git.find_process_in_folder(str(project.work))
 
 
 def test_set_up_when_it_is_new_or_changed_then_a_terminal_is_asked_once(project):

@@ -24,7 +24,7 @@ PATIENT = (
     "-c",
     (
         "from sot_tui import cli; from sot_tui.notify import client; "
-        f"client.submit_event.__defaults__ = ({DEADLINE_SECS}, None); cli.main()"
+        f"client.submit_to_notify_daemon.__defaults__ = ({DEADLINE_SECS}, None); cli.main()"
     ),
 )
 """The command, but it waits for a daemon's answer: after 250 ms on a busy machine it would push by itself (NAK-07)."""

@@ -14,14 +14,14 @@ from sot_tui.comm.home import current_home
 from sot_tui.notify import composer as composers
 from sot_tui.notify.composer import (
     ComposerConfig,
-    ComposeResult,
     SummaryComposer,
+    SummaryResult,
     encode_request,
-    make_text_generator,
+    make_push_text_generator,
     parse_response,
     read_composer_config,
 )
-from sot_tui.notify.generated_text import is_valid_body, is_valid_label
+from sot_tui.notify.generated_text import is_valid_push_body, is_valid_session_label
 from sot_tui.notify.labels import SessionLabelStore
 from sot_tui.notify.push_wording import GeneratedPushText
 from tests.notify.pieces import ASKED, PI_TURN, program
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 GOOD = b'{"version":1,"ok":true,"body":"Tests pass."}\n'
 
 
-def composed(model: ComposerConfig, limit: float = 30) -> ComposeResult:
+def composed(model: ComposerConfig, limit: float = 30) -> SummaryResult:
     return SummaryComposer(model, os.environ, SystemClock(), limit).compose(PI_TURN)
 
 
@@ -50,7 +50,7 @@ def test_configuration_when_variables_are_set_then_they_count_and_empty_ones_are
     assert read_composer_config({"STEWARD_MODEL_THINKING": "most"}) is None
     assert read_composer_config({"STEWARD_MODEL_ID": "月" * 85 + "x"})
     assert read_composer_config({"STEWARD_MODEL_ID": "月" * 86}) is None
-    words = make_text_generator(None, SessionLabelStore(current_home(), str(tmp_path / "base")))
+    words = make_push_text_generator(None, SessionLabelStore(current_home(), str(tmp_path / "base")))
     assert words(PI_TURN) == GeneratedPushText(error="invalid configuration")
     assert words(ASKED) == GeneratedPushText()
     assert not (tmp_path / "base").exists()
@@ -59,7 +59,7 @@ def test_configuration_when_variables_are_set_then_they_count_and_empty_ones_are
 def test_request_when_a_program_reads_it_then_the_exact_line_and_no_argument(tmp_path: Path) -> None:
     """NFA-07: the composer never gets a second try at a completion."""
     code = f"open({str(tmp_path / 'got')!r}, 'ab').write(sys.stdin.buffer.read() + repr(sys.argv[1:]).encode())\n"
-    assert composed(program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")) == ComposeResult("Tests pass.")
+    assert composed(program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")) == SummaryResult("Tests pass.")
     assert (tmp_path / "got").read_bytes() == (
         b'{"version":1,"operation":"compose","model":{"provider":"p","id":"m","thinking":"low"},'
         b'"input":{"user":"user","assistant":"assistant"},"label":{"current":"","refresh":false}}\n[]'
@@ -70,7 +70,7 @@ def test_request_when_a_name_is_asked_for_then_the_one_so_far_goes_along(tmp_pat
     code = f"open({str(tmp_path / 'got')!r}, 'ab').write(sys.stdin.buffer.read())\n"
     model = program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")
     got = SummaryComposer(model, os.environ, SystemClock(), 30).compose(PI_TURN, "Fix the parser", refresh=True)
-    assert got == ComposeResult("Tests pass.")
+    assert got == SummaryResult("Tests pass.")
     assert (tmp_path / "got").read_bytes().endswith(b',"label":{"current":"Fix the parser","refresh":true}}\n')
 
 
@@ -79,14 +79,14 @@ def test_environment_when_the_program_looks_then_the_secrets_of_the_push_are_not
     model = program(tmp_path, code + "print(json.dumps({'version': 1, 'ok': True, 'body': words}))")
     secrets = {"STEWARD_NTFY_URL": "u", "STEWARD_NTFY_TOKEN_FILE": "t", "LISTEN_FDS": "1", "STEWARD_KEPT": "k"}
     writer = SummaryComposer(model, {**os.environ, **secrets}, SystemClock(), 30)
-    assert writer.compose(PI_TURN) == ComposeResult("STEWARD_KEPT")
+    assert writer.compose(PI_TURN) == SummaryResult("STEWARD_KEPT")
 
 
 def test_request_when_a_text_is_none_then_the_program_is_not_started(tmp_path: Path) -> None:
     assert encode_request(ComposerConfig("x", "p", "m", "low"), PI_TURN._replace(user="\ud800")) is None
     model = program(tmp_path, f"open({str(tmp_path / 'ran')!r}, 'w')")
     got = SummaryComposer(model, {}, SystemClock()).compose(PI_TURN._replace(user="\ud800"))
-    assert got == ComposeResult(error="invalid compose request")
+    assert got == SummaryResult(error="invalid compose request")
     assert SummaryComposer(model, {}, SystemClock()).compose(PI_TURN, "L" * 121).error == "invalid compose request"
     assert encode_request(model, PI_TURN, "月" * 40)
     assert not (tmp_path / "ran").exists()
@@ -121,16 +121,16 @@ def said(**changed: object) -> bytes:
     ],
 )
 def test_answer_when_it_is_not_exactly_one_then_a_failure(data: bytes, status: int) -> None:
-    assert parse_response(data, status) == ComposeResult(error="invalid helper protocol")
+    assert parse_response(data, status) == SummaryResult(error="invalid helper protocol")
 
 
 @pytest.mark.parametrize("body", ["", " \ufeff", "x" * 181, "月" * 181, "a\nb", "a\tb", "a\u202eb", "# x", "**x**"])
 def test_answer_when_its_body_cannot_be_shown_then_a_failure(body: str) -> None:
-    assert parse_response(said(body=body), 0) == ComposeResult(error="invalid compose result")
+    assert parse_response(said(body=body), 0) == SummaryResult(error="invalid compose result")
 
 
 def test_answer_when_it_is_one_then_its_body_or_its_fixed_word() -> None:
-    assert parse_response(GOOD, 0) == ComposeResult("Tests pass.")
+    assert parse_response(GOOD, 0) == SummaryResult("Tests pass.")
     assert (
         parse_response(b'{"version":1,"ok":false,"error":"unavailable_model"}\n', 1).error == "helper model unavailable"
     )
@@ -139,20 +139,20 @@ def test_answer_when_it_is_one_then_its_body_or_its_fixed_word() -> None:
 @pytest.mark.parametrize(
     ("more", "label", "refresh", "got"),
     [
-        ({"label": "Fix the parser"}, "", True, ComposeResult("x", "Fix the parser")),
-        ({"label": "Fix the new parser"}, "Fix the parser", True, ComposeResult("x", "Fix the new parser")),
-        ({}, "Fix the parser", True, ComposeResult("x")),
-        ({}, "Fix the parser", False, ComposeResult("x")),
-        ({}, "", False, ComposeResult("x")),
-        ({}, "", True, ComposeResult(error="invalid helper protocol")),
-        ({"label": "Fix the parser"}, "", False, ComposeResult(error="invalid helper protocol")),
-        ({"label": "Fix the parser"}, "Fix the parser", False, ComposeResult(error="invalid helper protocol")),
-        ({"label": None}, "Fix the parser", True, ComposeResult(error="invalid helper protocol")),
-        ({"label": 7}, "", True, ComposeResult(error="invalid helper protocol")),
+        ({"label": "Fix the parser"}, "", True, SummaryResult("x", "Fix the parser")),
+        ({"label": "Fix the new parser"}, "Fix the parser", True, SummaryResult("x", "Fix the new parser")),
+        ({}, "Fix the parser", True, SummaryResult("x")),
+        ({}, "Fix the parser", False, SummaryResult("x")),
+        ({}, "", False, SummaryResult("x")),
+        ({}, "", True, SummaryResult(error="invalid helper protocol")),
+        ({"label": "Fix the parser"}, "", False, SummaryResult(error="invalid helper protocol")),
+        ({"label": "Fix the parser"}, "Fix the parser", False, SummaryResult(error="invalid helper protocol")),
+        ({"label": None}, "Fix the parser", True, SummaryResult(error="invalid helper protocol")),
+        ({"label": 7}, "", True, SummaryResult(error="invalid helper protocol")),
     ],
 )
 def test_answer_when_a_name_is_asked_for_or_not_then_it_comes_only_where_it_may(
-    more: dict[str, object], label: str, refresh: bool, got: ComposeResult
+    more: dict[str, object], label: str, refresh: bool, got: SummaryResult
 ) -> None:
     assert parse_response(said(**more), 0, label, refresh=refresh) == got
 
@@ -172,15 +172,15 @@ def test_answer_when_a_name_is_asked_for_or_not_then_it_comes_only_where_it_may(
     ],
 )
 def test_answer_when_the_name_is_none_then_a_failure(label: str) -> None:
-    assert parse_response(said(label=label), 0, "Fix the parser", refresh=True) == ComposeResult(
+    assert parse_response(said(label=label), 0, "Fix the parser", refresh=True) == SummaryResult(
         error="invalid compose result"
     )
 
 
 def test_label_when_at_its_limit_then_it_is_one() -> None:
-    assert is_valid_label("月" * 18 + " a bcd")
-    assert is_valid_label("a  b\u3000c d")
-    assert not is_valid_label("月" * 19 + " a b")
+    assert is_valid_session_label("月" * 18 + " a bcd")
+    assert is_valid_session_label("a  b\u3000c d")
+    assert not is_valid_session_label("月" * 19 + " a b")
 
 
 @pytest.mark.parametrize(
@@ -200,7 +200,7 @@ def test_label_when_at_its_limit_then_it_is_one() -> None:
     ],
 )
 def test_body_when_it_only_looks_like_markup_then_plain(body: str) -> None:
-    assert is_valid_body(body)
+    assert is_valid_push_body(body)
 
 
 @pytest.mark.parametrize(
@@ -212,11 +212,11 @@ def test_body_when_it_only_looks_like_markup_then_plain(body: str) -> None:
     ],
 )  # fmt: skip
 def test_body_when_it_has_markup_then_not_plain(body: str) -> None:
-    assert not is_valid_body(body)
+    assert not is_valid_push_body(body)
 
 
 def test_program_when_missing_then_unavailable() -> None:
-    assert composed(ComposerConfig("no-such-program-here", "p", "m", "low")) == ComposeResult(
+    assert composed(ComposerConfig("no-such-program-here", "p", "m", "low")) == SummaryResult(
         error="helper unavailable"
     )
 
@@ -230,7 +230,7 @@ def test_program_when_it_hangs_then_it_and_its_children_are_ended(tmp_path: Path
     os.mkfifo(tmp_path / "held")
     holder = os.open(tmp_path / "held", os.O_RDONLY | os.O_NONBLOCK)
     try:
-        assert composed(model._replace(program=str(launch)), limit=1) == ComposeResult(error="helper timed out")
+        assert composed(model._replace(program=str(launch)), limit=1) == SummaryResult(error="helper timed out")
         os.set_blocking(holder, True)
         assert os.read(holder, 1) == b""  # nobody has it open any more
     finally:
@@ -242,15 +242,15 @@ def test_composer_when_canceled_then_what_runs_ends_and_nothing_starts(tmp_path:
     code = f"open({str(tmp_path / 'ran')!r}, 'w').close()\nimport signal\nsignal.pause()"
     model = program(tmp_path, code)
     writer = SummaryComposer(model, os.environ, SystemClock(), 30)
-    got: list[ComposeResult] = []
+    got: list[SummaryResult] = []
     thread = Thread(target=lambda: got.append(writer.compose(PI_TURN)))
     thread.start()
     with open(tmp_path / "ran", encoding="utf-8") as ran:
         ran.read()  # it has started
     writer.cancel()
     thread.join(60)
-    assert got == [ComposeResult(error="helper canceled")]
-    assert writer.compose(PI_TURN) == ComposeResult(error="helper canceled")
+    assert got == [SummaryResult(error="helper canceled")]
+    assert writer.compose(PI_TURN) == SummaryResult(error="helper canceled")
     writer.cancel()
 
 
@@ -259,8 +259,8 @@ def test_composer_when_canceled_then_what_runs_ends_and_nothing_starts(tmp_path:
 )
 def test_program_when_it_floods_then_it_is_ended_at_once(tmp_path: Path, code: str) -> None:
     assert composers.OUTPUT_BYTES == 4096
-    assert composed(program(tmp_path, code)) == ComposeResult(error="invalid helper protocol")
+    assert composed(program(tmp_path, code)) == SummaryResult(error="invalid helper protocol")
 
 
 def test_program_when_it_never_reads_then_its_answer_counts(tmp_path: Path) -> None:
-    assert composed(program(tmp_path, f"sys.stdout.buffer.write({GOOD!r})")) == ComposeResult("Tests pass.")
+    assert composed(program(tmp_path, f"sys.stdout.buffer.write({GOOD!r})")) == SummaryResult("Tests pass.")

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.notify.decide import PushNotification, decide_push, is_claimable
+from sot_tui.notify.decide import PushNotification, can_deduplicate_event, decide_push
 from sot_tui.notify.push_wording import build_notification, project_name
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP
 
@@ -53,7 +53,7 @@ def test_decide_when_the_text_differs_then_nothing_else_does(said: str) -> None:
 )
 def test_d5_decide_when_ignored_then_silent_whatever_its_source(event: NotifyEvent) -> None:
     assert decide_push(event).outcome == "silent"
-    assert not is_claimable(event)
+    assert not can_deduplicate_event(event)
 
 
 @pytest.mark.parametrize(
@@ -110,4 +110,4 @@ def test_is_claimable_when_any_event_then_only_named_completions_that_are_sent(
     event: NotifyEvent, is_one: bool
 ) -> None:
     """NCL-01: a claim needs an eligible completion with a trustworthy id, outside a dry run."""
-    assert is_claimable(event) is is_one
+    assert can_deduplicate_event(event) is is_one

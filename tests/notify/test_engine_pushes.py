@@ -477,7 +477,7 @@ async def test_decisions_when_the_engine_only_looks_then_they_are_told_there_too
         await until(one.decisions.is_set, "the first look at the log")
         assert one.fleet.stance is not EngineRole.HOST
         notice = PushNotification("T", "b", "info")
-        assert decision_log.append_engine_push(home, base, engine_pushes.MAIL, notice, SendResult(delivered=True))
+        assert decision_log.log_engine_push_result(home, base, engine_pushes.MAIL, notice, SendResult(delivered=True))
         await until_said(one, "“T” was pushed (mail to the operator)")
 
 
@@ -521,7 +521,7 @@ async def test_duty_when_it_ends_while_it_binds_then_the_socket_is_not_left(
     monkeypatch.setattr(server, "listen", slow)
     home, loop = put(comm_home), asyncio.get_running_loop()
     pusher = _pusher(home, topic, Fleet())
-    duty = asyncio.create_task(pusher.serve_hooks(lambda: None))
+    duty = asyncio.create_task(pusher.serve_hook_push_requests(lambda: None))
     await asyncio.wait({duty})
     assert binds.is_set()
     assert duty.cancelled()

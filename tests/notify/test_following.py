@@ -12,7 +12,7 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.comm.home import CommHome
 from sot_tui.notify import decision_log, engine_pushes, event as events
 from sot_tui.notify.decide import SEND, SILENT
-from sot_tui.notify.decision_feed import ENTRIES_LOST, MAX_POLL_BYTES, DecisionLogFollower, parse_feed_entry
+from sot_tui.notify.decision_feed import ENTRIES_LOST, MAX_POLL_BYTES, DecisionLogFollower, parse_decision_feed_entry
 
 if TYPE_CHECKING:
     from sot_tui.notify.decision_feed import DecisionFeedEntry
@@ -243,7 +243,7 @@ def line(**said: object) -> bytes:
     ],
 )
 def test_line_when_it_is_read_then_says_what_came_of_it(data: bytes, words: tuple[object, ...] | None) -> None:
-    found: DecisionFeedEntry | None = parse_feed_entry(data)
+    found: DecisionFeedEntry | None = parse_decision_feed_entry(data)
     assert (None if found is None else (found.message, found.good, found.pushed)) == words
 
 
@@ -258,13 +258,13 @@ def test_line_when_it_is_read_then_says_what_came_of_it(data: bytes, words: tupl
     ],
 )
 def test_line_when_it_says_when_then_that_is_its_moment(at: object, seconds: float | None) -> None:
-    found = parse_feed_entry(line(time=at))
+    found = parse_decision_feed_entry(line(time=at))
     assert found is not None
     assert found.at == seconds
 
 
 def test_words_when_they_are_long_then_are_cut() -> None:
-    found = parse_feed_entry(line(outcome=SEND, title="x" * 5000))
+    found = parse_decision_feed_entry(line(outcome=SEND, title="x" * 5000))
     assert found is not None
     assert len(found.message) < 300
 

@@ -340,7 +340,7 @@ class Fuzz:
         event = frame.event
         if frame.dry_run:
             return ACCEPTED
-        if decide.is_claimable(event):
+        if decide.can_deduplicate_event(event):
             if completion_key(event) in self.claimed:
                 return DUPLICATE
             self.claimed.add(completion_key(event))

@@ -15,10 +15,10 @@ import pytest
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import CommHome, current_home
 from sot_tui.notify import delivery, labels
-from sot_tui.notify.composer import SummaryComposer, make_text_generator
+from sot_tui.notify.composer import SummaryComposer, make_push_text_generator
 from sot_tui.notify.decision_log import SendResult
 from sot_tui.notify.delivery import DeliveryContext
-from sot_tui.notify.labels import LabelsUnavailable, LabelUpdatePlan, SessionLabelStore, hash_pair
+from sot_tui.notify.labels import LabelsUnavailable, LabelUpdatePlan, SessionLabelStore, hash_string_pair
 from sot_tui.notify.push_wording import GeneratedPushText
 from sot_tui.notify.socket_lines import NotifyFrame
 from tests.e2e.box import COMMAND
@@ -92,7 +92,7 @@ def seen(folder: Path) -> dict[str, tuple[object, ...]]:
     ],
 )
 def test_digest_when_a_pair_is_named_then_the_references_own(pair: tuple[str, str], name: str) -> None:
-    assert hash_pair(*pair) == name
+    assert hash_string_pair(*pair) == name
 
 
 def test_first_completion_when_planned_and_finished_then_a_private_record_of_nine_keys(
@@ -297,7 +297,7 @@ class Pushes:
         self.base = base
         self.sent: list[PushNotification] = []
         composer = SummaryComposer(program(folder, head + code), os.environ, SystemClock(), 30)
-        words = make_text_generator(composer, SessionLabelStore(current_home(), str(base)))
+        words = make_push_text_generator(composer, SessionLabelStore(current_home(), str(base)))
         self.channel = DeliveryContext(current_home(), str(base), "earth", self.send, print, print, words)
 
     def send(self, notice: PushNotification) -> SendResult:
@@ -410,7 +410,7 @@ def test_labels_when_no_composer_can_run_then_a_name_that_there_is_still_shows(
 ) -> None:
     named(store)
     before = seen(base)
-    assert make_text_generator(None, store)(turn(2)) == GeneratedPushText(LABEL, error="invalid configuration")
+    assert make_push_text_generator(None, store)(turn(2)) == GeneratedPushText(LABEL, error="invalid configuration")
     assert seen(base) == before
     with pytest.raises(LabelsUnavailable):
         store.finish_update(LabelUpdatePlan(), LABEL)

@@ -37,7 +37,7 @@ def found(
 def after(book: PushLedger, *lines: ScannedInboxLine) -> PushLedger:
     """Return the book after a look that found an inbox with these lines."""
     seen = book.mail.get("me", ())
-    new = engine_pushes.find_unseen_lines(seen, lines)
+    new = engine_pushes.find_new_inbox_lines(seen, lines)
     return engine_pushes.queue_mail_pushes(
         book, "me", lines if new is None else new, [one.at for one in lines], "box", NOW
     )
@@ -81,7 +81,7 @@ def test_mail_when_the_last_line_was_cut_back_then_the_others_are_not_told_again
 def test_mail_when_the_inbox_is_another_one_then_its_mail_is_new() -> None:
     book = after(after(PushLedger()), found(1), found(2))._replace(waiting=())
     assert (
-        engine_pushes.find_unseen_lines(book.mail["me"], [found(1, "else")]) is None
+        engine_pushes.find_new_inbox_lines(book.mail["me"], [found(1, "else")]) is None
     )  # so all of it has to be looked at
     assert [push.body for push in after(book, found(1, "else")).waiting] == ["else 1"]
 
@@ -91,7 +91,8 @@ def test_marks_when_an_inbox_grows_then_a_bounded_number_is_kept() -> None:
     assert [mark.line for mark in book.mail["me"]] == list(range(200 - engine_pushes.MAX_MARKS, 200))
     assert [
         one.at.line
-        for one in engine_pushes.find_unseen_lines(book.mail["me"], [found(number) for number in range(190, 203)]) or ()
+        for one in engine_pushes.find_new_inbox_lines(book.mail["me"], [found(number) for number in range(190, 203)])
+        or ()
     ] == [
         200,
         201,
@@ -126,8 +127,8 @@ def test_push_when_it_fails_then_tried_again_after_pauses_that_grow_and_given_up
     book = after(after(PushLedger()), found(1))
     now, pauses = NOW, []
     while (push := engine_pushes.next_due_push(book, now)) is not None:
-        assert engine_pushes.next_due_push(engine_pushes.mark_sending(book, push), now) is None
-        book = engine_pushes.schedule_retry(engine_pushes.mark_sending(book, push), push, now)
+        assert engine_pushes.next_due_push(engine_pushes.mark_push_as_sending(book, push), now) is None
+        book = engine_pushes.schedule_retry(engine_pushes.mark_push_as_sending(book, push), push, now)
         if book.waiting:
             assert engine_pushes.next_due_push(book, book.waiting[0].after - 0.001) is None
             pauses.append(book.waiting[0].after - now)
@@ -141,8 +142,8 @@ def test_push_when_it_fails_then_tried_again_after_pauses_that_grow_and_given_up
 def test_push_when_it_is_delivered_then_gone_and_one_that_was_cut_short_is_not_sent_again() -> None:
     book = after(after(PushLedger()), found(1), found(2))
     first, second = book.waiting
-    assert engine_pushes.remove_push(engine_pushes.mark_sending(book, first), first).waiting == (second,)
-    assert engine_pushes.drop_interrupted_pushes(engine_pushes.mark_sending(book, first)) == (
+    assert engine_pushes.remove_push(engine_pushes.mark_push_as_sending(book, first), first).waiting == (second,)
+    assert engine_pushes.drop_interrupted_pushes(engine_pushes.mark_push_as_sending(book, first)) == (
         book._replace(waiting=(second,)),
         1,
     )
@@ -151,7 +152,7 @@ def test_push_when_it_is_delivered_then_gone_and_one_that_was_cut_short_is_not_s
 
 def test_book_when_kept_and_read_then_the_same() -> None:
     book = engine_pushes.queue_stuck_lock_push(after(after(PushLedger()), found(1)), DEAD, "box", NOW)
-    assert engine_pushes.decode_ledger(json.loads(json.dumps(engine_pushes.encode_ledger(book)))) == book
+    assert engine_pushes.decode_push_ledger(json.loads(json.dumps(engine_pushes.encode_push_ledger(book)))) == book
 
 
 @pytest.mark.parametrize(
@@ -169,7 +170,7 @@ def test_book_when_kept_and_read_then_the_same() -> None:
 )
 def test_book_when_it_is_none_then_refused(said: object) -> None:
     with pytest.raises(jsonline.StrictJsonError):
-        engine_pushes.decode_ledger(said)
+        engine_pushes.decode_push_ledger(said)
 
 
 def test_waiting_when_the_topic_is_away_for_long_then_bounded() -> None:
@@ -181,6 +182,6 @@ def test_waiting_when_the_topic_is_away_for_long_then_bounded() -> None:
 
 
 def test_push_when_it_is_logged_then_no_frame_would_take_its_event() -> None:
-    event = engine_pushes.make_log_event(engine_pushes.MAIL, "k")
+    event = engine_pushes.make_placeholder_event(engine_pushes.MAIL, "k")
     assert (event.harness, event.source_event) == ("sot-tui", "Mail")
     assert event.user == event.assistant == event.message == ""

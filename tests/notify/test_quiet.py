@@ -273,7 +273,7 @@ def test_digest_when_the_topic_refuses_it_then_a_daemon_asks_ever_more_rarely_un
     answers = [False, False, False, True]
     assert quiet_queue.HeldPushQueue(home, folder, hours).send(taking([]), TURN).postponed
     over = Waits(6)
-    notifyd._send_digests(
+    notifyd._send_quiet_hours_digests(
         quiet_queue.HeldPushQueue(home, folder, None), "box", lambda _: SendResult(answers.pop(0)), cast("Event", over)
     )
     assert over.pauses == [0.0, 30.0, 60.0, 120.0, *[quiet_queue.RELEASE_SECS] * 3]

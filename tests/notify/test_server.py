@@ -442,7 +442,7 @@ def answering(path: Path, reply: bytes | None, before: Callable[[], object] = bo
 def test_hand_over_when_taken_then_at_once_though_the_daemon_stays(room: Path, reply: bytes) -> None:
     """NAK-08: the client must deliver the event itself unless it hears `accepted` or `duplicate`."""
     with answering(room, reply) as path:
-        assert client.submit_event(NotifyFrame(PI_TURN, ""), path, SystemClock(), budget=DEADLINE_SECS)
+        assert client.submit_to_notify_daemon(NotifyFrame(PI_TURN, ""), path, SystemClock(), budget=DEADLINE_SECS)
 
 
 @pytest.mark.parametrize(
@@ -451,7 +451,7 @@ def test_hand_over_when_taken_then_at_once_though_the_daemon_stays(room: Path, r
 def test_hand_over_when_anything_else_comes_then_not_taken(room: Path, reply: bytes | None) -> None:
     """NAK-08, NAK-09: an invalid answer or a dropped connection leaves delivery to the client."""
     with answering(room, reply) as path:
-        assert not client.submit_event(NotifyFrame(PI_TURN, ""), path, JumpingClock(), budget=0.1)
+        assert not client.submit_to_notify_daemon(NotifyFrame(PI_TURN, ""), path, JumpingClock(), budget=0.1)
 
 
 def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(room: Path) -> None:
@@ -459,7 +459,9 @@ def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(room: 
     clock = SystemClock()
     with answering(room, None) as path:
         end = clock.monotonic() + 0.02
-        assert not client.submit_event(NotifyFrame(PI_TURN, ""), path, clock, budget=DEADLINE_SECS, deadline=end)
+        assert not client.submit_to_notify_daemon(
+            NotifyFrame(PI_TURN, ""), path, clock, budget=DEADLINE_SECS, deadline=end
+        )
         assert clock.monotonic() < end + DEADLINE_SECS / 2
     assert client.BUDGET_SECS == 0.25
 
@@ -467,8 +469,8 @@ def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(room: 
 def test_hand_over_when_there_is_no_socket_or_no_event_then_not_taken(room: Path, daemon: Daemon) -> None:
     """NFA-02: with no daemon to reach, the hook sends the push itself, once."""
     clock = SystemClock()
-    assert not client.submit_event(NotifyFrame(PI_TURN, ""), f"{room}/absent", clock)
-    assert not client.submit_event(NotifyFrame(PI_TURN, ""), "/" + "x" * 300, clock)
-    assert not client.submit_event(NotifyFrame(PI_TURN._replace(version=2), ""), daemon.path, clock)
+    assert not client.submit_to_notify_daemon(NotifyFrame(PI_TURN, ""), f"{room}/absent", clock)
+    assert not client.submit_to_notify_daemon(NotifyFrame(PI_TURN, ""), "/" + "x" * 300, clock)
+    assert not client.submit_to_notify_daemon(NotifyFrame(PI_TURN._replace(version=2), ""), daemon.path, clock)
     assert not daemon.logged
-    assert client.submit_event(NotifyFrame(PI_TURN, "earth:3"), daemon.path, clock, budget=DEADLINE_SECS)
+    assert client.submit_to_notify_daemon(NotifyFrame(PI_TURN, "earth:3"), daemon.path, clock, budget=DEADLINE_SECS)

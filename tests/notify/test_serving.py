@@ -39,7 +39,7 @@ def url(topic: Ntfy, name: str = SECRET) -> str:
 
 
 def all_here(**more: str) -> tuple[SenderProcess, ...]:
-    return running_senders.list_running_senders(current_home(), {**os.environ, **more})
+    return running_senders.list_running_push_senders(current_home(), {**os.environ, **more})
 
 
 @contextmanager
@@ -112,13 +112,13 @@ def test_daemon_when_its_topic_comes_later_then_its_word_follows(comm_home: Path
     secret = comm_home.parent / "topic"
     environ = {**os.environ, "STEWARD_NTFY_URL_FILE": str(secret)}
     home = put(comm_home)
-    assert running_senders.resolve_engine_target(home, environ, "daemon") is None
+    assert running_senders.resolve_engine_push_topic(home, environ, "daemon") is None
     assert [one.sends for one in all_here(STEWARD_NTFY_URL=url(topic))] == [TopicComparison.NOWHERE]
     secret.write_text(url(topic))
-    assert running_senders.resolve_engine_target(home, environ, "daemon") == PushTarget(url(topic), "")
+    assert running_senders.resolve_engine_push_topic(home, environ, "daemon") == PushTarget(url(topic), "")
     (record,) = Path(os.environ["XDG_STATE_HOME"]).rglob("notifier.json")
     written = record.stat().st_ino
-    assert running_senders.resolve_engine_target(home, environ, "daemon") == PushTarget(url(topic), "")
+    assert running_senders.resolve_engine_push_topic(home, environ, "daemon") == PushTarget(url(topic), "")
     assert record.stat().st_ino == written  # it is asked for again and again, and says the same
     assert [one.sends for one in all_here(STEWARD_NTFY_URL=url(topic))] == [TopicComparison.AS_HERE]
 
@@ -147,7 +147,7 @@ def test_daemon_when_a_service_manager_started_it_then_it_says_so_and_nothing_be
     home = current_home()
     for pid, managed in ((os.getpid(), True), (1, False)):
         environ = {**os.environ, "SYSTEMD_EXEC_PID": str(pid)}
-        running_senders.resolve_engine_target(home, environ, "daemon")
+        running_senders.resolve_engine_push_topic(home, environ, "daemon")
         assert [one.managed for one in all_here()] == [managed]
 
 

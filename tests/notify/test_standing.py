@@ -114,10 +114,10 @@ def test_last_push_when_the_log_ends_in_others_then_the_last_one_that_was_decide
 
     def log(outcome: str, reason: str, error: str = "", *, dry_run: bool = False) -> None:
         entry = DecisionLogEntry(outcome, reason, composition_error=error, dry_run=dry_run)
-        assert decision_log.append(home, base(), engine_pushes.make_log_event(engine_pushes.MAIL, "k"), entry)
+        assert decision_log.append(home, base(), engine_pushes.make_placeholder_event(engine_pushes.MAIL, "k"), entry)
 
     def last() -> tuple[str, str] | None:
-        found = notifier_status._read_last_push(home, f"{base()}/{decision_log.FILE_NAME}")
+        found = notifier_status._read_last_push_result(home, f"{base()}/{decision_log.FILE_NAME}")
         return None if found is None else (found.result, found.reason)
 
     assert last() is None
@@ -157,7 +157,7 @@ def hooked(payload: dict[str, str], *words: str, **more: str) -> None:
 
 def decisions() -> list[LoggedDecision]:
     lines = Path(base(), decision_log.FILE_NAME).read_bytes().splitlines()
-    return [one for line in lines if (one := decision_outcome.parse_decision(line))]
+    return [one for line in lines if (one := decision_outcome.parse_push_decision(line))]
 
 
 @pytest.mark.parametrize("payload", [PERMISSION, TURN, WITHIN], ids=["need", "turn", "agent"])
@@ -230,7 +230,7 @@ def test_pushes_when_they_stand_so_then_this(
 
 def test_frame_when_it_claims_to_be_the_engines_own_then_it_is_none() -> None:
     """The engine's own events are no frames, so a frame cannot be one of them."""
-    own_event = engine_pushes.make_log_event(engine_pushes.MAIL, "k")
+    own_event = engine_pushes.make_placeholder_event(engine_pushes.MAIL, "k")
     with pytest.raises(frames.InvalidFrame):
         frames.decode(line(fields(own_event)))
 
@@ -256,4 +256,4 @@ def test_frame_when_it_claims_to_be_the_engines_own_then_it_is_none() -> None:
 def test_doubts_when_a_variable_cannot_be_used_then_says_which_and_no_secret(
     variables: dict[str, str], told: tuple[str, ...]
 ) -> None:
-    assert configured.find_config_warnings(current_home(), variables) == told
+    assert configured.find_push_config_warnings(current_home(), variables) == told

@@ -220,7 +220,7 @@ def test_notify_when_a_daemon_took_the_event_then_what_sends_was_never_loaded(ro
     served = Daemon(room)
     code = (
         "import sys, io, os; from sot_tui.notify import client; client.BUDGET_SECS; "
-        "client.submit_event.__defaults__ = (60.0, None); "
+        "client.submit_to_notify_daemon.__defaults__ = (60.0, None); "
         "from sot_tui.cli import main; main(['notify']); print(*sys.modules)"
     )
     env = {**os.environ, "STEWARD_NTFY_URL": topic.url}

@@ -119,7 +119,7 @@ def test_pushes_when_disabled_by_any_word_but_a_no_then_they_are_off():
     for word in ("1", "yes", "TRUE ", "ture", "0", "No", ""):
         environ = {"STEWARD_NTFY_URL": URL, "STEWARD_NTFY_DISABLED": word}
         assert bool(pushes.read_push_target(current_home(), environ)) == (word in {"0", "No", ""})
-        assert len(pushes.find_config_warnings(current_home(), environ)) == (word == "ture")
+        assert len(pushes.find_push_config_warnings(current_home(), environ)) == (word == "ture")
 
 
 def test_filter_when_a_name_has_its_at_sign_then_it_is_the_same_filter():

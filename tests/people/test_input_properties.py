@@ -83,7 +83,7 @@ def test_recording_when_it_is_accepted_then_it_can_be_replayed(events):
         cast = asciicast.parse("\n".join(map(json.dumps, [{"width": 9, "height": 3}, *events])).encode())
     except ValueError:
         return
-    screen_verb.replay_until(*cast, None)
+    screen_verb.replay_recording_until(*cast, None)
 
 
 def test_recording_when_cut_at_any_byte_then_the_whole_events_are_kept():
@@ -118,7 +118,7 @@ def test_count_when_it_goes_on_from_the_last_then_it_equals_a_fresh_one(rounds):
                 elif step == "cut":
                     data = data[: data.rfind(b"\n", 0, -1) + 1]
                 elif step == "poll":
-                    inbox.write_cursor(home, "h", inbox.read_batch(home, "h"))
+                    inbox.write_cursor(home, "h", inbox.read_unread_batch(home, "h"))
                 else:
                     Path(home.cursor("h")).write_text(step)
                 Path(home.inbox("h")).write_bytes(data)

@@ -47,7 +47,7 @@ def test_text_when_it_only_resembles_an_option_then_it_is_sent(box, start):
 
 @pytest.mark.parametrize("verb", ["ask", "answer", "find"])
 def test_text_when_options_may_follow_it_then_it_may_still_start_with_a_dash(verb):
-    usage, words = import_module(cli.verb_module_name(verb)).USAGE, ["- first item", "-1", "-x is wrong", "->"]
+    usage, words = import_module(cli.subcommand_module_name(verb)).USAGE, ["- first item", "-1", "-x is wrong", "->"]
     assert options.parse_args(words, usage) == ([], words, "")
     assert "put -- before text" in options.parse_args(["--force"], usage).error
 
@@ -59,7 +59,7 @@ def test_value_when_it_is_left_out_then_the_next_option_is_not_taken_for_it():
 
 @pytest.mark.parametrize("verb", cli.VERBS)
 def test_verb_when_given_each_option_of_its_usage_then_help_is_still_found(verb, capfd):
-    usage = import_module(cli.verb_module_name(verb)).USAGE
+    usage = import_module(cli.subcommand_module_name(verb)).USAGE
     for option, valued in options.options_from_usage(usage).items():
         assert cli.main([verb, f"{option}=x" if valued else option, "--help"]) == 0
         assert capfd.readouterr().out == usage

@@ -76,7 +76,7 @@ def test_fish_when_asked_to_complete_then_it_offers_the_same(tmp_path):
 
 def test_options_when_a_help_text_shows_them_then_they_are_completed():
     for verb in cli.VERBS:
-        text = import_module(cli.verb_module_name(verb)).USAGE
+        text = import_module(cli.subcommand_module_name(verb)).USAGE
         assert usage.load_help(verb) == text
         own = re.sub(r" -- --\S+", "", text)  # what follows -- is the agent's
         shown = " ".join(re.findall(rf"(?m)^  (?:sot-tui {verb} |(?=--))(\S+(?: \S+)*)", own))

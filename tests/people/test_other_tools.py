@@ -65,7 +65,7 @@ def test_bridge_when_any_login_shell_runs_its_command_then_sotd_is_found(shell):
     sotd.parent.mkdir(parents=True)
     sotd.write_text('#!/bin/sh\necho "$@"; cat\n')
     sotd.chmod(0o755)
-    command = wire.bridge_command(SshEndpoint("hub", "desk"), shared=())[-1]
+    command = wire.build_ssh_bridge_command(SshEndpoint("hub", "desk"), shared=())[-1]
     words = [shutil.which(shell) or pytest.skip(f"no {shell}"), "-c", command]
     out = subprocess.check_output(words, env={"HOME": str(home), "PATH": os.defpath}, input=b"hello")
     assert out == b"stdio-bridge --host desk\nhello"

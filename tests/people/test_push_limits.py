@@ -69,7 +69,7 @@ def test_push_when_https_goes_through_a_proxy_then_that_sees_neither_topic_nor_t
 )
 def test_proxy_when_a_host_is_exempt_then_none(host, exempt, direct):
     assert (
-        proxies.proxy_for(urlsplit(f"https://{host}/t"), {"ALL_PROXY": "p:1", "no_proxy": exempt}) is None
+        proxies.find_proxy_for_url(urlsplit(f"https://{host}/t"), {"ALL_PROXY": "p:1", "no_proxy": exempt}) is None
     ) == direct
 
 
@@ -99,7 +99,7 @@ def test_pause_when_clock_and_server_say_anything_then_between_five_seconds_and_
     pause, now = RateLimitPause(), 1e9
     for jump, header in refusals:
         now += jump
-        pause = pause.after_refusal(now, header)
+        pause = pause.extend_after_refusal(now, header)
         assert 5 <= pause.seconds_left(now) <= 3600
 
 

@@ -155,8 +155,8 @@ def test_environment_when_tools_were_activated_for_one_project_then_only_that_pr
         new = {"AWS_PROFILE": "web", "DATABASE_URL": "db", "DIRENV_DIR": "-/src/web"}
         record = json.dumps({"p": {"AWS_PROFILE": "me"}, "n": new}).encode()
         active |= new | {"DIRENV_DIFF": base64.urlsafe_b64encode(zlib.compress(record)).decode()}
-    assert project_environment.strip_other_projects(active, other) == plain
-    assert project_environment.strip_other_projects(active, "/src/web") == active
+    assert project_environment.strip_other_project_variables(active, other) == plain
+    assert project_environment.strip_other_project_variables(active, "/src/web") == active
 
 
 async def test_row_when_systemd_runs_then_a_scope_is_asked_for_by_pid_and_a_refusal_stops_nothing(supervised, tmp_path):

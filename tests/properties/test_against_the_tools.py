@@ -52,7 +52,7 @@ def test_shown_when_any_object_then_what_jq_interpolates(objects: list[dict[str,
     program = r'"[\(.ts // "")] [\(.from // ""):\(.repo // "")] \(.msg // "")" | sub("\n+$"; "")'
     lines = [json.dumps(fields).encode() for fields in objects]
     expected = _run(["jq", "-r", program], b"\n".join(lines))
-    assert b"".join(frames.format_for_poll(line) or b"" for line in lines) == expected
+    assert b"".join(frames.format_message_for_poll(line) or b"" for line in lines) == expected
 
 
 @jq

@@ -104,7 +104,7 @@ class InboxMachine(RuleBasedStateMachine):
 
     @rule()
     def a_reader_polls(self) -> None:
-        batch = inbox.read_batch(self.home, "a", wait_s=0)
+        batch = inbox.read_unread_batch(self.home, "a", wait_s=0)
         assert isinstance(batch, inbox.UnreadBatch)
         assert [line + b"\n" for line in batch.lines] == self.kept[self.shown_up_to :]
         assert batch.start == self.shown_up_to
@@ -117,7 +117,7 @@ class InboxMachine(RuleBasedStateMachine):
         home = self.on(Dying(at, after=after))
         before = self.shown_up_to
         try:
-            batch = inbox.read_batch(home, "a", wait_s=0)
+            batch = inbox.read_unread_batch(home, "a", wait_s=0)
             if not isinstance(batch, inbox.UnreadBatch):
                 return
             shown = [line + b"\n" for line in batch.lines]
@@ -141,20 +141,20 @@ class InboxMachine(RuleBasedStateMachine):
         lost = self.line("b", body)
         with self.path.open("wb") as file:
             file.write(whole + lost)
-        batch = inbox.read_batch(self.home, "a", wait_s=0)
+        batch = inbox.read_unread_batch(self.home, "a", wait_s=0)
         assert isinstance(batch, inbox.UnreadBatch)
         assert batch.lines == [lost[:-1]]
         inbox.write_cursor(self.home, "a", batch)
         with self.path.open("wb") as file:
             file.write(whole)
-        again = inbox.read_batch(self.home, "a", wait_s=0)
+        again = inbox.read_unread_batch(self.home, "a", wait_s=0)
         assert isinstance(again, inbox.UnreadBatch)
         assert (again.lines, bool(again.note)) == ([], True)
         # The next line takes the lost one's place: it is shown, with the note, and no line is left out.
         new = self.line("b", body)
         assert isinstance(inbox.append_lines(self.home, "a", new, wait_s=0), inbox.Filed)
         self.kept.append(new)
-        found = inbox.read_batch(self.home, "a", wait_s=0)
+        found = inbox.read_unread_batch(self.home, "a", wait_s=0)
         assert isinstance(found, inbox.UnreadBatch)
         assert (found.lines, bool(found.note)) == ([new[:-1]], True)
         inbox.write_cursor(self.home, "a", found)

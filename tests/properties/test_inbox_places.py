@@ -10,7 +10,7 @@ from hypothesis import given, strategies as st
 
 from sot_tui.base.disk import Disk
 from sot_tui.comm import cursor, frames, inbox
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.inbox import Filed, NotFiled, UnreadBatch, UnreadCount
 from tests.mailbox import mail_home
 from tests.seams import MountedDisk
@@ -68,7 +68,7 @@ def test_lines_when_found_in_blocks_then_they_are_those_of_the_whole_inbox(
     Path(home.cursor("h")).write_bytes(said)
     at = cursor.read_position(said, whole)
     past = whole[cursor.line_start(whole, at.lines, at.total) :].split(b"\n")[:-1]
-    batch = inbox.read_batch(home, "h", manager="")
+    batch = inbox.read_unread_batch(home, "h", manager="")
     assert isinstance(batch, UnreadBatch)
     assert (batch.lines, batch.start, batch.total, bool(batch.note)) == (past, at.lines, at.total, at.stepped_back)
     count = inbox.count_unread(home, "h", manager="")
@@ -84,7 +84,7 @@ def test_lines_when_found_in_blocks_then_they_are_those_of_the_whole_inbox(
 @pytest.mark.parametrize("read", [True, False], ids=["all of it shown", "none of it shown"])
 def test_count_when_the_inbox_is_big_then_only_a_block_of_it_is_held(comm_home: Path, read: bool) -> None:
     home = CommHome(str(comm_home))
-    ensure_home(home)
+    ensure_comm_home(home)
     line = frames.encode_frame("b", "h", "r", "x" * 2000, "2026-01-02T03:04:05Z")
     lines = BIG // len(line)
     Path(home.inbox("h")).write_bytes(line * lines)
@@ -103,14 +103,14 @@ def test_count_when_the_inbox_is_big_then_only_a_block_of_it_is_held(comm_home: 
 
 def test_batch_when_a_big_inbox_was_shown_but_for_one_line_then_only_that_is_held(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
-    ensure_home(home)
+    ensure_comm_home(home)
     line = frames.encode_frame("b", "h", "r", "x" * 2000, "2026-01-02T03:04:05Z")
     lines = BIG // len(line)
     Path(home.inbox("h")).write_bytes(line * lines)
     Path(home.cursor("h")).write_text(cursor.format_cursor(lines - 1, line))
     tracemalloc.start()
     try:
-        batch = inbox.read_batch(home, "h", manager="")
+        batch = inbox.read_unread_batch(home, "h", manager="")
         peak = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()
@@ -150,5 +150,5 @@ def test_count_when_a_writer_comes_while_lines_are_parsed_then_it_files_at_once_
 def comm_home_once(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return one comm home for every example."""
     folder = tmp_path_factory.mktemp("once") / "comm"
-    ensure_home(CommHome(str(folder)))
+    ensure_comm_home(CommHome(str(folder)))
     return folder

@@ -69,7 +69,7 @@ def test_drawing_when_put_off_then_no_answer_or_title_is_late_and_the_screen_is_
                 assert said == (b"", []), seed
                 continue
             short.enqueue_output(data)
-            short.feed_deferred()
+            short.feed_deferred_output()
             assert (short.feed(now), short.take_reports(), short.lag) == (*said, 0), seed
             assert short.screen(now)[:-1] == long.snapshot(now)[:-1], seed
 
@@ -78,7 +78,7 @@ def test_drawing_when_a_turns_worth_or_a_resize_waits_then_it_is_not_put_off():
     emulation = QueuedEmulator(80, 24)
     assert emulation.defer_output(b"x" * BATCH_BYTES, 0)
     assert not emulation.defer_output(b"x", 0)
-    emulation.feed_deferred()
+    emulation.feed_deferred_output()
     emulation.resize(9, 9)
     assert not emulation.defer_output(b"x", 0)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given, strategies as st
 
 from sot_tui.wake import choices, dialog, policy, prompt
-from sot_tui.wake.policy import RowWakeContext, TerminalObservation, WakeAction
+from sot_tui.wake.policy import TerminalObservation, TerminalWakeContext, WakeAction
 from sot_tui.wake.prompt import PromptVerdict
 from sot_tui.wake.terminal import TerminalEmulator
 
@@ -78,5 +78,5 @@ def test_screen_when_it_is_taken_for_free_then_the_contract_s_words_hold_for_it(
         undimmed = [cell for cell in row[start + 2 :] if not cell.dim and cell.data != " "]
         assert all(cell.reverse for cell in undimmed)
         assert dialog.detect_dialog(screen) is None
-    judged = policy.decide_wake(TerminalObservation(screen), RowWakeContext(), 2.0)
+    judged = policy.decide_wake(TerminalObservation(screen), TerminalWakeContext(), 2.0)
     assert judged.action is WakeAction.NO or seen.verdict is not PromptVerdict.REFUSED

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import pytest
 
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.rows import launch as agents
 from sot_tui.engine.rows.row_manager import RowManager
@@ -35,7 +35,7 @@ class Supervised(Protocol):
 def supervised(comm_home: Path) -> Iterator[Supervised]:
     """Return what starts a daemon's rows; what it told is in `rows.said`."""
     home = CommHome(str(comm_home))
-    ensure_home(home)
+    ensure_comm_home(home)
     environ = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST")}
 
     @asynccontextmanager

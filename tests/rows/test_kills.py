@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from tests.caller import hello, request
 from tests.rows.supervised import capsules_below, end_below
 
@@ -108,7 +108,7 @@ class Daemon:
 
 @pytest.fixture
 def daemon(comm_home: Path) -> Iterator[Daemon]:
-    ensure_home(CommHome(str(comm_home)))
+    ensure_comm_home(CommHome(str(comm_home)))
     found = Daemon(comm_home.parent)
     yield found
     found.process.terminate()

@@ -38,7 +38,7 @@ def mail_to(
 
 def read_by(home: CommHome, handle: str) -> None:
     """Show a handle all its mail, as its session's poll does."""
-    batch = inbox.read_batch(home, handle)
+    batch = inbox.read_unread_batch(home, handle)
     assert isinstance(batch, inbox.UnreadBatch)
     assert isinstance(inbox.write_cursor(home, handle, batch), inbox.CursorSaved)
 

@@ -14,7 +14,7 @@ from textual.css.query import NoMatches
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import registry
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.registry import RegistryTimeout, RegistryWriteFailed
 from sot_tui.engine.rows.row import Row
 from sot_tui.engine.rows.store import RowStore
@@ -172,7 +172,7 @@ def put_row(path: Path, row_id: str, handle: str) -> None:
 def put(path: Path, **entries: Mapping[str, object] | None) -> CommHome:
     """Put live entries of this box into the registry; a `_` stands for `-`, and None takes an entry out."""
     home = CommHome(str(path))
-    ensure_home(home)
+    ensure_comm_home(home)
     now = format_timestamp(home.clock.now())
 
     def change(book: registry.Registry) -> bool:

@@ -102,7 +102,7 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
 
                 def look() -> None:
                     there = key in rules.sorted_agent_keys(second.fleet, second.now())
-                    seen.append((there, rules.describe_row_end(second.fleet.rows.get(done.row))))
+                    seen.append((there, rules.describe_how_row_ended(second.fleet.rows.get(done.row))))
 
                 unheard = second.listen(look)
                 await first.close()
@@ -111,7 +111,7 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
                 await opened.until(lambda: second.fleet.lock.phase is LockPhase.FREE, "it has looked")
                 unheard()
                 assert (await second.run_command(EndRow(done.row, remove=False))).good
-                await opened.until(lambda: rules.describe_row_end(second.fleet.rows[done.row]), "the row's end")
+                await opened.until(lambda: rules.describe_how_row_ended(second.fleet.rows[done.row]), "the row's end")
                 assert set(seen) == {(True, "")}
                 assert opened.lines.selected == key
                 assert app.window_state.last_outcome is None

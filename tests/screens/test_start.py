@@ -35,7 +35,7 @@ def missing():
     return files - {vars(module).get("__file__") for module in list(sys.modules.values())}
 early = [path for path in missing() if "/dialogs/" in path]
 assert len(early) == len(list(pathlib.Path(app.__file__).parent.glob("dialogs/*.py"))), "a dialog delays the start"
-asyncio.run(opener.import_all())
+asyncio.run(opener.import_screens_and_engine())
 assert not missing(), missing()
 """
     subprocess.run([sys.executable, "-c", code], check=True)

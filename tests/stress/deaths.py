@@ -28,7 +28,7 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
 from sot_tui.base.race_points import set_listener
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update_locked
+from sot_tui.comm.registry import Registry, RegistryTimeout, RegistryWritten, update_while_locked
 from sot_tui.comm.registry_lock import LockNotAcquired, acquire, release
 from tests.faults.disks import Counting, Step
 
@@ -103,7 +103,7 @@ def write(path: str, name: str, wait: RegistryTimeout, disk: Disk, last: Callabl
     with open(f"{path}.inside", "w", encoding="ascii") as inside:
         fcntl.flock(inside, fcntl.LOCK_EX | fcntl.LOCK_NB)  # an error here: two are inside
         stamp(path, "in", name)
-        written = update_locked(home, held, adds)
+        written = update_while_locked(home, held, adds)
         if last is not None:
             last()
         stamp(path, "out", name)

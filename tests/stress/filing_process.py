@@ -66,14 +66,14 @@ def poller(folder: str, shown: str, stop: str, handles: list[str]) -> None:
     while True:
         stopping, quiet = Path(stop).exists(), True
         for handle in handles:
-            batch = inbox.read_batch(home, handle)
+            batch = inbox.read_unread_batch(home, handle)
             if not isinstance(batch, inbox.UnreadBatch):
                 quiet = False
                 continue
             if batch.note or batch.warning:
                 sys.exit(batch.note or batch.warning)
             for line in batch.lines:
-                text = frames.format_for_poll(line)
+                text = frames.format_message_for_poll(line)
                 os.write(out[handle], text if text is not None else b"(skipped)\n")
                 quiet = False
             moved = inbox.write_cursor(home, handle, batch)

@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from tests.caller import hello, request
 
 pytestmark = [pytest.mark.mail, pytest.mark.stress]
@@ -82,7 +82,7 @@ def start(environ: dict[str, str]) -> subprocess.Popen[bytes]:
 
 def test_filed_when_the_daemon_is_killed_at_any_moment_then_every_ok_is_kept_once(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
-    ensure_home(home)
+    ensure_comm_home(home)
     seen = format_timestamp(time.time() + 3600)
     agents = {f"h{number}": {"host": "box", "last_seen": seen} for number in range(HANDLES)}
     Path(home.registry).write_text(json.dumps({"protocol_version": 1, "agents": agents}))

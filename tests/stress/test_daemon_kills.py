@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from tests.caller import hello, request
 from tests.e2e.box import COMMAND
 from tests.e2e.test_many_windows import asked
@@ -458,7 +458,7 @@ def _died(one: subprocess.Popen[bytes], blow: Blow | None) -> bool:
 
 @pytest.fixture
 def box(comm_home: Path, tmp_path: Path) -> Iterator[Box]:
-    ensure_home(CommHome(str(comm_home)))
+    ensure_comm_home(CommHome(str(comm_home)))
     put(comm_home, peer_box={"state": "idle"})
     with serving() as topic:
         found = Box(comm_home, tmp_path, topic)

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from tests.actors import make_reclaimable_home
 
 pytestmark = [pytest.mark.lock, pytest.mark.stress]
@@ -29,7 +29,7 @@ def book(home: CommHome) -> dict[str, dict[str, int]]:
 
 def test_writers_when_forty_add_an_entry_at_once_then_forty_entries_stand(tmp_path: Path) -> None:
     home = CommHome(str(tmp_path / "comm"))
-    ensure_home(home)
+    ensure_comm_home(home)
     with ExitStack() as stack:
         commands = [[sys.executable, "-P", str(PROGRAM), home.path, f"p{number}", "1"] for number in range(40)]
         writers = [

@@ -89,7 +89,7 @@ class Our:
         line = frames.encode_frame(OURS, to, "r", f'{OURS}-{self.filed} ü "q"', format_timestamp(self.home.clock.now()))
         outcome = inbox.append_lines(self.home, to, line, self.manager, 60)
         assert isinstance(outcome, inbox.Filed), outcome
-        self.cut += bool(inbox.format_truncation_note(to, outcome))
+        self.cut += bool(inbox.format_partial_line_note(to, outcome))
         with self.logs.joinpath(f"filed.{OURS}.{to}").open("ab") as file:
             file.write(line)
 
@@ -105,7 +105,7 @@ class Our:
         os.close(lock)
 
     def poll(self) -> None:
-        batch = inbox.read_batch(self.home, OURS, self.manager, 60)
+        batch = inbox.read_unread_batch(self.home, OURS, self.manager, 60)
         assert isinstance(batch, inbox.UnreadBatch), batch
         assert not batch.note, batch.note
         assert not batch.warning, batch.warning

@@ -36,7 +36,7 @@ def test_rows_when_folders_have_any_names_then_handles_and_slugs_are_distinct_an
             session = Session(Path(top).resolve(), path).book({})
             home, asked = session.home, CreateRow("", str(session.cwd), "claude")
             kept = store.RowStore(home, environ, "box-a")  # only the files remember, as after a restart
-            plan = new_row.plan_row(home, environ, asked)
+            plan = new_row.plan_new_row(home, environ, asked)
             assert not isinstance(plan, RowRefusal)
             place = launch.EnginePaths(host="box-a", home=home.path, socket="", program=top)
             row = start_checks.validate_new_row(

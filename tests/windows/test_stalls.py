@@ -204,7 +204,7 @@ Engine.__aexit__ = noisy_exit
     host.press("q")
     host.shows("ended with 0")
     assert "noise" not in host.text()
-    with open(crash_log.warnings_path(os.environ), encoding="utf-8") as file:
+    with open(crash_log.warnings_log_path(os.environ), encoding="utf-8") as file:
         logged = file.read()
     assert all(source in logged for source in ("UserWarning", "watchfiles", "asyncio", "a thread failed"))
     assert "noise" not in logged

@@ -9,9 +9,9 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, CHANGE_MODE, DENY, classify_label
+from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, CHANGE_MODE, DENY, classify_option_label
 from sot_tui.agents.doors.request_form import NO, YES, as_list, as_text
-from sot_tui.agents.sessions.session import get_nested
+from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -63,28 +63,28 @@ class DialogContext(NamedTuple):
     """Only administrator-managed rules are allowed, so the dialog may lack "don't ask again"."""
 
 
-def deny_decision(event: Mapping[str, Any]) -> dict[str, object]:
+def build_deny_decision(event: Mapping[str, Any]) -> dict[str, object]:
     """Build the hook decision for "No", which ends the main agent's turn but lets a sub-agent continue."""
     return {"behavior": "deny", "message": REFUSED, **({} if event.get("agent_id") else {"interrupt": True})}
 
 
-def ends_with_refusal(labels: Sequence[str]) -> bool:
+def last_option_is_refusal(labels: Sequence[str]) -> bool:
     """Return whether a dialog's last option is a refusal. If it is not, the dialog may be only partly drawn."""
     return bool(labels and _REFUSING_LABEL.match(labels[-1]))
 
 
-def build_choices(event: Mapping[str, Any], dialog: DialogContext) -> list[PermissionChoice]:
+def build_permission_choices(event: Mapping[str, Any], dialog: DialogContext) -> list[PermissionChoice]:
     """Return the options for a permission request, or [] if any of them cannot be expressed as a hook decision."""
-    labels = dialog.labels or _predict_labels(event, dialog)
+    labels = dialog.labels or _predict_dialog_options(event, dialog)
     options = [choice for label in labels if (choice := _choice_for_label(label, event, dialog))]
     is_exact = len({choice.label for choice in options}) == len(labels)
     return options if is_exact else []
 
 
-def _predict_labels(event: Mapping[str, Any], dialog: DialogContext) -> tuple[str, ...]:
+def _predict_dialog_options(event: Mapping[str, Any], dialog: DialogContext) -> tuple[str, ...]:
     tool = as_text(event.get("tool_name"))
     if tool == PLAN_TOOL:
-        has_plan = as_text(get_nested(event, "tool_input", "plan")).strip()
+        has_plan = as_text(get_nested_value(event, "tool_input", "plan")).strip()
         yeses = ("Yes, auto-accept edits", "Yes, manually approve edits")
         return (*yeses, NO) if has_plan else ("Yes, and switch to default", NO)
     is_predictable = (tool in _PREDICTABLE_TOOLS or tool.startswith("mcp__")) and event.get("permission_mode") != "auto"
@@ -97,19 +97,19 @@ def _choice_for_label(label: str, event: Mapping[str, Any], dialog: DialogContex
     is_plan = event.get("tool_name") == PLAN_TOOL
     allow = {"behavior": "allow", **({"updatedInput": event["tool_input"]} if is_plan else {})}  # required for plans
     if _REFUSING_LABEL.match(label):
-        return PermissionChoice("No, keep planning" if is_plan else NO, DENY, deny_decision(event))
+        return PermissionChoice("No, keep planning" if is_plan else NO, DENY, build_deny_decision(event))
     for pattern, mode, our_label in _MODE_LABELS:
         if re.fullmatch(pattern, label):
             change = {"type": "setMode", "mode": mode, "destination": "session"}
             return PermissionChoice(our_label, CHANGE_MODE, {**allow, "updatedPermissions": [change]})
     if is_plan:
         return None
-    if classify_label(label) == ALLOW_ONCE:
+    if classify_option_label(label) == ALLOW_ONCE:
         return PermissionChoice(YES, ALLOW_ONCE, allow)
-    changes = _prefix_rule(label, event) or _lasting_permission_changes(event, dialog)
+    changes = _extract_command_prefix_rule(label, event) or _lasting_permission_changes(event, dialog)
     if not changes or not _LASTING_LABEL.match(label):
         return None
-    effect = CHANGE_MODE if any(get_nested(change, "type") == "setMode" for change in changes) else ALLOW_LASTING
+    effect = CHANGE_MODE if any(get_nested_value(change, "type") == "setMode" for change in changes) else ALLOW_LASTING
     return PermissionChoice(
         f"Yes, and {', and '.join(map(_describe_permission_change, changes))}",
         effect,
@@ -117,13 +117,13 @@ def _choice_for_label(label: str, event: Mapping[str, Any], dialog: DialogContex
     )
 
 
-def _prefix_rule(label: str, event: Mapping[str, Any]) -> list[Any]:
+def _extract_command_prefix_rule(label: str, event: Mapping[str, Any]) -> list[Any]:
     """Extract the allowed command prefix (`python3 *`) from the label of a permission option.
 
     It may be broader than the rule that the request suggested.
     """
     match = _PREFIX_LABEL.fullmatch(label)
-    if not match or not f"{as_text(get_nested(event, 'tool_input', 'command'))} ".startswith(f"{match[1]} "):
+    if not match or not f"{as_text(get_nested_value(event, 'tool_input', 'command'))} ".startswith(f"{match[1]} "):
         return []
     return [_build_allow_rule(as_text(event.get("tool_name")), f"{match[1]} *", "localSettings")]
 
@@ -132,10 +132,12 @@ def _lasting_permission_changes(event: Mapping[str, Any], dialog: DialogContext)
     """Return the permission changes that "don't ask again" applies. They can differ from the request's suggestions."""
     tool, suggestions = as_text(event.get("tool_name")), as_list(event.get("permission_suggestions"))
     if tool not in EDIT_TOOLS:
-        return [change for change in suggestions if get_nested(change, "type") != "setMode"]
-    if rules := [change for change in suggestions if get_nested(change, "type") == "addRules"]:
+        return [change for change in suggestions if get_nested_value(change, "type") != "setMode"]
+    if rules := [change for change in suggestions if get_nested_value(change, "type") == "addRules"]:
         return rules
-    path = as_text(get_nested(event, "tool_input", "file_path") or get_nested(event, "tool_input", "notebook_path"))
+    path = as_text(
+        get_nested_value(event, "tool_input", "file_path") or get_nested_value(event, "tool_input", "notebook_path")
+    )
     folders = ((dialog.config_folder, "~/.claude/**"), (f"{as_text(event.get('cwd'))}/.claude", "/.claude/**"))
     for folder, pattern in folders if suggestions else ():
         if os.path.basename(folder) == ".claude" and os.path.normpath(path).startswith(f"{folder}/"):
@@ -150,10 +152,10 @@ def _build_allow_rule(tool: str, content: str, destination: str) -> dict[str, ob
 
 def _describe_permission_change(change: object) -> str:
     """Describe a permission change and its scope, for use in an option's label."""
-    scope = _SCOPES.get(as_text(get_nested(change, "destination")))
+    scope = _SCOPES.get(as_text(get_nested_value(change, "destination")))
     match change:
         case {"type": "addRules", "behavior": "allow", "rules": list(rules)} if scope:
-            return f"don't ask again for {', '.join(map(_describe_rule, rules))} {scope}"
+            return f"don't ask again for {', '.join(map(_describe_permission_rule, rules))} {scope}"
         case {"type": "setMode", "mode": str(mode)} if scope:
             return f"switch to {_MODE_NAMES.get(mode, f'the mode {mode}')} {scope}"
         case {"type": "addDirectories", "directories": list(folders)} if scope:
@@ -162,6 +164,6 @@ def _describe_permission_change(change: object) -> str:
             return f"change the permissions: {as_text(change)}"
 
 
-def _describe_rule(rule: object) -> str:
-    tool, content = as_text(get_nested(rule, "toolName")), as_text(get_nested(rule, "ruleContent"))
+def _describe_permission_rule(rule: object) -> str:
+    tool, content = as_text(get_nested_value(rule, "toolName")), as_text(get_nested_value(rule, "ruleContent"))
     return f"{tool}({content})" if content else f"any use of {tool}"

@@ -24,10 +24,13 @@ def diff_header(old_path: str, new_path: str) -> tuple[str, str]:
 
 def unified_diff(old_path: str, old: str, new_path: str, new: str) -> list[str]:
     """Return a unified diff as a list of lines without line endings."""
-    return [*diff_header(old_path, new_path), *_format_hunks(_split_lines(old), _split_lines(new))]
+    return [
+        *diff_header(old_path, new_path),
+        *_format_hunks(_split_keeping_newlines(old), _split_keeping_newlines(new)),
+    ]
 
 
-def _split_lines(text: str) -> list[str]:
+def _split_keeping_newlines(text: str) -> list[str]:
     """Split on line feeds only and keep them, so that a changed final newline shows in the diff."""
     *lines, rest = text.split("\n")
     return [f"{line}\n" for line in lines] + ([rest] if rest else [])
@@ -39,22 +42,22 @@ def _format_hunks(old: list[str], new: list[str]) -> Iterator[str]:
     head = _common_prefix_length(old, new)
     tail = _common_prefix_length(old[head:][::-1], new[head:][::-1])
     if max(len(old), len(new)) - head - tail > _MAX_COMPARED_LINES:
-        yield f"@@ -{_format_range(head, len(old) - tail)} +{_format_range(head, len(new) - tail)} @@"
-        yield from _prefix_lines("-", old[head : len(old) - tail])
-        yield from _prefix_lines("+", new[head : len(new) - tail])
+        yield f"@@ -{_format_hunk_range(head, len(old) - tail)} +{_format_hunk_range(head, len(new) - tail)} @@"
+        yield from _prefix_diff_lines("-", old[head : len(old) - tail])
+        yield from _prefix_diff_lines("+", new[head : len(new) - tail])
         return
     start, skipped = max(0, head - _CONTEXT), max(0, tail - _CONTEXT)
     old, new = old[start : len(old) - skipped], new[start : len(new) - skipped]
     for group in SequenceMatcher(None, old, new).get_grouped_opcodes(_CONTEXT):
         first, last = group[0], group[-1]
         yield (
-            f"@@ -{_format_range(start + first[1], start + last[2])} "
-            f"+{_format_range(start + first[3], start + last[4])} @@"
+            f"@@ -{_format_hunk_range(start + first[1], start + last[2])} "
+            f"+{_format_hunk_range(start + first[3], start + last[4])} @@"
         )
         for tag, old_from, old_to, new_from, new_to in group:
-            yield from _prefix_lines(" " if tag == "equal" else "-", old[old_from:old_to])
+            yield from _prefix_diff_lines(" " if tag == "equal" else "-", old[old_from:old_to])
             if tag != "equal":
-                yield from _prefix_lines("+", new[new_from:new_to])
+                yield from _prefix_diff_lines("+", new[new_from:new_to])
 
 
 def _common_prefix_length(old: Sequence[str], new: Sequence[str]) -> int:
@@ -62,11 +65,11 @@ def _common_prefix_length(old: Sequence[str], new: Sequence[str]) -> int:
     return next(differing, min(len(old), len(new)))
 
 
-def _format_range(start: int, stop: int) -> str:
+def _format_hunk_range(start: int, stop: int) -> str:
     return str(stop) if stop - start == 1 else f"{start + (stop > start)},{stop - start}"
 
 
-def _prefix_lines(prefix: str, lines: Sequence[str]) -> Iterator[str]:
+def _prefix_diff_lines(prefix: str, lines: Sequence[str]) -> Iterator[str]:
     for line in lines:
         yield prefix + line.removesuffix("\n")
         if not line.endswith("\n"):

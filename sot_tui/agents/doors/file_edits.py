@@ -9,7 +9,7 @@ from hashlib import sha256
 
 from sot_tui.agents.doors import diffs
 from sot_tui.agents.doors.request_form import as_list, as_text
-from sot_tui.agents.sessions.session import get_nested
+from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.disk import NotRegularFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -44,7 +44,7 @@ def path_from_tool_input(tool_input: Mapping[str, Any]) -> str:
     return as_text(tool_input.get("file_path") or tool_input.get("notebook_path"))
 
 
-def read_snapshot(disk: Disk, path: str, folder: str) -> FileSnapshot:
+def read_file_snapshot(disk: Disk, path: str, folder: str) -> FileSnapshot:
     """Read a file of up to `MAX_BYTES` for a preview. Blocks on disk I/O, but never waits on a pipe."""
     file = FileSnapshot(path, path)
     if path.startswith("~") or "\0" in path or not os.path.isabs(full_path := os.path.join(folder, path)):
@@ -80,7 +80,7 @@ def _file_version(disk: Disk, path: str) -> str:
     return f"{status.st_ino} {status.st_size} {status.st_mtime_ns}"
 
 
-def preview_diff(tool: str, tool_input: Mapping[str, Any], file: FileSnapshot) -> list[str]:
+def preview_edit_as_diff(tool: str, tool_input: Mapping[str, Any], file: FileSnapshot) -> list[str]:
     """Return a tool's change as a unified diff. Raises NoDiffError."""
     if file.problem:
         raise NoDiffError(file.problem)
@@ -88,7 +88,7 @@ def preview_diff(tool: str, tool_input: Mapping[str, Any], file: FileSnapshot) -
     if tool == "Write":
         new = _require_string(tool_input, "content")
     elif tool == "NotebookEdit":
-        old, new = _cell_sources(tool_input, old)
+        old, new = _notebook_cell_before_after(tool_input, old)
     else:
         new = old = old.replace("\r\n", "\n")  # Claude Code ignores carriage returns when matching
         for edit in as_list(tool_input.get("edits")) if tool == "MultiEdit" else [tool_input]:
@@ -99,7 +99,7 @@ def preview_diff(tool: str, tool_input: Mapping[str, Any], file: FileSnapshot) -
 
 
 def _require_string(fields: object, key: str) -> str:
-    if not isinstance(value := get_nested(fields, key), str):
+    if not isinstance(value := get_nested_value(fields, key), str):
         raise NoDiffError(f"the request has no {key}")
     return as_text(value)
 
@@ -108,7 +108,7 @@ def _apply_edit(edit: object, text: str) -> str:
     old, new, replaces_all = (
         _require_string(edit, "old_string"),
         _require_string(edit, "new_string"),
-        get_nested(edit, "replace_all") is True,
+        get_nested_value(edit, "replace_all") is True,
     )
     if not old and not text.strip():
         return new
@@ -123,21 +123,21 @@ def _apply_edit(edit: object, text: str) -> str:
     return text.replace(old, new)
 
 
-def _cell_sources(tool_input: Mapping[str, Any], notebook: str) -> tuple[str, str]:
+def _notebook_cell_before_after(tool_input: Mapping[str, Any], notebook: str) -> tuple[str, str]:
     """Return the source of a notebook cell before and after the edit."""
     mode, cell_id = tool_input.get("edit_mode") or "replace", as_text(tool_input.get("cell_id"))
     try:
-        cells = as_list(get_nested(json.loads(notebook), "cells"))
+        cells = as_list(get_nested_value(json.loads(notebook), "cells"))
     except (ValueError, RecursionError):
         raise NoDiffError("it is not a notebook") from None
     new = "" if mode == "delete" else _ensure_final_newline(_require_string(tool_input, "new_source"))
     if mode == "insert":
         return "", new
-    matches = [cell for cell in cells if get_nested(cell, "id") == cell_id]
+    matches = [cell for cell in cells if get_nested_value(cell, "id") == cell_id]
     matches += [cell for index, cell in enumerate(cells) if cell_id == f"cell-{index}"]
     if not matches:
         raise NoDiffError("it has no such cell")
-    source = get_nested(matches[0], "source")
+    source = get_nested_value(matches[0], "source")
     return _ensure_final_newline("".join(map(as_text, source)) if isinstance(source, list) else as_text(source)), new
 
 

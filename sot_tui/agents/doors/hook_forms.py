@@ -20,7 +20,7 @@ from sot_tui.agents.doors.request_form import (
     as_text,
     format_fields,
 )
-from sot_tui.agents.sessions.session import get_nested
+from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -35,24 +35,24 @@ _ACTIONS = {"Bash": "command", "bash": "command", "Read": "read"}
 _NO_DIALOG = DialogContext()
 
 
-def build_hook_form(
+def form_from_hook_request(
     agent: str, event: Mapping[str, Any], dialog: DialogContext = _NO_DIALOG, file: FileSnapshot | None = None
 ) -> RequestForm | None:
     """Build the form that shows a hook's request to the user, or return None if the input is not recognised.
 
-    For an edit, `file` is a snapshot of the file named by `edited_path`.
+    For an edit, `file` is a snapshot of the file named by `path_edited_by_request`.
     """
     if event.get("hook_event_name") == MCP_FORM_EVENT:
-        return _build_mcp_form(event)
+        return _build_mcp_input_form(event)
     tool, tool_input = event.get("tool_name", event.get("toolName")), event.get("tool_input", event.get("toolInput"))
     if not isinstance(tool, str) or not isinstance(tool_input, dict):
         return None
     if tool == claude.ASK_TOOL:
         return _build_question_form(agent, event, tool_input)
     if tool == PLAN_TOOL and agent == claude.TABLE.key:
-        return _build_plan_form(event, tool_input, dialog)
+        return _build_plan_approval_form(event, tool_input, dialog)
     if file:
-        return _build_edit_form(event, tool, tool_input, dialog, file)
+        return _build_file_edit_form(event, tool, tool_input, dialog, file)
     form = _build_permission_form(agent, event, tool, {"command": None, **tool_input}, dialog)  # show the command first
     action = _ACTIONS.get(tool, "")
     return form._replace(
@@ -63,7 +63,7 @@ def build_hook_form(
     )
 
 
-def edited_path(agent: str, event: Mapping[str, Any]) -> str:
+def path_edited_by_request(agent: str, event: Mapping[str, Any]) -> str:
     """Return the file that a request would change, or "" if it is not an edit that can be previewed."""
     is_edit = agent == claude.TABLE.key and as_text(event.get("tool_name")) in EDIT_TOOLS
     return (
@@ -75,7 +75,10 @@ def edited_path(agent: str, event: Mapping[str, Any]) -> str:
 
 def reply_allows_tool(reply: FormReply) -> bool:
     """Return whether a hook reply allows the tool call."""
-    return "allow" in (reply.data.get("behavior"), get_nested(reply.data, "hookSpecificOutput", "decision", "behavior"))
+    return "allow" in (
+        reply.data.get("behavior"),
+        get_nested_value(reply.data, "hookSpecificOutput", "decision", "behavior"),
+    )
 
 
 def _format_hook_output(agent: str, decision: Mapping[str, object]) -> Mapping[str, object]:
@@ -90,7 +93,7 @@ def _permission_choices(agent: str, event: Mapping[str, Any], dialog: DialogCont
     Codex and Copilot show no dialog while a hook waits. In their own dialogs, only the first option is always a Yes.
     """
     if agent == claude.TABLE.key:
-        return claude_choices.build_choices(event, dialog)
+        return claude_choices.build_permission_choices(event, dialog)
     deny = {"behavior": "deny", "message": REFUSED}
     choices = [PermissionChoice(YES, ALLOW_ONCE, {"behavior": "allow"}), PermissionChoice(NO, DENY, deny)]
     return (
@@ -103,7 +106,7 @@ def _build_permission_form(
 ) -> RequestForm:
     def refuse(reason: str) -> FormReply:
         if not reason and agent == claude.TABLE.key:
-            return FormReply(_format_hook_output(agent, claude_choices.deny_decision(event)))
+            return FormReply(_format_hook_output(agent, claude_choices.build_deny_decision(event)))
         message = f"{REFUSED} They say: {reason}" if reason else REFUSED
         return FormReply(_format_hook_output(agent, {"behavior": "deny", "message": message}))
 
@@ -114,7 +117,7 @@ def _build_permission_form(
     return form if choices else form.without_answers()
 
 
-def _build_edit_form(
+def _build_file_edit_form(
     event: Mapping[str, Any], tool: str, tool_input: Mapping[str, Any], dialog: DialogContext, file: FileSnapshot
 ) -> RequestForm:
     """Build the form for a file edit, with a diff if possible.
@@ -122,7 +125,7 @@ def _build_edit_form(
     Without a diff, the form shows the tool's input and has no `action`, so that it is never treated as harmless.
     """
     try:
-        diff, notes = file_edits.preview_diff(tool, tool_input, file), []
+        diff, notes = file_edits.preview_edit_as_diff(tool, tool_input, file), []
     except file_edits.NoDiffError as error:
         diff, notes = [], [f"No diff against the current file: {error}."]
     hidden = file_edits.DIFFED_FIELDS if diff else ()
@@ -135,7 +138,9 @@ def _build_edit_form(
     return form._replace(body_format="diff", body_start=len(lines), action="edit") if diff else form
 
 
-def _build_plan_form(event: Mapping[str, Any], tool_input: Mapping[str, Any], dialog: DialogContext) -> RequestForm:
+def _build_plan_approval_form(
+    event: Mapping[str, Any], tool_input: Mapping[str, Any], dialog: DialogContext
+) -> RequestForm:
     form = _build_permission_form(claude.TABLE.key, event, "the plan", {}, dialog)
     plan = as_text(tool_input.get("plan")).strip("\n")
     lines = (
@@ -154,20 +159,20 @@ def _build_question_form(agent: str, event: Mapping[str, Any], tool_input: Mappi
 
     def finish(answers: Sequence[list[str]]) -> FormReply:
         pairs = zip(questions, answers, strict=True)
-        by_question = {as_text(get_nested(question, "question")): ", ".join(labels) for question, labels in pairs}
+        by_question = {as_text(get_nested_value(question, "question")): ", ".join(labels) for question, labels in pairs}
         return FormReply(
             _format_hook_output(agent, {"behavior": "allow", "updatedInput": {**tool_input, "answers": by_question}})
         )
 
     refusal = FormReply(
-        _format_hook_output(agent, {**claude_choices.deny_decision(event), "message": request_form.DECLINED})
+        _format_hook_output(agent, {**claude_choices.build_deny_decision(event), "message": request_form.DECLINED})
     )
     return request_form.build_question_form(questions, finish, refusal=refusal) if questions else None
 
 
-def _build_mcp_form(event: Mapping[str, Any]) -> RequestForm:
+def _build_mcp_input_form(event: Mapping[str, Any]) -> RequestForm:
     """Build a read-only form for an MCP server's input request, which must be filled in at the terminal."""
-    message, inputs = as_text(event.get("message")), get_nested(event, "requested_schema", "properties")
+    message, inputs = as_text(event.get("message")), get_nested_value(event, "requested_schema", "properties")
     fields = {"MCP server": event.get("mcp_server_name"), "url": event.get("url")}
     fields["fields"] = ", ".join(inputs) if isinstance(inputs, dict) and inputs else None
     title = message or "an MCP server asks for input"

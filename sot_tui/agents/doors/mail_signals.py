@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.agents.conversations import is_valid_id
+from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -23,7 +23,7 @@ TURN = "turn"
 RETENTION_SECS = 30 * 86400.0
 
 
-def signal_folder(environ: Mapping[str, str]) -> str:
+def mail_signal_folder(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/bells"
 
 
@@ -70,16 +70,16 @@ class MailSignalFile(NamedTuple):
         self.home.disk.close(self.home.disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC))
 
 
-def get_signal_file(home: CommHome, environ: Mapping[str, str], session: str) -> MailSignalFile:
+def get_mail_signal_file(home: CommHome, environ: Mapping[str, str], session: str) -> MailSignalFile:
     """Return a session's mail signal file. Its path is empty if the session id is invalid."""
-    return MailSignalFile(home, f"{signal_folder(environ)}/{session}" if is_valid_id(session) else "")
+    return MailSignalFile(home, f"{mail_signal_folder(environ)}/{session}" if is_valid_conversation_id(session) else "")
 
 
-def remove_stale_files(
+def remove_ended_session_files(
     home: CommHome, environ: Mapping[str, str], open_sessions: Collection[str], directory: str = ""
 ) -> None:
     """Delete old files of ended sessions from the given folder, by default the folder of mail signal files."""
-    directory = directory or signal_folder(environ)
+    directory = directory or mail_signal_folder(environ)
     with suppress(OSError):
         for name in home.disk.listdir(directory):
             path = f"{directory}/{name}"

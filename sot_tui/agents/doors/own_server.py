@@ -28,18 +28,18 @@ trap '' TERM USR1; kill 0; sleep 0.2; kill 0; sleep 1; kill -KILL 0
 """
 
 
-def launcher_prefix(agent: str, path: str) -> tuple[str, ...]:
+def private_server_command_prefix(agent: str, path: str) -> tuple[str, ...]:
     """Return the command prefix that runs an agent with a private server on the socket `path`."""
     return (sys.executable, "-P", "-m", __name__, agent, path)
 
 
 def main(agent: str, path: str, program: str, *arguments: str) -> None:
     """Start the server, then replace this process with the agent's client. Never returns."""
-    import subprocess  # noqa: PLC0415  (callers of `launcher_prefix` do not need it)
+    import subprocess  # noqa: PLC0415  (callers of `private_server_command_prefix` do not need it)
 
     table = catalog.BUILT_IN[agent]
     deadline = time.monotonic() + SHUTDOWN_SECS
-    while _is_listening(path) and time.monotonic() < deadline:  # the server of the row's previous run
+    while _is_socket_listening(path) and time.monotonic() < deadline:  # the server of the row's previous run
         time.sleep(0.05)
     read_end, write_end = os.pipe()
     server = [program, *(arg.format(socket=path) for arg in table.server), *_extract_setting_overrides(arguments)]
@@ -48,12 +48,12 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
         argv, stdin=read_end, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True
     )
     deadline = time.monotonic() + START_SECS
-    while not (is_up := _is_listening(path)) and watchdog.poll() is None and time.monotonic() < deadline:
+    while not (is_up := _is_socket_listening(path)) and watchdog.poll() is None and time.monotonic() < deadline:
         time.sleep(0.05)
     if is_up:
         os.write(write_end, b"%d\n" % os.getpid())
         os.set_inheritable(write_end, True)
-        server_companion.start_companion(path, write_end)
+        server_companion.start_codex_server_helper(path, write_end)
     client_args = [arg.format(socket=path, root=os.getcwd()) for arg in (table.client if is_up else table.serverless)]
     if is_up and any(arg.startswith(("-C", "--cd")) for arg in arguments):  # Codex rejects a second -C
         del client_args[client_args.index("-C") :]
@@ -76,7 +76,7 @@ def _extract_setting_overrides(arguments: tuple[str, ...]) -> list[str]:
     return overrides
 
 
-def _is_listening(path: str) -> bool:
+def _is_socket_listening(path: str) -> bool:
     with socket.socket(socket.AF_UNIX) as probe:
         probe.settimeout(1.0)
         return probe.connect_ex(path) == 0

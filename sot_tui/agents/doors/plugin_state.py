@@ -20,7 +20,7 @@ def find_plugin_problems(home: CommHome, environ: Mapping[str, str]) -> list[str
         sessions = [
             session
             for session in machine.scan_sessions()
-            if session.pid and catalog.get_definition(session.agent).prompts_by == "plugin"
+            if session.pid and catalog.get_agent_definition(session.agent).prompts_by == "plugin"
         ]
     finally:
         machine.close()
@@ -29,8 +29,8 @@ def find_plugin_problems(home: CommHome, environ: Mapping[str, str]) -> list[str
     )
     connected = {next(processes.iter_ancestors(pid), 0) for pid in relays}
     return [
-        f"the plugin does not run in {catalog.get_definition(session.agent).name} in {session.folder}, so prompts "
-        + ("are typed into its terminal" if session.row else "cannot reach it")
+        f"the plugin does not run in {catalog.get_agent_definition(session.agent).name} in {session.folder}, "
+        "so prompts " + ("are typed into its terminal" if session.row else "cannot reach it")
         for session in sessions
         if session.pid not in connected
     ]

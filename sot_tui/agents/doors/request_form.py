@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import json
 
-from sot_tui.agents.doors.effects import CHOICE, classify_label
-from sot_tui.agents.sessions.session import get_nested
+from sot_tui.agents.doors.effects import CHOICE, classify_option_label
+from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ class RequestForm(NamedTuple):
     """The reply for answer 0. None only if the form cannot be answered from the dashboard."""
 
     @property
-    def fits_limits(self) -> bool:
+    def fits_size_limits(self) -> bool:
         """Whether the form is small enough to be shown in full, with all of its options."""
         return len(self.options) <= MAX_OPTIONS and sum(map(len, ("\n".join(self.lines), *self.options))) <= MAX_CHARS
 
@@ -73,7 +73,7 @@ class RequestForm(NamedTuple):
         options = (f"- {option}" for option in self.options if self.kind == QUESTION)
         lines = (*self.lines, *options)
         form = self._replace(lines=lines, options=(), effects=(), words="", several=False)
-        if form.fits_limits:
+        if form.fits_size_limits:
             return form
         note = "This request is too long to show here in full."
         lines = (note, *"\n".join(lines)[: MAX_CHARS - len(note) - 1].split("\n"))
@@ -99,7 +99,7 @@ def build_permission_form(
         tuple(options),
         WHY_NOT,
         lambda chosen, free_text: FormReply(replies[chosen[0]]) if chosen else refusal(free_text),
-        effects=tuple(map(classify_label, options)),
+        effects=tuple(map(classify_option_label, options)),
         refusal=refusal(""),
     )
 
@@ -115,8 +115,8 @@ def build_question_form(
     Without a `refusal`, answer 0 tells the agent that the remaining questions were declined.
     """
     current = all_questions[len(answers)]
-    offered, question = as_list(get_nested(current, "options")), as_text(get_nested(current, "question"))
-    labels = [as_text(get_nested(option, "label")) for option in offered]
+    offered, question = as_list(get_nested_value(current, "options")), as_text(get_nested_value(current, "question"))
+    labels = [as_text(get_nested_value(option, "label")) for option in offered]
     position = f" ({len(answers) + 1} of {len(all_questions)})" if len(all_questions) > 1 else ""
 
     def after(chosen: Sequence[int], free_text: str) -> RequestForm | FormReply:
@@ -128,10 +128,12 @@ def build_question_form(
         )
 
     previews = format_fields(
-        {as_text(get_nested(option, "label")): get_nested(option, "preview") for option in offered}
+        {as_text(get_nested_value(option, "label")): get_nested_value(option, "preview") for option in offered}
     )
     options = (
-        ": ".join(filter(None, (as_text(get_nested(option, "label")), as_text(get_nested(option, "description")))))
+        ": ".join(
+            filter(None, (as_text(get_nested_value(option, "label")), as_text(get_nested_value(option, "description"))))
+        )
         for option in offered
     )
     lines = (*f"{question}{position}".split("\n"), *previews)
@@ -142,7 +144,7 @@ def build_question_form(
         tuple(options),
         OWN_WORDS,
         after,
-        several=get_nested(current, "multiSelect") is True,
+        several=get_nested_value(current, "multiSelect") is True,
         effects=(CHOICE,) * len(offered),
         refusal=refusal or finish([*answers, *([DECLINED] for _ in all_questions[len(answers) :])]),
     )

@@ -21,7 +21,7 @@ from contextlib import suppress
 from sot_tui.agents import codex, poll_command, start_options
 from sot_tui.agents.doors.request_form import as_list
 from sot_tui.agents.doors.server_forms import COMMAND
-from sot_tui.agents.sessions.session import get_nested, get_text
+from sot_tui.agents.sessions.session import get_nested_value, get_text
 from sot_tui.agents.sessions.websocket import WebSocket
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -34,7 +34,7 @@ _SHELLS = frozenset(f"{folder}/{name}" for folder in ("/bin", "/usr/bin") for na
 _YEAR_SECS = 365 * 86400.0
 
 
-def start_companion(socket: str, pipe: int) -> None:
+def start_codex_server_helper(socket: str, pipe: int) -> None:
     """Run this module in the background for the server at `socket`, holding `pipe` open while this process lives."""
     import subprocess  # noqa: PLC0415  (the helper process does not need it)
 
@@ -83,7 +83,7 @@ class _CompanionClient:
             method, params = get_text(message, "method"), message.get("params")
             if method == "thread/status/changed":
                 self._update_subscription(
-                    get_text(params, "threadId"), as_list(get_nested(params, "status", "activeFlags"))
+                    get_text(params, "threadId"), as_list(get_nested_value(params, "status", "activeFlags"))
                 )
             elif (
                 method == COMMAND
@@ -107,12 +107,12 @@ class _CompanionClient:
         self._server.send(id=self._last_id, method=method, params=params)
 
 
-def _run_companion(socket: str) -> None:
+def _run_codex_server_helper(socket: str) -> None:
     with suppress(OSError):
         _CompanionClient(socket).run()
 
 
-def _wait_for_exit(parent: int) -> None:
+def _wait_for_parent_exit(parent: int) -> None:
     with suppress(AttributeError, OSError):  # only Linux has this; elsewhere, poll
         handle = os.pidfd_open(parent)
         if os.getppid() == parent:
@@ -122,5 +122,5 @@ def _wait_for_exit(parent: int) -> None:
 
 
 if __name__ == "__main__":
-    threading.Thread(target=_run_companion, args=[sys.argv[1]], daemon=True).start()
-    _wait_for_exit(int(sys.argv[2]))
+    threading.Thread(target=_run_codex_server_helper, args=[sys.argv[1]], daemon=True).start()
+    _wait_for_parent_exit(int(sys.argv[2]))

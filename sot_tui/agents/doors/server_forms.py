@@ -11,7 +11,7 @@ import shlex
 from sot_tui.agents.doors import diffs, request_form
 from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, DENY
 from sot_tui.agents.doors.request_form import NO, PERMISSION, STOP, YES, FormReply, RequestForm, as_list, as_text
-from sot_tui.agents.sessions.session import get_nested
+from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -43,7 +43,7 @@ _DECLINE = _CodexOption(NO, DENY, {"decision": "decline"})
 _CANCEL = _CodexOption(STOP, DENY, {"decision": "cancel"})
 
 
-def build_server_form(
+def form_from_codex_request(
     method: str, params: Mapping[str, Any], changes: Sequence[Any] = (), folder: str = ""
 ) -> RequestForm | None:
     """Build the form for a Codex server's request, or return None if the request is not meant for the user.
@@ -57,13 +57,13 @@ def build_server_form(
         if name not in _INTERNAL_FIELDS | _PROPOSALS and (name, value) not in _DEFAULTS and value is not None
     }
     if method == COMMAND:
-        return _build_command_form(fields, as_list(params.get("availableDecisions")))
+        return _build_command_approval_form(fields, as_list(params.get("availableDecisions")))
     if method == EDIT:
-        return _build_edit_form(fields, changes, folder)
+        return _build_file_edit_form(fields, changes, folder)
     if method == RIGHTS:
         return _build_extra_permissions_form(fields)
     if method == TOOL:
-        return _build_mcp_form(fields)
+        return _build_mcp_input_form(fields)
     return _build_question_form(as_list(params.get("questions"))) if method == QUESTION else None
 
 
@@ -83,10 +83,12 @@ def _build_terminal_only_form(kind: str, title: str, details: Sequence[str], ref
     return RequestForm(kind, title, (*title.split("\n"), *details), (), "", lambda *_: refusal, refusal=refusal)
 
 
-def _build_command_form(fields: Mapping[str, Any], decisions: Sequence[object]) -> RequestForm:
+def _build_command_approval_form(fields: Mapping[str, Any], decisions: Sequence[object]) -> RequestForm:
     command, folder = wording.strip_shell_wrapper(as_text(fields.get("command"))), as_text(fields.get("cwd"))
     options = [
-        _option_for_decision(decision) for decision in decisions or ["accept"] if not _is_hidden_decision(decision)
+        _option_for_decision(decision)
+        for decision in decisions or ["accept"]
+        if not _is_omitted_from_codex_dialog(decision)
     ]
     known = [option for option in options if option]
     if len(known) < len(options):  # Codex's dialog may or may not number a decision that we do not know
@@ -103,9 +105,9 @@ def _build_command_form(fields: Mapping[str, Any], decisions: Sequence[object]) 
     )
 
 
-def _is_hidden_decision(decision: object) -> bool:
+def _is_omitted_from_codex_dialog(decision: object) -> bool:
     """Return whether Codex's own dialog omits this approval option, as it does for a rule with a line break."""
-    argv = as_list(get_nested(decision, "acceptWithExecpolicyAmendment", "execpolicy_amendment"))
+    argv = as_list(get_nested_value(decision, "acceptWithExecpolicyAmendment", "execpolicy_amendment"))
     return any(char in as_text(arg) for arg in argv for char in "\r\n")
 
 
@@ -126,14 +128,18 @@ def _option_for_decision(decision: object) -> _CodexOption | None:
             return next((option for option in (_ACCEPT, _DECLINE, _CANCEL) if option.result == result), None)
 
 
-def _build_edit_form(fields: Mapping[str, Any], changes: Sequence[Any], folder: str) -> RequestForm:
-    if not changes or any(get_nested(change, "kind", "type") not in ("add", "delete", "update") for change in changes):
+def _build_file_edit_form(fields: Mapping[str, Any], changes: Sequence[Any], folder: str) -> RequestForm:
+    if not changes or any(
+        get_nested_value(change, "kind", "type") not in ("add", "delete", "update") for change in changes
+    ):
         title = "approve edits that only its terminal shows"
         return _build_terminal_only_form(
             PERMISSION, title, request_form.format_fields(fields), FormReply(_DECLINE.result)
         )
     names = (
-        name for change in changes for name in (get_nested(change, "path"), get_nested(change, "kind", "move_path"))
+        name
+        for change in changes
+        for name in (get_nested_value(change, "path"), get_nested_value(change, "kind", "move_path"))
     )
     paths = tuple(as_text(name) for name in names if name)
     label = "Yes, and don't ask again for these files in this session"
@@ -150,23 +156,23 @@ def _build_edit_form(fields: Mapping[str, Any], changes: Sequence[Any], folder: 
     )
 
 
-def written_path(change: object) -> str:
+def path_written_by_change(change: object) -> str:
     """Return the file that a change creates or overwrites, or "" for an in-place edit."""
     return as_text(
-        get_nested(change, "path")
-        if get_nested(change, "kind", "type") == "add"
-        else get_nested(change, "kind", "move_path")
+        get_nested_value(change, "path")
+        if get_nested_value(change, "kind", "type") == "add"
+        else get_nested_value(change, "kind", "move_path")
     )
 
 
 def _unified_diff(change: object) -> Iterator[str]:
     """Yield one change as diff lines. Codex sends hunks for an update, but full text for an add or delete."""
     path, text, replaces = (
-        as_text(get_nested(change, "path")),
-        as_text(get_nested(change, "diff")),
-        get_nested(change, "replaces"),
+        as_text(get_nested_value(change, "path")),
+        as_text(get_nested_value(change, "diff")),
+        get_nested_value(change, "replaces"),
     )
-    kind, target = get_nested(change, "kind", "type"), written_path(change)
+    kind, target = get_nested_value(change, "kind", "type"), path_written_by_change(change)
     if kind == "add":
         yield from diffs.unified_diff(diffs.NO_FILE if replaces is None else path, as_text(replaces), path, text)
     elif kind == "delete":
@@ -190,18 +196,21 @@ def _build_extra_permissions_form(fields: Mapping[str, Any]) -> RequestForm:
     return form._replace(folder=as_text(fields.get("cwd")), escalates=True)
 
 
-def _build_mcp_form(fields: Mapping[str, Any]) -> RequestForm:
+def _build_mcp_input_form(fields: Mapping[str, Any]) -> RequestForm:
     """Build the form for an MCP server's input request, or for approving one of its tools."""
     decline, cancel = _CodexOption(NO, DENY, {"action": "decline"}), _CodexOption("Cancel", DENY, {"action": "cancel"})
     meta, shown = fields.get("_meta"), {"message": None, **fields, "requestedSchema": None}
-    approval_kind, inputs = get_nested(meta, "codex_approval_kind"), get_nested(fields, "requestedSchema", "properties")
+    approval_kind, inputs = (
+        get_nested_value(meta, "codex_approval_kind"),
+        get_nested_value(fields, "requestedSchema", "properties"),
+    )
     if inputs != {} or "mode" in fields or approval_kind not in (None, "mcp_tool_call"):
         title = as_text(fields.get("message") or fields.get("title")) or "an MCP server asks for input"
         names = ", ".join(inputs) if isinstance(inputs, dict) and inputs else None
         details = request_form.format_fields({**shown, "message": None, "fields": names})
         return _build_terminal_only_form(request_form.QUESTION, title, details, FormReply(decline.result))
     accept = {"action": "accept", "content": {}}
-    persist = get_nested(meta, "persist")
+    persist = get_nested_value(meta, "persist")
     lasting = [
         _CodexOption(label, ALLOW_LASTING, {**accept, "_meta": {"persist": scope}})
         for scope, label in (("session", "Yes, for this session"), ("always", "Yes, always"))
@@ -216,8 +225,8 @@ def _build_mcp_form(fields: Mapping[str, Any]) -> RequestForm:
 def _build_question_form(questions: Sequence[Any]) -> RequestForm | None:
     if not questions:
         return None
-    if any(get_nested(question, "isSecret") for question in questions):
-        title = "\n".join(as_text(get_nested(question, "question")) for question in questions)
+    if any(get_nested_value(question, "isSecret") for question in questions):
+        title = "\n".join(as_text(get_nested_value(question, "question")) for question in questions)
         return _build_terminal_only_form(
             request_form.QUESTION, title, ["The answer is a secret."], FormReply({"answers": {}})
         )
@@ -225,13 +234,13 @@ def _build_question_form(questions: Sequence[Any]) -> RequestForm | None:
     def finish(answers: Sequence[list[str]]) -> FormReply:
         pairs = zip(questions, answers, strict=True)
         return FormReply(
-            {"answers": {as_text(get_nested(question, "id")): {"answers": labels} for question, labels in pairs}}
+            {"answers": {as_text(get_nested_value(question, "id")): {"answers": labels} for question, labels in pairs}}
         )
 
     return request_form.build_question_form(list(map(_add_none_of_the_above, questions)), finish)
 
 
 def _add_none_of_the_above(question: Any) -> Any:
-    options = as_list(get_nested(question, "options"))
-    has_other = options and get_nested(question, "isOther")
+    options = as_list(get_nested_value(question, "options"))
+    has_other = options and get_nested_value(question, "isOther")
     return {**question, "options": [*options, {"label": NONE_OF_THE_ABOVE}]} if has_other else question

@@ -22,7 +22,7 @@ from sot_tui.agents.report import BLOCKED, ERROR, FILE, IDLE, WORKING, Backgroun
 from sot_tui.agents.sessions.session import (
     MENU,
     Session,
-    get_nested,
+    get_nested_value,
     get_text,
     parse_json_object,
     parse_pid,
@@ -78,8 +78,10 @@ def read_sessions(
     copies = Counter(session.id for session, _ in running)
     for stored, started_at in running:
         session = stored
-        if conversations.is_valid_id(session.id):
-            session = _add_usage(files, session, usage_dir, started_at) if usage_dir and session.pid else session
+        if conversations.is_valid_conversation_id(session.id):
+            session = (
+                _add_usage_figures(files, session, usage_dir, started_at) if usage_dir and session.pid else session
+            )
             path = _find_transcript(files, folder, session)
             summary = logs.read_summary(path, claude_log.FORMAT)
             if summary and copies[session.id] > 1:  # a tool call in a shared transcript may be the other terminal's
@@ -89,7 +91,7 @@ def read_sessions(
                 if summary
                 else session
             )
-            if session.report.says == claude.TABLE.vague and _is_user_opened_menu(
+            if session.report.says == claude.TABLE.vague and _was_dialog_opened_by_user(
                 files, folder, session, summary, started_at
             ):
                 is_working = summary is not None and summary.turn == WORKING and summary.since >= int(started_at)
@@ -100,7 +102,7 @@ def read_sessions(
 
 def _read_running_sessions(files: CachedFileReader, procs: ProcessInfo, folder: str) -> Iterator[tuple[Session, float]]:
     """Yield each running session as its file describes it, with its process's start time."""
-    is_ours = cache(partial(_is_local_pid_domain, procs=procs))
+    is_ours = cache(partial(_is_same_pid_namespace, procs=procs))
     for name in files.list_folder(f"{folder}/{FOLDER}"):
         pid = parse_pid(name.removesuffix(".json"))
         written = files.read(f"{folder}/{FOLDER}/{name}", _parse_session_file) if pid else None
@@ -124,9 +126,9 @@ def _find_transcript(files: CachedFileReader, folder: str, session: Session) -> 
     return f"{folder}/projects/{project}/{session.id}.jsonl"
 
 
-def _add_usage(files: CachedFileReader, session: Session, usage_dir: str, started_at: float) -> Session:
+def _add_usage_figures(files: CachedFileReader, session: Session, usage_dir: str, started_at: float) -> Session:
     """Add the stored usage figures to a session, unless they predate its process."""
-    session_id, usage = files.read(f"{usage_dir}/{session.id}", _parse_usage) or ("", NO_USAGE)
+    session_id, usage = files.read(f"{usage_dir}/{session.id}", _parse_usage_figures) or ("", NO_USAGE)
     written = files.modified_at(f"{usage_dir}/{session.id}")
     if session_id != session.id or written < int(started_at):
         return session
@@ -138,7 +140,7 @@ def _apply_transcript_summary(session: Session, summary: ConversationSummary, st
     session, report = summary.apply_to_session(session, started_at), session.report
     if summary.since < int(started_at):
         return session
-    is_limit = limit_messages.is_limit_message(summary.error)
+    is_limit = limit_messages.is_usage_limit_message(summary.error)
     if summary.turn == ERROR and (report.state == IDLE or (is_limit and report.says == claude.TABLE.vague)):
         usage = session.usage._replace(refused_until=summary.limit_resets * is_limit)  # a limit may open a dialog
         return session._replace(report=StatusReport(ERROR, summary.error, FILE, summary.since), usage=usage)
@@ -151,7 +153,7 @@ def _apply_transcript_summary(session: Session, summary: ConversationSummary, st
     return session
 
 
-def _is_user_opened_menu(
+def _was_dialog_opened_by_user(
     files: CachedFileReader, folder: str, session: Session, summary: ConversationSummary | None, started_at: float
 ) -> bool:
     """Return whether the user opened the current dialog, by a slash command or by a key while idle."""
@@ -172,7 +174,7 @@ def _parse_slash_command_times(data: bytes) -> dict[str, float]:
     }
 
 
-def _parse_usage(data: bytes) -> tuple[str, SessionUsage] | None:
+def _parse_usage_figures(data: bytes) -> tuple[str, SessionUsage] | None:
     if not data:
         return None
     try:  # the tail of a longer, older input may follow the JSON
@@ -180,16 +182,16 @@ def _parse_usage(data: bytes) -> tuple[str, SessionUsage] | None:
     except (ValueError, RecursionError):
         return None
     windows = tuple(
-        RateLimitWindow(minutes, used, parse_timestamp(get_nested(fields, "rate_limits", key, "resets_at")), 0.0)
+        RateLimitWindow(minutes, used, parse_timestamp(get_nested_value(fields, "rate_limits", key, "resets_at")), 0.0)
         for key, minutes in (("five_hour", FIVE_HOURS), ("seven_day", WEEK))
-        if (used := to_percent(get_nested(fields, "rate_limits", key, "used_percentage"))) is not None
+        if (used := to_percent(get_nested_value(fields, "rate_limits", key, "used_percentage"))) is not None
     )
     model = get_text(fields, "model", "display_name") or get_text(fields, "model", "id")
-    context = to_percent(get_nested(fields, "context_window", "used_percentage"))
+    context = to_percent(get_nested_value(fields, "context_window", "used_percentage"))
     return (get_text(fields, "session_id"), SessionUsage(model, context, 0.0, windows)) if fields else None
 
 
-def with_command_on_screen(report: StatusReport, screen: str) -> StatusReport:
+def add_command_from_dialog(report: StatusReport, screen: str) -> StatusReport:
     """Add the command awaiting approval to the status report's text, if the screen shows such a dialog."""
     match = _COMMAND_DIALOG.search(screen)
     if match is None:
@@ -214,7 +216,7 @@ def _parse_session_file(data: bytes) -> _ClaudeSessionFile | None:
     if get_text(fields, "nameSource") in {"user", "auto"}:  # a `derived` name is the folder's, with a random suffix
         session = session._replace(title=wording.to_one_line(name, wording.TITLE_CHARS))
     if get_text(fields, "kind") == "bg":
-        command = f"attach {job}" if conversations.is_valid_id(job) else "agents"
+        command = f"attach {job}" if conversations.is_valid_conversation_id(job) else "agents"
         session = session._replace(place="the background", attach=f"{claude.TABLE.program} {command}")
     started_at = parse_timestamp(fields.get("startedAt"), 1000)
     return (
@@ -233,7 +235,7 @@ def _parse_status(fields: dict[str, Any]) -> StatusReport:
     )
 
 
-def _is_local_pid_domain(domain: str, procs: ProcessInfo) -> bool:
+def _is_same_pid_namespace(domain: str, procs: ProcessInfo) -> bool:
     """Return whether a session file's pid refers to a process that is visible from here.
 
     `domain` names the operating system and, on Linux, the machine and pid namespace.

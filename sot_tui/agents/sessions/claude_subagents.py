@@ -6,7 +6,7 @@ This reads the sub-agent's transcript, because no hook runs on a refusal.
 from __future__ import annotations
 
 from sot_tui.agents.doors.request_form import as_list
-from sot_tui.agents.sessions.session import get_nested, get_text, parse_timestamp, records_containing
+from sot_tui.agents.sessions.session import get_nested_value, get_text, parse_timestamp, records_containing
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -33,9 +33,9 @@ def _parse_tool_calls(data: bytes) -> list[tuple[object, object, float]]:
     ended: dict[str, float] = {}
     calls: list[tuple[object, object, float]] = []
     for record in records_containing(data, b'"tool_use'):
-        for block in as_list(get_nested(record, "message", "content")):
-            if get_nested(block, "type") == "tool_result":
+        for block in as_list(get_nested_value(record, "message", "content")):
+            if get_nested_value(block, "type") == "tool_result":
                 ended[get_text(block, "tool_use_id")] = parse_timestamp(record.get("timestamp"))
-            elif get_nested(block, "type") == "tool_use":
+            elif get_nested_value(block, "type") == "tool_use":
                 calls.append((block.get("name"), block.get("input"), ended.get(get_text(block, "id"), 0.0)))
     return calls

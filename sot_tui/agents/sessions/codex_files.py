@@ -14,7 +14,7 @@ from sot_tui.agents.report import FILE, IDLE, NO_REPORT, StatusReport
 from sot_tui.agents.sessions.session import (
     BY_QUEUE,
     Session,
-    get_nested,
+    get_nested_value,
     get_text,
     parse_json_object,
     records_newest_first,
@@ -47,7 +47,7 @@ class CodexThreadReader:
         """Yield a session for each open thread, except sub-agent threads."""
         previous_logs, self.logs = self.logs, {}
         headers, self._headers = self._headers, {}
-        held = list(self._find_locked_threads())
+        held = list(self._find_open_threads())
         names = self._files.read(f"{self._folder}/session_index.jsonl", parse_thread_names, end=True) if held else {}
         for thread, pid, opened in held:
             log = previous_logs.get(thread) or next(
@@ -79,10 +79,10 @@ class CodexThreadReader:
             )
             yield summary.apply_to_session(session, opened - 1)
 
-    def _find_locked_threads(self) -> Iterator[tuple[str, int, float]]:
+    def _find_open_threads(self) -> Iterator[tuple[str, int, float]]:
         """Yield each open Codex thread's id, the pid that holds its lock file, and when that file was created."""
         threads = [name.removesuffix(".lock") for name in self._files.list_folder(f"{self._folder}/{FOLDER}")]
-        threads = list(filter(conversations.is_valid_id, threads))
+        threads = list(filter(conversations.is_valid_conversation_id, threads))
         if not threads or not os.path.exists("/proc/locks"):
             return
         holders = {
@@ -107,4 +107,4 @@ def parse_thread_names(data: bytes) -> dict[str, str]:
 def _parse_log_header(data: bytes) -> tuple[str, bool]:
     """Return a thread's working directory, and whether it belongs to a sub-agent, from its log's first line."""
     payload = parse_json_object(data.partition(b"\n")[0]).get("payload")
-    return get_text(payload, "cwd"), get_nested(payload, "source", "subagent") is not None
+    return get_text(payload, "cwd"), get_nested_value(payload, "source", "subagent") is not None

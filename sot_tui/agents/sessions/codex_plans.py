@@ -8,7 +8,7 @@ from __future__ import annotations
 from sot_tui.agents import codex
 from sot_tui.agents.doors.request_form import as_text
 from sot_tui.agents.sessions import tmux_panes
-from sot_tui.agents.sessions.session import CachedFileReader, get_nested, records_newest_first
+from sot_tui.agents.sessions.session import CachedFileReader, get_nested_value, records_newest_first
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ class PlanFinder:
     def __init__(self, disk: Disk, environ: Mapping[str, str]) -> None:
         self._files, self._environ = CachedFileReader(disk), environ
 
-    def find_plans(self, sessions: Iterable[Session]) -> list[ProposedPlan]:
+    def find_plans_awaiting_approval(self, sessions: Iterable[Session]) -> list[ProposedPlan]:
         """Return the plans for which Codex may still be asking "Implement this plan?".
 
         For an agent in one of our terminals, the caller has to confirm this on its screen.
@@ -44,13 +44,15 @@ class PlanFinder:
             if session.agent != codex.TABLE.key or not session.finished or (session.maybe_left and not session.pid):
                 continue
             (markdown,) = self._files.read(session.transcript, parse_last_plan, end=True)
-            if markdown and not self._is_menu_closed(session):
+            if markdown and not self._is_plan_menu_closed(session):
                 plans.append(ProposedPlan(session.id, session.row, session.finished, markdown))
         return plans
 
-    def _is_menu_closed(self, session: Session) -> bool:
+    def _is_plan_menu_closed(self, session: Session) -> bool:
         screen = (
-            tmux_panes.capture_text(session.tmux_socket, session.pane, self._environ) if session.tmux_socket else ""
+            tmux_panes.capture_pane_text(session.tmux_socket, session.pane, self._environ)
+            if session.tmux_socket
+            else ""
         )
         return bool(screen) and codex.PLAN_QUESTION not in screen
 
@@ -62,8 +64,11 @@ def parse_last_plan(log: bytes) -> tuple[str]:
     """
     for record in records_newest_first(log):
         payload = record.get("payload")
-        if get_nested(payload, "type") == "task_started":
+        if get_nested_value(payload, "type") == "task_started":
             break
-        if get_nested(payload, "type") == "item_completed" and get_nested(payload, "item", "type") == "Plan":
-            return (as_text(get_nested(payload, "item", "text")),)
+        if (
+            get_nested_value(payload, "type") == "item_completed"
+            and get_nested_value(payload, "item", "type") == "Plan"
+        ):
+            return (as_text(get_nested_value(payload, "item", "text")),)
     return ("",)

@@ -14,7 +14,7 @@ from sot_tui.agents import codex
 from sot_tui.agents.doors import file_edits, server_forms
 from sot_tui.agents.doors.request_form import FormReply, RequestForm, as_list
 from sot_tui.agents.report import BLOCKED, ERROR, IDLE, SERVER, WORKING, StatusReport
-from sot_tui.agents.sessions.session import BY_SERVER, Session, get_nested, get_text, parse_timestamp
+from sot_tui.agents.sessions.session import BY_SERVER, Session, get_nested_value, get_text, parse_timestamp
 from sot_tui.agents.sessions.websocket import WebSocket
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
@@ -69,7 +69,7 @@ class CodexClient:
             "initialize", clientInfo={"name": "sot-tui", "version": "1"}, capabilities={"experimentalApi": True}
         )
         self._websocket.send(method="initialized")
-        self._changed.update(map(get_text, as_list(get_nested(self._call_or_none("thread/loaded/list"), "data"))))
+        self._changed.update(map(get_text, as_list(get_nested_value(self._call_or_none("thread/loaded/list"), "data"))))
 
     def list_sessions(self, *, track_requests: bool = False) -> list[Session]:
         """Return the server's current sessions. With `track_requests`, also collect their pending requests."""
@@ -79,7 +79,7 @@ class CodexClient:
                 self._register_request(next(iter(self._new_requests)))
                 continue
             thread_id = self._changed.pop()
-            thread = get_nested(self._call_or_none("thread/read", threadId=thread_id), "thread")
+            thread = get_nested_value(self._call_or_none("thread/read", threadId=thread_id), "thread")
             previous, current = self._threads.pop(thread_id, None), _thread_to_session(thread)
             if current is not None and previous is not None:
                 since = previous.report.since if previous.report.state == current.report.state else self._clock.now()
@@ -96,7 +96,7 @@ class CodexClient:
         if self.requests.get(request.number) is not request:
             return False
         # Send free text first. It is held until the answer arrives, so the model reads both together.
-        params = {"threadId": request.thread, "expectedTurnId": request.turn, "input": _text_input(reply.words)}
+        params = {"threadId": request.thread, "expectedTurnId": request.turn, "input": _build_text_input(reply.words)}
         if reply.words and self._call_or_none("turn/steer", **params) is None:
             raise RefusedError("Codex takes no words for this request; choose a number")
         self._websocket.send(id=request.number, result=reply.data)
@@ -108,7 +108,7 @@ class CodexClient:
         The message never interrupts a turn, and stays queued after the user presses Esc.
         """
         self._websocket.set_deadline(ENGINE_TIMEOUT_SECS)
-        message = {"input": _text_input(notice), "clientUserMessageId": os.urandom(16).hex()}
+        message = {"input": _build_text_input(notice), "clientUserMessageId": os.urandom(16).hex()}
         return self._call_or_none("thread/queue/add", threadId=thread, **message) is not None
 
     def has_thread(self, thread: str) -> bool:
@@ -136,16 +136,16 @@ class CodexClient:
         if method == server_forms.EDIT and name in self._subscribed:
             page = {"limit": 1, "itemsView": "full"}
             resumed = self._call_or_none("thread/resume", threadId=name, excludeTurns=True, initialTurnsPage=page)
-            turns = as_list(get_nested(resumed, "initialTurnsPage", "data"))
+            turns = as_list(get_nested_value(resumed, "initialTurnsPage", "data"))
             items = (
                 candidate
                 for turn in turns
-                for candidate in as_list(get_nested(turn, "items"))
-                if get_nested(candidate, "id") == item
+                for candidate in as_list(get_nested_value(turn, "items"))
+                if get_nested_value(candidate, "id") == item
             )
-            changes = list(map(_add_replaced_text, as_list(get_nested(next(items, None), "changes"))))
+            changes = list(map(_add_overwritten_file_text, as_list(get_nested_value(next(items, None), "changes"))))
         thread = self._subscribed.get(name)
-        form = server_forms.build_server_form(method, params, changes, get_text(thread, "cwd"))
+        form = server_forms.form_from_codex_request(method, params, changes, get_text(thread, "cwd"))
         if self._new_requests.pop(number, None) and form and thread:
             parent = get_text(thread, "parentThreadId")
             main = next(filter(self.has_thread, (name, parent, get_text(thread, "sessionId"))), name)
@@ -182,7 +182,7 @@ class CodexClient:
     def _receive(self) -> dict[str, Any]:
         """Receive the next message, and record any new request, resolved request or changed thread in it."""
         message = self._websocket.receive()
-        method, resolved_id = get_text(message, "method"), get_nested(message, "params", "requestId")
+        method, resolved_id = get_text(message, "method"), get_nested_value(message, "params", "requestId")
         thread = get_text(message, "params", "threadId") or get_text(message, "params", "thread", "id")
         if (
             thread in self._subscribed
@@ -198,32 +198,41 @@ class CodexClient:
         return message
 
 
-def _add_replaced_text(change: Any) -> Any:
+def _add_overwritten_file_text(change: Any) -> Any:
     """Add the current text of the file that a change would overwrite, which Codex reports as a new file."""
-    path = server_forms.written_path(change)
+    path = server_forms.path_written_by_change(change)
     if not path:
         return change
-    file = file_edits.read_snapshot(Disk(), path, "")
+    file = file_edits.read_file_snapshot(Disk(), path, "")
     return {**change, "replaces": f"(not shown: {file.problem})\n" if file.problem else file.text}
 
 
-def _text_input(message: str) -> list[dict[str, str]]:
+def _build_text_input(message: str) -> list[dict[str, str]]:
     return [{"type": "text", "text": message}]
 
 
 def _blocking_request_kind(thread: Any) -> str:
     return next(
-        (kind for flag, kind in _WAITS.items() if flag in as_list(get_nested(thread, "status", "activeFlags"))), ""
+        (kind for flag, kind in _WAITS.items() if flag in as_list(get_nested_value(thread, "status", "activeFlags"))),
+        "",
     )
 
 
 def _thread_to_session(thread: Any) -> Session | None:
     """Convert a thread to a session. Returns None for closed, sub-agent and ephemeral (title-generating) threads."""
     status, kind = get_text(thread, "status", "type"), _blocking_request_kind(thread)
-    if status in {"", "notLoaded"} or get_nested(thread, "ephemeral") or get_nested(thread, "parentThreadId"):
+    if (
+        status in {"", "notLoaded"}
+        or get_nested_value(thread, "ephemeral")
+        or get_nested_value(thread, "parentThreadId")
+    ):
         return None
     report = StatusReport(
-        BLOCKED if kind else _STATES.get(status, ""), "", SERVER, parse_timestamp(get_nested(thread, "updatedAt")), kind
+        BLOCKED if kind else _STATES.get(status, ""),
+        "",
+        SERVER,
+        parse_timestamp(get_nested_value(thread, "updatedAt")),
+        kind,
     )
     return Session(
         codex.TABLE.key,

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 
 from sot_tui.agents.doors.request_form import as_list
-from sot_tui.agents.sessions.session import get_nested, get_text as text_at
+from sot_tui.agents.sessions.session import get_nested_value, get_text as text_at
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -37,14 +37,14 @@ def parse_slash_command(text: str) -> tuple[str, str] | None:
 
 def fetch_latest_turns(server: CodexClient, thread: str) -> list[CodexTurn] | None:
     """Return a thread's latest turns, newest first, or None while a turn is running."""
-    state = get_nested(server.call("thread/read", threadId=thread), "thread")
+    state = get_nested_value(server.call("thread/read", threadId=thread), "thread")
     turns = [] if _is_thread_active(state) else _fetch_turns(server, state)
     return None if _is_thread_active(state) or (turns and turns[0].status == "inProgress") else turns
 
 
 def start_turn(server: CodexClient, thread: str, text: str, message_id: str) -> bool:
     """Start a turn with a prompt or slash command. Returns False instead of interrupting a running turn."""
-    if _is_thread_active(get_nested(server.call("thread/read", threadId=thread), "thread")):
+    if _is_thread_active(get_nested_value(server.call("thread/read", threadId=thread), "thread")):
         return False
     match parse_slash_command(text):
         case None:
@@ -69,7 +69,7 @@ def was_message_delivered(server: CodexClient, thread: str, message_id: str) -> 
 
     Returns None if a running turn may still receive it.
     """
-    state = get_nested(server.call("thread/read", threadId=thread), "thread")
+    state = get_nested_value(server.call("thread/read", threadId=thread), "thread")
     if any(turn.message_id == message_id for turn in _fetch_turns(server, state)):
         return True
     return None if _is_thread_active(state) else False
@@ -88,14 +88,19 @@ def _fetch_turns(server: CodexClient, state: Any) -> list[CodexTurn]:
         if text_at(state, "preview"):
             raise
         return []  # an empty thread has no log to list
-    return list(map(_parse_turn, as_list(get_nested(page, "data"))))
+    return list(map(_parse_turn, as_list(get_nested_value(page, "data"))))
 
 
 def _parse_turn(turn: Any) -> CodexTurn:
-    items = as_list(get_nested(turn, "items"))
-    message = next((item for item in items if get_nested(item, "type") == "userMessage"), None)
+    items = as_list(get_nested_value(turn, "items"))
+    message = next((item for item in items if get_nested_value(item, "type") == "userMessage"), None)
     answer = next(
-        (str(get_nested(item, "text")) for item in reversed(items) if get_nested(item, "type") == "agentMessage"), ""
+        (
+            str(get_nested_value(item, "text"))
+            for item in reversed(items)
+            if get_nested_value(item, "type") == "agentMessage"
+        ),
+        "",
     )
-    prompt = text_at(next(iter(as_list(get_nested(message, "content"))), None), "text")
+    prompt = text_at(next(iter(as_list(get_nested_value(message, "content"))), None), "text")
     return CodexTurn(text_at(turn, "id"), text_at(turn, "status"), prompt, text_at(message, "clientId"), answer)

@@ -124,13 +124,13 @@ class SessionScanner:
         self.watched_folders = set(filter(os.path.isdir, self.watched_folders))
         keys = [(session.id, session.pid) for session in sessions]
         for key in set(keys) - self._locations.keys():
-            self._locations[key] = _locate_process(key[1])
+            self._locations[key] = _find_process_terminal(key[1])
             self._panes.pop(self._locations[key].tmux_socket, None)
         self._locations = {key: self._locations[key] for key in keys}
         pids = {session.pid for session in sessions}
         self._commands.keep_only(pids)
         top_level = [
-            self._add_location(session)
+            self._add_session_location(session)
             for session in sessions
             if pids.isdisjoint(self._locations[session.id, session.pid].ancestors)
         ]
@@ -139,13 +139,13 @@ class SessionScanner:
         seen = seen_turns.read(self._home, self._environ)
         return [session._replace(unseen=True) if seen.has_unseen_turn(session) else session for session in top_level]
 
-    def _add_location(self, session: Session) -> Session:
+    def _add_session_location(self, session: Session) -> Session:
         """Add to a session where it runs (terminal, tmux pane or our own row) and how it can be notified of mail."""
         _, terminal, pane, socket, row = self._locations[session.id, session.pid]
         has_signal_file = (
             not session.door
             and session.pid
-            and mail_signals.get_signal_file(self._home, self._environ, session.id).exists
+            and mail_signals.get_mail_signal_file(self._home, self._environ, session.id).exists
         )
         channel = BY_SIGNAL_FILE if has_signal_file else session.door
         if session.attach:  # its terminal is hidden, and its environment is its parent's
@@ -159,8 +159,8 @@ class SessionScanner:
         elif tmux_pane.terminal == terminal:
             location = f"tmux {tmux_pane.window}"
             if claude_files.DIALOGS.get(session.report.says) == "permission":  # as for a teammate in another pane
-                screen = tmux_panes.capture_text(socket, pane, self._environ)
-                session = session._replace(report=claude_files.with_command_on_screen(session.report, screen))
+                screen = tmux_panes.capture_pane_text(socket, pane, self._environ)
+                session = session._replace(report=claude_files.add_command_from_dialog(session.report, screen))
         else:  # it runs in another terminal that was launched from that pane
             pane = socket = ""
         return session._replace(row=row, door=channel, terminal=terminal, pane=pane, place=location, tmux_socket=socket)
@@ -194,15 +194,15 @@ class SessionScanner:
         by_file = {session.id: session for session in threads.read_sessions()}
         self.watched_folders |= {f"{folder}/{codex_files.FOLDER}", *map(os.path.dirname, threads.logs.values())}
         served = [
-            _merge_log_details(session, by_file.pop(session.id, None))
-            for session in self._fetch_server_sessions(f"{folder}/{_SOCKET}")
+            _add_details_from_codex_log(session, by_file.pop(session.id, None))
+            for session in self._fetch_codex_server_sessions(f"{folder}/{_SOCKET}")
         ]
         holders = {session.pid: processes.read_cmdline(session.pid) for session in by_file.values()}
         for pid, argv in holders.items():
             if socket := codex.socket_from_argv(argv):
                 by_file |= {
-                    session.id: _merge_log_details(session, by_file.get(session.id))._replace(pid=pid)
-                    for session in self._fetch_server_sessions(socket)
+                    session.id: _add_details_from_codex_log(session, by_file.get(session.id))._replace(pid=pid)
+                    for session in self._fetch_codex_server_sessions(socket)
                 }
         by_pid: dict[int, Session] = {}
         # A client keeps the locks of threads it has left, so use the thread that changed last.
@@ -213,13 +213,18 @@ class SessionScanner:
                 by_pid[session.pid] = session
         for pid, session in by_pid.items():
             thread_ids = [other.id for other in by_file.values() if other.pid == pid]
-            by_pid[pid] = session._replace(maybe_left=self._has_surplus_threads((folder, pid), thread_ids, 1))
-        sessions = [*by_pid.values(), *(self._add_client_pid(folder, session, served, by_pid) for session in served)]
+            by_pid[pid] = session._replace(
+                maybe_left=self._has_more_threads_than_terminals((folder, pid), thread_ids, 1)
+            )
+        sessions = [
+            *by_pid.values(),
+            *(self._add_codex_client_pid(folder, session, served, by_pid) for session in served),
+        ]
         places = {*by_pid, *(session.folder for session in served)}
         self._doubts = {key: doubt for key, doubt in self._doubts.items() if key[0] != folder or key[1] in places}
         return sessions
 
-    def _has_surplus_threads(self, key: tuple[str, str | int], threads: list[str], terminals: int) -> bool:
+    def _has_more_threads_than_terminals(self, key: tuple[str, str | int], threads: list[str], terminals: int) -> bool:
         """Return whether a folder or process has more open Codex threads than terminals to show them.
 
         This is only true for `THREAD_CLOSE_SECS` after the threads or the number of terminals changed.
@@ -229,7 +234,7 @@ class SessionScanner:
             self._doubts[key] = (signature, now)
         return len(threads) > terminals and now - self._doubts[key][1] < THREAD_CLOSE_SECS
 
-    def _fetch_server_sessions(self, path: str) -> list[Session]:
+    def _fetch_codex_server_sessions(self, path: str) -> list[Session]:
         clock = self._home.clock
         self._reached.add(path)
         try:
@@ -248,7 +253,7 @@ class SessionScanner:
                 self._retry_at[path] = clock.monotonic() + RETRY_SECS
             return []
 
-    def _add_client_pid(
+    def _add_codex_client_pid(
         self, folder: str, session: Session, served: list[Session], known_pids: Iterable[int]
     ) -> Session:
         """Add to a session the pid of the Codex terminal client that displays it.
@@ -266,9 +271,9 @@ class SessionScanner:
         newest = max(
             (other for other in served if other.folder == session.folder), key=lambda other: other.report.since
         )
-        doubt = self._has_surplus_threads((folder, session.folder), threads, len(free))
+        doubt = self._has_more_threads_than_terminals((folder, session.folder), threads, len(free))
         is_known = (len(free) == 1 and session is newest) or (
-            free and len(threads) == 1 and _clients_resumed_thread(free, session.id)
+            free and len(threads) == 1 and _all_clients_show_thread(free, session.id)
         )
         return session._replace(pid=min(free) if is_known else 0, maybe_left=doubt)
 
@@ -312,17 +317,17 @@ class SessionScanner:
         """
         program = catalog.program_name_from_argv(processes.read_cmdline(pid))
         self._unannounced.pop(pid, None)
-        table = catalog.find_by_program(program, inferred_sessions.TABLES)
+        table = catalog.find_agent_by_program(program, inferred_sessions.TABLES)
         if table and (process := inferred_sessions.inspect_process(self._home, self._environ, table, pid)):
             self._unannounced[pid] = process
-        table = catalog.find_by_program(program, _TABLES)
+        table = catalog.find_agent_by_program(program, _TABLES)
         variables = processes.read_env_vars(pid, ("HOME", table.folder_variable)) if table else {}
         if table is None or variables.get("HOME") != paths.home_folder(self._environ):
             return None
         return table.key, os.path.realpath(os.path.join(processes.read_cwd(pid), table.config_folder(variables)))
 
 
-def _clients_resumed_thread(clients: list[int], thread: str) -> bool:
+def _all_clients_show_thread(clients: list[int], thread: str) -> bool:
     """Return whether these Codex clients all show the same thread.
 
     All but at most one, the thread's creator, must have its id on their command line.
@@ -330,7 +335,7 @@ def _clients_resumed_thread(clients: list[int], thread: str) -> bool:
     return sum(thread not in processes.read_cmdline(pid) for pid in clients) <= 1
 
 
-def _merge_log_details(served: Session, logged: Session | None) -> Session:
+def _add_details_from_codex_log(served: Session, logged: Session | None) -> Session:
     """Complete a session reported by a Codex server with the usage, title and status text from its log.
 
     The server reports no text. The log's status text is only used if it describes the same state.
@@ -354,7 +359,7 @@ def _merge_log_details(served: Session, logged: Session | None) -> Session:
     return served._replace(report=report._replace(says=logged.report.says)) if same else served
 
 
-def _locate_process(pid: int) -> _ProcessLocation:
+def _find_process_terminal(pid: int) -> _ProcessLocation:
     terminal, ancestors, row = processes.read_stdin_terminal(pid), [], ""
     for other in processes.iter_ancestors(pid):
         argv = processes.read_cmdline(other)

@@ -39,11 +39,11 @@ class HandleLink(NamedTuple):
     """The agent's pid; 0 if unknown."""
 
 
-def links_folder(environ: Mapping[str, str]) -> str:
+def handle_links_folder(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/sessions"
 
 
-def record_link(
+def link_handle_to_session(
     home: CommHome,
     environ: Mapping[str, str],
     handle: str,
@@ -60,7 +60,7 @@ def record_link(
     if not joins and is_used_by_other_agent(home, environ, handle):
         return
     pid, variable = find_ancestor_agent(home.procs.pid())
-    path = f"{links_folder(environ)}/{handle}.json"
+    path = f"{handle_links_folder(environ)}/{handle}.json"
     previous = _read_link_file(home, path)
     session = (
         session or environ.get(variable, "") or str(previous.get("session", "") if previous.get("pid") == pid else "")
@@ -71,7 +71,7 @@ def record_link(
         "asked": previous.get("asked", "") if asked is None else asked[:QUESTION_CHARS],
         "pid": pid,
         "start": home.procs.start_time(pid) if pid else None,
-        "domain": _pid_domain(home),
+        "domain": _machine_and_pid_namespace(home),
     }
     if link != previous and (previous or pid or link["session"] or asked):
         with suppress(OSError, UnicodeError):
@@ -83,7 +83,11 @@ def is_used_by_other_agent(home: CommHome, environ: Mapping[str, str], handle: s
 
     Always False in one of our terminals (a row).
     """
-    stored = {} if environ.get("SOT_WORKSPACE_ID") else _read_link_file(home, f"{links_folder(environ)}/{handle}.json")
+    stored = (
+        {}
+        if environ.get("SOT_WORKSPACE_ID")
+        else _read_link_file(home, f"{handle_links_folder(environ)}/{handle}.json")
+    )
     pid = stored.get("pid")
     if (
         not isinstance(pid, int)
@@ -92,44 +96,46 @@ def is_used_by_other_agent(home: CommHome, environ: Mapping[str, str], handle: s
         or stored.get("home") != home.path
     ):
         return False
-    if stored.get("domain") != _pid_domain(home) or _has_process_exited(home, stored):
+    if stored.get("domain") != _machine_and_pid_namespace(home) or _has_process_exited(home, stored):
         return False
-    return codex.SHARED not in processes.read_cmdline(pid) or _is_thread_open(pid, stored.get("session"))
+    return codex.SHARED not in processes.read_cmdline(pid) or _is_codex_thread_open(pid, stored.get("session"))
 
 
 def is_used_by_this_session(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
     """Return whether an address (handle) is already linked to the agent session in which this process runs."""
     pid = find_ancestor_agent(home.procs.pid())[0]
-    link = _read_link_file(home, f"{links_folder(environ)}/{handle}.json")
+    link = _read_link_file(home, f"{handle_links_folder(environ)}/{handle}.json")
     return bool(pid) and link.get("pid") == pid and not is_used_by_other_thread(home, environ, handle)
 
 
 def is_used_by_other_thread(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
     """Return whether an address (handle) belongs to another open thread of the Codex server that runs this process."""
     pid, variable = find_ancestor_agent(home.procs.pid())
-    link = _read_link_file(home, f"{links_folder(environ)}/{handle}.json")
+    link = _read_link_file(home, f"{handle_links_folder(environ)}/{handle}.json")
     if not pid or link.get("pid") != pid or codex.SHARED not in processes.read_cmdline(pid):
         return False
-    return link.get("session") != environ.get(variable) and _is_thread_open(pid, link.get("session"))
+    return link.get("session") != environ.get(variable) and _is_codex_thread_open(pid, link.get("session"))
 
 
-def _is_thread_open(server: int, thread: object) -> bool:
+def _is_codex_thread_open(server: int, thread: object) -> bool:
     config_folder = codex.TABLE.config_folder(processes.read_env_vars(server, ("HOME", codex.TABLE.folder_variable)))
     return os.path.exists(f"{config_folder}/{codex.LOCKS}/{thread}.lock")
 
 
-def read_links(home: CommHome, environ: Mapping[str, str], handles: Mapping[str, object]) -> dict[str, HandleLink]:
+def read_handle_links(
+    home: CommHome, environ: Mapping[str, str], handles: Mapping[str, object]
+) -> dict[str, HandleLink]:
     """Read which session and process use each of the given addresses (handles).
 
     No hook runs in a container, so there the conversation id stored for the terminal (row) is used.
     """
-    links, directory, domain = {}, links_folder(environ), ""
+    links, directory, domain = {}, handle_links_folder(environ), ""
     with suppress(OSError):
         for name in home.disk.listdir(directory):
             handle, ending = os.path.splitext(name)
             stored = _read_link_file(home, f"{directory}/{name}") if ending == ".json" and handle in handles else {}
             if stored.get("home") == home.path:
-                domain = domain or _pid_domain(home)
+                domain = domain or _machine_and_pid_namespace(home)
                 gone = stored.get("domain") == domain and _has_process_exited(home, stored)
                 pid = stored.get("pid")
                 pid = pid if isinstance(pid, int) and stored.get("domain") == domain else 0
@@ -145,7 +151,7 @@ def read_links(home: CommHome, environ: Mapping[str, str], handles: Mapping[str,
 
 def _read_row_conversation(home: CommHome, environ: Mapping[str, str], row: object) -> str:
     """Return the id of the current conversation in an agent terminal (row), or "" if it has none."""
-    if isinstance(row, str) and names.is_file_safe(row):
+    if isinstance(row, str) and names.is_file_safe_handle(row):
         with suppress(OSError):
             row_folder = paths.row_folder(environ, row)
             for name in home.disk.listdir(row_folder):
@@ -168,7 +174,7 @@ def find_ancestor_agent(pid: int) -> tuple[int, str]:
         program = catalog.program_name_from_argv(processes.read_cmdline(other))
         if program == "sot-capsule":
             break
-        if table := catalog.find_by_program(program):
+        if table := catalog.find_agent_by_program(program):
             return other, table.session_variable
     return 0, catalog.DEFAULT.session_variable
 
@@ -181,5 +187,5 @@ def _has_process_exited(home: CommHome, stored: Mapping[str, object]) -> bool:
     return current_start is None or (UNREADABLE_FIELD not in (current_start, start) and current_start != start)
 
 
-def _pid_domain(home: CommHome) -> str:
+def _machine_and_pid_namespace(home: CommHome) -> str:
     return f"{home.procs.machine_id()} {home.procs.pid_namespace()}"

@@ -17,7 +17,7 @@ from sot_tui.agents.report import DONE, WORKING
 from sot_tui.agents.sessions.session import Session, get_text, parse_json_object, parse_timestamp
 from sot_tui.agents.transcripts.summaries import gemini_log, opencode_log, pi_log
 from sot_tui.base import paths, processes
-from sot_tui.base.disk import read_head
+from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -76,18 +76,23 @@ def inspect_process(
     ):
         return None
     programs = [index for index, arg in enumerate(argv) if os.path.basename(arg).split(".")[0] == table.program]
-    if not programs or arguments.has_any_option(table, argv[programs[0] + 1 :], table.options.batch):
+    if not programs or arguments.has_option_or_subcommand(table, argv[programs[0] + 1 :], table.options.batch):
         return None
     if argv[programs[0]] in processes.read_cmdline(parent)[:3]:  # the agent relaunched itself with more memory
         return None
     folder = processes.read_cwd(pid)
     age = time.clock_gettime(time.CLOCK_BOOTTIME) - int(ticks) / os.sysconf("SC_CLK_TCK")
     return InteractiveAgentProcess(
-        pid, table.key, folder, _storage_path(table, variables, folder), home.clock.now() - age, tuple(argv)
+        pid,
+        table.key,
+        folder,
+        _conversation_storage_path(table, variables, folder),
+        home.clock.now() - age,
+        tuple(argv),
     )
 
 
-def _storage_path(table: AgentDefinition, variables: Mapping[str, str], folder: str) -> str:
+def _conversation_storage_path(table: AgentDefinition, variables: Mapping[str, str], folder: str) -> str:
     if table is opencode.TABLE:
         data = variables.get("XDG_DATA_HOME") or f"{variables['HOME']}/.local/share"
         return os.path.join(data, "opencode", variables.get("OPENCODE_DB", "opencode.db"))
@@ -97,7 +102,7 @@ def _storage_path(table: AgentDefinition, variables: Mapping[str, str], folder: 
     return table.config_folder(variables)
 
 
-def match_conversations(
+def match_conversations_to_processes(
     running: Sequence[InteractiveAgentProcess], stored: Iterable[StoredConversation]
 ) -> dict[InteractiveAgentProcess, StoredConversation]:
     """Match the processes in one folder to their current conversations, omitting ambiguous cases."""
@@ -158,7 +163,7 @@ class InferredSessionReader:
                     for conversation in stored
                     if not self._is_modified_but_not_resumed(conversation, group)
                 ]
-            for agent_process, conversation in match_conversations(group, stored).items():
+            for agent_process, conversation in match_conversations_to_processes(group, stored).items():
                 if session := self._build_session(agent_process, conversation):
                     yield session
 
@@ -180,7 +185,7 @@ class InferredSessionReader:
         is_gemini = agent_process.agent == gemini.TABLE.key
         log_format = gemini_log.FORMAT if is_gemini else pi_log.FORMAT
         summary = conversation.summary or self._logs.read_summary(conversation.log, log_format)
-        if summary is None or not summary.turn or not conversations.is_valid_id(conversation.id):
+        if summary is None or not summary.turn or not conversations.is_valid_conversation_id(conversation.id):
             return None
         if is_gemini and summary.turn == DONE and self._home.clock.now() - summary.since < _GEMINI_CALLS_SECS:
             summary = summary._replace(turn=WORKING)
@@ -215,7 +220,7 @@ class InferredSessionReader:
                 if written < began:
                     continue
                 if not self._headers.get(path, ("",))[0]:
-                    self._headers[path] = _parse_log_header(read_head(self._home.disk, path, 1 << 14))
+                    self._headers[path] = _parse_log_header(read_first_bytes(self._home.disk, path, 1 << 14))
                 name, created, log_cwd = self._headers[path]
                 if name and log_cwd in {"", folder}:
                     yield StoredConversation(name, created, written, path)

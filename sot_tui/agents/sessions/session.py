@@ -151,7 +151,7 @@ def records_containing(data: bytes, marker: bytes) -> Iterator[dict[str, Any]]:
         yield parse_json_object(data[start : end if end >= 0 else None])
 
 
-def get_nested(data: object, *keys: str) -> Any:
+def get_nested_value(data: object, *keys: str) -> Any:
     """Return the value at a path of keys in nested dicts, or None if it is missing."""
     for key in keys:
         data = data.get(key) if isinstance(data, dict) else None
@@ -160,7 +160,7 @@ def get_nested(data: object, *keys: str) -> Any:
 
 def get_text(data: object, *keys: str) -> str:
     """Return the string at a path of keys, truncated to `TEXT_LIMIT`, or "" if it is missing or not a string."""
-    value = get_nested(data, *keys)
+    value = get_nested_value(data, *keys)
     return value[:TEXT_LIMIT].encode("utf-8", "replace").decode() if isinstance(value, str) else ""
 
 

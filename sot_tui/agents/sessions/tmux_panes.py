@@ -40,12 +40,12 @@ def focused_pane_ids(socket: str, environ: Mapping[str, str]) -> set[str]:
     return {pane for pane, _, flags in rows if "focused" in flags.split(",") and "control-mode" not in flags}
 
 
-def capture_text(socket: str, pane: str, environ: Mapping[str, str]) -> str:
+def capture_pane_text(socket: str, pane: str, environ: Mapping[str, str]) -> str:
     """Return the text that a pane shows; empty if the server does not answer."""
     return "\n".join(_run_tmux(socket, environ, "capture-pane", "-p", "-J", "-t", pane)).strip()
 
 
-def capture_lines(socket: str, pane: str, environ: Mapping[str, str]) -> tuple[int, list[str]]:
+def capture_pane_lines(socket: str, pane: str, environ: Mapping[str, str]) -> tuple[int, list[str]]:
     """Return a pane's width and its visible lines; no lines if the server does not answer."""
     command = ("display-message", "-p", "-t", pane, "#{pane_width}", ";", "capture-pane", "-p", "-t", pane)
     width, *lines = _run_tmux(socket, environ, *command)

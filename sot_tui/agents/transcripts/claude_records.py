@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 
 from sot_tui.agents import claude
-from sot_tui.agents.sessions.session import get_nested
+from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.agents.transcripts import events
-from sot_tui.agents.transcripts.events import extract_texts
+from sot_tui.agents.transcripts.events import extract_message_texts
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
 
@@ -19,7 +19,7 @@ _COMMAND = re.compile(r"<command-name>([^<]*)")
 
 
 def _parse_events(record: dict[str, Any]) -> Iterator[events.Event]:
-    kind, content = record.get("type"), get_nested(record, "message", "content")
+    kind, content = record.get("type"), get_nested_value(record, "message", "content")
     if record.get("isSidechain") or record.get("isCompactSummary") or record.get("isApiErrorMessage"):
         return
     if folder := get_str(record, "cwd"):
@@ -29,13 +29,13 @@ def _parse_events(record: dict[str, Any]) -> Iterator[events.Event]:
         yield from _parse_user_events(record, content)
     elif (
         kind == "assistant"
-        and get_nested(record, "message", "model") != "<synthetic>"
-        and (parts := extract_texts(content))
+        and get_nested_value(record, "message", "model") != "<synthetic>"
+        and (parts := extract_message_texts(content))
     ):
         yield events.ASSISTANT, "\n".join(parts)
         if record.get("requestSessionId") not in (None, record.get("sessionId")):
             yield events.COPIED, ""
-        if get_nested(record, "message", "stop_reason") == "end_turn":
+        if get_nested_value(record, "message", "stop_reason") == "end_turn":
             yield events.ENDED, ""
     elif record.get("subtype") == "turn_duration":
         yield events.ENDED, ""
@@ -43,17 +43,19 @@ def _parse_events(record: dict[str, Any]) -> Iterator[events.Event]:
         yield events.LOCAL, ""
     elif kind == "custom-title":
         yield events.NAME, get_str(record, "customTitle")
-    elif get_nested(record, "attachment", "type") == "queued_command":  # typed while the agent worked
-        yield events.prompt_event(extract_texts(get_nested(record, "attachment", "prompt")))
+    elif get_nested_value(record, "attachment", "type") == "queued_command":  # typed while the agent worked
+        yield events.event_from_prompt(extract_message_texts(get_nested_value(record, "attachment", "prompt")))
 
 
 def _parse_user_events(record: dict[str, Any], content: object) -> Iterator[events.Event]:
-    if parts := extract_texts(content):
+    if parts := extract_message_texts(content):
         if parts[0].startswith(("<local-command-std", "<bash-std")):
             yield events.LOCAL, ""
-        yield events.prompt_event([] if record.get("isMeta") else list(map(_strip_command_tags, parts)))
+        yield events.event_from_prompt([] if record.get("isMeta") else list(map(_strip_command_tags, parts)))
     elif isinstance(content, list) and content:
-        yield from events.mail_events("\n".join(extract_texts(get_nested(content[0], "content"))))
+        yield from events.mail_events_from_tool_output(
+            "\n".join(extract_message_texts(get_nested_value(content[0], "content")))
+        )
         result = record.get("toolUseResult")
         if isinstance(result, dict) and ("structuredPatch" in result or "new_source" in result):
             yield events.CHANGED, get_str(result, "filePath") or get_str(result, "notebook_path")

@@ -6,9 +6,9 @@ Each message is logged twice, for the model and for the screen. The first copy i
 from __future__ import annotations
 
 from sot_tui.agents import codex
-from sot_tui.agents.sessions.session import get_nested, get_text
+from sot_tui.agents.sessions.session import get_nested_value, get_text
 from sot_tui.agents.transcripts import events
-from sot_tui.agents.transcripts.events import extract_texts
+from sot_tui.agents.transcripts.events import extract_message_texts
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
 
@@ -26,19 +26,19 @@ def _parse_events(record: dict[str, Any]) -> Iterator[events.Event]:
     kind, role = payload.get("type"), payload.get("role")
     if record.get("type") == "session_meta":
         yield (
-            events.FOLDER if get_nested(payload, "source", "subagent") is None else events.SUBAGENT,
+            events.FOLDER if get_nested_value(payload, "source", "subagent") is None else events.SUBAGENT,
             get_str(payload, "cwd"),
         )
         yield events.BRANCH, get_text(payload, "git", "branch")
     elif role == "user":
-        yield events.prompt_event(extract_texts(payload.get("content")))
+        yield events.event_from_prompt(extract_message_texts(payload.get("content")))
     elif role == "assistant":
-        yield events.ASSISTANT, "\n".join(extract_texts(payload.get("content")))
+        yield events.ASSISTANT, "\n".join(extract_message_texts(payload.get("content")))
     elif kind == "function_call_output":
-        yield from events.mail_events(get_str(payload, "output").partition("Output:\n")[2].strip())
+        yield from events.mail_events_from_tool_output(get_str(payload, "output").partition("Output:\n")[2].strip())
     elif kind == "task_complete" and not payload.get("error"):
         yield events.ENDED, ""
-    elif isinstance(changes := get_nested(item := payload.get("item", payload), "changes"), dict) and (
+    elif isinstance(changes := get_nested_value(item := payload.get("item", payload), "changes"), dict) and (
         item.get("status") == "completed" or item.get("success")
     ):
         yield from ((events.CHANGED, path) for path in changes)

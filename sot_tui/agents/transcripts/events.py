@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.agents.sessions.session import get_nested
+from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -55,18 +55,18 @@ class TranscriptFormat(NamedTuple):
     """A substring near the start of a long first line that contains no messages."""
 
 
-def extract_texts(content: object) -> list[str]:
+def extract_message_texts(content: object) -> list[str]:
     """Return the non-blank strings in a message's content, which may be a string or a list of blocks."""
-    values = [get_nested(block, "text") for block in content] if isinstance(content, list) else [content]
+    values = [get_nested_value(block, "text") for block in content] if isinstance(content, list) else [content]
     return [text.strip() for text in values if isinstance(text, str) and text and not text.isspace()]
 
 
-def prompt_event(parts: list[str]) -> Event:
+def event_from_prompt(parts: list[str]) -> Event:
     """Return a USER event with the text that the user typed, or a WOKEN event if software inserted the whole prompt."""
     typed = "\n".join([part for part in parts if not _NOT_TYPED.match(part)])
     return (USER if typed else WOKEN), typed
 
 
-def mail_events(output: str) -> list[Event]:
+def mail_events_from_tool_output(output: str) -> list[Event]:
     """Return a MAIL event if a tool's output comes from `sot-tui poll`, otherwise no events."""
     return [(MAIL, _MAIL.sub("", output))] if _MAIL.match(output) else []

@@ -18,35 +18,35 @@ if TYPE_CHECKING:
 
 
 @handles(needs.AnswerNeed, log=EventTopic.ANSWER)
-async def _answer_need(context: CommandContext, command: needs.AnswerNeed) -> CommandOutcome:
+async def _answer_agent_request(context: CommandContext, command: needs.AnswerNeed) -> CommandOutcome:
     """Answer an agent's request by id. Search pending requests, then mailed questions, then on-screen dialogs."""
     core = context.core
     return (
         await context.running.requests.answer(command)
         or await mail_questions.answer_mail_question(core, context.mailroom, command)
         or await screen_dialogs.answer_with_keys(
-            context.dialogs, context.require_rows(), core.fleet, core.home.clock.now(), command
+            context.dialogs, context.require_row_supervisor(), core.fleet, core.home.clock.now(), command
         )
     )
 
 
 @handles(needs.AnswerDialog, log=EventTopic.ROW)
 async def _answer_dialog(context: CommandContext, command: needs.AnswerDialog) -> CommandOutcome:
-    return await context.dialogs.answer(context.require_rows(), command)
+    return await context.dialogs.answer(context.require_row_supervisor(), command)
 
 
 @handles(needs.ReadDialog, rescan=False)
 async def _read_dialog(context: CommandContext, command: needs.ReadDialog) -> needs.RowDialog:
-    return await context.dialogs.read(context.require_rows(), command.row, enlarge=False)
+    return await context.dialogs.read(context.require_row_supervisor(), command.row, enlarge=False)
 
 
 @handles(needs.ReadWholeDialog)
 async def _read_whole_dialog(context: CommandContext, command: needs.ReadWholeDialog) -> needs.RowDialog:
-    return await context.dialogs.read(context.require_rows(), command.row, enlarge=True)
+    return await context.dialogs.read(context.require_row_supervisor(), command.row, enlarge=True)
 
 
 @handles(needs.ReadKeyOnlyDialogs)
-async def _read_screens(context: CommandContext, _command: needs.ReadKeyOnlyDialogs) -> needs.KeyOnlyDialogs:
+async def _read_key_only_dialogs(context: CommandContext, _command: needs.ReadKeyOnlyDialogs) -> needs.KeyOnlyDialogs:
     if (rows := context.running.rows()) is None:
         return needs.KeyOnlyDialogs()
     requests = await screen_dialogs.read_screen_requests(
@@ -96,10 +96,10 @@ async def _mark_seen(context: CommandContext, command: needs.MarkTurnSeen) -> Co
 
 
 @handles(needs.SnoozeNeed, log=EventTopic.ASIDE, rescan=False)
-async def _snooze(context: CommandContext, command: needs.SnoozeNeed) -> CommandOutcome:
+async def _snooze_waiting_agent(context: CommandContext, command: needs.SnoozeNeed) -> CommandOutcome:
     core, fleet, handle = context.core, context.core.fleet, command.handle
     agent = rules.find_agent(fleet, handle)
-    if agent is None or (command.aside and rules.get_need(fleet, agent, core.home.clock.now()) is None):
+    if agent is None or (command.aside and rules.get_attention_need(fleet, agent, core.home.clock.now()) is None):
         return CommandOutcome.failure(f"@{handle} does not need you")
     name, marks = (
         rules.format_agent_name(agent),

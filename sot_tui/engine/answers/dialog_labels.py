@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.doors import claude_choices
 from sot_tui.agents.sessions import tmux_panes
 from sot_tui.engine.rows.capsule_client import CapsuleUnreachable
-from sot_tui.fleet.needs import dialog_mentions
+from sot_tui.fleet.needs import dialog_contains_text
 from sot_tui.wake import choices
 from sot_tui.wake.terminal import TerminalEmulator
 
@@ -42,10 +42,10 @@ class DialogLabelReader:
             if (screen := await self._capture_screen(session)) is None:
                 break
             offer = choices.parse_dialog(screen)
-            if offer and dialog_mentions(offer.body, subject):
+            if offer and dialog_contains_text(offer.body, subject):
                 if not offer.numbered:
                     break
-                if claude_choices.ends_with_refusal(offer.labels):
+                if claude_choices.last_option_is_refusal(offer.labels):
                     return offer.labels
             await asyncio.sleep(PAUSE_SECS)
         return ()
@@ -60,7 +60,7 @@ class DialogLabelReader:
         return None
 
     def _capture_tmux_pane(self, session: Session) -> ScreenSnapshot | None:
-        columns, lines = tmux_panes.capture_lines(session.tmux_socket, session.pane, self._environ)
+        columns, lines = tmux_panes.capture_pane_lines(session.tmux_socket, session.pane, self._environ)
         if not lines:
             return None
         terminal = TerminalEmulator(columns, len(lines), history=0)

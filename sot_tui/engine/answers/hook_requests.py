@@ -77,8 +77,8 @@ class HookRequestHandler:
         self, message: HookInput, pid: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
         """Keep the request from the hook process `pid` listed until it is resolved."""
-        agent, event = catalog.get_definition(message.get_str("agent")).key, message.get_object("event")
-        form = hook_forms.build_hook_form(agent, event.fields)
+        agent, event = catalog.get_agent_definition(message.get_str("agent")).key, message.get_object("event")
+        form = hook_forms.form_from_hook_request(agent, event.fields)
         is_claude, is_hidden = agent == claude.TABLE.key, message.is_true("hidden")
         if form is None or (is_hidden and not is_claude and not self._core.fleet.away):
             return
@@ -92,19 +92,19 @@ class HookRequestHandler:
             if is_claude and form.kind == PERMISSION:
                 subject = needs.request_subject(form.command, form.paths)
                 labels = await self._labels.read(session, subject) if is_on_screen else ()
-                dialog = await self._pool.run(partial(self._build_dialog, session, labels))
+                dialog = await self._pool.run(partial(self._build_dialog_context, session, labels))
             request = _HookRequest(self._core, self._requests, self._pool.run, message, session)
             await request.prepare(pid, dialog)
             if is_on_screen and session.row and form.kind == PERMISSION and not request.has_answers:
-                await request.list_until_settled(writer)  # our terminal's dialog can be answered by keys
+                await request.list_until_dialog_closes(writer)  # our terminal's dialog can be answered by keys
                 return
             was_settled = await request.wait_for_answer(reader, writer)
             if is_claude and not was_settled and (is_hidden or (request.asker and not is_on_screen)):
-                await request.list_until_settled(writer)
+                await request.list_until_dialog_closes(writer)
         finally:
             self._open_counts -= Counter([session.pid])
 
-    def _build_dialog(self, session: Session, labels: tuple[str, ...]) -> claude_choices.DialogContext:
+    def _build_dialog_context(self, session: Session, labels: tuple[str, ...]) -> claude_choices.DialogContext:
         home, environ = self._core.home, self._core.environ
         folder = session.account or claude.TABLE.config_folder(environ)
         environ = {**environ, claude.TABLE.folder_variable: folder}
@@ -142,7 +142,7 @@ class _HookRequest:
         self._core, self._requests, self._in_thread = core, requests, in_thread
         self._message, self._event, self._session = message, message.get_object("event").fields, session
         self._since = min(parse_timestamp(message.fields.get("since")), core.home.clock.now())
-        self._path = hook_forms.edited_path(session.agent, self._event)
+        self._path = hook_forms.path_edited_by_request(session.agent, self._event)
         self._file: file_edits.FileSnapshot | None = None
         self._files = CachedFileReader(core.home.disk)
         self._finished, self._confirmed = asyncio.Event(), False
@@ -155,7 +155,7 @@ class _HookRequest:
     async def prepare(self, hook_pid: int, dialog: claude_choices.DialogContext) -> None:
         self._hook_pid, self._dialog = hook_pid, dialog
         self._file = await self._in_thread(self._read_file) if self._path else None
-        request_id, form = await self._in_thread(partial(self._build_form, self._file))
+        request_id, form = await self._in_thread(partial(self._build_request_form, self._file))
         session = self._session
         self._pending = PendingRequest(
             request_id, session.id, self.asker, needs.HOOK, self._since, form, _refuse_answer, pid=session.pid
@@ -175,14 +175,14 @@ class _HookRequest:
         if should_release() or waiting.id in core.fleet.requests:
             return not should_release()
         waiting.send = partial(self._send_reply, writer)
-        listening = asyncio.create_task(self._wait_for_confirmation(reader))
+        listening = asyncio.create_task(self._wait_for_hook_confirmation(reader))
         stop_listening = core.listen(
             lambda: self._finished.set() if should_release() and not waiting.answered else None
         )
         self._requests.add(waiting)
         try:
             while not await wait_for_event(self._finished, self._poll_secs()):
-                if await self._is_settled():
+                if await self._is_subagent_request_resolved():
                     return True
                 await self._refresh_diff()
             return self._confirmed
@@ -192,7 +192,7 @@ class _HookRequest:
             self._requests.remove(waiting)
             await cancel_and_wait(listening)
 
-    async def list_until_settled(self, writer: asyncio.StreamWriter) -> None:
+    async def list_until_dialog_closes(self, writer: asyncio.StreamWriter) -> None:
         """Let the hook exit, and list the request as unanswerable while its dialog is open in the terminal."""
         writer.write(b"\n")
         clock, offered = self._core.home.clock, self._pending
@@ -218,13 +218,13 @@ class _HookRequest:
         finally:
             self._requests.remove(waiting)
 
-    async def _is_settled(self) -> bool:
+    async def _is_subagent_request_resolved(self) -> bool:
         return await self._in_thread(self._has_subagent_result) if self.asker else False
 
     def _poll_secs(self) -> float | None:
         return DIALOG_POLL_SECS if self.asker and not self._path else FILE_POLL_SECS if self._path else None
 
-    async def _wait_for_confirmation(self, reader: asyncio.StreamReader) -> None:
+    async def _wait_for_hook_confirmation(self, reader: asyncio.StreamReader) -> None:
         with suppress(OSError):
             self._confirmed = await reader.read(len(hook_to_engine.ANSWER_CONFIRMED)) == hook_to_engine.ANSWER_CONFIRMED
         self._finished.set()
@@ -233,7 +233,7 @@ class _HookRequest:
         shown_id = self._pending.id
         if hook_forms.reply_allows_tool(reply):
             await self._refresh_diff(is_answering=True)
-        if self._finished.is_set() or await self._is_settled():
+        if self._finished.is_set() or await self._is_subagent_request_resolved():
             return TOO_LATE
         if self._pending.id != shown_id:
             raise RefusedError(FILE_CHANGED.format(id=self._pending.id))
@@ -246,7 +246,7 @@ class _HookRequest:
         """Show a new diff under a new id if the edited file has changed."""
         if not self._path or (file := await self._in_thread(self._read_file)) == self._file:
             return
-        request_id, form = await self._in_thread(partial(self._build_form, file))
+        request_id, form = await self._in_thread(partial(self._build_request_form, file))
         if is_answering or not self._pending.answered:
             self._file = file
             self._requests.replace(self._pending, request_id, form, FILE_CHANGED.format(id=request_id))
@@ -254,10 +254,10 @@ class _HookRequest:
     # The methods below block, and run in a thread.
 
     def _read_file(self) -> file_edits.FileSnapshot:
-        return file_edits.read_snapshot(self._core.home.disk, self._path, get_text(self._event, "cwd"))
+        return file_edits.read_file_snapshot(self._core.home.disk, self._path, get_text(self._event, "cwd"))
 
-    def _build_form(self, file: file_edits.FileSnapshot | None) -> tuple[str, RequestForm]:
-        form = hook_forms.build_hook_form(self._session.agent, self._event, self._dialog, file)
+    def _build_request_form(self, file: file_edits.FileSnapshot | None) -> tuple[str, RequestForm]:
+        form = hook_forms.form_from_hook_request(self._session.agent, self._event, self._dialog, file)
         if form is None:
             raise ValueError("the hook's input is no request")
         return needs.make_need_id(self._hook_pid, self._message.fields, form.options, file), form
@@ -270,7 +270,7 @@ class _HookRequest:
         """Return the session's state, or None once the request's tool call or its agent has ended."""
         home, environ, session = self._core.home, self._core.environ, self._session
         mark = self._message.get_str("mark")
-        has_run = mark.isalnum() and not mail_signals.get_signal_file(home, environ, session.id).has_flag(mark)
+        has_run = mark.isalnum() and not mail_signals.get_mail_signal_file(home, environ, session.id).has_flag(mark)
         if has_run or home.procs.start_time(session.pid) is None or (self.asker and self._has_subagent_result()):
             return None
         return claude_files.read_status(

@@ -71,9 +71,9 @@ class MailNoticeService:
             while True:
                 if self._home.clock.now() >= sweep_at:
                     sweep_at, known = self._home.clock.now() + DAY_S, {item.id for item in core.fleet.sessions.values()}
-                    for folder in (mail_signals.signal_folder(core.environ), usage_folder(core.environ)):
+                    for folder in (mail_signals.mail_signal_folder(core.environ), usage_folder(core.environ)):
                         await self._blocking(
-                            partial(mail_signals.remove_stale_files, self._home, core.environ, known, folder)
+                            partial(mail_signals.remove_ended_session_files, self._home, core.environ, known, folder)
                         )
                 changed.clear()
                 for handle in [handle for handle, task in self._tasks.items() if task.done()]:
@@ -107,7 +107,7 @@ class MailNoticeService:
             return
         now = self._home.clock.monotonic()
         batch.idle_since = batch.idle_since or now
-        is_typed = notice_policy.uses_typed_wake(fleet, fleet.agents[handle])
+        is_typed = notice_policy.is_notified_by_typing(fleet, fleet.agents[handle])
         if now < batch.not_before or (is_typed and now - batch.idle_since < notice_policy.FALLBACK_AFTER_SECS):
             return
         if session.door != BY_SIGNAL_FILE:  # no hook checks again, and the last scan may be seconds old
@@ -119,7 +119,7 @@ class MailNoticeService:
             batch.tries + 1,
         )
         try:
-            description, succeeded = await self._send_notice(session, count), True
+            description, succeeded = await self._send_mail_notice(session, count), True
         except OSError as error:
             description, succeeded = f"not told of its mail by its {session.door}: {error.strerror or error}", False
         if description and batch.tries == 1:
@@ -131,8 +131,8 @@ class MailNoticeService:
         self, handle: str, session: Session, batch: _UnreadMailBatch, total: int
     ) -> inbox.UnreadCount | None:
         """Return a session's unread count if it is idle and has mail that it was not notified of, otherwise None."""
-        signal_files = mail_signals.get_signal_file(self._home, self._core.environ, session.id)
-        if not notice_policy.can_start_turn(session, in_turn=signal_files.has_flag(mail_signals.TURN)):
+        signal_files = mail_signals.get_mail_signal_file(self._home, self._core.environ, session.id)
+        if not notice_policy.can_notification_start_turn(session, in_turn=signal_files.has_flag(mail_signals.TURN)):
             return None
         if (
             batch.total == total
@@ -148,19 +148,19 @@ class MailNoticeService:
         batch.total, batch.count = total, count
         return count if announced_mail.has_unannounced_mail(self._home, session.id, count) else None
 
-    async def _send_notice(self, session: Session, count: inbox.UnreadCount) -> str:
+    async def _send_mail_notice(self, session: Session, count: inbox.UnreadCount) -> str:
         """Tell an agent session that it has new mail, and return a description for the log. Raises OSError."""
         if session.door == BY_SIGNAL_FILE:
-            await self._blocking(mail_signals.get_signal_file(self._home, self._core.environ, session.id).notify)
+            await self._blocking(mail_signals.get_mail_signal_file(self._home, self._core.environ, session.id).notify)
             return "told it through its hook"
         by_server = session.door == BY_SERVER
 
         def queue() -> str:
-            if not announced_mail.claim_notice(self._home, session.id, count):
+            if not announced_mail.claim_mail_notice(self._home, session.id, count):
                 return ""
             try:
                 if not (
-                    self._queue_via_server(session)
+                    self._queue_via_codex_server(session)
                     if by_server
                     else queue_via_codex_cli(session, announced_mail.NOTICE)
                 ):
@@ -168,14 +168,14 @@ class MailNoticeService:
             except TimeoutError:
                 return "queued a notice that Codex has not confirmed yet"
             except OSError:
-                announced_mail.release_notice(self._home, session.id)
+                announced_mail.release_mail_notice(self._home, session.id)
                 raise
             return "told it by its server" if by_server else "told it by codex queue"
 
-        return await (self._sessions.run_in_server_thread if by_server else self._blocking)(queue)
+        return await (self._sessions.run_in_codex_server_thread if by_server else self._blocking)(queue)
 
-    def _queue_via_server(self, session: Session) -> bool:
-        servers = self._sessions.list_servers()
+    def _queue_via_codex_server(self, session: Session) -> bool:
+        servers = self._sessions.list_codex_servers()
         return any(
             server.has_thread(session.id) and server.queue_message(session.id, announced_mail.NOTICE)
             for server in servers

@@ -29,7 +29,7 @@ from sot_tui.notify import engine_pushes, unhooked_needs
 from sot_tui.notify.decide import BLOCKED, INFO, WARNING, PushNotification
 from sot_tui.notify.phone import buttons, risk, switch
 from sot_tui.notify.phone.envelope import PushEnvelope
-from sot_tui.notify.phone.listener import TapListener
+from sot_tui.notify.phone.listener import PhoneTapListener
 from sot_tui.notify.phone.offers import CHANGED, ButtonOffer, ButtonOfferLedger
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
@@ -93,18 +93,20 @@ class PhoneButtonService:
         with suppress(FileNotFoundError, DamagedFileError):
             saved = await self._core.run_in_thread("desk", lambda: JsonFile(self._home.disk, self._path).read(dict))
             self._offers = ButtonOfferLedger(saved if saved.get("switch") == self._setup.trial else {})
-        self._missed = {offer.need for offer in self._offers.all if not offer.used} | self._offers.needs_to_confirm()
+        self._missed = {
+            offer.need for offer in self._offers.all if not offer.used
+        } | self._offers.request_keys_to_confirm()
         if not self._offers.all:
             self._offers.all.append(ButtonOffer("", f"sot-tui · {self._pusher.host}", 0.0, {self._setup.trial: 0}))
-        await self._save_offers()
+        await self._save_offered_buttons()
         call_soon: Callable[..., object] = asyncio.get_running_loop().call_soon_threadsafe
-        listener = TapListener(
+        listener = PhoneTapListener(
             self._setup.answer_topic(self._target),
             partial(call_soon, self._queue_tap),
-            partial(call_soon, self._log_listener_status),
+            partial(call_soon, self._log_tap_listener_status),
         )
         unsubscribe = self._core.listen(self._changed.set)
-        jobs = (self._push_loop(mark_healthy), self._answer_loop(), self._pusher.switched.wait())
+        jobs = (self._push_requests_forever(mark_healthy), self._process_phone_taps(), self._pusher.switched.wait())
         tasks = [asyncio.create_task(job) for job in jobs]
         listener.start()
         try:
@@ -115,13 +117,13 @@ class PhoneButtonService:
             unsubscribe()
             await cancel_and_wait(*tasks)
 
-    async def _save_offers(self) -> None:
+    async def _save_offered_buttons(self) -> None:
         fields = {**self._offers.to_json(), "switch": self._setup.trial}
         await self._core.run_in_thread("desk", partial(JsonFile(self._home.disk, self._path).write, fields))
 
     # Pending requests
 
-    def _collect_pending_needs(self) -> dict[str, AgentRequest]:
+    def _collect_pending_requests(self) -> dict[str, AgentRequest]:
         fleet = self._core.fleet
         agents = rules.list_agents(fleet) if fleet.requests else ()
         needs = [AgentRequest(request, agent) for agent in agents for request in rules.pending_requests(fleet, agent)]
@@ -145,7 +147,7 @@ class PhoneButtonService:
         for row in fleet.rows.values():
             agent = rules.find_agent(fleet, rules.row_key(row.id))
             if agent and unhooked_needs.shows_dialog(fleet, agent) and not rules.pending_requests(fleet, agent):
-                verdict = rules.get_verdict(fleet, agent, self._home.clock.now())
+                verdict = rules.get_state_with_source(fleet, agent, self._home.clock.now())
                 unread = Request(f"{verdict.since}", row.id, KEYS, 0.0, "", verdict.summary, (verdict.summary,), ())
                 shown[row.id, verdict.since, verdict.summary, row.screen.says] = AgentRequest(unread, agent)
         self._dialogs = {key: self._dialogs.get(key, now) for key in shown}
@@ -177,11 +179,11 @@ class PhoneButtonService:
 
     # -- pushing -----------------------------------------------------------------------------------------------------
 
-    async def _push_loop(self, mark_healthy: Callable[[], None]) -> None:
+    async def _push_requests_forever(self, mark_healthy: Callable[[], None]) -> None:
         while True:
             self._changed.clear()
             await self._read_screens()
-            waiting, pushed = self._collect_pending_needs(), self._offers.pushed_needs()
+            waiting, pushed = self._collect_pending_requests(), self._offers.already_pushed_request_keys()
             tries, tapped = (
                 Counter(offer.need for offer in self._offers.all),
                 {offer.need for offer in self._offers.all if offer.used},
@@ -190,38 +192,42 @@ class PhoneButtonService:
                 key: self._seconds_until_push(need, key in tapped) for key, need in waiting.items() if key not in pushed
             }
             # The user has just asked for a confirming push, so neither quiet hours nor a snooze hold it back.
-            confirming = next((key for key in self._offers.needs_to_confirm() if key in due), "")
+            confirming = next((key for key in self._offers.request_keys_to_confirm() if key in due), "")
             # The least tried goes first, so that a push which the server refuses holds up no other.
             first = min((key for key, seconds in due.items() if seconds == 0), key=tries.__getitem__, default="")
             if first:
-                first = "" if await self._core.run_in_thread("desk", self._pusher.is_quiet_for_needs) else first
+                first = "" if await self._core.run_in_thread("desk", self._pusher.is_in_quiet_hours) else first
             first = confirming or first
             has_work = bool(first or self._offers.notes)
             budget, may_try = self._pusher.budget, self._home.clock.monotonic() >= self._retry_at
             if has_work and may_try and await self._core.run_in_thread("desk", partial(budget.try_acquire, need=True)):
                 self._offers.prune(waiting)
-                await (self._push_tap_feedback() if self._offers.notes else self._push_request(first, waiting[first]))
+                await (
+                    self._push_tap_feedback()
+                    if self._offers.notes
+                    else self._push_request_to_phone(first, waiting[first])
+                )
                 continue
             budget.needs_wait = has_work
             mark_healthy()
             # A dialog that has not been read yet may have been pushed already.
             has_unread_dialogs = not all(isinstance(dialog, AgentRequest) for dialog in self._dialogs.values())
-            outdated = self._offers.outdated_offers(self._collect_pending_needs().keys() | self._missed)
+            outdated = self._offers.pushes_to_remove_from_phone(self._collect_pending_requests().keys() | self._missed)
             if outdated and not (has_work or has_unread_dialogs) and self._home.clock.monotonic() >= self._remove_at:
-                await self._remove_push(outdated[0])
+                await self._remove_phone_notification(outdated[0])
                 continue
             should_poll = has_work or outdated or self._missed or 0 in due.values()  # 0 means held by quiet hours
             await wait_for_event(
                 self._changed, 0.5 if has_unread_dialogs or any(due.values()) else 2 if should_poll else None
             )
 
-    async def _remove_push(self, offer: ButtonOffer) -> None:
+    async def _remove_phone_notification(self, offer: ButtonOffer) -> None:
         if offer.stands:
             offer.stands = False  # if its request comes back, it is pushed again
-            await self._save_offers()
+            await self._save_offered_buttons()
         if await self._pusher.remove_notification(offer.sequence):
             offer.sequence = ""
-            await self._save_offers()
+            await self._save_offered_buttons()
         else:
             self._remove_at = self._home.clock.monotonic() + REMOVE_RETRY_SECS
 
@@ -232,26 +238,26 @@ class PhoneButtonService:
         assessment = risk.assess_risk(need.request, ProjectPathChecker(need.agent.root, environ), user_allow_list)
         return buttons.build_push_content(need.request, assessment, envelope, confirming=confirming)
 
-    def _make_envelope(self, title: str, tag: int) -> PushEnvelope:
-        return PushEnvelope(title, self._setup.button_topic(self._target), f"#{tag}" if tag else "")
+    def _make_push_envelope(self, title: str, tag: int) -> PushEnvelope:
+        return PushEnvelope(title, self._setup.answer_topic_for_buttons(self._target), f"#{tag}" if tag else "")
 
-    async def _push_request(self, key: str, need: AgentRequest) -> None:
+    async def _push_request_to_phone(self, key: str, need: AgentRequest) -> None:
         request, agent = need
         marks = await self._core.run_in_thread("desk", MarksFile(self._home, self._core.environ).read)
         label = build_label(self._core.fleet, agent, marks)
         name = label._replace(name=label.name + (f" ({request.asker})" if request.asker else "")).heading
         title = f"{sanitize(name, 64)} · {self._pusher.host}"
         tag, confirming = (
-            self._offers.next_tag(key, self._collect_pending_needs().keys() | self._missed),
-            key in self._offers.needs_to_confirm(),
+            self._offers.next_push_tag_number(key, self._collect_pending_requests().keys() | self._missed),
+            key in self._offers.request_keys_to_confirm(),
         )
-        envelope = self._make_envelope(title, tag)
+        envelope = self._make_push_envelope(title, tag)
         body, labels = await self._core.run_in_thread(
             "desk", partial(self._compose_push, need, envelope, confirming=confirming)
         )
         offer, codes = self._offers.add(key, title, labels, self._home.clock.now())
         offer.tag, offer.confirms = tag, confirming
-        await self._save_offers()
+        await self._save_offered_buttons()
         notice, actions = (
             PushNotification(envelope.heading, body, BLOCKED),
             envelope.actions_header(zip(labels.values(), codes, strict=True)),
@@ -274,10 +280,10 @@ class PhoneButtonService:
         sequence: str = "",
     ) -> None:
         async def send() -> None:
-            if await self._pusher.send_now(about, notice, actions, sequence):
+            if await self._pusher.send_push_now(about, notice, actions, sequence):
                 self._failures = 0
                 on_delivered()
-                await self._save_offers()
+                await self._save_offered_buttons()
             else:
                 self._retry_at = self._home.clock.monotonic() + engine_pushes.retry_delay(self._failures) / 10
                 self._failures += 1
@@ -286,23 +292,23 @@ class PhoneButtonService:
 
     # -- answering ---------------------------------------------------------------------------------------------------
 
-    def _log_listener_status(self, error: str) -> None:
+    def _log_tap_listener_status(self, error: str) -> None:
         message = f"push buttons cannot be heard ({error}); trying again" if error else "push buttons are heard again"
         self._core.apply_event(LogEvent(EventTopic.PUSH, message, not error))
 
     def _queue_tap(self, message_id: str, code: str) -> None:
-        if self._offers.find_tapped_offer(message_id, code):
+        if self._offers.find_push_for_button_tap(message_id, code):
             self._taps[message_id] = code
             self._tapped.set()
 
-    async def _answer_loop(self) -> None:
+    async def _process_phone_taps(self) -> None:
         while True:
             await wait_for_event(self._tapped, 0.2 if self._taps else None)
             self._tapped.clear()
-            self._collect_pending_needs()
+            self._collect_pending_requests()
             missed = self._missed  # fixed for the whole round, so that taps stay in order
             for message_id, code in list(self._taps.items()):
-                offer = self._offers.find_tapped_offer(message_id, code)
+                offer = self._offers.find_push_for_button_tap(message_id, code)
                 if offer is None or offer.need not in missed:
                     del self._taps[message_id]
                     if offer:
@@ -317,33 +323,33 @@ class PhoneButtonService:
             != self._setup
         ):
             return
-        waiting = self._collect_pending_needs()
+        waiting = self._collect_pending_requests()
         if not offer.need:
             offer.taps.append(message_id)
-            self._offers.finish_tap(offer, TEST_TAP_MESSAGE)
-        elif reason := self._offers.accept_tap(offer, message_id, waiting, self._home.clock.now()):
+            self._offers.finish_button_tap(offer, TEST_TAP_MESSAGE)
+        elif reason := self._offers.accept_button_tap(offer, message_id, waiting, self._home.clock.now()):
             core.apply_event(LogEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {reason}", good=False))
         elif not await self._is_button_still_valid(waiting[offer.need], offer, number):
-            self._offers.finish_tap(offer, CHANGED)
+            self._offers.finish_button_tap(offer, CHANGED)
             core.apply_event(LogEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {CHANGED}", good=False))
         elif number < 0:
             offer.awaits_confirmation = True
-            self._offers.finish_tap(offer, "")
+            self._offers.finish_button_tap(offer, "")
         else:
-            await self._save_offers()
+            await self._save_offered_buttons()
             need = waiting[offer.need]
             outcome = await self._run_command(AnswerNeed(need.request.id, (number,)))
             self._dialogs = {key: dialog for key, dialog in self._dialogs.items() if dialog != need}
-            self._offers.finish_tap(
+            self._offers.finish_button_tap(
                 offer, "" if outcome.good else f"Too late or refused: {sanitize(outcome.sentence, 400)}"
             )
-        await self._save_offers()
+        await self._save_offered_buttons()
         self._changed.set()
 
     async def _is_button_still_valid(self, need: AgentRequest, offer: ButtonOffer, number: int) -> bool:
         """Return whether a tapped button would still be offered now: a symlink or the allow-list may have changed."""
         compose = partial(
-            self._compose_push, need, self._make_envelope(offer.title, offer.tag), confirming=offer.confirms
+            self._compose_push, need, self._make_push_envelope(offer.title, offer.tag), confirming=offer.confirms
         )
         return number in (await self._core.run_in_thread("desk", compose)).labels
 

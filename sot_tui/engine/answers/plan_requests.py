@@ -48,7 +48,7 @@ class CodexPlanRequests:
         for plan in waiting:
             if plan in self._pending:
                 continue
-            menu = await self._read_menu(plan.row) if plan.row else None
+            menu = await self._read_plan_menu(plan.row) if plan.row else None
             if menu or not plan.row:
                 request_id, send = (
                     needs.make_need_id(plan.session, plan.since),
@@ -60,7 +60,7 @@ class CodexPlanRequests:
                 self._pending[plan] = request
                 self._requests.add(request)
 
-    async def _read_menu(self, row: str) -> ParsedDialog | None:
+    async def _read_plan_menu(self, row: str) -> ParsedDialog | None:
         rows = self._rows()
         menu = await self._dialogs.read_options(rows, row, enlarge=False) if rows else None
         return (
@@ -71,8 +71,13 @@ class CodexPlanRequests:
 
     async def _type_answer(self, row: str, shown: ParsedDialog | None, reply: FormReply) -> str:
         """Type the answer. The menu is read again, because its selection may have moved since it was shown."""
-        rows, menu = self._rows(), await self._read_menu(row)
-        if rows is None or menu is None or shown is None or _short_labels(menu) != _short_labels(shown):
+        rows, menu = self._rows(), await self._read_plan_menu(row)
+        if (
+            rows is None
+            or menu is None
+            or shown is None
+            or _strip_label_descriptions(menu) != _strip_label_descriptions(shown)
+        ):
             return TOO_LATE
         outcome = await self._dialogs.answer(rows, AnswerDialog(row, str(reply.data["key"]), menu.lines))
         if not outcome.good:
@@ -80,7 +85,7 @@ class CodexPlanRequests:
         return ""
 
 
-def _short_labels(menu: ParsedDialog) -> list[str]:
+def _strip_label_descriptions(menu: ParsedDialog) -> list[str]:
     """Return the labels without their descriptions, which depend on the terminal's width."""
     return [label.partition("  ")[0] for label in menu.labels]
 

@@ -53,7 +53,7 @@ class PendingRequest:
     @property
     def shown_form(self) -> RequestForm:
         """The form to display. It has no answer options if it cannot be shown in full."""
-        return self.form if self.form.fits_limits else self.form.without_answers()
+        return self.form if self.form.fits_size_limits else self.form.without_answers()
 
     @property
     def request(self) -> Request:
@@ -62,15 +62,15 @@ class PendingRequest:
         return Request(
             self.id, self.session, self.door, self.since, form.kind,
             title=" ".join(form.title[:TEXT_LIMIT].split()),
-            lines=tuple(map(_reveal_invisible, form.lines)),
-            options=tuple(map(_reveal_invisible, form.options)),
+            lines=tuple(map(_escape_invisible_characters, form.lines)),
+            options=tuple(map(_escape_invisible_characters, form.options)),
             words=form.words, several=form.several, asker=self.asker[:NAME_LIMIT], pid=self.pid,
             effects=form.effects, body_format=form.body_format, body_start=form.body_start,
             action=form.action, command=form.command, paths=form.paths, folder=form.folder, escalates=form.escalates,
         )  # fmt: skip
 
 
-def _reveal_invisible(text: str) -> str:
+def _escape_invisible_characters(text: str) -> str:
     """Replace zero-width characters with visible codes, since they can disguise one command as another."""
     return (
         text if text.isascii() else "".join(f"<U+{ord(char):04X}>" if category(char) == "Cf" else char for char in text)
@@ -94,12 +94,12 @@ class PendingRequests:
         """Remove a request, and remember its ids so that a late answer gets an explanation."""
         self._pending.remove(pending)
         for old_id in (*pending.former_ids, pending.id):
-            self._retire_id(old_id, ALREADY_ANSWERED if pending.answered else TOO_LATE)
+            self._retire_request_id(old_id, ALREADY_ANSWERED if pending.answered else TOO_LATE)
         self._publish_to_fleet()
 
     def replace(self, pending: PendingRequest, new_id: str, form: RequestForm, reason: str) -> None:
         """Give a request a new id and form. An answer to the old id is refused with `reason`."""
-        self._retire_id(pending.id, reason)
+        self._retire_request_id(pending.id, reason)
         pending.former_ids = (*pending.former_ids, pending.id)[-MAX_RETIRED_IDS:]
         pending.id, pending.form = new_id, form
         self._publish_to_fleet()
@@ -151,7 +151,7 @@ class PendingRequests:
         unanswered = (pending for pending in self._pending if not pending.answered)
         return sorted(unanswered, key=lambda pending: pending.since)
 
-    def _retire_id(self, old_id: str, reason: str) -> None:
+    def _retire_request_id(self, old_id: str, reason: str) -> None:
         self._retired[old_id] = reason
         if len(self._retired) > MAX_RETIRED_IDS:
             del self._retired[next(iter(self._retired))]

@@ -26,7 +26,7 @@ async def read_screen_requests(
     """
 
     async def read_dialog(agent: Agent) -> Request | None:
-        row, verdict = rules.find_row(fleet, agent), rules.get_verdict(fleet, agent, now)
+        row, verdict = rules.find_row(fleet, agent), rules.get_state_with_source(fleet, agent, now)
         if row is None or verdict.state is not State.BLOCKED or rules.answerable_requests(fleet, agent, now):
             return None
         dialog = await dialogs.read_options(rows, row.id, enlarge=True)
@@ -62,7 +62,7 @@ async def answer_with_keys(
             return await dialogs.answer(
                 rows, AnswerDialog(request.session, str(parse_choices(request, command)[0] + 1), request.lines)
             )
-    for need in needs.list_needs(fleet, {}, now):
+    for need in needs.list_items_needing_user(fleet, {}, now):
         if need["id"] == command.id:
             hint = f"; answer it where it runs: {need['where']}" if need["where"] else "; see it in the dashboard"
             return CommandOutcome(good=False, sentence=f"{command.id} takes no answer from here{hint}")

@@ -79,14 +79,14 @@ class HandshakeValidator:
         if isinstance(hello, HandshakeRejection):
             return hello
         return (
-            self._check_protocol(hello)
-            or _check_identity(hello)
+            self._check_protocol_version(hello)
+            or _require_host_and_user(hello)
             or self._check_comm_home(hello)
             or _check_dashboard_version(hello)
             or hello
         )
 
-    def _check_protocol(self, hello: ClientHello) -> HandshakeRejection | None:
+    def _check_protocol_version(self, hello: ClientHello) -> HandshakeRejection | None:
         if hello.protocol == PROTOCOL:
             return None
         client_version = hello.app_version or "<pre-versioning>"
@@ -154,7 +154,7 @@ class _InvalidHelloField(Exception):
     """A field of a client's first message (hello) has the wrong type or size."""
 
 
-def _check_identity(hello: ClientHello) -> HandshakeRejection | None:
+def _require_host_and_user(hello: ClientHello) -> HandshakeRejection | None:
     missing = " and ".join(name for name in ("host", "os_user") if not getattr(hello, name))
     return HandshakeRejection("identity_missing", f"this hello does not say its {missing}") if missing else None
 

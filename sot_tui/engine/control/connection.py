@@ -98,7 +98,7 @@ class PeerConnection:
         except OSError as error:
             raise ConnectionDropped("") from error
 
-    async def skip_blob(self, count: int) -> None:
+    async def skip_frame_blob(self, count: int) -> None:
         """Read and discard the raw bytes that follow a frame."""
         while count:
             try:
@@ -173,9 +173,9 @@ class PeerConnection:
         self.drop_reason = reason
         if not self._writer.transport.is_closing():  # a pipe that has already closed cannot be aborted
             self._writer.transport.abort()
-        self._discard_queue()
+        self._discard_outgoing_queue()
 
-    def _discard_queue(self) -> None:
+    def _discard_outgoing_queue(self) -> None:
         """Stop sending, and resolve the futures of all queued frames to False."""
         self._closed = True
         while self._outgoing:
@@ -187,7 +187,7 @@ class PeerConnection:
     async def close(self) -> None:
         """Close the connection once the data already written has been flushed."""
         if not self._closed:
-            self._discard_queue()
+            self._discard_outgoing_queue()
             self._writer.close()
         with suppress(OSError, TimeoutError):
             async with asyncio.timeout(1):

@@ -185,7 +185,8 @@ class ControlServer:
                 accepting = self._accept_connections(self._listener.socket)
                 self._accepting = self._group.create_task(accepting, name="sot-accept")
                 self._group.create_task(
-                    self._poll_for_changes(await self._pool.run(self._read_poll_baseline)), name="sot-poll"
+                    self._poll_registry_and_hosts(await self._pool.run(self._read_initial_registry_and_hosts)),
+                    name="sot-poll",
                 )
                 self.ready.set()
                 mark_healthy()
@@ -218,7 +219,7 @@ class ControlServer:
             await asyncio.wait(self._in_flight, timeout=seconds)
         await asyncio.gather(*(connection.close() for connection in tuple(self._connections)), return_exceptions=True)
 
-    def replace_rows(self, rows: RowOperations) -> None:
+    def replace_row_supervisor(self, rows: RowOperations) -> None:
         """Switch to a new supervisor of agent terminals (rows) after that service has restarted."""
         self._unsubscribe_rows()
         self._rows, self._op_context = rows, replace(self._op_context, rows=rows)
@@ -343,7 +344,7 @@ class ControlServer:
             await connection.send(wire.encode(first.number, "res", "hello", hello.to_payload()))
             return
         if hello.role is ClientRole.HANDOFF:
-            await self._reject_handoff(connection, first)
+            await self._reject_handoff_client(connection, first)
             return
         self._admit_client(connection, hello, first)
         pings = False
@@ -353,7 +354,7 @@ class ControlServer:
                 frame = await connection.read_frame()
                 if frame is None:
                     break
-                await connection.skip_blob(frame.blob_bytes)
+                await connection.skip_frame_blob(frame.blob_bytes)
             if frame.kind == "res" and hello.role is ClientRole.LINK:
                 self._hub.handle_response(connection, frame)
             if frame.kind != "req":
@@ -406,7 +407,7 @@ class ControlServer:
         missed = [data for revision, data in self._replay_buffer if revision > hello.last_seen_revision]
         return missed if len(missed) == self.revision - hello.last_seen_revision else None
 
-    async def _reject_handoff(self, connection: PeerConnection, first: DaemonFrame) -> None:
+    async def _reject_handoff_client(self, connection: PeerConnection, first: DaemonFrame) -> None:
         """Answer a client that connected in the `handoff` role with an error: its requests are not supported."""
         await connection.send(self._build_hello_response(first, pending=False))
         async with asyncio.timeout(HELLO_SECS):
@@ -450,7 +451,7 @@ class ControlServer:
     async def _handle_request(self, connection: PeerConnection, frame: DaemonFrame) -> None:
         try:
             async with self._process_slots.setdefault(connection.pid, asyncio.Semaphore(REQUESTS_PER_PROCESS)):
-                reply = await self._run_op(connection, frame)
+                reply = await self._run_request_handler(connection, frame)
             data = wire.encode(frame.number, "res", frame.op, reply.payload, reply.rev)
             if len(data) - 1 > wire.FRAME_LIMIT:
                 message = f"frame envelope is {len(data) - 1} bytes; cap is {wire.FRAME_LIMIT}"
@@ -459,7 +460,7 @@ class ControlServer:
         finally:
             connection.pending.release()
 
-    async def _run_op(self, peer: ConnectedClient, frame: DaemonFrame) -> OpReply:
+    async def _run_request_handler(self, peer: ConnectedClient, frame: DaemonFrame) -> OpReply:
         op = self._ops.get(frame.op)
         if op is None:
             return OpReply({"error": f"unknown op: {frame.op}"})
@@ -499,7 +500,7 @@ class ControlServer:
 
     def _publish_row_change(self, action: str, row: Row) -> None:
         if action in _WIRE_ACTIONS:
-            self.publish("workspace.changed", row_ops.build_change_event(action, row))
+            self.publish("workspace.changed", row_ops.build_row_changed_event(action, row))
 
     async def get_link_status(self) -> LinkStatus:
         """Return the status of the link to the machine that relays messages (the hub), and of links to this machine."""
@@ -518,13 +519,13 @@ class ControlServer:
                 connection.wants_changes = False
                 connection.send_event(wire.encode(0, "evt", "tui.changed", {}))
 
-    def _read_poll_baseline(self) -> tuple[_RegistryChangeDetector, str]:
+    def _read_initial_registry_and_hosts(self) -> tuple[_RegistryChangeDetector, str]:
         """Read the registry and hosts.toml before any client connects, so that only changes are broadcast."""
         detector = _RegistryChangeDetector(self._home)
         detector.check_for_change()
         return detector, hash_hosts_file(self._home, self.config.environ)
 
-    async def _poll_for_changes(self, baseline: tuple[_RegistryChangeDetector, str]) -> None:
+    async def _poll_registry_and_hosts(self, baseline: tuple[_RegistryChangeDetector, str]) -> None:
         """Poll the registry and hosts.toml, and broadcast an event when either changes (docs/reference/socket.md).
 
         Polling pauses while no client is connected. The next client learns of any change within one interval.

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 def check_account_change(row: Row, account: str, environ: Mapping[str, str]) -> str:
     """Return why an agent cannot switch to an account, or "" if it can."""
-    if not catalog.get_definition(row.agent).accounts:
+    if not catalog.get_agent_definition(row.agent).accounts:
         return f"Only {catalog.DEFAULT.name} can change its account here"
     if account not in dict(launch.list_accounts(environ)):
         return f"There is no account '{account}'"
@@ -29,7 +29,7 @@ def check_account_change(row: Row, account: str, environ: Mapping[str, str]) -> 
 
 def copy_conversation(home: CommHome, row: Row, account: str, environ: Mapping[str, str]) -> None:
     """Copy a stopped agent's conversation, with its sub-agents and checkpoints, to another account. Raises OSError."""
-    table, row_folder = catalog.get_definition(row.agent), paths.row_folder(environ, row.id)
+    table, row_folder = catalog.get_agent_definition(row.agent), paths.row_folder(environ, row.id)
     folders = dict(launch.list_accounts(environ))
     if account not in folders:
         raise FileNotFoundError(errno.ENOENT, "that account is gone")
@@ -39,7 +39,7 @@ def copy_conversation(home: CommHome, row: Row, account: str, environ: Mapping[s
     if conversation_id is None:
         conversation_id = conversations.find_legacy_conversation(table, source, row.root, row.created)
     files = conversations.find_transcript_files(table, source, conversation_id) if conversation_id else []
-    if not files and conversations.can_resume(table, source, conversation_id):
+    if not files and conversations.can_resume_conversation(table, source, conversation_id):
         raise PermissionError(errno.EACCES, f"{source} cannot be read")
     related_folders = [
         related for file in files for related in (os.path.splitext(file)[0], f"{source}/file-history/{conversation_id}")

@@ -14,15 +14,15 @@ if TYPE_CHECKING:
 
 @handles(ContinueStoppedAgents, log=EventTopic.ROW)
 async def _continue_stopped_agents(context: CommandContext, command: ContinueStoppedAgents) -> CommandOutcome:
-    return await context.limits.continue_stopped(_require_rows(context), command)
+    return await context.limits.continue_stopped(_require_row_manager(context), command)
 
 
 @handles(ChangeAccount, log=EventTopic.ROW)
 async def _change_account(context: CommandContext, command: ChangeAccount) -> CommandOutcome:
-    return await context.limits.change_account(_require_rows(context), command)
+    return await context.limits.change_account(_require_row_manager(context), command)
 
 
-def _require_rows(context: CommandContext) -> RowManager:
+def _require_row_manager(context: CommandContext) -> RowManager:
     if (rows := context.running.rows()) is None:
         raise RefusedError("The agents are not known yet; try again in a moment")
     return rows

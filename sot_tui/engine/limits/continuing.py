@@ -59,12 +59,12 @@ class UsageLimitHandler:
 
     async def _continue_agent(self, rows: RowManager, agent: Agent, caller_pid: int) -> CommandOutcome:
         row, to = rules.find_row(self._core.fleet, agent), overview.identity(self._core.fleet, agent)
-        if row and rules.describe_row_end(row):
+        if row and rules.describe_how_row_ended(row):
             resumed = await rows.resume(row.id, caller_pid)
             if isinstance(resumed, RowRefusal):
                 return CommandOutcome(good=False, sentence=resumed.sentence)
         elif row:
-            await keyboard.close_limit_dialog(rows, row.id)
+            await keyboard.close_usage_limit_dialog(rows, row.id)
         outcome = await self._prompts.send(SendPrompt(to, CONTINUE_PROMPT), first=True)
         return CommandOutcome(outcome.good, outcome.sentence.removeprefix("Not sent: "))
 

@@ -19,34 +19,34 @@ if TYPE_CHECKING:
 
 
 @handles(mail.SendMessage, log=EventTopic.MAIL)
-async def _send(context: CommandContext, command: mail.SendMessage) -> CommandOutcome:
-    await context.core.wait_for_join()
+async def _send_message(context: CommandContext, command: mail.SendMessage) -> CommandOutcome:
+    await context.core.wait_for_operator_join()
     if answer := mail_questions.parse_quoted_answer(context.core.fleet, command):
         return await context.run_command(answer)
     return await context.core.run_in_thread("send", lambda: context.mailroom.send(command.to, command.text))
 
 
 @handles(mail.SendBroadcast, log=EventTopic.MAIL)
-async def _broadcast(context: CommandContext, command: mail.SendBroadcast) -> mail.BroadcastResult:
-    await context.core.wait_for_join()
+async def _send_broadcast(context: CommandContext, command: mail.SendBroadcast) -> mail.BroadcastResult:
+    await context.core.wait_for_operator_join()
     return await context.core.run_in_thread("send", lambda: context.mailroom.broadcast(command))
 
 
 @handles(mail.ReadInbox, rescan=False)
-async def _open_mail(context: CommandContext, command: mail.ReadInbox) -> mail.MessagePage:
+async def _read_inbox(context: CommandContext, command: mail.ReadInbox) -> mail.MessagePage:
     if command.poll:
-        await context.core.wait_for_join()
+        await context.core.wait_for_operator_join()
     if context.core.fleet.stance is not EngineRole.HOST:  # only the engine that hosts may move a cursor
         command = replace(command, poll=False)
     page = await context.core.run_in_thread("inbox", lambda: context.mailroom.open_inbox(command))
     if (wakes := context.running.wakes()) is not None:
         page = replace(
-            page, letters=tuple(replace(message, rung=wakes.was_woken_for(message)) for message in page.letters)
+            page, letters=tuple(replace(message, rung=wakes.was_woken_for_message(message)) for message in page.letters)
         )
-    return await _mark_announced(context, page)
+    return await _mark_announced_messages(context, page)
 
 
-async def _mark_announced(context: CommandContext, page: mail.MessagePage) -> mail.MessagePage:
+async def _mark_announced_messages(context: CommandContext, page: mail.MessagePage) -> mail.MessagePage:
     """Flag the messages that a hook or an answer channel has announced to the agent without waking it."""
     agent = context.core.fleet.agents.get(page.handle)
     if agent is None or (session := rules.find_session(context.core.fleet, agent)) is None:
@@ -66,7 +66,7 @@ async def _mark_announced(context: CommandContext, page: mail.MessagePage) -> ma
 
 @handles(mail.ReadMessage, rescan=False)
 async def _read_message(context: CommandContext, command: mail.ReadMessage) -> mail.MessageBody:
-    return await context.core.run_in_thread("inbox", lambda: context.mailroom.read_body(command.letter))
+    return await context.core.run_in_thread("inbox", lambda: context.mailroom.read_message_body(command.letter))
 
 
 @handles(mail.SearchMail, rescan=False)
@@ -77,13 +77,13 @@ async def _search(context: CommandContext, command: mail.SearchMail) -> mail.Mai
 
 
 @handles(mail.AdvanceCursor, log=EventTopic.MAIL)
-async def _advance_cursor(context: CommandContext, command: mail.AdvanceCursor) -> CommandOutcome:
+async def _advance_inbox_cursor(context: CommandContext, command: mail.AdvanceCursor) -> CommandOutcome:
     return await context.core.run_in_thread("inbox", lambda: context.mailroom.advance_cursor(command.batch))
 
 
 @handles(mail.MarkMessageOpened)
-async def _mark_opened(context: CommandContext, command: mail.MarkMessageOpened) -> CommandOutcome:
-    return await _write_store(context, lambda: context.store.mark_opened(command.letter))
+async def _mark_message_opened(context: CommandContext, command: mail.MarkMessageOpened) -> CommandOutcome:
+    return await _write_window_state(context, lambda: context.store.mark_opened(command.letter))
 
 
 @handles(mail.LoadDrafts, rescan=False)
@@ -92,13 +92,13 @@ async def _load_drafts(context: CommandContext, _command: mail.LoadDrafts) -> ma
 
 
 @handles(mail.SaveDraft, rescan=False)
-async def _keep_draft(context: CommandContext, command: mail.SaveDraft) -> CommandOutcome:
-    return await _write_store(context, lambda: context.store.save_draft(command.draft))
+async def _save_draft(context: CommandContext, command: mail.SaveDraft) -> CommandOutcome:
+    return await _write_window_state(context, lambda: context.store.save_draft(command.draft))
 
 
 @handles(mail.DeleteDraft, rescan=False)
-async def _drop_draft(context: CommandContext, command: mail.DeleteDraft) -> CommandOutcome:
-    return await _write_store(context, lambda: context.store.delete_draft(command.slot))
+async def _delete_draft(context: CommandContext, command: mail.DeleteDraft) -> CommandOutcome:
+    return await _write_window_state(context, lambda: context.store.delete_draft(command.slot))
 
 
 @handles(mail.CreateEditorFile, rescan=False)
@@ -115,6 +115,6 @@ async def _read_editor_file(context: CommandContext, command: mail.CollectEditor
     return await context.core.run_in_thread("desk", lambda: context.store.collect_editor_file(command.sheet))
 
 
-async def _write_store(context: CommandContext, write: Callable[[], str]) -> CommandOutcome:
+async def _write_window_state(context: CommandContext, write: Callable[[], str]) -> CommandOutcome:
     error = await context.core.run_in_thread("desk", write)
     return CommandOutcome(not error, error)

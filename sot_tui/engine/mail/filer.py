@@ -75,7 +75,7 @@ class FilingFailure:
     sentence: str
 
 
-async def refuse_without_links(request: FilingRequest) -> FilingSuccess | FilingFailure:
+async def refuse_remote_delivery(request: FilingRequest) -> FilingSuccess | FilingFailure:
     """Refuse to offer a message to other machines. The default for a daemon without links."""
     return _unknown_handle_failure(request.to)
 
@@ -123,7 +123,7 @@ class MessageFiler:
         host: str,
         in_thread: ThreadRunner,
         log: Callable[[str, bool], None],
-        offers: OfferToLinks = refuse_without_links,
+        offers: OfferToLinks = refuse_remote_delivery,
     ) -> None:
         """`in_thread` runs each batch in its own thread. `log` takes a message and whether it is good news."""
         self._home, self._environ, self._host = home, environ, host
@@ -135,8 +135,8 @@ class MessageFiler:
 
     async def file(self, request: FilingRequest) -> FilingSuccess | FilingFailure:
         """Deliver a message to its recipient's inbox, directly or through another daemon."""
-        if not names.is_file_safe(request.to):
-            return FilingFailure("bad_handle", names.format_invalid_handle(request.to))
+        if not names.is_file_safe_handle(request.to):
+            return FilingFailure("bad_handle", names.format_invalid_handle_error(request.to))
         started_at = self._home.clock.monotonic()
         outcome = await self._submit_to_batch(request, started_at)
         if isinstance(outcome, _ForwardToHub):
@@ -145,7 +145,7 @@ class MessageFiler:
             if not outcome.may_offer or request.forwarded:
                 outcome = _unknown_handle_failure(request.to)
             else:
-                late = self._check_deadline(FORWARD_DEADLINE_SECS, started_at)
+                late = self._check_sender_timeout(FORWARD_DEADLINE_SECS, started_at)
                 outcome = late or await self.offers(request)
         if isinstance(outcome, FilingFailure) and outcome.code == "file_failed":
             self._log(f"mail to @{request.to} was not filed: {outcome.sentence}", False)
@@ -162,17 +162,17 @@ class MessageFiler:
             self._waiting[route].append(pending)
         else:
             self._waiting[route] = [pending]
-            task = asyncio.create_task(self._process_batches(route), name=f"sot-file-{request.to}")
+            task = asyncio.create_task(self._process_message_batches(route), name=f"sot-file-{request.to}")
             self._batch_tasks.add(task)  # a separate task, so cancelling one request does not cancel the batch
             task.add_done_callback(self._batch_tasks.discard)
         return await pending.answer
 
-    async def _process_batches(self, route: FilingRequest) -> None:
+    async def _process_message_batches(self, route: FilingRequest) -> None:
         while waiting := self._waiting[route]:
             self._waiting[route] = []
             notes: list[str] = []
             try:
-                outcomes = await self._in_thread(partial(self._file_batch, waiting, notes))
+                outcomes = await self._in_thread(partial(self._append_batch_to_inbox, waiting, notes))
             except Exception as error:  # noqa: BLE001  (re-raised in each waiting request)
                 for pending in waiting:
                     if not pending.answer.done():
@@ -187,13 +187,13 @@ class MessageFiler:
 
     # -- blocking steps, run in a thread -------------------------------------------------------------------------------
 
-    def _file_batch(self, waiting: Sequence[_PendingFiling], notes: list[str]) -> list[_Outcome]:
+    def _append_batch_to_inbox(self, waiting: Sequence[_PendingFiling], notes: list[str]) -> list[_Outcome]:
         """Append a batch of messages to their inbox, or return where they must be sent instead."""
         route = self._choose_route(waiting[0].request)
         if not isinstance(route, _AppendLocally):
             return [route] * len(waiting)
         timeout_s = FORWARD_DEADLINE_SECS if waiting[0].request.forwarded else APPEND_DEADLINE_SECS
-        late = [self._check_deadline(timeout_s, pending.started_at) for pending in waiting]
+        late = [self._check_sender_timeout(timeout_s, pending.started_at) for pending in waiting]
         in_time = [pending.request for pending, refused in zip(waiting, late, strict=True) if refused is None]
         outcome = self._append_messages(in_time, route, notes) if in_time else FilingSuccess()
         return [refused or outcome for refused in late]
@@ -218,7 +218,7 @@ class MessageFiler:
             return _filing_failure(f"the inbox lock record at {home.lock_manager} could not be read: {error.strerror}")
         if record is None or record.manager != own_manager or own_manager == mounts.NO_MANAGER:
             return (
-                _filing_failure(mounts.format_manager_mismatch(home, record, own_manager))
+                _filing_failure(mounts.format_lock_manager_mismatch(home, record, own_manager))
                 if is_hub
                 else _ForwardToHub(wait_s)
             )
@@ -237,7 +237,7 @@ class MessageFiler:
             return _unknown_handle_failure(request.to)
         return refused if isinstance(refused, FilingFailure) else None
 
-    def _check_deadline(self, timeout_s: float, started_at: float) -> FilingFailure | None:
+    def _check_sender_timeout(self, timeout_s: float, started_at: float) -> FilingFailure | None:
         """Return a failure if more than `timeout_s` has passed, since the sender would miss the response."""
         if self._home.clock.monotonic() - started_at <= timeout_s:
             return None
@@ -281,7 +281,7 @@ class MessageFiler:
         self, request: FilingRequest, started_at: float, wait_s: float
     ) -> FilingSuccess | FilingFailure:
         """Forward a message to the hub machine, without retrying, and return the hub's result."""
-        late = self._check_deadline(FORWARD_DEADLINE_SECS, started_at)
+        late = self._check_sender_timeout(FORWARD_DEADLINE_SECS, started_at)
         if late is not None:
             return late
         if request.forwarded:

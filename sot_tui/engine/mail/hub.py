@@ -80,7 +80,7 @@ class MailHub:
         link = _LinkedMachine(connection)
         older, self._links[link.host.lower()] = self._links.get(link.host.lower()), link
         if older is not None:
-            self._cancel_offers(older)
+            self._cancel_pending_deliveries(older)
             older.connection.drop("a newer link of its box took its place")
         self._log(f"{_describe_machine(link)} is linked", True)
 
@@ -91,10 +91,10 @@ class MailHub:
         if link is None or link.connection is not connection:
             return
         del self._links[host]
-        self._cancel_offers(link)
+        self._cancel_pending_deliveries(link)
         self._log(f"{_describe_machine(link)} is not linked any more", False)
 
-    def _cancel_offers(self, link: _LinkedMachine) -> None:
+    def _cancel_pending_deliveries(self, link: _LinkedMachine) -> None:
         for offer in self._pending_offers.values():
             if offer.link is link and not offer.answer.done():
                 offer.answer.set_result(None)
@@ -120,7 +120,7 @@ class MailHub:
         if size > wire.FRAME_LIMIT:
             return FilingFailure("file_failed", f"frame envelope is {size} bytes; cap is {wire.FRAME_LIMIT}")
         tasks = [
-            asyncio.create_task(self._offer_to_link(link, payload, seconds), name="sot-offer")
+            asyncio.create_task(self._offer_message_to_machine(link, payload, seconds), name="sot-offer")
             for link in self._links.values()
         ]
         answers: list[LinkFiled | LinkRefusal | LinkTimeout] = []
@@ -140,7 +140,7 @@ class MailHub:
         result = links.combine_link_responses(request.to, answers, seconds, await self.missing_hosts(responded))
         return FilingSuccess() if isinstance(result, LinkFiled) else FilingFailure(result.code, result.sentence)
 
-    async def _offer_to_link(
+    async def _offer_message_to_machine(
         self, link: _LinkedMachine, payload: Mapping[str, object], seconds: float
     ) -> tuple[str, LinkFiled | LinkRefusal | LinkTimeout | None]:
         """Ask one machine to deliver a message.

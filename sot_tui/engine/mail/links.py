@@ -87,7 +87,7 @@ class HubLink:
             await asyncio.Event().wait()
         pause = 0.0
         while True:
-            reason = await self._connect_and_serve(mark_healthy)
+            reason = await self._run_ssh_connection(mark_healthy)
             lasted = self._home.clock.monotonic() - self._since if self._up else 0.0
             pause = links.next_reconnect_delay(pause, lasted)
             self._record_disconnect(reason, pause)
@@ -115,12 +115,12 @@ class HubLink:
 
     # -- one connection ----------------------------------------------------------------------------------------------
 
-    async def _connect_and_serve(self, mark_healthy: Callable[[], None]) -> str:
+    async def _run_ssh_connection(self, mark_healthy: Callable[[], None]) -> str:
         """Start ssh and serve the link until it is lost. Return the reason."""
         assert self._hub is not None  # noqa: S101  (for the type checker: only called when there is a hub)
         try:
             process = await asyncio.create_subprocess_exec(
-                *wire.bridge_command(self._hub, shared=wire.NO_CONNECTION_SHARING),
+                *wire.build_ssh_bridge_command(self._hub, shared=wire.NO_CONNECTION_SHARING),
                 stdin=asyncio.subprocess.PIPE,
                 stdout=asyncio.subprocess.PIPE,
                 stderr=asyncio.subprocess.PIPE,
@@ -133,7 +133,7 @@ class HubLink:
             return f"ssh could not be started: {error.strerror or error}"
         stderr_tail = _StderrTail(process.stderr)
         try:
-            reason = await self._exchange_frames(process, mark_healthy)
+            reason = await self._exchange_frames_with_hub(process, mark_healthy)
             return reason or await stderr_tail.last_line() or "it ended without a word"
         finally:
             stderr_tail.stop()
@@ -150,7 +150,7 @@ class HubLink:
                     async with asyncio.timeout(EXIT_WAIT_SECS):
                         await process.wait()
 
-    async def _exchange_frames(self, process: Process, mark_healthy: Callable[[], None]) -> str:
+    async def _exchange_frames_with_hub(self, process: Process, mark_healthy: Callable[[], None]) -> str:
         """Exchange frames with the hub until either side closes. Return the reason, or "" if ssh simply exited."""
         if process.stdin is None or process.stdout is None:
             return "ssh has no pipes"
@@ -166,13 +166,13 @@ class HubLink:
             return pinging.result() if pinging.done() else connection.drop_reason
         except asyncio.CancelledError:
             serving.cancel()
-            await self._drain_offers(connection)
+            await self._finish_pending_deliveries(connection)
             raise
         finally:
             await cancel_and_wait(serving, pinging, writing)
             connection.drop("")
 
-    async def _drain_offers(self, connection: PeerConnection) -> None:
+    async def _finish_pending_deliveries(self, connection: PeerConnection) -> None:
         """At shutdown, wait briefly until the messages received from the hub are in their inboxes and acknowledged."""
         if self._filing:
             await asyncio.wait(self._filing, timeout=SHUTDOWN_GRACE_SECS)
@@ -196,7 +196,7 @@ class HubLink:
             self._record_connect(mark_healthy)
             pings.start()
             while (frame := await connection.read_frame()) is not None:
-                await connection.skip_blob(frame.blob_bytes)
+                await connection.skip_frame_blob(frame.blob_bytes)
                 if frame.kind == "res":
                     pings.handle_response(frame)
                 elif frame.kind == "req":
@@ -227,7 +227,7 @@ class HubLink:
         if frame.op != "comm.file":
             return {"error": f"unknown op: {frame.op}"}
         try:
-            request = mail.parse_file_request(frame.payload)
+            request = mail.parse_delivery_request(frame.payload)
             # Whatever its flags, a message that arrives over the link is never forwarded.
             outcome = await self._filer.file(request._replace(forwarded=True, offered=True))
         except BadPayload as error:
@@ -236,7 +236,7 @@ class HubLink:
             message = f"{type(unexpected).__name__}: {unexpected}"
             self._log(f"an offer of the hub failed: {message}", False)
         else:
-            return mail.build_filing_reply(outcome).payload
+            return mail.build_delivery_reply(outcome).payload
         return {"error": f"{frame.op} payload: {message}", "code": "handler_error"}
 
 
@@ -246,7 +246,7 @@ async def _await_hello_response(connection: PeerConnection) -> str | None:
         frame = await connection.read_frame(skip_banner=True)
         if frame is None:
             return ""
-        await connection.skip_blob(frame.blob_bytes)
+        await connection.skip_frame_blob(frame.blob_bytes)
         if (frame.kind, frame.op, frame.number) != ("res", "hello", _HELLO_ID):
             continue
         if not isinstance(frame.payload, dict):

@@ -66,9 +66,13 @@ class MailService:
         from sot_tui.fleet import open_questions  # noqa: PLC0415  (keeps it out of startup time)
 
         counts: dict[str, Mail] = {}
-        everyone, previous_unopened, self._unopened = set(handles), self._unopened, self._store.get_all_unopened()
+        everyone, previous_unopened, self._unopened = (
+            set(handles),
+            self._unopened,
+            self._store.get_all_unopened_messages(),
+        )
         wanted = everyone.difference(self._fingerprints).union(due, previous_unopened, self._unopened, [user_handle])
-        for handle in filter(names.is_file_safe, sorted(wanted & everyone)):
+        for handle in filter(names.is_file_safe_handle, sorted(wanted & everyone)):
             # Take the fingerprint before counting, so that a line arriving in between is noticed next time.
             unopened = self._unopened.get(handle, ())
             fingerprint = (*inbox.mailbox_fingerprint(self._home, handle), unopened)
@@ -77,7 +81,7 @@ class MailService:
             if self._fingerprints.get(handle) == fingerprint:
                 continue
             counts[handle] = unopened_mail.add_unopened_count(
-                scan.count_mail(self._home, handle, locked=not self.read_only), unopened
+                scan.count_unread_mail(self._home, handle, locked=not self.read_only), unopened
             )
             if handle == user_handle:
                 counts[handle] = open_questions.add_open_questions(
@@ -92,8 +96,8 @@ class MailService:
 
     def send(self, to: str, text: str) -> CommandOutcome:
         """Send a message from the user. The outcome's text is the result line that the mail protocol defines."""
-        if not names.is_file_safe(to):
-            return CommandOutcome(good=False, sentence=f"FAILED -> @{to}: {names.format_invalid_handle(to)}")
+        if not names.is_file_safe_handle(to):
+            return CommandOutcome(good=False, sentence=f"FAILED -> @{to}: {names.format_invalid_handle_error(to)}")
         sender = self._verify_sender(f"@{to}")
         if isinstance(sender, str):
             return CommandOutcome(good=False, sentence=sender)
@@ -110,8 +114,8 @@ class MailService:
         )
         failed: dict[str, str] = {}
         for handle in recipients:
-            if not names.is_file_safe(handle):
-                failed[handle] = f"FAILED -> @{handle}: {names.format_invalid_handle(handle)}"
+            if not names.is_file_safe_handle(handle):
+                failed[handle] = f"FAILED -> @{handle}: {names.format_invalid_handle_error(handle)}"
                 continue
             outcome = routes.send(
                 self._home,
@@ -139,11 +143,11 @@ class MailService:
 
     def open_inbox(self, command: ReadInbox) -> MessagePage:
         """Return a page of an inbox, either as its owner (a poll) or without affecting its read position (a peek)."""
-        return self._poll_inbox(command) if command.poll else self._peek_inbox(command)
+        return self._read_own_inbox(command) if command.poll else self._peek_inbox(command)
 
     def _peek_inbox(self, command: ReadInbox) -> MessagePage:
-        if not names.is_file_safe(command.handle):
-            return MessagePage(command.handle, fault=names.format_invalid_handle(command.handle))
+        if not names.is_file_safe_handle(command.handle):
+            return MessagePage(command.handle, fault=names.format_invalid_handle_error(command.handle))
         peeked = inbox_pages.peek_inbox(self._home, command.handle, command.newest, command.before)
         if isinstance(peeked, inbox.InboxReadFailed):
             return MessagePage(command.handle, fault=f"the inbox of @{command.handle} could not be read: {peeked.why}")
@@ -151,20 +155,20 @@ class MailService:
         return MessagePage(command.handle, messages, peeked.total, waiting=self._unopened_line_numbers(command.handle))
 
     def _unopened_line_numbers(self, handle: str) -> tuple[int, ...]:
-        return tuple(entry.line for entry in self._store.get_unopened(handle))
+        return tuple(entry.line for entry in self._store.get_unopened_messages(handle))
 
     def _parse_messages(self, handle: str, peeked: inbox_pages.InboxPage) -> tuple[InboxMessage, ...]:
         return tuple(
             parse_message(self._store, handle, line.number, line.line, read=line.read) for line in peeked.lines
         )
 
-    def _poll_inbox(self, command: ReadInbox) -> MessagePage:
+    def _read_own_inbox(self, command: ReadInbox) -> MessagePage:
         """Read the user's own inbox: the new messages, preceded by already read ones."""
         handle = command.handle
-        error = self._check_poll_allowed(handle)
+        error = self._check_user_owns_inbox(handle)
         if error:
             return MessagePage(handle, fault=error)
-        batch = inbox.read_batch(self._home, handle)
+        batch = inbox.read_unread_batch(self._home, handle)
         if isinstance(batch, inbox.InboxBusy):
             return MessagePage(handle, busy=True, notes=(batch.message,))
         if isinstance(batch, inbox.InboxReadFailed):
@@ -184,14 +188,14 @@ class MailService:
             number = self._last_batch = self._last_batch + 1
             self._batches = {number: (handle, batch)}
         notes = tuple(note for note in (batch.warning, batch.note) if note)
-        stale = _stale_unopened_entries(self._store.get_unopened(handle), (*old, *fresh), batch.total)
+        stale = _stale_unopened_entries(self._store.get_unopened_messages(handle), (*old, *fresh), batch.total)
         if stale:
-            self._store.remove_unopened(handle, stale)
+            self._store.remove_unopened_messages(handle, stale)
         return MessagePage(
             handle, (*old, *fresh), batch.total, number, notes, waiting=self._unopened_line_numbers(handle)
         )
 
-    def _check_poll_allowed(self, handle: str) -> str:
+    def _check_user_owns_inbox(self, handle: str) -> str:
         if self.user is None:
             return "you are not joined, so you have no inbox; nothing was read"
         sender = operator.verify_operator(self._home, self._environ, self.user)
@@ -207,21 +211,21 @@ class MailService:
         Messages addressed to the user are first stored as unopened, so they are not lost when the position passes them.
         """
         handle, read = self._batches.pop(batch, ("", inbox.UnreadBatch([])))
-        before = self._store.get_unopened(handle)
+        before = self._store.get_unopened_messages(handle)
         numbered = enumerate(read.lines, read.start + 1)
-        error = self._store.add_unopened(
+        error = self._store.add_unopened_messages(
             handle, [parse_message(self._store, handle, line_number, line, read=True) for line_number, line in numbered]
         )
         moved = inbox.write_cursor(self._home, handle, read)
         if isinstance(moved, inbox.CursorNotSaved):
             # The messages are still unread, so they must not also count as unopened.
-            self._store.remove_unopened(
-                handle, [entry for entry in self._store.get_unopened(handle) if entry not in before]
+            self._store.remove_unopened_messages(
+                handle, [entry for entry in self._store.get_unopened_messages(handle) if entry not in before]
             )
             return CommandOutcome(good=False, sentence=moved.message)
         return CommandOutcome(not error, error)
 
-    def read_body(self, message: InboxMessage) -> MessageBody:
+    def read_message_body(self, message: InboxMessage) -> MessageBody:
         """Return a message's text, truncated to the length that a screen shows."""
         text = self._read_full_text(message)
         return MessageBody(text[:BODY_CHARS], len(text)) if isinstance(text, str) else text

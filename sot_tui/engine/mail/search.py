@@ -43,7 +43,7 @@ def search_next_chunk(home: CommHome, store: WindowStateStore, command: SearchMa
     bytes_left, inboxes_left = PART_BYTES, PART_INBOXES
     while position.left and bytes_left > 0 and inboxes_left:
         handle, rest = position.left[0], MailSearchPosition(position.left[1:], seen=position.seen + 1)
-        scanned = inbox_pages.search_backwards(
+        scanned = inbox_pages.search_inbox_backwards(
             home, handle, position.end, bytes_left, _build_line_filter(command, handle)
         )
         if isinstance(scanned, InboxReadFailed):
@@ -74,7 +74,8 @@ def list_inboxes(home: CommHome, first: str) -> list[str]:
         name.removesuffix(_INBOX_SUFFIX) for name in home.disk.listdir(home.inboxes) if name.endswith(_INBOX_SUFFIX)
     ]
     return sorted(
-        filter(names.is_file_safe, handles), key=lambda handle: (handle != first, -_inbox_mtime(home, handle), handle)
+        filter(names.is_file_safe_handle, handles),
+        key=lambda handle: (handle != first, -_inbox_mtime(home, handle), handle),
     )
 
 
@@ -82,7 +83,7 @@ def _build_line_filter(command: SearchMail, inbox: str) -> Callable[[bytes], boo
     """Return a predicate that tests whether an inbox line matches the search."""
     words = [word.lower() for word in command.words]
     sender = command.sender or (command.owner if command.owner != inbox else "")
-    needles = [word.encode() for word in words if _is_never_escaped(word)]
+    needles = [word.encode() for word in words if _is_never_json_escaped(word)]
 
     def wanted(line: bytes) -> bool:
         # Reject most lines without parsing them. Lines with a \u escape or a NUL byte may match only after parsing, so
@@ -97,12 +98,12 @@ def _build_line_filter(command: SearchMail, inbox: str) -> Callable[[bytes], boo
         if sender and frame.sender != sender:
             return False
         text = "\n".join((frame.sender, frame.to or inbox, frame.repo, frame.msg)).lower()
-        return all(_matches_term(word, frame, inbox, text) for word in words)
+        return all(_matches_search_term(word, frame, inbox, text) for word in words)
 
     return wanted
 
 
-def _matches_term(word: str, frame: frames.MessageFrame, inbox: str, text: str) -> bool:
+def _matches_search_term(word: str, frame: frames.MessageFrame, inbox: str, text: str) -> bool:
     if word.startswith("from:"):
         return word[5:].removeprefix("@") in frame.sender.lower()
     if word.startswith("to:"):
@@ -110,7 +111,7 @@ def _matches_term(word: str, frame: frames.MessageFrame, inbox: str, text: str) 
     return word in text
 
 
-def _is_never_escaped(word: str) -> bool:
+def _is_never_json_escaped(word: str) -> bool:
     """Return whether a word always appears literally in a JSON line, because no encoder escapes its characters."""
     return word.isalnum() and word.isascii()
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.comm import mounts
-from sot_tui.comm.home import ensure_home
+from sot_tui.comm.home import ensure_comm_home
 from sot_tui.engine.fleet_events import FleetFieldsUpdated, ServiceFailed
 from sot_tui.fleet import former_names, snoozes
 from sot_tui.wire import topology
@@ -26,7 +26,7 @@ class CommHomeInitializer:
         self._core, self._home, self._environ = core, core.home, core.environ
         self._store, self._initialized, self._tick_s = store, initialized, tick_s
 
-    def recover_after_move(self) -> list[FleetFieldsUpdated | ServiceFailed]:
+    def recover_after_folder_move(self) -> list[FleetFieldsUpdated | ServiceFailed]:
         """Migrate the drafts and marks saved under the mail folder's old path, and warn about other leftover data."""
         home, environ, now = self._home, self._environ, self._home.clock.now()
         events: list[FleetFieldsUpdated | ServiceFailed] = []
@@ -38,7 +38,7 @@ class CommHomeInitializer:
                     )
                 )
             self._store.migrate_from_old_paths()
-            if former_names.migrate_marks(home, environ):
+            if former_names.migrate_snoozes_and_unopened(home, environ):
                 events.append(FleetFieldsUpdated({"aside": snoozes.read(home, environ).by_handle}))
         except OSError as error:
             events.append(
@@ -54,7 +54,7 @@ class CommHomeInitializer:
         """
         while True:
             try:
-                error = await self._core.run_in_thread("registry", self._initialize_home)
+                error = await self._core.run_in_thread("registry", self._initialize_comm_home)
             finally:
                 self._initialized.set()  # the comm home can be scanned even if this failed
                 self._core.rescan_requested.set()
@@ -82,9 +82,9 @@ class CommHomeInitializer:
             return (info.st_dev, info.st_ino, False)
         return (info.st_dev, info.st_ino, True)
 
-    def _initialize_home(self) -> str:
+    def _initialize_comm_home(self) -> str:
         try:
-            ensure_home(self._home)
+            ensure_comm_home(self._home)
         except OSError as error:
             raise UnreadableError(f"the comm home {self._home.path} cannot be used: {error.strerror}") from error
         named_hub = topology.is_hub(self._environ, self._core.fleet.host)

@@ -31,7 +31,7 @@ async def _inspect_locks(context: CommandContext, _command: locks.InspectAllLock
 
 
 @handles(locks.PauseRegistryWrites)
-async def _pause_writes(context: CommandContext, command: locks.PauseRegistryWrites) -> CommandOutcome:
+async def _pause_registry_writes(context: CommandContext, command: locks.PauseRegistryWrites) -> CommandOutcome:
     context.core.set_writes_paused(paused=command.rest)
     return CommandOutcome(good=True)
 
@@ -42,8 +42,8 @@ async def _recover_lock(context: CommandContext, command: locks.RecoverLock) -> 
 
 
 @handles(RemoveStaleHandle, log=EventTopic.REGISTRY)
-async def _remove_stale_entry(context: CommandContext, command: RemoveStaleHandle) -> CommandOutcome:
-    await context.core.wait_for_join()
+async def _remove_stale_registry_entry(context: CommandContext, command: RemoveStaleHandle) -> CommandOutcome:
+    await context.core.wait_for_operator_join()
     if (user := context.mailroom.user) is None:
         return CommandOutcome.failure("you are not joined; nothing was removed")
     return await context.core.write_registry(
@@ -53,6 +53,6 @@ async def _remove_stale_entry(context: CommandContext, command: RemoveStaleHandl
 
 
 @handles(ReadEvents, rescan=False)
-async def _read_events(context: CommandContext, command: ReadEvents) -> EventLogPage:
+async def _read_event_log(context: CommandContext, command: ReadEvents) -> EventLogPage:
     file = paths.events_log(context.environ) if context.core.fleet.stance is EngineRole.HOST else ""
     return EventLogPage(context.core.event_buffer.get_lines_after(command.after), file)

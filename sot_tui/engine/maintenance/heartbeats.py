@@ -58,7 +58,7 @@ class RegistryHeartbeats:
         self._phone = enabled
         (self._reachable.set if self._window or enabled else self._reachable.clear)()
 
-    def publish_absent_user(self) -> None:
+    def publish_absent_user_handle(self) -> None:
         """Put the absent user's configured mail address in the engine's state, without registering it."""
         self._core.update(
             operator=from_registry.operator_handle(self._core.fleet.host, self._config) if self._core.fleet.host else ""
@@ -73,14 +73,14 @@ class RegistryHeartbeats:
         if self._core.fleet.operator and self._core.fleet.operator not in self._core.fleet.agents:
             self._unlisted.set()
 
-    async def keep_user_live(self, mark_healthy: Callable[[], None]) -> None:
+    async def send_user_heartbeats(self, mark_healthy: Callable[[], None]) -> None:
         """Register the user's mail address and refresh its timestamp each minute. Re-register it if removed."""
         await self._home_initialized.wait()
-        await _wait_while_healthy(self._reachable, mark_healthy)
+        await _mark_healthy_while_waiting(self._reachable, mark_healthy)
         user = operator.get_operator(self._home, self._environ, self._config.get_str("operator"))
         while True:
-            await _wait_while_healthy(self._reachable, mark_healthy)
-            await self._wait_for_registry()
+            await _mark_healthy_while_waiting(self._reachable, mark_healthy)
+            await self._wait_until_registry_readable()
             await self._core.may_write.wait()
             join = partial(operator.join_as_operator, self._home, self._environ, user)
             async with self._core.joining:
@@ -94,9 +94,9 @@ class RegistryHeartbeats:
             while not await wait_for_event(self._unlisted, self._interval_s):
                 if not self._reachable.is_set():
                     self._mailroom.user = None
-                    self.publish_absent_user()
+                    self.publish_absent_user_handle()
                     break
-                if await self._should_skip_for_dead_lock((user.handle,), self._interval_s):
+                if await self._should_skip_heartbeat((user.handle,), self._interval_s):
                     continue
                 await self._core.may_write.wait()
                 touch = partial(registry.update_last_seen, self._home, user.handle)
@@ -107,7 +107,7 @@ class RegistryHeartbeats:
                     )
                 mark_healthy()
 
-    async def keep_agents_live(self, rows: RowManager, mark_healthy: Callable[[], None]) -> None:
+    async def send_agent_heartbeats(self, rows: RowManager, mark_healthy: Callable[[], None]) -> None:
         """Refresh the registry timestamps of running agents and reachable sessions.
 
         This pauses while a lock recovery dialog is open.
@@ -118,7 +118,7 @@ class RegistryHeartbeats:
                 name for name, target in notice_policy.notifiable_sessions(self._core.fleet).items() if not target.row
             )
             handles = (*await rows.live_handles(), *outside, *liveness.find_sessions_awaiting_answer(self._core.fleet))
-            if passes.is_due(handles) and not await self._should_skip_for_dead_lock(handles, liveness.TICK_SECS):
+            if passes.is_due(handles) and not await self._should_skip_heartbeat(handles, liveness.TICK_SECS):
                 await self._core.may_write.wait()
                 host = self._core.fleet.host
                 write_heartbeats = partial(liveness.update_last_seen, self._home, handles, host)
@@ -129,7 +129,7 @@ class RegistryHeartbeats:
             mark_healthy()
             await asyncio.sleep(liveness.TICK_SECS)
 
-    async def _should_skip_for_dead_lock(self, handles: tuple[str, ...], next_s: float) -> bool:
+    async def _should_skip_heartbeat(self, handles: tuple[str, ...], next_s: float) -> bool:
         """Return whether to skip a heartbeat because it would clear a lock whose holder has died.
 
         The next heartbeat is due in `next_s` seconds.
@@ -150,7 +150,7 @@ class RegistryHeartbeats:
         )
         return all(registry.is_live(entry, clock.now() + next_s + liveness.PASS_SECS) for entry in entries)
 
-    async def _wait_for_registry(self) -> None:
+    async def _wait_until_registry_readable(self) -> None:
         """Wait until the registry is readable. An unreadable registry is never written to or replaced."""
         if not await wait_for_event(self._readable, _READ_SECS):
             message = "you are not joined while the registry cannot be read"
@@ -158,7 +158,7 @@ class RegistryHeartbeats:
             await self._readable.wait()
 
 
-async def _wait_while_healthy(event: asyncio.Event, mark_healthy: Callable[[], None]) -> None:
+async def _mark_healthy_while_waiting(event: asyncio.Event, mark_healthy: Callable[[], None]) -> None:
     """Wait for an event, marking the service as healthy while it is idle."""
     if not event.is_set():
         mark_healthy()

@@ -65,7 +65,7 @@ class _FolderMove:
         self._host = names.declared_host(environ, home.procs)
         self.found = False
 
-    def _new_path(self, path: str) -> str:
+    def _path_after_move(self, path: str) -> str:
         """Return a path's new location, or "" if it is not under the moved folder."""
         if not f"{path}/".startswith(f"{self._old}/"):
             return ""
@@ -81,7 +81,9 @@ class _FolderMove:
         def change(current: Registry) -> bool:
             for handle in current.agents:
                 entry = current.entry(handle) or {}
-                if registry.belongs_to_host(entry, self._host) and (root := self._new_path(get_str(entry, "root"))):
+                if registry.belongs_to_host(entry, self._host) and (
+                    root := self._path_after_move(get_str(entry, "root"))
+                ):
                     current.agents[handle] = {**entry, "root": root}
             return self.found
 
@@ -95,16 +97,16 @@ class _FolderMove:
         for folder, start in ((home.self_folder, f"{self._host}__"), (f"{state}/threads", "")):
             for path in (f"{folder}/{name}" for name in self._list_files(folder, ".txt") if name.startswith(start)):
                 claim = self_files.parse_self_file(home.disk.read_up_to(path, self_files.MAX_SELF_FILE_BYTES))
-                if root := self._new_path(claim.root):
+                if root := self._path_after_move(claim.root):
                     identity.write_self_file(home, path, claim.handle, identity.make_project(root))
         for handle in (name.removesuffix(".root") for name in self._list_files(f"{state}/owners", ".root")):
-            if root := self._new_path(self_files.read_recorded_owner(home, self._environ, handle)):
-                self_files.record_owner(home, self._environ, handle, root)
+            if root := self._path_after_move(self_files.read_owning_project(home, self._environ, handle)):
+                self_files.record_owning_project(home, self._environ, handle, root)
 
     def update_rows(self) -> None:
         store = RowStore(self._home, self._environ, self._host)
         for row in store.load()[0]:
-            if root := self._new_path(row.root):
+            if root := self._path_after_move(row.root):
                 store.save(replace(row, root=root))
 
     def link_old_drafts(self) -> None:

@@ -51,13 +51,13 @@ class NotificationServices:
         if self._pusher is not None:
             await self._pusher.close(SHUTDOWN_SECS)
 
-    async def _wait_for_pusher(self) -> PushService:
+    async def _wait_for_push_service(self) -> PushService:
         """Return the service that sends push notifications, once agents are listed and a target is configured."""
         await self._first_scan_done.wait()
         from sot_tui.notify import running_senders  # noqa: PLC0415  (keeps it out of startup time)
 
         engine_kind = "dashboard" if self._window else "daemon"
-        target = partial(running_senders.resolve_engine_target, self._home, self._environ, engine_kind)
+        target = partial(running_senders.resolve_engine_push_topic, self._home, self._environ, engine_kind)
         while (push_target := await self._core.run_in_thread("desk", target)) is None:
             await wait_for_event(self._decided, SENDER_SECS)
             self._decided.clear()
@@ -76,7 +76,7 @@ class NotificationServices:
         self._pusher_ready.set()
         return self._pusher
 
-    async def follow_decisions(self, mark_healthy: Callable[[], None]) -> None:
+    async def log_push_decisions(self, mark_healthy: Callable[[], None]) -> None:
         """Copy each decision to send or skip a push notification to the event log.
 
         Engines, `notifyd` and hooks all write these decisions to one log file on this machine. Every engine follows it,
@@ -107,9 +107,9 @@ class NotificationServices:
         finally:
             feed.close()
 
-    async def serve_hook_events(self, mark_healthy: Callable[[], None]) -> None:
+    async def receive_agent_hook_events(self, mark_healthy: Callable[[], None]) -> None:
         """Receive events from agents' hooks, if push notifications are on and no other process receives them."""
-        await (await self._wait_for_pusher()).serve_hooks(mark_healthy)
+        await (await self._wait_for_push_service()).serve_hook_push_requests(mark_healthy)
 
     async def receive_phone_answers(self, mark_healthy: Callable[[], None]) -> None:
         """Receive answers from the user's phone while that feature is enabled."""
@@ -126,7 +126,7 @@ class NotificationServices:
 
     async def push_engine_events(self, mark_healthy: Callable[[], None]) -> None:
         """Send push notifications for the events that concern the user and that no agent hook reports."""
-        pusher, changed = await self._wait_for_pusher(), asyncio.Event()
+        pusher, changed = await self._wait_for_push_service(), asyncio.Event()
         stop_listening = self._core.listen(changed.set)
         try:
             await pusher.push_engine_events(changed, mark_healthy)

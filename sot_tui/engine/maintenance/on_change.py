@@ -38,7 +38,7 @@ MAX_CONCURRENT, MAX_WAITING, MAX_VALUE_CHARS = 4, 200, 1000
 PAUSE_SECS = 0.05
 
 
-async def run_change_commands(
+async def run_state_change_commands(
     core: EngineCore, settings: Config, rows: Collection[str], mark_healthy: Callable[[], None]
 ) -> None:
     """Run the user's configured command whenever an agent's state changes, until cancelled.
@@ -67,7 +67,7 @@ async def run_change_commands(
             for change in changes.detect_changes(fleet, clock.now()):
                 if settings.values.get(key := f"on_{change.state.value}"):
                     marks = await core.run_in_thread("desk", MarksFile(core.home, core.environ).read)
-                    variables = _build_variables(change.fleet or fleet, marks, change, clock.now())
+                    variables = _build_command_environment(change.fleet or fleet, marks, change, clock.now())
                     running.add(task := asyncio.create_task(run(key, variables, has_room=len(running) < MAX_WAITING)))
                     task.add_done_callback(running.discard)
             mark_healthy()
@@ -80,12 +80,14 @@ async def run_change_commands(
         pool.close()
 
 
-def _build_variables(fleet: Fleet, marks: UserMarks, change: state_changes.StateChange, now: float) -> dict[str, str]:
+def _build_command_environment(
+    fleet: Fleet, marks: UserMarks, change: state_changes.StateChange, now: float
+) -> dict[str, str]:
     agent = change.agent
     row, session, verdict = (
         rules.find_row(fleet, agent),
         rules.find_session(fleet, agent),
-        rules.get_verdict(fleet, agent, now),
+        rules.get_state_with_source(fleet, agent, now),
     )
     label = labels.build_label(fleet, agent, marks)
     variables = {

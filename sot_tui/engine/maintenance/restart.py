@@ -59,7 +59,7 @@ def start(
 
 def stop(home: CommHome, environ: Mapping[str, str]) -> str:
     """Stop the daemon and return a message for the user. Raises RefusedError if there is none, or it does not exit."""
-    pid, held = _listener_pid(home, environ), daemon_lock.find_current_holder(home, environ)
+    pid, held = _socket_listener_pid(home, environ), daemon_lock.find_current_lock_holder(home, environ)
     if pid is None:
         raise RefusedError("no daemon is running")
     if held.pid != str(pid):
@@ -67,9 +67,11 @@ def stop(home: CommHome, environ: Mapping[str, str]) -> str:
         raise RefusedError(f"the process that listens at {path} is not this sot-tui's daemon; nothing was stopped")
     if held.process_kind != "daemon":
         raise RefusedError(f"there is no daemon to stop: the dashboard (pid {pid}) runs your agents. Close it with q")
-    rows = scan.fetch_rows(home, environ, names.declared_host(environ, home.procs))
+    rows = scan.fetch_rows_from_daemon(home, environ, names.declared_host(environ, home.procs))
     os.kill(pid, signal.SIGTERM)
-    if not _wait_until(home, lambda: daemon_lock.find_current_holder(home, environ).pid != held.pid, EXIT_TIMEOUT_SECS):
+    if not _wait_until(
+        home, lambda: daemon_lock.find_current_lock_holder(home, environ).pid != held.pid, EXIT_TIMEOUT_SECS
+    ):
         raise RefusedError(f"the daemon has not exited within {EXIT_TIMEOUT_SECS:g} s; to force it: kill -KILL {pid}")
     if rows is None:
         return "Daemon stopped. Any agents are still running"
@@ -79,16 +81,16 @@ def stop(home: CommHome, environ: Mapping[str, str]) -> str:
 
 def restart(home: CommHome, environ: Mapping[str, str]) -> str:
     """Replace any running daemon with one in this environment, and return a message. Raises SotError and OSError."""
-    command, old = _find_daemon_command(), daemon_lock.find_current_holder(home, environ)
+    command, old = _find_daemon_command(), daemon_lock.find_current_lock_holder(home, environ)
     if old.pid and os.path.isdir(old.home) and os.path.realpath(old.home) != os.path.realpath(home.path):
         raise RefusedError(f"the daemon serves {old.home}: set SOT_COMM_HOME to that, or run `sotd stop` first")
     if manager_command := _service_restart_command(old):
-        _run_checked(manager_command)
+        _run_command_or_raise(manager_command)
         return "The daemon's service was restarted. Your agents keep running"
     args = _daemon_options(home, environ, old)
     if old.pid:
         stop(home, environ)
-    new = _await_engine(home, environ, old, start(home, {**environ, "SOT_COMM_HOME": home.path}, command, args))
+    new = _wait_for_new_engine(home, environ, old, start(home, {**environ, "SOT_COMM_HOME": home.path}, command, args))
     if new.process_kind == "dashboard":
         return f"The open dashboard (pid {new.pid}) has taken over; if you opened it before an upgrade, reopen it"
     return f"Daemon started (pid {new.pid}). Your agents keep running"
@@ -99,14 +101,14 @@ def upgrade(home: CommHome, environ: Mapping[str, str]) -> str | None:
     if not versions.is_upgrade_due(home, environ) or user_check.user_refusal_reason(home, environ, os.getpid()):
         return None
     try:
-        with _upgrade_lock(home, environ):
-            old = daemon_lock.find_current_holder(home, environ)
+        with _hold_upgrade_lock(home, environ):
+            old = daemon_lock.find_current_lock_holder(home, environ)
             is_ours = versions.is_older(old) and os.path.realpath(old.home) == os.path.realpath(home.path)
             # The daemon's own children, such as `on_done` commands, are not the user.
             if (
                 not is_ours
                 or int(old.pid) in processes.iter_ancestors(os.getpid())
-                or _listener_pid(home, environ) != int(old.pid)
+                or _socket_listener_pid(home, environ) != int(old.pid)
             ):
                 return None
             new = old if old.process_kind == "dashboard" else _replace_daemon(home, environ, old)
@@ -120,7 +122,7 @@ def upgrade(home: CommHome, environ: Mapping[str, str]) -> str | None:
 def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockHolder) -> DaemonLockHolder:
     """Replace an older daemon, keeping its environment, folder and options. Returns the engine that runs afterwards."""
     command, pid, daemon = _find_daemon_command(), int(old.pid), None
-    lineage = [process.args for process in ancestry.read_full_lineage(home, pid).chain]
+    lineage = [process.args for process in ancestry.read_process_and_ancestors(home, pid).chain]
     if pid == 1 or (len(lineage) == 2 and services.NAME in map(os.path.basename, lineage[1])):
         raise RefusedError(
             "it is this container's main process, so your agents would end with it; restart the container"
@@ -132,7 +134,7 @@ def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockH
         is_this_install = lineage and os.path.realpath(command) in map(os.path.realpath, lineage[0][:3])
         if not is_this_install or (text and services.find_missing_settings(home.disk, service, text)):
             raise RefusedError(f"its service needs an update: run `sot-tui service install`, then `{versions.RESTART}`")
-        _run_checked(manager_command)
+        _run_command_or_raise(manager_command)
     else:
         # PYTHONPATH and similar variables decide which code runs, so they come from this process.
         inherited = {
@@ -142,7 +144,7 @@ def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockH
         folder = processes.read_cwd(pid)
         args = [*_daemon_options(home, environ, old), "--replace"]
         daemon = start(home, inherited | overrides, command, args, folder if os.path.isdir(folder) else "/")
-    new = _await_engine(home, environ, old, daemon)
+    new = _wait_for_new_engine(home, environ, old, daemon)
     # The user's command may concern a pending request, and those reappear only once their hooks have reconnected.
     home.clock.sleep(_RECONNECT_SECS)
     _wait_until(home, lambda: _count_open_requests(home, environ) >= requests, _REQUESTS_SECS)
@@ -159,7 +161,7 @@ def _count_open_requests(home: CommHome, environ: Mapping[str, str]) -> int:
     return 0
 
 
-def _await_engine(
+def _wait_for_new_engine(
     home: CommHome, environ: Mapping[str, str], old: DaemonLockHolder, daemon: subprocess.Popen[bytes] | None
 ) -> DaemonLockHolder:
     """Wait until an engine other than `old` listens on the socket, and return it.
@@ -168,11 +170,11 @@ def _await_engine(
     """
 
     def has_changed() -> bool:
-        pid = daemon_lock.find_current_holder(home, environ).pid
-        return pid != old.pid and pid == str(_listener_pid(home, environ))
+        pid = daemon_lock.find_current_lock_holder(home, environ).pid
+        return pid != old.pid and pid == str(_socket_listener_pid(home, environ))
 
     _wait_until(home, lambda: has_changed() or bool(daemon and daemon.poll() is not None), _START_SECS)
-    new = daemon_lock.find_current_holder(home, environ)
+    new = daemon_lock.find_current_lock_holder(home, environ)
     if daemon and new.pid == str(daemon.pid):
         daemon.returncode = 0  # it outlives this process, so nobody waits for it
     elif daemon:
@@ -190,7 +192,7 @@ def _find_daemon_command() -> str:
 
 
 def _daemon_options(home: CommHome, environ: Mapping[str, str], old: DaemonLockHolder) -> list[str]:
-    chain = ancestry.read_full_lineage(home, int(old.pid)).chain if old.pid else ()
+    chain = ancestry.read_process_and_ancestors(home, int(old.pid)).chain if old.pid else ()
     return [
         "--socket",
         endpoints.local_socket_path(home, environ),
@@ -205,20 +207,20 @@ def _service_restart_command(old: DaemonLockHolder) -> tuple[str, ...]:
     if sys.platform == "darwin":
         job = f"gui/{os.getuid()}/{services.LAUNCHD_LABEL}"
         with suppress(RefusedError, OSError):
-            if f"\tpid = {old.pid}\n" in _run_checked(("launchctl", "print", job)):
+            if f"\tpid = {old.pid}\n" in _run_command_or_raise(("launchctl", "print", job)):
                 return ("launchctl", "kickstart", "-k", job)
     variables = processes.read_env_vars(int(old.pid), ["SYSTEMD_EXEC_PID", "WATCHDOG_PID"])
     return ("systemctl", "--user", "restart", "sotd.service") if old.pid in variables.values() else ()
 
 
-def _run_checked(command: Sequence[str]) -> str:
+def _run_command_or_raise(command: Sequence[str]) -> str:
     result = runner.run(command, _START_SECS)
     if result.code:
         raise RefusedError(f"`{' '.join(command)}` failed: {' '.join(os.fsdecode(result.stderr).split())}")
     return os.fsdecode(result.stdout)
 
 
-def _listener_pid(home: CommHome, environ: Mapping[str, str]) -> int | None:
+def _socket_listener_pid(home: CommHome, environ: Mapping[str, str]) -> int | None:
     """Return the pid of the process listening on the daemon's socket, according to the kernel."""
     connection = wire.connect_unix_socket(
         home.clock, endpoints.local_socket_path(home, environ), home.clock.monotonic() + _QUERY_SECS
@@ -232,7 +234,7 @@ def _listener_pid(home: CommHome, environ: Mapping[str, str]) -> int | None:
 
 
 @contextmanager
-def _upgrade_lock(home: CommHome, environ: Mapping[str, str]) -> Iterator[None]:
+def _hold_upgrade_lock(home: CommHome, environ: Mapping[str, str]) -> Iterator[None]:
     """Lock the file that marks an upgrade in progress. Other commands wait on it until the new daemon is ready."""
     path = paths.upgrade_marker(environ)
 

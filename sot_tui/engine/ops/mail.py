@@ -32,10 +32,10 @@ NOTICE_CHARS = 300
 """The most characters that a window shows of a notice, and of its sender's name."""
 
 
-async def file_message(context: OpContext, request: OpRequest) -> OpReply:
+async def deliver_message_to_inbox(context: OpContext, request: OpRequest) -> OpReply:
     """Deliver a message to an inbox. Replies ok only once the line is flushed to disk."""
-    message = parse_file_request(request.payload)
-    return await refuse_impersonation(context, request, request.get_string("from")) or build_filing_reply(
+    message = parse_delivery_request(request.payload)
+    return await refuse_impersonation(context, request, request.get_string("from")) or build_delivery_reply(
         await context.filer.file(message)
     )
 
@@ -52,7 +52,7 @@ async def refuse_impersonation(context: OpContext, request: OpRequest, name: str
     return build_error_reply("not_a_person", reason) if reason else None
 
 
-def parse_file_request(payload: object) -> FilingRequest:
+def parse_delivery_request(payload: object) -> FilingRequest:
     """Parse the payload of a request to deliver a message (`comm.file`)."""
     return FilingRequest(
         get_string_field(payload, "from"),
@@ -63,7 +63,7 @@ def parse_file_request(payload: object) -> FilingRequest:
     )
 
 
-def build_filing_reply(outcome: FilingSuccess | FilingFailure) -> OpReply:
+def build_delivery_reply(outcome: FilingSuccess | FilingFailure) -> OpReply:
     return (
         build_error_reply(outcome.code, outcome.sentence)
         if isinstance(outcome, FilingFailure)

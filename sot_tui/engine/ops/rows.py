@@ -64,7 +64,7 @@ async def assign_handle(context: OpContext, request: OpRequest) -> OpReply:
                 context, await _describe_calling_session(context, request), f"gave @{handle} to", new_holder
             )
         return build_row_error_reply(error) if error is not None else OpReply({"ok": True})
-    if not names.is_file_safe(handle):
+    if not names.is_file_safe_handle(handle):
         return build_error_reply("bad_handle", f'invalid handle: "{handle}"')
     holder = context.rows.find_handle_holder(handle)
     if not holder:
@@ -95,14 +95,14 @@ async def create_row(context: OpContext, request: OpRequest) -> OpReply:
         folder=request.get_string("folder", ""),
         # A request from another machine arrives through sshd, whose environment is not the user's terminal's.
         asker=request.peer.pid if request.peer.hello.host.lower() == context.host.lower() else 0,
-        arguments=_parse_arguments(request),
+        arguments=_parse_agent_arguments(request),
         replaces_ended=request.get_bool("replace_ended"),
     )
     if denied := await refuse_impersonation(context, request, wanted.agent_name):
         return denied
     author = await _describe_calling_session(context, request)
     from_user = bool(wanted.asker) and not author
-    table = catalog.get_definition(wanted.agent or catalog.DEFAULT.key)
+    table = catalog.get_agent_definition(wanted.agent or catalog.DEFAULT.key)
     if problem := arguments.find_argument_error(table, wanted.arguments, from_user=from_user):
         return build_error_reply("bad_arguments", problem)
     row = await context.rows.create(wanted)
@@ -119,7 +119,7 @@ async def create_row(context: OpContext, request: OpRequest) -> OpReply:
     return OpReply({**created, "session_name": row.session_name}, context.roster.revision)
 
 
-def _parse_arguments(request: OpRequest) -> tuple[str, ...]:
+def _parse_agent_arguments(request: OpRequest) -> tuple[str, ...]:
     values = request.as_dict().get("arguments", [])
     if not isinstance(values, list) or not all(isinstance(value, str) for value in values):
         raise BadPayload("arguments must be a list of strings")
@@ -227,7 +227,7 @@ async def read_row_screen(context: OpContext, request: OpRequest) -> OpReply:
     )
 
 
-def build_change_event(action: str, row: Row) -> dict[str, object]:
+def build_row_changed_event(action: str, row: Row) -> dict[str, object]:
     """Return the payload of a `workspace.changed` event (docs/reference/socket.md)."""
     return {"action": action, "slug": row.slug, "workspace_id": row.id}
 

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 def build_op_table() -> Mapping[str, Op]:
     return {
-        "comm.file": mail.file_message,
+        "comm.file": mail.deliver_message_to_inbox,
         "agent.send": mail.broadcast_notice,
         "agent.join": rows.assign_handle,
         "workspace.list": rows.list_rows,
@@ -38,5 +38,5 @@ def build_op_table() -> Mapping[str, Op]:
         "tui.window": window_ops.register_window,
         "tui.state": window_ops.get_fleet_delta,
         "tui.do": window_ops.run_command,
-        "tui.more": window_ops.get_next_part,
+        "tui.more": window_ops.get_next_reply_part,
     }

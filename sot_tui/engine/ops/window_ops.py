@@ -29,7 +29,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.engine.ops.request import BadPayload, OpContext, OpReply, OpRequest, build_error_reply
 from sot_tui.fleet import as_json, state as rules
-from sot_tui.fleet.needs import list_needs as listed_needs
+from sot_tui.fleet.needs import list_items_needing_user as listed_needs
 from sot_tui.fleet.user_marks import MarksFile
 from sot_tui.notify import settings, unhooked_needs
 from sot_tui.notify.phone import switch
@@ -79,7 +79,7 @@ async def get_user_reachability(context: OpContext, _request: OpRequest) -> OpRe
     is_open = bool(context.own_window) or any(peer.window for peer in context.roster.list_clients())
     is_live = fleet.operator in fleet.agents and rules.is_live(fleet, fleet.agents[fleet.operator], home.clock.now())
     works = phone and not any(fault.duty == "answers" for fault in fleet.faults)
-    pushes = unhooked_needs.sessions_with_buttons(fleet) if works else []
+    pushes = unhooked_needs.sessions_with_phone_buttons(fleet) if works else []
     return OpReply({"window": is_open, "phone": bool(phone), "live": is_live, "pushes": pushes})
 
 
@@ -129,7 +129,7 @@ async def get_fleet_delta(context: OpContext, request: OpRequest) -> OpReply:
         lambda: json.dumps(fleet_deltas.compute_delta(previous, newest), separators=(",", ":"))
     )
     _subscribe_to_fleet(context, request.peer, newest)
-    return OpReply({"revision": newest.revision, **_split_reply(request.peer, text)})
+    return OpReply({"revision": newest.revision, **_split_long_reply(request.peer, text)})
 
 
 async def run_command(context: OpContext, request: OpRequest) -> OpReply:
@@ -162,7 +162,7 @@ async def run_command(context: OpContext, request: OpRequest) -> OpReply:
     if not text:
         return OpReply({"ok": True, "outcome": json_values.encode_value(outcome)})
     encoded = await context.in_thread(lambda: json.dumps(json_values.encode_value(outcome), separators=(",", ":")))
-    return OpReply({"ok": True, **_split_reply(request.peer, encoded)})
+    return OpReply({"ok": True, **_split_long_reply(request.peer, encoded)})
 
 
 async def _pause_writes(context: OpContext, peer: ConnectedClient, command: PauseRegistryWrites) -> CommandOutcome:
@@ -173,12 +173,12 @@ async def _pause_writes(context: OpContext, peer: ConnectedClient, command: Paus
     return await context.client.run_command(command)
 
 
-async def get_next_part(_context: OpContext, request: OpRequest) -> OpReply:
+async def get_next_reply_part(_context: OpContext, request: OpRequest) -> OpReply:
     """Return the next part of a long reply."""
     ticket = request.as_dict().get("ticket")
     if not isinstance(ticket, int) or ticket not in request.peer.parts:
         raise BadPayload("there is nothing left of such a ticket")
-    return OpReply(_split_reply(request.peer, request.peer.parts.pop(ticket), ticket))
+    return OpReply(_split_long_reply(request.peer, request.peer.parts.pop(ticket), ticket))
 
 
 def _parse_command_fields(text: str) -> Any:
@@ -188,7 +188,7 @@ def _parse_command_fields(text: str) -> Any:
         raise json_values.JsonDecodingError(f"its fields are no JSON: {error}") from error
 
 
-def _split_reply(peer: ConnectedClient, text: str, ticket: int = 0) -> dict[str, object]:
+def _split_long_reply(peer: ConnectedClient, text: str, ticket: int = 0) -> dict[str, object]:
     """Return the first part of a long reply, and store the rest under a ticket that is the same for all parts."""
     if len(text) <= PART_CHARS:
         return {"json": text}

@@ -13,7 +13,7 @@ from sot_tui.engine.client import (
     SendPrompt,
 )
 from sot_tui.engine.commands import CommandContext, handles
-from sot_tui.engine.prompts.dispatcher import validate_text
+from sot_tui.engine.prompts.dispatcher import validate_prompt_text
 
 
 @handles(SendPrompt, log=EventTopic.ROW)
@@ -24,7 +24,7 @@ async def _send_prompt(context: CommandContext, command: SendPrompt) -> PromptOu
 @handles(EditPrompt, log=EventTopic.ROW)
 async def _edit_prompt(context: CommandContext, command: EditPrompt) -> CommandOutcome:
     async with context.running.prompts().editing() as queues:
-        await queues.edit_prompt(command.id, text=validate_text(command.text))
+        await queues.edit_prompt(command.id, text=validate_prompt_text(command.text))
     return CommandOutcome(good=True, sentence="Changed the queued prompt")
 
 

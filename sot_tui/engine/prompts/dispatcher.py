@@ -97,7 +97,7 @@ class PromptDispatcher:
             self._running.set()
             while True:
                 self._changed.clear()
-                self._sync_workers()
+                self._start_and_wake_workers()
                 mark_healthy()
                 await asyncio.sleep(SCAN_SECS)
                 await self._changed.wait()
@@ -112,7 +112,7 @@ class PromptDispatcher:
     async def send(self, command: SendPrompt, *, wait: bool = True, first: bool = False) -> PromptOutcome:
         """Queue a prompt. With `first`, it is delivered even if the queue is paused."""
         try:
-            await self._require_running()
+            await self._require_queues_available()
             return await self._enqueue_prompt(command, wait=wait, first=first)
         except RefusedError as refused:
             return command.refused(refused.message)
@@ -121,12 +121,12 @@ class PromptDispatcher:
     async def editing(self) -> AsyncIterator[PromptQueueStore]:
         """Yield the queues for editing. Raises RefusedError if they are unavailable or the edit is refused."""
         try:
-            await self._require_running()
+            await self._require_queues_available()
             yield self._queues
         except RefusedError as refused:
             raise RefusedError(f"Not changed: {refused.message}") from refused
 
-    async def _require_running(self) -> None:
+    async def _require_queues_available(self) -> None:
         if not await wait_for_event(self._running, START_SECS):
             raise RefusedError("the queues are not available; sot-tui doctor says why")
 
@@ -134,11 +134,11 @@ class PromptDispatcher:
         """Queue a prompt, and wait briefly for an idle agent to accept it. Raises RefusedError."""
         if not re.fullmatch(r"[\w-]{0,64}", command.id, re.ASCII):
             raise RefusedError("a prompt's id has up to 64 letters, digits, dashes and underscores")
-        text, (agent, key) = validate_text(command.text), await self._resolve_target(command.to)
+        text, (agent, key) = validate_prompt_text(command.text), await self._find_agent_and_queue(command.to)
         name, owner = labels.display_name(self._core.fleet, agent), await self._agent_identity(agent)
-        if rules.describe_row_end(rules.find_row(self._core.fleet, agent)):
+        if rules.describe_how_row_ended(rules.find_row(self._core.fleet, agent)):
             raise RefusedError(f"{name} has ended; run it again first")
-        await self._discard_queue_if_replaced(key, owner)
+        await self._discard_replaced_agent_queue(key, owner)
         runner, before = self._get_or_create_runner(key), self._queues.all.get(key, StoredQueue())
         skips_pause = first or (bool(before.paused) and not await self._is_agent_busy(runner))
         prompt = StoredPrompt(
@@ -148,7 +148,7 @@ class PromptDispatcher:
             runner.worker.refusals[prompt.id] = ""
         try:
             await self._queues.add(key, prompt, name, owner)
-            self._sync_workers()
+            self._start_and_wake_workers()
             if wait:
                 await self._await_delivery(key, runner, prompt.id)
         finally:
@@ -188,11 +188,11 @@ class PromptDispatcher:
 
     async def pause(self, to: str, *, paused: bool) -> CommandOutcome:
         """Pause or resume a queue. Call this inside `editing`. Raises RefusedError."""
-        agent, key = await self._resolve_target(to)
+        agent, key = await self._find_agent_and_queue(to)
         name = labels.display_name(self._core.fleet, agent)
         if key not in self._queues.all:
             raise RefusedError(f"nothing is queued for {name}")
-        if not paused and rules.describe_row_end(rules.find_row(self._core.fleet, agent)):
+        if not paused and rules.describe_how_row_ended(rules.find_row(self._core.fleet, agent)):
             raise RefusedError(f"{name} has ended; run it again first")
 
         def change(queue: StoredQueue) -> StoredQueue:
@@ -205,7 +205,7 @@ class PromptDispatcher:
         self._get_or_create_runner(key).wake.set()
         return CommandOutcome(good=True, sentence=f"{'Paused' if paused else 'Resumed'} the queue of {name}")
 
-    async def _resolve_target(self, to: str) -> tuple[Agent, str]:
+    async def _find_agent_and_queue(self, to: str) -> tuple[Agent, str]:
         """Return the agent that a command addresses, and the key of its queue. Raises RefusedError."""
         agent = rules.find_agent(self._core.fleet, to)
         if agent is None or not prompts.accepts_prompts(self._core.fleet, agent):
@@ -227,7 +227,7 @@ class PromptDispatcher:
             self._runners[key] = _QueueRunner(PromptQueueWorker(self._core, self._queues, self._routes, key, delivered))
         return self._runners[key]
 
-    def _sync_workers(self) -> None:
+    def _start_and_wake_workers(self) -> None:
         """Start a task for each queue that lacks one, and wake the workers whose agent or queue has changed."""
         fleet = self._core.fleet
         agents = (
@@ -241,7 +241,7 @@ class PromptDispatcher:
             runner, agent = self._get_or_create_runner(key), agents.get(key)
             session = agent and rules.find_session(fleet, agent)
             plugin = self.plugins.route_for_pid(session.pid) if session else None
-            evidence = (queue, agent and rules.collect_evidence(fleet, agent), session, plugin and plugin.state)
+            evidence = (queue, agent and rules.collect_state_evidence(fleet, agent), session, plugin and plugin.state)
             runner.agent = agent
             if evidence != runner.evidence:
                 runner.evidence = evidence
@@ -260,7 +260,7 @@ class PromptDispatcher:
             try:
                 if runner.agent and self._rows.has_started:
                     last_seen = self._clock.monotonic()
-                    await self._discard_queue_if_replaced(key, await self._agent_identity(runner.agent))
+                    await self._discard_replaced_agent_queue(key, await self._agent_identity(runner.agent))
                     pause = await runner.worker.step(runner.agent)
                 elif self._rows.has_started and (
                     self._is_row_removed(key) or self._clock.monotonic() > last_seen + GONE_SECS
@@ -291,7 +291,7 @@ class PromptDispatcher:
         start = await self._work(lambda: self._core.home.procs.start_time(session.pid))
         return f"{session.pid} {start}" if start else ""
 
-    async def _discard_queue_if_replaced(self, key: str, owner: str) -> None:
+    async def _discard_replaced_agent_queue(self, key: str, owner: str) -> None:
         if owner and self._queues.all.get(key, StoredQueue()).owner not in {"", owner}:
             await self._convert_queue_to_drafts(key)
 
@@ -312,7 +312,7 @@ class PromptDispatcher:
         self._core.apply_event(LogEvent(EventTopic.NOTICE, f"{queue.name} is gone. Its {count}; u shows them"))
 
 
-def validate_text(text: str) -> str:
+def validate_prompt_text(text: str) -> str:
     """Check a prompt's length and return it with normalized line endings. Raises RefusedError."""
     if not text.strip():
         raise RefusedError("the prompt is empty")

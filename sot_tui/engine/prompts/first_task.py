@@ -61,11 +61,13 @@ class FirstTaskSender:
             return self._report_failure(outcome.sentence, draft_outcome)
         if prompt.id not in self._waiting:
             self._waiting[prompt.id] = asyncio.create_task(
-                self._send_after_join(row.id, prompt, draft.slot, draft_outcome)
+                self._send_once_agent_registers(row.id, prompt, draft.slot, draft_outcome)
             )
         return PromptOutcome(good=True, sentence="It takes no prompts, so the task goes as a message", id=prompt.id)
 
-    async def _send_after_join(self, row: str, prompt: SendPrompt, slot: str, draft_outcome: CommandOutcome) -> None:
+    async def _send_once_agent_registers(
+        self, row: str, prompt: SendPrompt, slot: str, draft_outcome: CommandOutcome
+    ) -> None:
         clock = self._core.home.clock
         began, handle = clock.monotonic(), ""
         while not self._accepts_prompts(prompt.to) and (waited := clock.monotonic() - began) < JOIN_SECS:

@@ -91,7 +91,7 @@ async def type_prompt(rows: RowManager, row_id: str, agent: str, text: str) -> D
     return DeliveryResult(DeliveryStatus.DELIVERED)
 
 
-async def close_limit_dialog(rows: RowManager, row_id: str) -> None:
+async def close_usage_limit_dialog(rows: RowManager, row_id: str) -> None:
     """Press Esc once if the screen shows the usage limit dialog, and wait until it has closed."""
     pressed = False
     async for snapshot in _poll_screens(rows, row_id, STALLED_SECS):
@@ -115,7 +115,7 @@ async def _detect_input_box_style(rows: RowManager, row_id: str, agent: str) -> 
 def _find_typing_obstacle(snapshot: TerminalSnapshot, agent: str) -> str:
     """Return why nothing may be typed on this screen, or ""."""
     style = input_boxes.get_input_box_style(agent, snapshot.signs.program)
-    state = _reported_state(snapshot, agent)
+    state = _agent_reported_state(snapshot, agent)
     checks = (
         (snapshot.phase == "starting", input_box.STARTING),
         (snapshot.phase != "ready" or snapshot.signs.at_prompt, NOT_RUNNING),
@@ -126,15 +126,15 @@ def _find_typing_obstacle(snapshot: TerminalSnapshot, agent: str) -> str:
         return reason
     if style is None:
         return UNKNOWN_BOX
-    if reason := input_box.why_not_ready(snapshot.screen, style):
+    if reason := input_box.why_not_ready_for_prompt(snapshot.screen, style):
         return reason
     if not input_modes(snapshot.screen).bracketed_paste:
         return input_box.STARTING
     return USER_TYPES if _is_user_typing(snapshot) else ""
 
 
-def _reported_state(snapshot: TerminalSnapshot, agent: str) -> str:
-    return terminal_status.interpret_terminal_status(snapshot.signs, catalog.get_definition(agent)).state
+def _agent_reported_state(snapshot: TerminalSnapshot, agent: str) -> str:
+    return terminal_status.interpret_terminal_status(snapshot.signs, catalog.get_agent_definition(agent)).state
 
 
 def _is_user_typing(snapshot: TerminalSnapshot) -> bool:
@@ -170,17 +170,17 @@ class _TypingAttempt:
 
     async def run(self) -> None:
         """Paste and submit the prompt, and return once the agent has accepted it."""
-        first, *more = self._build_writes()
+        first, *more = self._group_pastes_into_writes()
         await self._paste_into_empty_box(first)
         for data in more:
-            await self._write_when(data, lambda _: True)
+            await self._write_when_screen_matches(data, lambda _: True)
         if names := pastes.menu_command_names(self._text, self._style):
             await self._submit_slash_command(names)
         else:
-            await self._write_when(_ENTER, self._input_box_has_prompt)
+            await self._write_when_screen_matches(_ENTER, self._input_box_has_prompt)
         await self._wait_until_submitted()
 
-    def _build_writes(self) -> list[bytes]:
+    def _group_pastes_into_writes(self) -> list[bytes]:
         """Group the pastes into writes that fit the terminal's input buffer. A single longer paste is not split."""
         writes = [b""]
         for paste in pastes.split_into_pastes(self._text, self._style):
@@ -208,11 +208,11 @@ class _TypingAttempt:
                 raise _TypingAborted(DeliveryStatus.FAILED, "its terminal did not answer: check its input box")
             if not refused:
                 if is_long:
-                    await self._stream_paste(client)
+                    await self._send_paste_in_parts(client)
                 return
         raise _TypingAborted(DeliveryStatus.NOT_NOW, CHANGING)
 
-    async def _stream_paste(self, client: CapsuleClient) -> None:
+    async def _send_paste_in_parts(self, client: CapsuleClient) -> None:
         """Send a paste too long for one write. The terminal blocks other input meanwhile, and always ends the paste."""
         try:
             if await client.paste("".join(pastes.split_into_pastes(self._text, self._style))):
@@ -223,14 +223,14 @@ class _TypingAttempt:
 
     async def _submit_slash_command(self, names: set[str]) -> None:
         """Press Enter on a slash command, unless that would pick another entry of the agent's menu."""
-        await self._write_when(b"", self._input_box_has_prompt)
+        await self._write_when_screen_matches(b"", self._input_box_has_prompt)
         choice = await self._wait_for_menu_choice(names)
         if not choice:
-            await self._write_when(_encode_bracketed_paste(" "), self._input_box_has_prompt)
+            await self._write_when_screen_matches(_encode_bracketed_paste(" "), self._input_box_has_prompt)
             choice, names = await self._wait_for_menu_choice(set()), set()
         if choice and choice not in names:
             raise _TypingAborted(DeliveryStatus.FAILED, f"its menu offers {choice} instead; {_LEFT_IN_BOX}")
-        listed = await self._write_when(
+        listed = await self._write_when_screen_matches(
             _ENTER,
             lambda snapshot: self._input_box_has_prompt(snapshot) and self._current_menu_choice(snapshot) == choice,
         )
@@ -243,7 +243,7 @@ class _TypingAttempt:
             if snapshot.screen.cursor_x > listed.screen.cursor_x:
                 if await self._wait_for_menu_choice(set()):
                     raise _TypingAborted(DeliveryStatus.FAILED, f"the command needs an argument; {_LEFT_IN_BOX}")
-                await self._write_when(
+                await self._write_when_screen_matches(
                     _ENTER,
                     lambda snapshot: self._input_box_has_prompt(snapshot) and not self._current_menu_choice(snapshot),
                 )
@@ -261,9 +261,11 @@ class _TypingAttempt:
         return input_box.selected_menu_entry(snapshot.screen, self._style, self._before)
 
     def _input_box_has_prompt(self, snapshot: TerminalSnapshot) -> bool:
-        return input_box.contains_only(snapshot.screen, self._style, self._text)
+        return input_box.input_box_contains_only(snapshot.screen, self._style, self._text)
 
-    async def _write_when(self, data: bytes, condition: Callable[[TerminalSnapshot], bool]) -> TerminalSnapshot:
+    async def _write_when_screen_matches(
+        self, data: bytes, condition: Callable[[TerminalSnapshot], bool]
+    ) -> TerminalSnapshot:
         """Write once the screen has satisfied `condition` for `SETTLE_SECS`, and return that snapshot."""
         now = asyncio.get_running_loop().time
         since = None
@@ -286,9 +288,9 @@ class _TypingAttempt:
 
     async def _wait_until_submitted(self) -> None:
         async for snapshot in _poll_screens(self._rows, self._row_id, STALLED_SECS):
-            if _reported_state(snapshot, self._agent) in {WORKING, BLOCKED}:
+            if _agent_reported_state(snapshot, self._agent) in {WORKING, BLOCKED}:
                 return
-            if input_box.has_left_box(snapshot.screen, self._style, self._text):
+            if input_box.is_text_gone_from_input_box(snapshot.screen, self._style, self._text):
                 return
         if isinstance(await self._rows.screen(self._row_id), RowRefusal):
             if not self._text.startswith("/"):  # /exit closes the terminal, which is expected

@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents.doors.request_form import as_list
-from sot_tui.agents.sessions.session import get_nested, get_text, parse_json_object
+from sot_tui.agents.sessions.session import get_nested_value, get_text, parse_json_object
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.route import PromptReadiness
@@ -58,13 +58,13 @@ class PluginRoute:
             return PromptReadiness(status != "waiting", "a dialog is open in its terminal" * (status == "waiting"))
         turns = (
             (
-                f"{self.attempt}:{get_nested(turn, 'number')}",
+                f"{self.attempt}:{get_nested_value(turn, 'number')}",
                 _STOPS.get(get_text(turn, "reason"), ""),
                 get_text(turn, "ending"),
             )
             for turn in as_list(self.state.get("turns"))
         )
-        return replace(route.readiness_after_turns(turns), obstacle=_AFTER_ESC * self.is_refusing)
+        return replace(route.check_idle_agent_readiness(turns), obstacle=_AFTER_ESC * self.is_refusing)
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Submit a prompt, or run a slash command."""
@@ -95,18 +95,18 @@ class PluginRoute:
                         changed()
                     else:
                         status = _STATUSES.get(get_text(message, "result"), DeliveryStatus.UNKNOWN)
-                        self._resolve_request(
+                        self._set_delivery_result(
                             get_text(message, "id"),
                             DeliveryResult(status, _clean_plugin_error(get_text(message, "reason"))),
                         )
         finally:
             self.state = {}
             for prompt_id in self._results:
-                self._resolve_request(
+                self._set_delivery_result(
                     prompt_id, DeliveryResult(DeliveryStatus.UNKNOWN, "Claude Code went away before it confirmed it")
                 )
 
-    def _resolve_request(self, prompt_id: str, delivery: DeliveryResult) -> None:
+    def _set_delivery_result(self, prompt_id: str, delivery: DeliveryResult) -> None:
         if (result := self._results.get(prompt_id)) and not result.done():
             result.set_result(delivery)
 

@@ -55,7 +55,7 @@ class PromptQueueStore:
             self._core.apply_event(
                 LogEvent(EventTopic.NOTICE, f"The queued prompts were damaged; they are in {backup_path}", good=False)
             )
-        self._publish()
+        self._publish_queues()
 
     def was_delivered(self, prompt_id: str) -> bool:
         """Return whether a prompt is among the most recently delivered ones."""
@@ -71,7 +71,7 @@ class PromptQueueStore:
         """Publish why a queue is waiting, and the address (handle) of the agent under which it is listed."""
         if self._notes.get(key) != (waiting, handle, stuck):
             self._notes[key] = (waiting, handle, stuck)
-            self._publish()
+            self._publish_queues()
 
     async def update(self, key: str, change: Callable[[StoredQueue], StoredQueue], delivered: str = "") -> None:
         """Apply `change`, which may raise RefusedError, to a queue and save the result. An empty queue is removed."""
@@ -88,7 +88,7 @@ class PromptQueueStore:
             except OSError as error:
                 raise RefusedError(f"the queue could not be saved: {error.strerror}") from error
             self._stored = updated
-            self._publish()
+            self._publish_queues()
 
     async def add(self, key: str, prompt: StoredPrompt, name: str, owner: str) -> None:
         """Append a prompt, or put it first if it may be sent during a pause.
@@ -133,7 +133,7 @@ class PromptQueueStore:
 
         await self.update(self.find_queue_key(prompt_id), change)
 
-    def _publish(self) -> None:
+    def _publish_queues(self) -> None:
         self._notes = {key: note for key, note in self._notes.items() if key in self.all}
         self._core.update(
             queues={key: queue.to_prompt_queue(*self._notes.get(key, ())) for key, queue in self.all.items()}

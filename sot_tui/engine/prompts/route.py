@@ -47,7 +47,7 @@ class PromptRoute(Protocol):
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult: ...
 
 
-def readiness_after_turns(turns: Iterable[tuple[str, str, str]]) -> PromptReadiness:
+def check_idle_agent_readiness(turns: Iterable[tuple[str, str, str]]) -> PromptReadiness:
     """Decide whether an idle agent should get its next prompt, from its last turn and the last one the user started.
 
     Each turn is (id, stop reason, answer). A turn started by mail or a background task does not end a pause. An answer

@@ -59,7 +59,9 @@ class TypingRoute:
         if self.plugin:
             return replace(await self.plugin.check_readiness(), obstacle=obstacle)
         snapshot = await self.rows.screen(self.row)
-        stop = "" if isinstance(snapshot, RowRefusal) else input_box.detect_stop_cause(snapshot.screen, self.agent)
+        stop = (
+            "" if isinstance(snapshot, RowRefusal) else input_box.detect_why_turn_stopped(snapshot.screen, self.agent)
+        )
         stop = stop or "esc" * (self.report.kind == INTERRUPTED)
         return PromptReadiness(obstacle=obstacle, stop={"esc": route.ESC, "error": route.ERROR}.get(stop, ""))
 
@@ -101,12 +103,12 @@ class PromptRouter:
         fleet = self._core.fleet
         row, session = rules.find_row(fleet, agent), rules.find_session(fleet, agent)
         key = session.agent if session else prompts.agent_kind_in_row(row)
-        channel = catalog.get_definition(key).prompts_by
+        channel = catalog.get_agent_definition(key).prompts_by
         if plugin := session and self._plugins.route_for_pid(session.pid):
             return TypingRoute(self._rows, row.id, key, NO_REPORT, plugin) if row and plugin.is_refusing else plugin
         if session and channel == prompts.SERVER and (direct := self._choose_codex_route(session, row, prompt)):
             return direct
-        report = rules.collect_evidence(fleet, agent).best_report
+        report = rules.collect_state_evidence(fleet, agent).best_report
         is_expected = channel == prompts.PLUGIN or (channel == prompts.SERVER and session is None)
         in_container = session is not None and session.elsewhere  # no plugin of ours runs in a container
         if (

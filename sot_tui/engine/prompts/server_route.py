@@ -44,7 +44,7 @@ class CodexServerRoute:
     async def check_readiness(self) -> PromptReadiness:
         """Ask the Codex server whether it can accept a prompt. It is more up to date than the engine's own state."""
         try:
-            turns = await self._call_server(codex_turns.fetch_latest_turns)
+            turns = await self._call_codex_server(codex_turns.fetch_latest_turns)
         except OSError:
             return PromptReadiness(obstacle=_NO_SERVER)
         except RefusedError as refused:
@@ -52,14 +52,16 @@ class CodexServerRoute:
         if turns is None:
             return PromptReadiness(busy=True)
         by_user = [turn for turn in turns if prompt_origin(turn.prompt) == USER]
-        return route.readiness_after_turns(
+        return route.check_idle_agent_readiness(
             (turn.id, _STOPS.get(turn.status, ""), turn.answer) for turn in turns[:1] + by_user[:1]
         )
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Start a turn with the prompt."""
         try:
-            started = await self._call_server(partial(codex_turns.start_turn, text=prompt.text, message_id=prompt.id))
+            started = await self._call_codex_server(
+                partial(codex_turns.start_turn, text=prompt.text, message_id=prompt.id)
+            )
         except RefusedError as refused:
             return DeliveryResult(DeliveryStatus.FAILED, refused.message)
         except OSError:
@@ -71,7 +73,9 @@ class CodexServerRoute:
         if codex_turns.parse_slash_command(prompt.text):
             return DeliveryResult(DeliveryStatus.UNKNOWN, "Codex did not confirm it")
         try:
-            has_message = await self._call_server(partial(codex_turns.was_message_delivered, message_id=prompt.id))
+            has_message = await self._call_codex_server(
+                partial(codex_turns.was_message_delivered, message_id=prompt.id)
+            )
         except (OSError, RefusedError):
             return None
         return (
@@ -80,14 +84,16 @@ class CodexServerRoute:
             else DeliveryResult(DeliveryStatus.DELIVERED if has_message else DeliveryStatus.NOT_NOW)
         )
 
-    async def _call_server(self, function: Callable[[CodexClient, str], T]) -> T:
+    async def _call_codex_server(self, function: Callable[[CodexClient, str], T]) -> T:
         def call() -> T:
-            server = next((server for server in self._sessions.list_servers() if server.has_thread(self._thread)), None)
+            server = next(
+                (server for server in self._sessions.list_codex_servers() if server.has_thread(self._thread)), None
+            )
             if server is None:
                 raise RefusedError(_NO_SERVER)
             return function(server, self._thread)
 
-        return await self._sessions.run_in_server_thread(call)
+        return await self._sessions.run_in_codex_server_thread(call)
 
 
 class CodexQueueRoute:

@@ -66,7 +66,7 @@ class PromptQueueWorker:
         prompt = queue.prompts[0]
         if prompt.attempt:
             return await self._recover_delivery(agent, prompt)
-        if rules.describe_row_end(rules.find_row(self._core.fleet, agent)):
+        if rules.describe_how_row_ended(rules.find_row(self._core.fleet, agent)):
             self.readiness = PromptReadiness(busy=True)
             if not prompt.first_task:  # a first task waits for the agent's restart
                 await self._queues.update(self._key, _pause_for_ended_agent)
@@ -78,7 +78,7 @@ class PromptQueueWorker:
         await self._queues.update(self._key, self._apply_pause_rules)
         queue = self._queues.all.get(self._key, queue)
         is_paused = queue.paused and not prompt.skips_pause
-        self._show_obstacle("" if is_paused else self.readiness.obstacle, agent)
+        self._publish_waiting_reason("" if is_paused else self.readiness.obstacle, agent)
         if self.readiness.busy or is_paused:
             return TICK_SECS
         if self.readiness.obstacle:
@@ -87,7 +87,7 @@ class PromptQueueWorker:
             return remaining
         return await self._deliver_prompt(prompt_route, prompt)
 
-    def _show_obstacle(self, obstacle: str, agent: Agent) -> None:
+    def _publish_waiting_reason(self, obstacle: str, agent: Agent) -> None:
         """Publish what delays the queue, and flag it for the user if an idle agent stays unreachable."""
         now = self._clock.monotonic()
         self._blocked_since = (self._blocked_since or now) if obstacle and not self.readiness.busy else None
@@ -97,7 +97,7 @@ class PromptQueueWorker:
 
     async def _check_readiness(self, agent: Agent, prompt_route: PromptRoute) -> PromptReadiness:
         """Return whether the agent can accept a prompt, according to both its delivery route and the engine's state."""
-        verdict = rules.get_verdict(self._core.fleet, agent, self._clock.now())
+        verdict = rules.get_state_with_source(self._core.fleet, agent, self._clock.now())
         is_text_question = verdict.fact == "question" or verdict.source == MAIL
         # Outside our terminals, rejecting Codex's plan leaves no trace. Only the next prompt clears the request.
         requests = rules.pending_requests(self._core.fleet, agent)

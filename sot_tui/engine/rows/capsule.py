@@ -22,7 +22,7 @@ from typing import NamedTuple
 from sot_tui.base import lean_imports
 
 if __name__ == "__main__":
-    lean_imports.import_capsule_libraries()
+    lean_imports.import_terminal_libraries()
 
 from sot_tui.base import paths
 from sot_tui.base.clock import SystemClock
@@ -33,7 +33,7 @@ from sot_tui.engine.rows.agent_process import AgentProcess, find_program
 from sot_tui.engine.rows.capsule_loop import AgentRun, CapsuleLoop
 from sot_tui.engine.rows.capsule_requests import CapsuleIdentity
 from sot_tui.engine.rows.emulation import QueuedEmulator
-from sot_tui.engine.rows.orphans import stop_orphan
+from sot_tui.engine.rows.orphans import stop_orphaned_agent
 from sot_tui.engine.rows.run_folder import RunRecord, RunWriter
 
 EXIT_REFUSED, EXIT_ROW_LOCKED = 69, 70
@@ -67,13 +67,13 @@ class CapsuleStartReport(NamedTuple):
     line: str
 
 
-def refusal_report(reason: str) -> CapsuleStartReport:
+def build_refusal_report(reason: str) -> CapsuleStartReport:
     return CapsuleStartReport(EXIT_REFUSED, f"refused: {' '.join(reason.split())}")
 
 
 def parse_args(argv: list[str]) -> CapsuleArgs | CapsuleStartReport:
     if "--" not in argv or not argv[0].startswith("/"):
-        return refusal_report(
+        return build_refusal_report(
             "the words are ROW --run ID --cols N --lines N [--resume] -- AGENT..., and ROW is absolute"
         )
     split = argv.index("--")
@@ -82,15 +82,15 @@ def parse_args(argv: list[str]) -> CapsuleArgs | CapsuleStartReport:
     while remaining:
         match = _OPTIONS.fullmatch(remaining.pop(0))
         if match is None or (match["name"] and not remaining):
-            return refusal_report("there is no such option")
+            return build_refusal_report("there is no such option")
         options[match["name"] or "resume"] = remaining.pop(0) if match["name"] else "yes"
     if not run_folder.RUN_ID.fullmatch(options.get("run", "")):
-        return refusal_report("--run names no run")
-    columns, lines = (_parse_size(options.get(name, ""), *limits) for name, limits in _SIZES)
+        return build_refusal_report("--run names no run")
+    columns, lines = (_parse_terminal_size(options.get(name, ""), *limits) for name, limits in _SIZES)
     if not columns or not lines:
-        return refusal_report("--cols and --lines are no size of a terminal")
+        return build_refusal_report("--cols and --lines are no size of a terminal")
     if not argv[split + 1 :]:
-        return refusal_report("there is nothing to run")
+        return build_refusal_report("there is nothing to run")
     return CapsuleArgs(
         os.path.normpath(argv[0]), options["run"], columns, lines, "resume" in options, tuple(argv[split + 1 :])
     )
@@ -99,7 +99,7 @@ def parse_args(argv: list[str]) -> CapsuleArgs | CapsuleStartReport:
 _SIZES = (("cols", capsule_protocol.COLUMNS), ("lines", capsule_protocol.LINES))
 
 
-def _parse_size(text: str, low: int, high: int) -> int:
+def _parse_terminal_size(text: str, low: int, high: int) -> int:
     return int(text) if text.isascii() and text.isdecimal() and len(text) < 6 and low <= int(text) <= high else 0
 
 
@@ -126,17 +126,17 @@ def start(args: CapsuleArgs) -> CapsuleStartReport:
     try:
         root = os.getcwd()
     except OSError as error:
-        return refusal_report(f"the project folder is gone: {error.strerror}")
+        return build_refusal_report(f"the project folder is gone: {error.strerror}")
     program = find_program(args.argv[0], environ.get("PATH", os.defpath))
     if program is None:
-        return refusal_report(f"{args.argv[0]} is no program that can be run")
+        return build_refusal_report(f"{args.argv[0]} is no program that can be run")
     try:
         paths.make_folder(disk, args.row)
         lock = disk.open(f"{args.row}/supervisor.lock", os.O_RDWR | os.O_CREAT)
-        if not _try_lock(disk, lock):
+        if not _try_lock_row(disk, lock):
             return CapsuleStartReport(EXIT_ROW_LOCKED, "refused: another capsule holds this row")
     except OSError as error:
-        return refusal_report(f"{args.row} cannot be used: {error.strerror}")
+        return build_refusal_report(f"{args.row} cannot be used: {error.strerror}")
     reader, writer = os.pipe()
     if os.fork():
         os.close(writer)
@@ -144,7 +144,7 @@ def start(args: CapsuleArgs) -> CapsuleStartReport:
         return _read_child_report(reader)
     os.close(reader)
     _detach_process()
-    systemd_scope.enter_scope(disk, SystemClock(), environ, os.path.basename(args.row))
+    systemd_scope.enter_systemd_scope(disk, SystemClock(), environ, os.path.basename(args.row))
     _run_agent(disk, args, [program, *args.argv[1:]], environ, root, writer)
     os._exit(0)
 
@@ -155,7 +155,7 @@ def _report_and_exit(report: CapsuleStartReport) -> None:
     os._exit(report.code)
 
 
-def _try_lock(disk: Disk, descriptor: int) -> bool:
+def _try_lock_row(disk: Disk, descriptor: int) -> bool:
     for tries_left in reversed(range(LOCK_TRIES)):
         try:
             disk.lock(descriptor, _LOCK_EX_NB)
@@ -177,7 +177,7 @@ def _read_child_report(reader: int) -> CapsuleStartReport:
     return (
         CapsuleStartReport(int(code), line)
         if code.isdecimal()
-        else refusal_report("the capsule ended before its agent ran")
+        else build_refusal_report("the capsule ended before its agent ran")
     )
 
 
@@ -220,7 +220,7 @@ def _start_agent(
         SystemProcessInfo(),
         RunWriter(disk, args.row, args.run, recorded=recorded),
     )
-    if orphan_error := stop_orphan(disk, clock, procs, args.row):
+    if orphan_error := stop_orphaned_agent(disk, clock, procs, args.row):
         return None, "", CapsuleStartReport(EXIT_ROW_LOCKED, f"refused: {orphan_error}")
     record = RunRecord(
         args.run, tuple(_to_valid_utf8(word) for word in args.argv), _to_valid_utf8(root), clock.now(), args.resumed
@@ -230,18 +230,18 @@ def _start_agent(
             return None, "", CapsuleStartReport(EXIT_ROW_LOCKED, "refused: another process writes this run")
         run_writer.write_record(record)
     except OSError as error:
-        return None, "", refusal_report(f"the run cannot be recorded in {args.row}: {error.strerror}")
+        return None, "", build_refusal_report(f"the run cannot be recorded in {args.row}: {error.strerror}")
     opened = capsule_server.listen(disk, args.row)
     if isinstance(opened, capsule_server.CapsuleListenFailure):
         run_writer.discard()
-        return None, "", refusal_report(opened.reason)
+        return None, "", build_refusal_report(opened.reason)
     listener, socket_path = opened
     try:
         child = AgentProcess(argv, environ, args.columns, args.lines)
     except OSError as error:
         run_writer.discard()
         reason = os.strerror(error.errno) if error.errno else str(error)
-        return None, socket_path, refusal_report(f"{argv[0]} cannot be run: {reason}")
+        return None, socket_path, build_refusal_report(f"{argv[0]} cannot be run: {reason}")
     record = record._replace(
         agent=child.pid, agent_start=procs.start_time(child.pid) or UNREADABLE_FIELD, boot=procs.boot_id()
     )
@@ -251,7 +251,7 @@ def _start_agent(
     except OSError as error:
         os.killpg(child.pid, signal.SIGKILL)
         run_writer.discard()
-        return None, socket_path, refusal_report(f"the run cannot be recorded in {args.row}: {error.strerror}")
+        return None, socket_path, build_refusal_report(f"the run cannot be recorded in {args.row}: {error.strerror}")
     run_writer.prune_old_runs()
     size = (args.columns, args.lines)
     pid = os.getpid()

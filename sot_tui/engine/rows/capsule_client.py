@@ -164,7 +164,7 @@ class CapsuleClient:
         parts = await self._request_or_disconnect("snapshot", since=self._revision)
         first = parts[0]
         try:
-            screen = self._merge_changed_rows(first, parts)
+            screen = self._merge_changed_screen_rows(first, parts)
             user_idle_s = first.get("person_s")
             return TerminalSnapshot(
                 screen,
@@ -192,7 +192,7 @@ class CapsuleClient:
             for part in parts:
                 rows |= capsule_protocol.decode_rows(part, columns)
             indexes = sorted(rows)
-            wrapped = capsule_protocol.decode_wrapped(parts[0], indexes, columns)
+            wrapped = capsule_protocol.decode_line_wraps(parts[0], indexes, columns)
             begin = min(indexes, default=max(start, first))
             return ScrollbackPage(first, total, begin, tuple(rows[index] for index in indexes), wrapped)
         except (LookupError, TypeError, ValueError, MalformedCapsuleMessage) as error:
@@ -267,7 +267,7 @@ class CapsuleClient:
 
     async def type(self, data: bytes) -> str:
         """Send raw bytes. Return an error message, or "" on success."""
-        return _input_size_error(len(data)) or await self._send_command(
+        return _check_input_size(len(data)) or await self._send_command(
             "type", data_b64=base64.b64encode(data).decode()
         )
 
@@ -343,7 +343,7 @@ class CapsuleClient:
         self._mark_closed(reason)
         return CapsuleUnreachable(f"the capsule cannot be asked: {reason}")
 
-    def _merge_changed_rows(self, first: dict[str, Any], parts: list[dict[str, Any]]) -> ScreenSnapshot:
+    def _merge_changed_screen_rows(self, first: dict[str, Any], parts: list[dict[str, Any]]) -> ScreenSnapshot:
         columns, lines = last_screen.decode_size(first)
         rows: list[capsule_protocol.CellRow | None] = [*self._rows[:lines], *[None] * (lines - len(self._rows))]
         for part in parts:
@@ -400,7 +400,7 @@ class CapsuleClient:
             closed()
 
 
-def _input_size_error(length: int) -> str:
+def _check_input_size(length: int) -> str:
     limit = capsule_protocol.QUEUE_LIMIT
     return f"more than {limit} bytes at once; nothing was typed" if length > limit else ""
 

@@ -282,7 +282,7 @@ class CapsuleLoop:
             except Exception as error:  # noqa: BLE001  (top level: a bug in the capsule must not stop the agent)
                 run.last_error = f"{type(error).__name__}: {error}"[:_ERROR_CHARS]
                 run.clock.sleep(_ERROR_PAUSE_SECS)
-        self._watch_terminal(0)
+        self._set_terminal_selector_events(0)
         run.child.close()
         ended = run.record
         self._server.shut_down({"event": "ended", "exit": ended.exit, "signal": ended.signal, "reason": ended.reason})
@@ -290,13 +290,13 @@ class CapsuleLoop:
     def _run_once(self) -> None:
         run = self._run
         reads = selectors.EVENT_READ if run.should_read_output else 0
-        self._watch_terminal(reads | (selectors.EVENT_WRITE if run.child.pending_input else 0))
+        self._set_terminal_selector_events(reads | (selectors.EVENT_WRITE if run.child.pending_input else 0))
         for key, events in self._wait_for_events():
             key.data(events)
         if self._got_sigterm:
             run.request_stop("its capsule was told to stop (SIGTERM)")
         run.tick()
-        if copy := run.emulation.take_copy():
+        if copy := run.emulation.take_clipboard_copy():
             self._server.broadcast_clipboard(copy)
         self._server.tick(run.clock.monotonic())
         self._server.broadcast_status(run.foreground.signs)
@@ -305,7 +305,7 @@ class CapsuleLoop:
 
     def _wait_for_events(self) -> list[tuple[selectors.SelectorKey, int]]:
         """Wait for events. Output that nobody is watching is batched instead, which is cheaper (decision 0054)."""
-        run, timeout = self._run, self._select_timeout()
+        run, timeout = self._run, self._seconds_until_next_deadline()
         if not timeout or self._server.has_waiting_viewers:
             return self._selector.select(timeout)
         end = run.clock.monotonic() + timeout
@@ -318,10 +318,10 @@ class CapsuleLoop:
                     break
             return []
         finally:
-            run.emulation.feed_deferred()
+            run.emulation.feed_deferred_output()
             run.recording.flush()
 
-    def _select_timeout(self) -> float | None:
+    def _seconds_until_next_deadline(self) -> float | None:
         if self._server.has_pending_requests:
             return 0.0
         deadlines = [self._run.next_deadline(), self._server.next_deadline()]
@@ -331,7 +331,7 @@ class CapsuleLoop:
         due = min((deadline for deadline in deadlines if deadline is not None), default=None)
         return None if due is None else max(0.0, due - now)
 
-    def _watch_terminal(self, events: int) -> None:
+    def _set_terminal_selector_events(self, events: int) -> None:
         run = self._run
         if events == self._terminal_events:
             return

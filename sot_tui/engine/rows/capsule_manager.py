@@ -141,7 +141,7 @@ class CapsuleManager:
 
     # -- monitoring ----------------------------------------------------------------------------------------------------
 
-    async def _adopt_or_resume(self, managed: ManagedRow) -> None:
+    async def _reconnect_or_resume_agent(self, managed: ManagedRow) -> None:
         """At engine startup, reconnect to an agent that is still running, or restart one that was interrupted.
 
         An agent that has ended is not restarted.
@@ -154,7 +154,7 @@ class CapsuleManager:
                 run = await self._blocking(lambda: run_folder.read_current_run_id(self._home.disk, folder))
             except UnreadableError as error:
                 self._update_row(managed, phase=RowPhase.UNREACHABLE)
-                self._report_error(managed, error.message)
+                self._record_row_error(managed, error.message)
                 return
             if not run:
                 return
@@ -173,7 +173,7 @@ class CapsuleManager:
                 self._log(f"agent '{managed.row.slug}' stopped responding and was resumed", True)
                 await self._start_capsule(managed, resumes=True)
 
-    def _report_error(self, managed: ManagedRow, message: str) -> None:
+    def _record_row_error(self, managed: ManagedRow, message: str) -> None:
         """Store an error on the row and log it, unless it repeats the previous error."""
         if managed.row.activation_error != message:
             self._update_row(managed, activation_error=message)
@@ -197,19 +197,21 @@ class CapsuleManager:
             if await self._blocking(lambda: capsule_start.is_row_locked(self._home.disk, folder)):
                 self._update_row(managed, phase=RowPhase.UNREACHABLE)
                 return None
-            return await self._handle_crash(managed)
+            return await self._handle_capsule_crash(managed)
 
-    async def _handle_crash(self, managed: ManagedRow) -> float | None:
+    async def _handle_capsule_crash(self, managed: ManagedRow) -> float | None:
         now = self._home.clock.monotonic()
         while managed.crashes and now - managed.crashes[0] > CRASH_WINDOW_SECS:
             managed.crashes.popleft()
         if len(managed.crashes) >= len(self._crash_pauses):
             # A row that is no longer restarted releases its handle, so its agent must be gone first.
             home, folder = self._home, self._row_folder(managed)
-            orphan_error = await self._starting(lambda: orphans.stop_orphan(home.disk, home.clock, home.procs, folder))
+            orphan_error = await self._starting(
+                lambda: orphans.stop_orphaned_agent(home.disk, home.clock, home.procs, folder)
+            )
             if orphan_error:
                 self._update_row(managed, phase=RowPhase.UNREACHABLE)
-                self._report_error(managed, orphan_error)
+                self._record_row_error(managed, orphan_error)
                 return None
             reason = f"its capsule crashed {len(managed.crashes)} times within {CRASH_WINDOW_SECS:g} s"
             self._update_row(
@@ -278,7 +280,7 @@ class CapsuleManager:
             record = await self._blocking(lambda: run_folder.read_record(self._home.disk, folder, row.run))
         except UnreadableError as error:  # the run may or may not have ended: start and stop nothing on a guess
             self._update_row(managed, phase=RowPhase.UNREACHABLE)
-            self._report_error(managed, error.message)
+            self._record_row_error(managed, error.message)
             return True
         if record is None:
             self._update_row(managed, phase=RowPhase.FOREIGN)
@@ -287,7 +289,7 @@ class CapsuleManager:
             return row.phase is RowPhase.FOREIGN
         description, ended = record.exit_description, record
         if row.phase is not RowPhase.ENDED and await self._blocking(
-            lambda: run_folder.mark_end_reported(self._home.disk, folder, ended)
+            lambda: run_folder.mark_run_end_reported(self._home.disk, folder, ended)
         ):
             ago = self._home.clock.now() - record.ended
             when = f", {format_age(ago)} ago" if ago >= _LONG_AGO_SECS else ""
@@ -308,7 +310,7 @@ class CapsuleManager:
 
     # -- stopping ------------------------------------------------------------------------------------------------------
 
-    async def _stop_run(self, managed: ManagedRow, reason: str) -> str:
+    async def _stop_agent_run(self, managed: ManagedRow, reason: str) -> str:
         """Stop a terminal's agent and verify that it has exited. Return an error message, or "" on success.
 
         The caller holds the row's lock.

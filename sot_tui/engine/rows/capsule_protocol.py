@@ -162,18 +162,20 @@ def decode_rows(message: Mapping[str, Any], columns: int) -> dict[int, CellRow]:
     try:
         links = message.get("links", {})
         styles = [_decode_style(links.get(str(index), ""), *style) for index, style in enumerate(message["looks"])]
-        return {int(number): _decode_row(encoded, styles, columns) for number, encoded in message["rows"].items()}
+        return {
+            int(number): _decode_screen_row(encoded, styles, columns) for number, encoded in message["rows"].items()
+        }
     except (LookupError, TypeError, ValueError, AttributeError) as error:
         raise MalformedCapsuleMessage(f"rows that cannot be read: {error}") from error
 
 
-def encode_wrapped(rows: Iterable[tuple[int, int]]) -> dict[str, object]:
+def encode_line_wraps(rows: Iterable[tuple[int, int]]) -> dict[str, object]:
     """Encode which rows are soft-wrapped onto the next row. The field is omitted if none is."""
     wrapped = {str(number): cells for number, cells in rows if cells}
     return {"wrapped": wrapped} if wrapped else {}
 
 
-def decode_wrapped(message: Mapping[str, Any], numbers: Iterable[int], columns: int) -> tuple[int, ...]:
+def decode_line_wraps(message: Mapping[str, Any], numbers: Iterable[int], columns: int) -> tuple[int, ...]:
     """Return the cell count at which each given row wraps, or 0 if it does not. Raises MalformedCapsuleMessage.
 
     Older capsules never send this field.
@@ -219,7 +221,7 @@ def _decode_style(
     )
 
 
-def _decode_row(encoded: Iterable[tuple[int, Any]], styles: Sequence[_StyledCellCache], columns: int) -> CellRow:
+def _decode_screen_row(encoded: Iterable[tuple[int, Any]], styles: Sequence[_StyledCellCache], columns: int) -> CellRow:
     row: list[Cell] = []
     for index, content in encoded:
         style = styles[index]

@@ -102,7 +102,7 @@ class CapsuleRequestHandler:
         except MalformedCapsuleMessage:
             return None
         try:
-            handler = self._authorized_handler(viewer, op)
+            handler = self._get_handler_if_authorized(viewer, op)
             return [
                 capsule_protocol.encode_line({"id": request_id, "ok": True, **part})
                 for part in handler(viewer, message)
@@ -115,7 +115,7 @@ class CapsuleRequestHandler:
             response = {"id": request_id, "error": f"{type(error).__name__}: {error}", "code": "internal"}
         return [capsule_protocol.encode_line(response)]
 
-    def _authorized_handler(self, viewer: CapsuleViewer, op: str) -> Op:
+    def _get_handler_if_authorized(self, viewer: CapsuleViewer, op: str) -> Op:
         handler = self._ops.get(op)
         if handler is None:
             raise CapsuleRequestRefused("unknown_op", "there is no such request")
@@ -149,9 +149,9 @@ class CapsuleRequestHandler:
             )
         viewer.greeted = True
         viewer.may_act = self._may_send_input(viewer.pid)  # check now: later we may be out of file descriptors
-        yield self._identity_fields()
+        yield self._capsule_identity_fields()
 
-    def _identity_fields(self) -> dict[str, object]:
+    def _capsule_identity_fields(self) -> dict[str, object]:
         columns, lines = self._run.size
         return {
             "lane": capsule_protocol.PROTOCOL_VERSION,
@@ -168,7 +168,7 @@ class CapsuleRequestHandler:
         screen = run.screen()
         ended = run.child.exit_status
         yield {
-            **self._identity_fields(),
+            **self._capsule_identity_fields(),
             "phase": run.phase,
             "agent": run.child.pid,
             "exit": ended.exit if ended else None,
@@ -231,7 +231,7 @@ class CapsuleRequestHandler:
             "first": first,
             "total": total,
             "cols": self._run.screen().columns,
-            **capsule_protocol.encode_wrapped(enumerate(wrapped, begin)),
+            **capsule_protocol.encode_line_wraps(enumerate(wrapped, begin)),
         }
         yield from _split_response(response, list(enumerate(rows, begin)))
 
@@ -243,11 +243,11 @@ class CapsuleRequestHandler:
         data = [keys.encode_key(key, modes) for key in pressed]
         if None in data:
             raise MalformedCapsuleMessage("there is no such key")
-        yield self._queue_input(b"".join(part for part in data if part))
+        yield self._queue_agent_input(b"".join(part for part in data if part))
 
     def _handle_mouse(self, _viewer: CapsuleViewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         mouse = capsule_protocol.decode_mouse(message)
-        yield self._queue_input(
+        yield self._queue_agent_input(
             keys.encode_mouse(mouse, input_modes(self._run.screen())), by_user=mouse.what == "press"
         )
 
@@ -259,10 +259,10 @@ class CapsuleRequestHandler:
             )
         modes = input_modes(self._run.screen())
         if part == "whole":
-            yield self._queue_input(keys.encode_paste(text, modes))
+            yield self._queue_agent_input(keys.encode_paste(text, modes))
         elif part == "first":
             begin, end = keys.paste_markers(modes)
-            response = self._queue_input(begin + keys.sanitize_paste(text))
+            response = self._queue_agent_input(begin + keys.sanitize_paste(text))
             self._pasting = _PasteInProgress(viewer, end, self._run.clock.monotonic() + PASTE_TIMEOUT_SECS)
             yield response
         else:
@@ -278,7 +278,7 @@ class CapsuleRequestHandler:
             self._pending_paste_end += pasting.end
             return {"accepted": True, "queued": len(self._run.child.pending_input)}
         try:
-            response = self._queue_input(keys.sanitize_paste(text) + (pasting.end if part == "last" else b""))
+            response = self._queue_agent_input(keys.sanitize_paste(text) + (pasting.end if part == "last" else b""))
         except CapsuleRequestRefused:
             self._pasting = pasting
             raise
@@ -292,15 +292,15 @@ class CapsuleRequestHandler:
         except (binascii.Error, ValueError) as error:
             raise MalformedCapsuleMessage("data_b64 is no base64") from error
         if "revision" not in message:
-            yield self._queue_input(data)
+            yield self._queue_agent_input(data)
             return
         # Conditional input, used to wake an agent: type only if the screen still matches the client's snapshot.
         revision, inputs = (capsule_protocol.get_int(message, name, 0, 1 << 53) for name in ("revision", "inputs"))
         if self._pasting is not None or self._pending_paste_end or not self._run.matches_snapshot(revision, inputs):
             raise CapsuleRequestRefused("moved", "its screen is another one now; nothing was typed")
-        yield self._queue_input(data, by_user=False)
+        yield self._queue_agent_input(data, by_user=False)
 
-    def _queue_input(self, data: bytes, *, by_user: bool = True) -> dict[str, object]:
+    def _queue_agent_input(self, data: bytes, *, by_user: bool = True) -> dict[str, object]:
         run = self._run
         if run.child.exit_status is not None:
             raise CapsuleRequestRefused("ended", "its agent has ended; nothing was typed", accepted=False, queued=0)

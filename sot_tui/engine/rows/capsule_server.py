@@ -138,7 +138,7 @@ class CapsuleServer:
         self._accepts_at: float | None = None
         self._signs_at: float | None = None
         self._is_open = False
-        self._start_accepting()
+        self._start_accepting_clients()
 
     @property
     def has_waiting_viewers(self) -> bool:
@@ -158,7 +158,7 @@ class CapsuleServer:
     def tick(self, now: float) -> None:
         """Resume accepting connections if that is due, drop stalled clients and handle buffered requests."""
         if self._accepts_at is not None and now >= self._accepts_at:
-            self._start_accepting()
+            self._start_accepting_clients()
         for viewer in list(self._viewers.values()):
             if viewer.stalled_at is not None and now >= viewer.stalled_at:
                 self._disconnect(viewer)
@@ -191,7 +191,7 @@ class CapsuleServer:
 
     def shut_down(self, event: dict[str, object]) -> None:
         """Send a final event to all clients, wait briefly for them to read it, and close all sockets."""
-        self._stop_accepting()
+        self._stop_accepting_clients()
         self._listener.close()
         for viewer in list(self._viewers.values()):
             self._send(viewer, [capsule_protocol.encode_line(event)])
@@ -212,12 +212,12 @@ class CapsuleServer:
 
     # -- connections ---------------------------------------------------------------------------------------------------
 
-    def _start_accepting(self) -> None:
+    def _start_accepting_clients(self) -> None:
         self._accepts_at = None
         self._selector.register(self._listener, selectors.EVENT_READ, self._accept)
         self._is_open = True
 
-    def _stop_accepting(self) -> None:
+    def _stop_accepting_clients(self) -> None:
         if self._is_open:
             self._selector.unregister(self._listener)
             self._is_open = False
@@ -228,21 +228,21 @@ class CapsuleServer:
         except (BlockingIOError, ConnectionError):
             return
         except OSError:  # out of descriptors or memory: pause, or the pending connection would busy-loop
-            self._stop_accepting()
+            self._stop_accepting_clients()
             self._accepts_at = self._monotonic() + _FULL_PAUSE_SECS
             return
         try:
             is_own, pid = peers.is_same_user(connection), peers.get_peer_pid(connection)
         except OSError:
             is_own, pid = False, 0
-        if not is_own or not self._free_viewer_slot(pid):
+        if not is_own or not self._make_room_for_client(pid):
             connection.close()
             return
         connection.setblocking(False)
         viewer = self._viewers[connection.fileno()] = CapsuleViewer(connection, pid)
         self._selector.register(connection, selectors.EVENT_READ, lambda events: self._on_socket_ready(viewer, events))
 
-    def _free_viewer_slot(self, pid: int) -> bool:
+    def _make_room_for_client(self, pid: int) -> bool:
         viewers = list(self._viewers.values())
         if (
             len(viewers) >= VIEWERS_LIMIT

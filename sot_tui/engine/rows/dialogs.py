@@ -63,11 +63,11 @@ class TerminalDialogs:
 
     async def read_options(self, rows: RowManager, key: str, *, enlarge: bool) -> ParsedDialog | str:
         """Return the dialog on an agent's screen, parsed with all of its options, or an error message."""
-        client = _client_for_row(rows, key)
+        client = _get_capsule_client(rows, key)
         if isinstance(client, str):
             return client
         try:
-            async with self._locked_dialog(key, client, enlarge=enlarge) as dialog:
+            async with self._lock_and_read_dialog(key, client, enlarge=enlarge) as dialog:
                 return (
                     DIALOG_CUT_OFF if isinstance(dialog, ParsedDialog) and enlarge and dialog.is_truncated else dialog
                 )
@@ -76,7 +76,7 @@ class TerminalDialogs:
 
     async def answer(self, rows: RowManager, command: AnswerDialog) -> CommandOutcome:
         """Answer a dialog, if the terminal still shows the one that the user saw."""
-        row, client = rows.find(command.row), _client_for_row(rows, command.row)
+        row, client = rows.find(command.row), _get_capsule_client(rows, command.row)
         if row is None:
             return CommandOutcome(good=False, sentence=f"there is no agent {command.row}; nothing was typed")
         try:
@@ -85,27 +85,27 @@ class TerminalDialogs:
             offer = await self._type_answer(row.id, client, command)
         except (CapsuleUnreachable, RefusedError) as error:
             return CommandOutcome(good=False, sentence=f"{row.label}: {error.message}")
-        choice = _option_index(offer, command.key)
+        choice = _find_option_index(offer, command.key)
         label = "Esc" if choice is None else offer.labels[choice]
-        needs_more = choice is not None and offer.needs_more_input(choice)
+        needs_more = choice is not None and offer.option_keeps_dialog_open(choice)
         detail = "finish your answer in its terminal" if needs_more else command.seen[0].strip()
         return CommandOutcome(good=True, sentence=f"Answered “{label}” in {row.label}: {detail}")
 
     async def _type_answer(self, row: str, client: CapsuleClient, command: AnswerDialog) -> ParsedDialog:
         """Press the keys for an answer and return the answered dialog. Raises RefusedError if it was not answered."""
         if command.key == _REFUSE_KEY:  # refusing is safe even if part of the dialog is cut off
-            async with self._locked_dialog(row, client, enlarge=False) as offer:
+            async with self._lock_and_read_dialog(row, client, enlarge=False) as offer:
                 if isinstance(offer, ParsedDialog) and offer.lines == command.seen:
-                    await self._select_option(client, offer, None if offer.is_truncated else offer.refusal_index)
+                    await self._select_option(client, offer, None if offer.is_truncated else offer.refusal_option_index)
                     return offer._replace(labels=()) if offer.is_truncated else offer
-        async with self._locked_dialog(row, client, enlarge=True) as offer:
+        async with self._lock_and_read_dialog(row, client, enlarge=True) as offer:
             if isinstance(offer, str):
                 raise RefusedError(f"{DIALOG_CHANGED} ({offer})")
             if offer.is_truncated or offer.lines != command.seen:
                 raise RefusedError(DIALOG_CUT_OFF if offer.is_truncated else DIALOG_CHANGED)
             if command.key not in {*offer.keys, _REFUSE_KEY}:
                 raise RefusedError(f"its dialog has no option {command.key}; nothing was typed")
-            await self._select_option(client, offer, _option_index(offer, command.key))
+            await self._select_option(client, offer, _find_option_index(offer, command.key))
             return offer
 
     async def _select_option(self, client: CapsuleClient, offer: ParsedDialog, choice: int | None) -> None:
@@ -128,7 +128,7 @@ class TerminalDialogs:
         raise RefusedError("its dialog did not follow the arrow keys; no answer was given")
 
     @asynccontextmanager
-    async def _locked_dialog(
+    async def _lock_and_read_dialog(
         self, row: str, client: CapsuleClient, *, enlarge: bool
     ) -> AsyncIterator[ParsedDialog | str]:
         """Yield the dialog on an agent's screen or an error message, while holding that terminal's dialog lock."""
@@ -159,11 +159,11 @@ class TerminalDialogs:
                 await asyncio.sleep(REREAD_SECS / 3)
 
 
-def _option_index(offer: ParsedDialog, key: str) -> int | None:
-    return offer.refusal_index if key == _REFUSE_KEY else int(key) - 1
+def _find_option_index(offer: ParsedDialog, key: str) -> int | None:
+    return offer.refusal_option_index if key == _REFUSE_KEY else int(key) - 1
 
 
-def _client_for_row(rows: RowManager, key: str) -> CapsuleClient | str:
+def _get_capsule_client(rows: RowManager, key: str) -> CapsuleClient | str:
     row, client = rows.find(key), rows.capsule_client(key)
     if row is None:
         return f"unknown workspace: {key}"

@@ -77,24 +77,24 @@ class QueuedEmulator:
         self.lag += len(data)
 
     def defer_output(self, data: bytes, now: float) -> bool:
-        """Hold back output that only draws on the screen until `feed_deferred`. Return whether it was held back.
+        """Hold back output that only draws on the screen until `feed_deferred_output`. Return whether it was held back.
 
         At most one batch is held.
         """
-        if self._queue or self.lag + len(data) > BATCH_BYTES or not self._model.is_drawing_only(data):
+        if self._queue or self.lag + len(data) > BATCH_BYTES or not self._model.is_output_drawing_only(data):
             return False
         self._deferred.append((data, now))
         self.lag += len(data)
         return True
 
-    def feed_deferred(self) -> None:
+    def feed_deferred_output(self) -> None:
         """Pass the held-back output to the emulator, with its original timestamps.
 
         Call this before any other use of the emulator.
         """
         for data, received_at in self._deferred:
             self.lag -= len(data)
-            self._call_or_reset(partial(self._model.feed, data, received_at), None)
+            self._reset_emulator_on_error(partial(self._model.feed, data, received_at), None)
         self._deferred.clear()
 
     def resize(self, columns: int, lines: int) -> None:
@@ -113,14 +113,14 @@ class QueuedEmulator:
             item = self._queue.popleft()
             if isinstance(item, tuple):
                 self._size = item
-                self._call_or_reset(partial(self._model.resize, *item), None)
+                self._reset_emulator_on_error(partial(self._model.resize, *item), None)
                 continue
             if len(item) > remaining:
                 self._queue.appendleft(item[remaining:])
                 item = item[:remaining]
             remaining -= len(item)
             self.lag -= len(item)
-            replies += self._call_or_reset(partial(self._feed_chunk, item, now), b"")
+            replies += self._reset_emulator_on_error(partial(self._feed_chunk, item, now), b"")
         return replies
 
     def _feed_chunk(self, data: bytes, now: float) -> bytes:
@@ -131,22 +131,22 @@ class QueuedEmulator:
         """Return and clear the titles and status reports that the agent has emitted."""
         return self._model.take_reports()
 
-    def take_copy(self) -> str:
+    def take_clipboard_copy(self) -> str:
         """Return and clear the base64 payload of the agent's latest clipboard copy."""
         return self._model.take_clipboard_write()
 
     def revision(self) -> int:
         """Return a counter that increases whenever the visible screen changes."""
-        self._last_revision = self._call_or_reset(lambda: self._model.revision, 0)
+        self._last_revision = self._reset_emulator_on_error(lambda: self._model.revision, 0)
         return self._revision_offset + self._last_revision
 
     def is_mid_frame(self, now: float) -> bool:
         """Return whether the agent is in the middle of a synchronized screen update."""
-        return self._call_or_reset(lambda: self._model.is_synchronizing(now), False)
+        return self._reset_emulator_on_error(lambda: self._model.is_in_synchronized_update(now), False)
 
     def screen(self, now: float) -> ScreenSnapshot:
         """Return the last complete screen. Its revision keeps increasing even if the emulator was replaced."""
-        screen = self._call_or_reset(lambda: self._model.snapshot(now), None)
+        screen = self._reset_emulator_on_error(lambda: self._model.snapshot(now), None)
         if screen is None:  # the emulator was just replaced, so this call cannot fail
             screen = self._model.snapshot(now)
         self._last_revision = screen.revision
@@ -173,9 +173,9 @@ class QueuedEmulator:
         Rows are numbered from the start of the run, so indexes stay valid when old rows are discarded.
         """
         empty: tuple[int, int, list[CellRow], list[int]] = (0, 0, [], [])
-        return self._call_or_reset(partial(self._read_history, start, count), empty)
+        return self._reset_emulator_on_error(partial(self._read_scrollback, start, count), empty)
 
-    def _read_history(self, start: int, count: int) -> tuple[int, int, list[CellRow], list[int]]:
+    def _read_scrollback(self, start: int, count: int) -> tuple[int, int, list[CellRow], list[int]]:
         model = self._model
         total = model.history_total
         first = total - model.history_length
@@ -183,7 +183,7 @@ class QueuedEmulator:
         end = min(begin + count, model.history_length)
         return first, total, model.history_rows(begin, end), model.history_wrap_counts(begin, end)
 
-    def _call_or_reset(self, work: Callable[[], T], fallback: T) -> T:
+    def _reset_emulator_on_error(self, work: Callable[[], T], fallback: T) -> T:
         try:
             return work()
         except Exception as error:  # noqa: BLE001  (an emulator bug must not stop the agent)

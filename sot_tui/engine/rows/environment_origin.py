@@ -34,7 +34,7 @@ _OUTPUT_LIMIT = 1 << 22
 def resolve_environment(home: CommHome, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
     """Return the environment for an agent requested by process `caller_pid`, or by the engine itself if that is 0."""
     resolved = _read_caller_environment(home, engine_env, caller_pid) or dict(engine_env)
-    if _is_service(resolved):
+    if _runs_under_service_manager(resolved):
         resolved = _read_login_environment(home, resolved)
     if "TMUX" in resolved and "SSH_AUTH_SOCK" in resolved and not os.path.exists(resolved["SSH_AUTH_SOCK"]):
         resolved |= _read_tmux_ssh_socket(resolved)
@@ -43,19 +43,19 @@ def resolve_environment(home: CommHome, engine_env: Mapping[str, str], caller_pi
         fixed.add(catalog.DEFAULT.folder_variable)
         fixed.update(
             name
-            for table in custom_agents.load_agents(home.disk, engine_env).tables.values()
+            for table in custom_agents.load_agent_definitions(home.disk, engine_env).tables.values()
             for name, _ in table.environment
         )
-    return _apply_engine_variables(resolved, engine_env, fixed)
+    return _override_with_engine_variables(resolved, engine_env, fixed)
 
 
 def read_capsule_environment(home: CommHome, engine_env: Mapping[str, str], pid: int) -> dict[str, str]:
     """Return the environment of a capsule that an earlier engine started; empty if it cannot be read."""
     resolved = read_process_environment(home, pid)
-    return resolved and _apply_engine_variables(resolved, engine_env, set())
+    return resolved and _override_with_engine_variables(resolved, engine_env, set())
 
 
-def _apply_engine_variables(
+def _override_with_engine_variables(
     resolved: Mapping[str, str], engine_env: Mapping[str, str], extra_names: set[str]
 ) -> dict[str, str]:
     fixed = {*_PATH_VARIABLES, *extra_names, *(name for name in (*engine_env, *resolved) if name.startswith("SOT_"))}
@@ -78,21 +78,22 @@ def _read_caller_environment(home: CommHome, engine_env: Mapping[str, str], call
     If an agent ran that process, return the agent's own, which lacks the variables that it sets for its tools.
     """
     resolved = read_process_environment(home, caller_pid)
-    if not _has_same_home(resolved, engine_env):
+    if not _has_same_home_folder(resolved, engine_env):
         return {}
     if _SET_BY_AGENTS.isdisjoint(resolved):
         return resolved
     ancestor_envs = (read_process_environment(home, pid) for pid in processes.iter_ancestors(caller_pid))
     return next(
-        (env for env in ancestor_envs if _SET_BY_AGENTS.isdisjoint(env) and _has_same_home(env, engine_env)), resolved
+        (env for env in ancestor_envs if _SET_BY_AGENTS.isdisjoint(env) and _has_same_home_folder(env, engine_env)),
+        resolved,
     )
 
 
-def _has_same_home(resolved: Mapping[str, str], engine_env: Mapping[str, str]) -> bool:
+def _has_same_home_folder(resolved: Mapping[str, str], engine_env: Mapping[str, str]) -> bool:
     return "HOME" in resolved and os.path.realpath(resolved["HOME"]) == os.path.realpath(paths.home_folder(engine_env))
 
 
-def _is_service(environ: Mapping[str, str]) -> bool:
+def _runs_under_service_manager(environ: Mapping[str, str]) -> bool:
     by_systemd = "NOTIFY_SOCKET" in environ or ("INVOCATION_ID" in environ and "TERM" not in environ)
     return by_systemd or environ.get("XPC_SERVICE_NAME") == LAUNCHD_LABEL
 

@@ -85,7 +85,7 @@ class ForegroundTracker:
         if (
             reports
             and (job != self._job or not self._job_status[job].report.state)
-            and not catalog.find_by_program(self._running.program)
+            and not catalog.find_agent_by_program(self._running.program)
         ):
             self._wrapped = (self._job, 0 if self._running.at_prompt else _find_agent_pid(self._job))
         if is_due:
@@ -143,7 +143,7 @@ def _find_agent_pid(job: int) -> int:
     """Return the pid of the nearest known agent in a job's process tree, or 0."""
     pids = [job]
     for pid in islice(pids, _MAX_DESCENDANTS):
-        if catalog.find_by_program(catalog.program_name_from_argv(processes.read_cmdline(pid))):
+        if catalog.find_agent_by_program(catalog.program_name_from_argv(processes.read_cmdline(pid))):
             return pid
         with suppress(OSError), open(f"/proc/{pid}/task/{pid}/children", encoding="ascii") as file:
             pids.extend(map(int, file.read().split()))

@@ -58,9 +58,9 @@ _STRIPPED_CONTROLS = {code: None for code in (*range(0x20), *range(0x7F, 0xA0)) 
 def encode_key(key: KeyPress, modes: InputModes) -> bytes | None:
     """Encode a key press, or return None if the key is invalid."""
     if key.name in _LETTERED or key.name in _FUNCTION:
-        return _encode_letter_sequence(key, modes).encode()
+        return _encode_cursor_or_function_key(key, modes).encode()
     if key.name in _NUMBERED:
-        modifiers = _modifier_code(key)
+        modifiers = _xterm_modifier_code(key)
         return f"\x1b[{_NUMBERED[key.name]}{f';{modifiers}' if modifiers > 1 else ''}~".encode()
     if key.name not in _PLAIN and (not key.name.isprintable() or not 0 < len(key.name) <= TEXT_LIMIT):
         return None
@@ -123,13 +123,13 @@ def sanitize_paste(text: str) -> bytes:
     return text.replace("\r\n", "\r").replace("\n", "\r").translate(_STRIPPED_CONTROLS).encode("utf-8", "replace")
 
 
-def _modifier_code(key: KeyPress) -> int:
+def _xterm_modifier_code(key: KeyPress) -> int:
     return 1 + key.shift + 2 * key.alt + 4 * key.ctrl
 
 
-def _encode_letter_sequence(key: KeyPress, modes: InputModes) -> str:
+def _encode_cursor_or_function_key(key: KeyPress, modes: InputModes) -> str:
     letter = _LETTERED.get(key.name) or _FUNCTION[key.name]
-    modifiers = _modifier_code(key)
+    modifiers = _xterm_modifier_code(key)
     if modifiers > 1:
         return f"\x1b[1;{modifiers}{letter}"
     return f"\x1b{'O' if key.name in _FUNCTION or modes.application_cursor else '['}{letter}"

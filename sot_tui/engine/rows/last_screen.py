@@ -40,7 +40,7 @@ def encode_screen_fields(screen: ScreenSnapshot) -> dict[str, object]:
         "status": screen.status,
         "alternate": screen.alternate,
         "modes": sorted(screen.modes),
-        **capsule_protocol.encode_wrapped(enumerate(screen.wrapped)),
+        **capsule_protocol.encode_line_wraps(enumerate(screen.wrapped)),
     }
 
 
@@ -74,7 +74,7 @@ def decode_screen(fields: Mapping[str, Any], rows: tuple[capsule_protocol.CellRo
         str(fields["status"]),
         bool(fields["alternate"]),
         frozenset(int(mode) for mode in fields["modes"]),
-        capsule_protocol.decode_wrapped(fields, range(lines), columns),
+        capsule_protocol.decode_line_wraps(fields, range(lines), columns),
         int(fields["revision"]),
     )
 
@@ -94,7 +94,7 @@ def read(disk: Disk, folder: str) -> ScreenSnapshot | None:
     path = f"{folder}/{FILE}"
     try:
         fields = capsule_protocol.decode_line(disk.read_up_to(path, LIMIT))
-        stored_format.check_format(fields)
+        stored_format.check_format_version(fields)
         capsule_protocol.get_int(fields, "lane", PROTOCOL_VERSION, PROTOCOL_VERSION)
         columns, _ = decode_size(fields)
         rows: dict[int, capsule_protocol.CellRow] = {}

@@ -142,14 +142,14 @@ def plan_launch(
 
     With `resumes`, the terminal's previous conversation is continued, or a new one is started if that was empty.
     """
-    known = custom_agents.load_agents(home.disk, environ)
+    known = custom_agents.load_agent_definitions(home.disk, environ)
     table = known.tables.get(row.agent)
     if table is None or (row.agent in known.errors and table is not catalog.SHELL):
         raise AgentUnavailable(
             known.errors.get(row.agent) or f"there is no {catalog.custom_agents_folder(environ)}/{row.agent}.toml"
         )
     agent_env = build_environment(row, table, environ, engine_info)
-    project_env = project_environment.strip_other_projects(environ, row.root)
+    project_env = project_environment.strip_other_project_variables(environ, row.root)
     searched = (project_env.get("PATH", ""), environ.get("PATH", os.defpath), engine_info.path)
     environ = {**environ, "PATH": ":".join(searched)}
     if not table.program and row.command:
@@ -159,7 +159,7 @@ def plan_launch(
     row_folder = paths.row_folder(environ, row.id)
     old_conversation = _select_conversation(home, row, table, agent_env, row_folder) if resumes or row.past else ""
     forks = bool(row.past and row.past.fork)
-    extra = arguments.repeatable_arguments(table, row.arguments) if resumes or row.past else row.arguments
+    extra = arguments.arguments_for_restart(table, row.arguments) if resumes or row.past else row.arguments
     selector = _conversation_arguments(table, extra, is_old=bool(old_conversation), resumes=resumes, forks=forks)
     conversation = old_conversation or (
         str(uuid.uuid4()) if any("{id}" in word for word in (*table.start, *selector)) else ""
@@ -168,7 +168,7 @@ def plan_launch(
     def filled(argv: Argv) -> Argv:
         return tuple(word.replace("{id}", conversation).replace("{path}", agent_env["PATH"]) for word in argv)
 
-    extra, positional = arguments.split_at_separator(extra)
+    extra, positional = arguments.split_at_double_dash(extra)
     options = (*filled(table.start), *extra)
     if old_conversation:
         mode = resuming.last_permission_mode(home, table, agent_env, old_conversation, "" if row.past else row_folder)
@@ -179,13 +179,13 @@ def plan_launch(
     agent_env |= row_setup.launch_variables(home, table, agent_env)
     setup = row_setup.launch_arguments(home, table._replace(start=options), agent_env, row.cwd, conversation)
     agent_argv, argv = (*head, *tail), (*head, *setup, *tail)
-    if table.server and not arguments.has_any_option(
+    if table.server and not arguments.has_option_or_subcommand(
         table, agent_argv[1:], " ".join((*table.serverless, table.client[0]))
     ):
         if _must_run_without_server(table, agent_argv[1:]):
             argv = (program, *table.serverless, *argv[1:])
         else:
-            argv = (*own_server.launcher_prefix(table.key, paths.answer_socket_path(row_folder)), *argv)
+            argv = (*own_server.private_server_command_prefix(table.key, paths.answer_socket_path(row_folder)), *argv)
     if table.joins_as:
         name = row.agent_name or default_handle(row, table.joins_as, engine_info)
         argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", name, *argv)
@@ -198,7 +198,9 @@ def _conversation_arguments(table: AgentDefinition, extra: Argv, *, is_old: bool
     if is_old or needs_no_id:
         return table.fork if forks else table.resume
     return (
-        () if arguments.has_any_option(table, extra, f"{table.options.selectors} {table.options.batch}") else table.new
+        ()
+        if arguments.has_option_or_subcommand(table, extra, f"{table.options.selectors} {table.options.batch}")
+        else table.new
     )
 
 
@@ -208,10 +210,10 @@ def _must_run_without_server(table: AgentDefinition, argv: Argv) -> bool:
     In client mode it also cannot resume a conversation in a different permission mode.
     """
     options = table.options
-    changes_mode = arguments.has_any_option(table, argv, options.selectors) and arguments.has_any_option(
-        table, argv, options.modes
-    )
-    return changes_mode or arguments.has_any_option(table, argv, options.local)
+    changes_mode = arguments.has_option_or_subcommand(
+        table, argv, options.selectors
+    ) and arguments.has_option_or_subcommand(table, argv, options.modes)
+    return changes_mode or arguments.has_option_or_subcommand(table, argv, options.local)
 
 
 def _private_server_option(table: AgentDefinition, program: str, options: Argv, environ: Mapping[str, str]) -> Argv:
@@ -220,7 +222,7 @@ def _private_server_option(table: AgentDefinition, program: str, options: Argv, 
     Empty if the installed version lacks the option, or the user has chosen a server.
     """
     option = table.private_server
-    if not option or arguments.has_any_option(table, options, f"{option} {table.options.local}"):
+    if not option or arguments.has_option_or_subcommand(table, options, f"{option} {table.options.local}"):
         return ()
     return (option,) if program_help.supports_option(program, option, environ) else ()
 
@@ -242,12 +244,14 @@ def prepare_launch(
     """Plan a launch and write the files that it needs. Raises AgentUnavailable and OSError."""
     launch = plan_launch(home, row, environ, engine_info, resumes=resumes)
     scripts.write_private_scripts(home, _scripts_folder(environ))
-    row_setup.write_launch_files(home, catalog.get_definition(row.agent), launch.environ)
+    row_setup.write_launch_files(home, catalog.get_agent_definition(row.agent), launch.environ)
     if row.account:
-        install_targets.install_for_new_account(home, catalog.get_definition(row.agent), environ, row.account)
+        install_targets.install_for_new_account(home, catalog.get_agent_definition(row.agent), environ, row.account)
     if row.agent != catalog.SHELL.key:
-        extra = arguments.repeatable_arguments(catalog.get_definition(row.agent), row.arguments)
-        conversations.store_arguments(home, paths.row_folder(environ, row.id), row.agent, launch.conversation, extra)
+        extra = arguments.arguments_for_restart(catalog.get_agent_definition(row.agent), row.arguments)
+        conversations.store_extra_arguments(
+            home, paths.row_folder(environ, row.id), row.agent, launch.conversation, extra
+        )
         conversations.store_conversation_id(home, paths.row_folder(environ, row.id), row.agent, launch.conversation)
     if row.past:
         conversations.record_reported_conversation(
@@ -258,7 +262,7 @@ def prepare_launch(
 
 def available_agents(known: custom_agents.LoadedAgents, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
     """Return the key and name of each agent that is installed or defined by the user."""
-    agents = {key: key for key in known.errors if names.is_file_safe(key)}
+    agents = {key: key for key in known.errors if names.is_file_safe_handle(key)}
     for key, table in known.tables.items():
         with suppress(AgentUnavailable):
             if key not in catalog.BUILT_IN or _find_program(table.program, environ, *table.search):
@@ -290,8 +294,8 @@ def _scripts_folder(environ: Mapping[str, str]) -> str:
 def build_environment(
     row: Row, table: AgentDefinition, environ: Mapping[str, str], engine_info: EnginePaths
 ) -> dict[str, str]:
-    project_env = project_environment.strip_other_projects(environ, row.root)
-    inherited = {name: value for name, value in project_env.items() if _is_inherited(name)}
+    project_env = project_environment.strip_other_project_variables(environ, row.root)
+    inherited = {name: value for name, value in project_env.items() if _is_inherited_variable(name)}
     # The user may start Claude Code manually in any row.
     inherited |= {
         name: expand_home(value, environ) for name, value in (*catalog.DEFAULT.environment, *table.environment)
@@ -336,7 +340,7 @@ def list_accounts(environ: Mapping[str, str]) -> list[tuple[str, str]]:
     ]
 
 
-def _is_inherited(name: str) -> bool:
+def _is_inherited_variable(name: str) -> bool:
     if name.startswith("SOT_"):
         return name in _SHARED_SOT_VARIABLES
     return name not in _NEVER_INHERITED and not name.startswith(_NEVER_INHERITED_PREFIXES)

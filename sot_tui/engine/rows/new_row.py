@@ -45,14 +45,14 @@ def detect_agent_command(home: CommHome, environ: Mapping[str, str], request: Cr
     """
     is_command = request.agent == catalog.SHELL.key and request.command
     table = is_command and arguments.detect_interactive_agent(
-        request.command, custom_agents.load_agents(home.disk, environ).tables
+        request.command, custom_agents.load_agent_definitions(home.disk, environ).tables
     )
     if not table:
         return request, ""
     return replace(request, agent=table.key, command=(), arguments=request.command[1:]), request.command[0]
 
 
-def plan_row(
+def plan_new_row(
     home: CommHome, environ: Mapping[str, str], request: CreateRow, present: Iterable[Row] = ()
 ) -> spawning.SpawnPlan | RowRefusal:
     """Choose the project, label and mail address for a new agent terminal, or return the first reason to refuse it."""
@@ -115,7 +115,7 @@ def build_row_spec(planned: spawning.SpawnPlan, request: CreateRow) -> RowSpec:
     )
 
 
-def complete_folders(environ: Mapping[str, str], fleet: Fleet, prefix: str) -> FolderSuggestions:
+def list_folder_completions(environ: Mapping[str, str], fleet: Fleet, prefix: str) -> FolderSuggestions:
     """Return the folder completions for a typed path, with the accounts and agents to choose from.
 
     Recent projects that have no agent terminal (row) are included too.
@@ -124,7 +124,9 @@ def complete_folders(environ: Mapping[str, str], fleet: Fleet, prefix: str) -> F
     result = FolderSuggestions(
         (), tuple(_recent_projects(fleet)), tuple(name for name, _ in launch.list_accounts(environ))
     )
-    result = replace(result, agents=launch.available_agents(custom_agents.load_agents(Disk(), environ), environ))
+    result = replace(
+        result, agents=launch.available_agents(custom_agents.load_agent_definitions(Disk(), environ), environ)
+    )
     if not typed.startswith("/"):
         return replace(result, fault="a folder is named by its whole path: it begins with / or ~" if typed else "")
     parent, _, name_prefix = typed.rpartition("/")
@@ -166,7 +168,9 @@ def _matching_subfolders(parent: str, prefix: str) -> Iterable[str]:
 
 def _recent_projects(fleet: Fleet) -> Iterable[str]:
     taken = {
-        os.path.realpath(row.root) for row in fleet.rows.values() if not row.beside and not rules.describe_row_end(row)
+        os.path.realpath(row.root)
+        for row in fleet.rows.values()
+        if not row.beside and not rules.describe_how_row_ended(row)
     }
     local_agents = (
         agent

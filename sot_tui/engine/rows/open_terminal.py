@@ -27,7 +27,7 @@ async def open_row_terminal(
     disk: Disk, environ: Mapping[str, str], row_id: str, blocking: ThreadRunner
 ) -> CapsuleClient | TerminalUnavailable:
     """Connect to an agent's terminal. If it does not respond, return the status and saved screen of its last run."""
-    if not names.is_file_safe(row_id):
+    if not names.is_file_safe_handle(row_id):
         return TerminalUnavailable(f"unknown workspace: {row_id}")
     folder = paths.row_folder(environ, row_id)
     try:

@@ -28,7 +28,7 @@ SIGNAL_WAIT_SECS = 2.0
 _POLL_SECS = 0.02
 
 
-def stop_orphan(disk: Disk, clock: Clock, procs: ProcessInfo, row: str) -> str:
+def stop_orphaned_agent(disk: Disk, clock: Clock, procs: ProcessInfo, row: str) -> str:
     """Stop an agent that is still running after its terminal's process (capsule) has died.
 
     Returns an error message if the agent survives, else "".
@@ -61,7 +61,8 @@ def stop_orphan(disk: Disk, clock: Clock, procs: ProcessInfo, row: str) -> str:
 def stop_orphan_and_record_exit(disk: Disk, clock: Clock, procs: ProcessInfo, row: str, reason: str) -> str:
     """Stop an agent whose terminal's process (capsule) was killed, and record its exit on disk.
 
-    Returns an error message or "". Unlike `stop_orphan`, this fails if the agent cannot be identified: it counts as
+    Returns an error message or "". Unlike `stop_orphaned_agent`, this fails if the agent cannot be identified: it
+    counts as
     alive until proven dead.
     """
     try:
@@ -73,7 +74,7 @@ def stop_orphan_and_record_exit(disk: Disk, clock: Clock, procs: ProcessInfo, ro
         return "its run belongs to another implementation" if run else ""
     if record.ended is not None:
         return ""
-    if orphan_error := stop_orphan(disk, clock, procs, row):
+    if orphan_error := stop_orphaned_agent(disk, clock, procs, row):
         return orphan_error
     if not _is_agent_gone(disk, procs, record):
         return f"whether the agent of its last run (pid {record.agent}) lives cannot be told"

@@ -35,10 +35,10 @@ def complete_resume_request(
     present: Iterable[Row],
 ) -> CreateRow | RowRefusal:
     """Validate a request to resume a conversation, and fill in its folder, account, arguments and mail address."""
-    past, table = request.past, catalog.get_definition(request.agent)
-    if past is None or not conversations.is_valid_id(past.id) or not past.folder.isprintable():
+    past, table = request.past, catalog.get_agent_definition(request.agent)
+    if past is None or not conversations.is_valid_conversation_id(past.id) or not past.folder.isprintable():
         return RowRefusal("no_conversation", "That is no conversation's id")
-    if not conversations.can_resume(table, past.folder, past.id):
+    if not conversations.can_resume_conversation(table, past.folder, past.id):
         return RowRefusal("no_conversation", f"{table.name} has deleted or archived this conversation")
     if refused := start_checks.check_folder(request.root):
         return refused
@@ -62,7 +62,7 @@ def complete_resume_request(
         )
     root = spawning.subfolder_or_empty(project, request.root) or project.root
     try:
-        extra = conversations.read_last_arguments(
+        extra = conversations.read_last_extra_arguments(
             home, os.path.dirname(paths.row_folder(environ, "x")), request.agent, past.id
         )
     except OSError as error:

@@ -32,7 +32,7 @@ _PER_COMMAND_PREFIXES = (
 )
 
 
-def strip_other_projects(environ: Mapping[str, str], root: str) -> dict[str, str]:
+def strip_other_project_variables(environ: Mapping[str, str], root: str) -> dict[str, str]:
     """Return a copy of the environment without the variables of projects other than the one at `root`."""
     cleaned = {
         name: value
@@ -40,13 +40,13 @@ def strip_other_projects(environ: Mapping[str, str], root: str) -> dict[str, str
         if name not in git.REPOSITORY_VARIABLES and not name.startswith(_PER_COMMAND_PREFIXES)
     }
     loaded = cleaned.get("DIRENV_DIR", "").removeprefix("-")
-    if loaded and not _is_inside(root, loaded) and not _is_inside(loaded, root):
+    if loaded and not _is_inside_folder(root, loaded) and not _is_inside_folder(loaded, root):
         before = _revert_direnv(cleaned)
         cleaned = _remove_variables(cleaned, loaded, _DIRENV) if before is None else before
     for variable, companions in _PYTHON_ENV_VARIABLES.items():
         folder = cleaned.get(variable, "")
         is_base = variable == "CONDA_PREFIX" and cleaned.get("CONDA_DEFAULT_ENV") == "base"
-        if folder and not is_base and not _belongs_to_project(folder, root, cleaned.get("PWD", "")):
+        if folder and not is_base and not _is_project_python_env(folder, root, cleaned.get("PWD", "")):
             cleaned = _remove_variables(cleaned, folder, companions)
             cleaned.pop(variable, None)
     for folder in cleaned.get("PATH", "").split(":"):
@@ -54,24 +54,24 @@ def strip_other_projects(environ: Mapping[str, str], root: str) -> dict[str, str
             project = folder.removesuffix("node_modules/.bin")
             cleaned = (
                 cleaned
-                if _is_inside(root, project) or _is_inside(project, root)
+                if _is_inside_folder(root, project) or _is_inside_folder(project, root)
                 else _remove_variables(cleaned, folder, ())
             )
     return cleaned
 
 
-def _belongs_to_project(python: str, root: str, cwd: str) -> bool:
+def _is_project_python_env(python: str, root: str, cwd: str) -> bool:
     """Return whether a Python environment belongs to a project.
 
     For an environment in a central location, the user's working directory decides.
     """
     is_central = os.path.dirname(python).endswith("envs") and "/.pixi/" not in python
-    return _is_inside(cwd if is_central and not _is_inside(python, root) else python, root)
+    return _is_inside_folder(cwd if is_central and not _is_inside_folder(python, root) else python, root)
 
 
 def _remove_variables(environ: Mapping[str, str], folder: str, prefixes: tuple[str, ...]) -> dict[str, str]:
     """Remove variables by prefix, and remove all paths inside `folder` unless it contains the home directory."""
-    cleaned, too_wide = {}, _is_inside(environ.get("HOME", ""), folder)
+    cleaned, too_wide = {}, _is_inside_folder(environ.get("HOME", ""), folder)
     for name, value in environ.items():
         parts = [part for part in value.split(":") if too_wide or not f"{part}/".startswith(f"{folder.rstrip('/')}/")]
         if parts and not name.startswith(prefixes):
@@ -90,5 +90,5 @@ def _revert_direnv(environ: Mapping[str, str]) -> dict[str, str] | None:
     return cleaned | {name: value for name, value in previous.items() if isinstance(value, str) and name not in _DIRENV}
 
 
-def _is_inside(path: str, folder: str) -> bool:
+def _is_inside_folder(path: str, folder: str) -> bool:
     return path.startswith("/") and f"{os.path.realpath(path)}/".startswith(f"{os.path.realpath(folder).rstrip('/')}/")

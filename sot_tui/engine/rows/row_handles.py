@@ -23,13 +23,13 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row import Row
 
 
-def read_self_file_handles(home: CommHome, engine_info: launch.EnginePaths, ids: Iterable[str]) -> dict[str, str]:
+def read_identity_file_handles(home: CommHome, engine_info: launch.EnginePaths, ids: Iterable[str]) -> dict[str, str]:
     """Return the mail address (handle) stored in each agent's identity file, keyed by row id."""
     handles: dict[str, str] = {}
     for row_id in ids:
         with suppress(SotError):
             handle = identity.read_self_file_handle(home, launch.self_file_path(engine_info, row_id))
-            if names.is_file_safe(handle):
+            if names.is_file_safe_handle(handle):
                 handles[row_id] = handle
     return handles
 

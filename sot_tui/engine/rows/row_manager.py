@@ -103,7 +103,7 @@ class RowManager(CapsuleManager):
         )
         for row in resolve_duplicate_handles(rows, registered):
             self._rows[row.id] = ManagedRow(row)
-        await self._read_self_files()
+        await self._read_identity_files()
         self._loaded = True
 
     async def begin(self) -> None:
@@ -114,11 +114,11 @@ class RowManager(CapsuleManager):
 
         async def boot(managed: ManagedRow) -> None:
             async with semaphore:
-                await self._adopt_or_resume(managed)
+                await self._reconnect_or_resume_agent(managed)
 
         await asyncio.gather(*(boot(managed) for managed in self._rows.values()))
         for managed in self._rows.values():
-            self._start_monitoring(managed)
+            self._start_monitoring_row(managed)
         self.has_started = True
 
     async def close(self) -> None:
@@ -181,7 +181,7 @@ class RowManager(CapsuleManager):
 
         See docs/reference/socket.md.
         """
-        await self._read_self_files()
+        await self._read_identity_files()
         running = [managed.row for managed in self._rows.values() if managed.row.phase in RUNNING_PHASES]
         return tuple(sorted({handle for row in running if (handle := self.row_handle(row))}))
 
@@ -206,11 +206,11 @@ class RowManager(CapsuleManager):
                 previous = managed.row
                 managed.row, managed.environ, managed.size = checked, environ, spec.size
                 self._rows[checked.id] = managed
-                refused = await self._save_and_start(managed)
+                refused = await self._save_and_start_row(managed)
                 if refused is not None:
-                    await self._roll_back(managed, previous if before else None)
+                    await self._undo_row_creation(managed, previous if before else None)
                     return refused
-        self._start_monitoring(managed)
+        self._start_monitoring_row(managed)
         self._notify_listeners("created", managed.row)
         for shell in self.list_rows():
             if spec.replaces_ended and ended and shell.beside == ended.cwd:
@@ -238,7 +238,7 @@ class RowManager(CapsuleManager):
                 return RowRemoved(row)
             if only_if_ended and row.phase not in FINAL_PHASES:
                 return RowRefusal("duplicate_root", f"agent '{row.slug}' has just been started again")
-            stop_error = await self._stop_run(managed, f"workspace '{row.slug}' deleted")
+            stop_error = await self._stop_agent_run(managed, f"workspace '{row.slug}' deleted")
             if stop_error:
                 return RowRefusal(
                     "capsule_end_not_reached", f"capsule workspace could not be safely deleted: {stop_error}"
@@ -271,7 +271,7 @@ class RowManager(CapsuleManager):
         if (managed := self._find_managed_row(key)) is None:
             return _unknown_row_refusal(key)
         async with managed.lock:
-            stop_error = await self._stop_run(managed, reason)
+            stop_error = await self._stop_agent_run(managed, reason)
             if stop_error:
                 return RowRefusal("capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}")
         await self._close_side_shells(managed.row.id)
@@ -310,7 +310,7 @@ class RowManager(CapsuleManager):
         async with managed.lock:
             if managed.row.id not in self._rows:
                 return _unknown_row_refusal(key)
-            if stop_error := await self._stop_run(managed, "moved to another account"):
+            if stop_error := await self._stop_agent_run(managed, "moved to another account"):
                 return RowRefusal("capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}")
             managed.environ = await self._resolve_environment(caller_pid)
             try:
@@ -329,7 +329,7 @@ class RowManager(CapsuleManager):
             return _unknown_row_refusal(key)
         async with managed.lock:
             try:
-                await self._save_changes(managed, **changes)
+                await self._save_row_changes(managed, **changes)
             except OSError as error:
                 return RowRefusal("persist_failed", f"agent '{managed.row.slug}' could not be saved: {error.strerror}")
         return None
@@ -354,7 +354,7 @@ class RowManager(CapsuleManager):
 
         See docs/reference/socket.md.
         """
-        if not names.is_file_safe(handle):
+        if not names.is_file_safe_handle(handle):
             return RowRefusal("bad_handle", f'invalid handle: "{handle}"')
         managed = self._rows.get(row_id)
         if managed is None:
@@ -365,11 +365,11 @@ class RowManager(CapsuleManager):
             if managed.row.agent_handle == handle:
                 return None
             try:
-                await self._save_changes(managed, agent_handle=handle)
+                await self._save_row_changes(managed, agent_handle=handle)
                 for other in list(self._rows.values()):
                     # The handle's previous row gets no notice (DEL-07); only its file is updated.
                     if other is not managed and other.row.agent_handle == handle:
-                        await self._save_changes(other, agent_handle="")
+                        await self._save_row_changes(other, agent_handle="")
             except OSError as error:
                 return RowRefusal("persist_failed", error.strerror or "the row could not be saved")
         self._notify_listeners("agent_joined", managed.row)
@@ -441,7 +441,7 @@ class RowManager(CapsuleManager):
 
     # -- starting ------------------------------------------------------------------------------------------------------
 
-    async def _save_and_start(self, managed: ManagedRow) -> RowRefusal | None:
+    async def _save_and_start_row(self, managed: ManagedRow) -> RowRefusal | None:
         row = managed.row
         try:
             await self._blocking(lambda: self._store.save(row))
@@ -449,7 +449,7 @@ class RowManager(CapsuleManager):
             return RowRefusal("persist_failed", f"agent '{row.slug}' could not be saved: {error.strerror}")
         return await self._start_capsule(managed, resumes=False)
 
-    async def _roll_back(self, managed: ManagedRow, previous: Row | None) -> None:
+    async def _undo_row_creation(self, managed: ManagedRow, previous: Row | None) -> None:
         row = managed.row
         with suppress(OSError):
             if previous is None:
@@ -466,7 +466,7 @@ class RowManager(CapsuleManager):
 
     # -- monitoring ----------------------------------------------------------------------------------------------------
 
-    def _start_monitoring(self, managed: ManagedRow) -> None:
+    def _start_monitoring_row(self, managed: ManagedRow) -> None:
         if managed.monitor_task is None or managed.monitor_task.done():
             managed.monitor_task = asyncio.create_task(self._monitor_row(managed), name=f"sot-row-{managed.row.slug}")
 
@@ -484,10 +484,10 @@ class RowManager(CapsuleManager):
                     await asyncio.sleep(pause)
                     await self._restart_capsule(managed)
             except SotError as error:
-                self._report_error(managed, error.message)
+                self._record_row_error(managed, error.message)
             except Exception as error:  # noqa: BLE001  (top level of the row's task: report any error to the user)
                 message = (error.strerror if isinstance(error, OSError) else "") or f"{type(error).__name__}: {error}"
-                self._report_error(managed, message)
+                self._record_row_error(managed, message)
 
     # -- row state -----------------------------------------------------------------------------------------------------
 
@@ -496,16 +496,16 @@ class RowManager(CapsuleManager):
             (managed for managed in self._rows.values() if managed.row.slug == key), None
         )
 
-    async def _save_changes(self, managed: ManagedRow, **changes: Any) -> None:
+    async def _save_row_changes(self, managed: ManagedRow, **changes: Any) -> None:
         """Save changes to an agent terminal's settings, and apply them in memory only if that succeeds."""
         updated = replace(managed.row, **changes)
         await self._blocking(lambda: self._store.save(updated))
         managed.row = replace(managed.row, **changes)
 
-    async def _read_self_files(self) -> None:
+    async def _read_identity_files(self) -> None:
         ids = tuple(self._rows)
         self._self_file_handles = await self._blocking(
-            lambda: row_handles.read_self_file_handles(self._home, self.engine_info, ids)
+            lambda: row_handles.read_identity_file_handles(self._home, self.engine_info, ids)
         )
 
 

@@ -96,7 +96,7 @@ def run_path(row: str, run: str) -> str:
     return f"{row}/voyages/{run}"
 
 
-def cast_file(row: str, run: str) -> str:
+def recording_file_path(row: str, run: str) -> str:
     """Return the path of the newest segment of a run's recording."""
     return f"{run_path(row, run)}/{_CAST}"
 
@@ -129,20 +129,20 @@ def read_current_run_id(disk: Disk, row: str) -> str:
 
 def read_record(disk: Disk, row: str, run: str) -> RunRecord | None:
     """Return a run's parsed `run.json`, or None if it has none. Raises UnreadableError."""
-    return JsonFile(disk, f"{run_path(row, run)}/{_RECORD}", _RECORD_LIMIT).load(_parse_record, None)
+    return JsonFile(disk, f"{run_path(row, run)}/{_RECORD}", _RECORD_LIMIT).load(_parse_run_record, None)
 
 
-def _parse_record(fields: dict[str, Any]) -> RunRecord:
+def _parse_run_record(fields: dict[str, Any]) -> RunRecord:
     known = {name: fields[name] for name in RunRecord._fields if name in fields}
     if (
-        not all(_is_valid_field(name, value) for name, value in known.items())
+        not all(_is_valid_record_field(name, value) for name, value in known.items())
         or not {"run", "root", "began"} <= known.keys()
     ):
         raise ValueError
     return RunRecord(**{**known, "argv": tuple(expect_type(str, word) for word in expect_type(list, fields["argv"]))})
 
 
-def mark_end_reported(disk: Disk, row: str, ended: RunRecord) -> bool:
+def mark_run_end_reported(disk: Disk, row: str, ended: RunRecord) -> bool:
     """Record that an agent's exit has been reported, and return whether this is the first time.
 
     Every engine rediscovers ended runs at startup. If this cannot be written, the exit is reported again rather than
@@ -157,7 +157,7 @@ def mark_end_reported(disk: Disk, row: str, ended: RunRecord) -> bool:
     return True
 
 
-def _is_valid_field(name: str, value: object) -> bool:
+def _is_valid_record_field(name: str, value: object) -> bool:
     match name:
         case "run" | "root" | "reason" | "agent_start" | "boot":
             return isinstance(value, str)
@@ -231,7 +231,7 @@ class RunWriter:
     def discard(self) -> None:
         """Remove the folder of a run whose agent never started."""
         with suppress(OSError):
-            self._remove_files(run_path(self.row, self._run))
+            self._remove_run_files(run_path(self.row, self._run))
 
     def create_recorder(self, clock: Clock, columns: int, lines: int) -> AsciicastRecorder:
         """Create the recorder for the agent's output. It discards everything if recordings are off."""
@@ -260,12 +260,12 @@ class RunWriter:
         try:
             if lock >= 0:
                 disk.lock(lock, _LOCK_EX_NB)
-            self._remove_files(path)
+            self._remove_run_files(path)
         finally:
             if lock >= 0:
                 disk.close(lock)
 
-    def _remove_files(self, path: str) -> None:
+    def _remove_run_files(self, path: str) -> None:
         for name in sorted(self.disk.listdir(path), key=_LOCK.__eq__):  # lock file last, so it looks held until then
             if name in _OWN_FILES:
                 self.disk.unlink(f"{path}/{name}")
@@ -327,7 +327,7 @@ class AsciicastRecorder:
             return
         try:
             if not 0 < self._length < _SEGMENT_BYTES:
-                self._start_segment(now)
+                self._start_recording_file(now)
             if self.lost:
                 self._write_events([(now, "m", f"{self.lost} characters could not be recorded here")])
                 self.lost = 0
@@ -339,7 +339,7 @@ class AsciicastRecorder:
                 with suppress(OSError):  # a partial line then remains, which readers skip
                     self._disk.truncate(self._descriptor, self._length)
 
-    def _start_segment(self, now: float) -> None:
+    def _start_recording_file(self, now: float) -> None:
         path = f"{self._path}/{_CAST}"
         if self._length:
             self._disk.rename(path, f"{self._path}/{_PREVIOUS_CAST}")

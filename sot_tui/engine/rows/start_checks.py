@@ -46,7 +46,7 @@ def validate_new_row(
     refused = (
         _check_folder_free(spec.root, slug, existing)
         or (None if ended and ended.slug == slug else _check_label_free(home, environ, engine_info, slug, same))
-        or _check_fields(spec, environ)
+        or _check_row_spec_fields(spec, environ)
     )
     if refused:
         return refused
@@ -68,7 +68,7 @@ def validate_new_row(
         phase=RowPhase.STARTING,
     )
     others = [other for other in existing if other is not same]
-    return _check_launchable(home, environ, engine_info, row) or _resolve_handle_conflict(
+    return _check_agent_can_start(home, environ, engine_info, row) or _resolve_handle_conflict(
         row, others, engine_info, names.raw_host_name(environ, home.procs)
     )
 
@@ -107,7 +107,7 @@ def _resolve_handle_conflict(
     tiers = [names.derive_handle(os.path.realpath(row.root), raw_host, tier) for tier in names.TIERS]
     if row.agent_name in tiers and any(row.agent_name in {other.agent_name, other.agent_handle} for other in others):
         return RowRefusal("handle_in_use", f"@{row.agent_name} {spawning.HANDLE_TAKEN_SUFFIX}")
-    joins_as = "" if row.agent_name else catalog.get_definition(row.agent).joins_as
+    joins_as = "" if row.agent_name else catalog.get_agent_definition(row.agent).joins_as
     other_handles = (
         launch.default_handle(other, joins_as, engine_info) for other in others if other.agent == row.agent
     )
@@ -162,24 +162,26 @@ def _check_label_free(
     return None
 
 
-def _check_fields(spec: RowSpec, environ: Mapping[str, str]) -> RowRefusal | None:
-    if spec.agent_name and not names.is_file_safe(spec.agent_name):
+def _check_row_spec_fields(spec: RowSpec, environ: Mapping[str, str]) -> RowRefusal | None:
+    if spec.agent_name and not names.is_file_safe_handle(spec.agent_name):
         message = f'invalid agent_name "{spec.agent_name}" (want 1-64 chars of [A-Za-z0-9._-])'
         return RowRefusal("bad_agent_name", message)
     if spec.agent and not catalog.is_known_agent(spec.agent, environ):
         return RowRefusal("bad_agent", f"unknown agent kind '{spec.agent}' (want {' | '.join(catalog.BUILT_IN)})")
     if spec.arguments and (spec.agent == catalog.SHELL.key or not (spec.agent or spec.autostart_claude)):
         return RowRefusal("bad_arguments", "a shell takes no arguments")
-    if problem := arguments.find_argument_error(catalog.get_definition(spec.agent), spec.arguments, from_user=True):
+    if problem := arguments.find_argument_error(
+        catalog.get_agent_definition(spec.agent), spec.arguments, from_user=True
+    ):
         return RowRefusal("bad_arguments", problem)
     if spec.runtime not in {"", "capsule"}:
         return RowRefusal("bad_runtime", f'unknown runtime "{spec.runtime}" (want "capsule" or "")')
-    if spec.account and not names.is_file_safe(spec.account):
+    if spec.account and not names.is_file_safe_handle(spec.account):
         return RowRefusal("unknown_account", f"'{spec.account}' is no account's name")
     return None
 
 
-def _check_launchable(
+def _check_agent_can_start(
     home: CommHome, environ: Mapping[str, str], engine_info: launch.EnginePaths, row: Row
 ) -> RowRefusal | None:
     try:
@@ -190,7 +192,7 @@ def _check_launchable(
     if f"{os.path.realpath(folder)}/".startswith(f"{os.path.realpath(row.root).rstrip('/')}/"):
         return RowRefusal("state_root_inside_project", f"the state root lies inside the project: {folder}")
     login = launch.account_folder(environ, row.account)
-    if row.account and (not catalog.get_definition(row.agent).accounts or not os.path.isdir(login)):
+    if row.account and (not catalog.get_agent_definition(row.agent).accounts or not os.path.isdir(login)):
         return RowRefusal("unknown_account", f"there is no account '{row.account}' for {row.agent}: {login}")
     return None
 

@@ -54,12 +54,12 @@ class RowStore:
                 text = text_encoding.decode_text(self._home.disk.read_up_to(f"{self._folder}/{name}", FILE_LIMIT))
                 row = parse_row(text, slug)
             except (OSError, ValueError) as error:
-                errors.append(f"{self._folder}/{name} is not used: {_error_message(error)}")
+                errors.append(f"{self._folder}/{name} is not used: {_describe_load_error(error)}")
                 continue
             if any(row.id == other.id for other in rows):
                 errors.append(f"{self._folder}/{name} is not used: it names {row.id}, as another file does")
                 continue
-            self._other_tables[slug] = extract_other_tables(text)
+            self._other_tables[slug] = extract_other_toml_tables(text)
             rows.append(row)
         return rows, errors
 
@@ -99,12 +99,12 @@ def parse_row(text: str, slug: str) -> Row:
     own = data.get(_OWN_TABLE)
     own = own if isinstance(own, dict) else {}
     try:
-        stored_format.check_format(own)
+        stored_format.check_format_version(own)
     except stored_format.NewerFormatError as error:
         raise ValueError(error.strerror) from error
     command, extra = _get_string_list(own, "command"), _get_string_list(own, "arguments")
     row_id = _get_string(data, "workspace_id")
-    if not row_id or not names.is_file_safe(row_id):
+    if not row_id or not names.is_file_safe_handle(row_id):
         raise ValueError("it has no workspace_id")
     if _get_string(data, "slug") != slug:
         raise ValueError(f"its slug is not {slug}")
@@ -114,7 +114,7 @@ def parse_row(text: str, slug: str) -> Row:
     agent = (
         _get_string(data, "agent") or (catalog.DEFAULT if data.get("autostart_claude") is True else catalog.SHELL).key
     )
-    if not names.is_file_safe(agent):
+    if not names.is_file_safe_handle(agent):
         raise ValueError("its agent is no agent's name")
     program = _get_string(own, "program")
     # Earlier releases stored `claude --model opus` as a plain command.
@@ -129,8 +129,8 @@ def parse_row(text: str, slug: str) -> Row:
         root=root,
         created=created if isinstance(created, int) else 0,
         agent=agent,
-        agent_name=name if names.is_file_safe(name) else "",
-        agent_handle=handle if names.is_file_safe(handle) else "",
+        agent_name=name if names.is_file_safe_handle(name) else "",
+        agent_handle=handle if names.is_file_safe_handle(handle) else "",
         task=_get_string(data, "task"),
         account=_get_string(data, "account"),
         command=command,
@@ -167,7 +167,7 @@ def format_row(row: Row, other_tables: str = "") -> str:
     return "\n".join([*lines, ""]) + (f"\n{other_tables}" if other_tables else "")
 
 
-def extract_other_tables(text: str) -> str:
+def extract_other_toml_tables(text: str) -> str:
     """Return the TOML tables that other programs wrote, verbatim. A table named like one of our keys is dropped."""
     ours = config.parse_toml(format_row(Row("", "", "", "", 0)))
     lines: list[str] = []
@@ -220,5 +220,5 @@ def _format_toml_value(value: str | bool | int) -> str:
     return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")
 
 
-def _error_message(error: OSError | ValueError) -> str:
+def _describe_load_error(error: OSError | ValueError) -> str:
     return (error.strerror or "it could not be read") if isinstance(error, OSError) else str(error)

@@ -25,7 +25,7 @@ CALL_SECS, MOVE_SECS = 4.0, 2.0
 _CALL = ("--user", "call", "org.freedesktop.systemd1", "/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager")
 
 
-def enter_scope(disk: Disk, clock: Clock, environ: Mapping[str, str], row_id: str) -> None:
+def enter_systemd_scope(disk: Disk, clock: Clock, environ: Mapping[str, str], row_id: str) -> None:
     """Move this process into a new scope, if the user has a systemd user manager."""
     runtime = environ.get("XDG_RUNTIME_DIR", "")
     if not runtime or not os.path.exists(f"{runtime}/bus"):
@@ -36,13 +36,13 @@ def enter_scope(disk: Disk, clock: Clock, environ: Mapping[str, str], row_id: st
     with suppress(OSError):
         if "/session-" in _read_cgroup(disk):
             _keep_login_session_open()
-        if evaluate_in_child_process(partial(_request_scope, name, os.getpid(), bus_env)):
+        if evaluate_in_child_process(partial(_request_systemd_scope, name, os.getpid(), bus_env)):
             deadline = clock.monotonic() + MOVE_SECS  # the reply only says that the job is queued
             while name not in _read_cgroup(disk) and clock.monotonic() < deadline:
                 clock.sleep(0.01)
 
 
-def _request_scope(name: str, pid: int, environ: Mapping[str, str]) -> bool:
+def _request_systemd_scope(name: str, pid: int, environ: Mapping[str, str]) -> bool:
     basic = [f"PIDs au 1 {pid}", "CollectMode s inactive-or-failed"]
     # Newer systemd stops a scope when the kernel kills one process in it; older versions reject the setting.
     with suppress(TimeoutError):

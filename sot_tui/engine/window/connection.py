@@ -82,11 +82,11 @@ class EngineConnection:
         self._closing, self._released = asyncio.Event(), asyncio.Event()
         self._finished = False
         self._unsubscribe: Callable[[], None] = lambda: None
-        self._thread = threading.Thread(target=self._run_loop, name="sot-engine", daemon=True)
+        self._thread = threading.Thread(target=self._run_engine_event_loop, name="sot-engine", daemon=True)
 
     # -- the UI thread -----------------------------------------------------------------------------------------------
 
-    async def load_preview(self) -> bool:
+    async def load_registry_preview(self) -> bool:
         """Show the registry's agents before `start`, since the engine is slow to import. Return whether it did."""
         if not self._readonly:
             home, environ = self._home, self._environ
@@ -103,7 +103,7 @@ class EngineConnection:
         if self.ended is None:
             self._thread.start()
             self.ended = self._submit_to_engine_thread(self._run_engine())
-            self._refresh_periodically()
+            self._copy_fleet_periodically()
         return self.ended
 
     async def wait_ready(self) -> None:
@@ -172,9 +172,9 @@ class EngineConnection:
         if self._transport is not None:
             self.fleet = self._transport.fleet
 
-    def _refresh_periodically(self) -> None:
+    def _copy_fleet_periodically(self) -> None:
         self._copy_fleet()
-        self._refresh_timer = self._ui_loop.call_later(REFRESH_SECS, self._refresh_periodically)
+        self._refresh_timer = self._ui_loop.call_later(REFRESH_SECS, self._copy_fleet_periodically)
 
     def _call_listeners(self) -> None:
         self._notified = False  # before the copy, so that no later change is missed
@@ -184,7 +184,7 @@ class EngineConnection:
 
     # -- the engine thread -------------------------------------------------------------------------------------------
 
-    def _run_loop(self) -> None:
+    def _run_engine_event_loop(self) -> None:
         with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
             asyncio.set_event_loop(self._loop)
             runner.run(self._released.wait())

@@ -64,23 +64,27 @@ class EngineProvider:
         self._last_fleet = initial_fleet
         with closing(self._pool):
             try:
-                await self._host_or_connect()
+                await self._run_or_connect_to_engine()
             finally:
                 self._hosting.release()
             await self._handover.wait_for_daemon()
         return self._handover.exit_message
 
-    async def _host_or_connect(self) -> None:
+    async def _run_or_connect_to_engine(self) -> None:
         clock = self._home.clock
         deadline = clock.monotonic() + SETTLE_SECS
         while not self._closed.is_set():
-            if (await self._pool.run(self._hosting.try_to_host)).role is not EngineRole.VIEWER:
+            if (await self._pool.run(self._hosting.try_to_become_host)).role is not EngineRole.VIEWER:
                 async with self._run_local_engine():
                     await self._closed.wait()
                 return
             client: EngineSocketClient | EngineConnectFailure | None = await self._connect()
             if isinstance(client, EngineConnectFailure):
-                if client.may_start_soon and not self._hosting.is_served_by_another and clock.monotonic() < deadline:
+                if (
+                    client.may_start_soon
+                    and not self._hosting.is_other_daemon_listening
+                    and clock.monotonic() < deadline
+                ):
                     await wait_for_event(self._closed, RACE_SECS)
                     continue
                 client = await self._run_read_only(client.reason)
@@ -95,8 +99,8 @@ class EngineProvider:
         return await socket_client.connect(self._home, self._environ, self._hosting.path, self._pool.run)
 
     def _describe_stopped_host(self) -> str | None:
-        pid = daemon_lock.find_current_holder(self._home, self._environ).pid
-        return wire.stopped_engine_message(int(pid)) if pid else None
+        pid = daemon_lock.find_current_lock_holder(self._home, self._environ).pid
+        return wire.suspended_engine_advice(int(pid)) if pid else None
 
     @asynccontextmanager
     async def _run_local_engine(self) -> AsyncIterator[Engine]:
@@ -131,11 +135,11 @@ class EngineProvider:
         """Run a read-only engine until the main engine accepts this window. Take over if its lock is released."""
         self._hosting.rejection_reason = reason
         async with self._run_local_engine() as engine:
-            while not await wait_for_event(self._closed, RECONNECT_SECS) and _is_viewer(engine):
+            while not await wait_for_event(self._closed, RECONNECT_SECS) and _is_read_only_engine(engine):
                 client = await self._connect()
                 if isinstance(client, EngineConnectFailure):
                     self._hosting.rejection_reason = client.reason
-                elif _is_viewer(engine):
+                elif _is_read_only_engine(engine):
                     return client
                 else:
                     await client.close()
@@ -143,7 +147,7 @@ class EngineProvider:
         return None
 
 
-def _is_viewer(engine: Engine) -> bool:
+def _is_read_only_engine(engine: Engine) -> bool:
     return engine.fleet.stance is EngineRole.VIEWER
 
 

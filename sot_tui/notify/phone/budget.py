@@ -49,7 +49,7 @@ class PushRateLimiter:
             is_spare = (
                 self._tokens > RESERVED_FOR_NEEDS and not self.needs_wait and (digest or self._sent_today < DAILY_LIMIT)
             )
-            if self._tokens < 1 or not (need or is_spare) or self._sender.current_pause().seconds_left(now):
+            if self._tokens < 1 or not (need or is_spare) or self._sender.current_rate_limit_pause().seconds_left(now):
                 return False
             self._tokens, self._sent_today = self._tokens - 1, self._sent_today + 1
             return True
@@ -57,7 +57,7 @@ class PushRateLimiter:
     def send_or_queue(self, notice: PushNotification) -> SendResult:
         """Send a push, or queue it for the digest if the rate limit is reached."""
         sent = self._sender.send(notice) if self.try_acquire(need=notice.urgency == BLOCKED) else None
-        if sent and (sent.delivered or not self._sender.current_pause().refusals):
+        if sent and (sent.delivered or not self._sender.current_rate_limit_pause().refusals):
             return sent
         return SendResult(delivered=False, postponed=OVER_LIMIT if self._held.hold(notice) else "")
 

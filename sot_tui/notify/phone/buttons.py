@@ -59,11 +59,11 @@ def build_push_content(
     lines = (
         [line for line in (item.strip(" │─╌") for item in request.lines) if line] if on_screen else list(request.lines)
     )
-    option_effects = dict(enumerate(request.effects or map(effects.classify_label, request.options), 1))
-    if on_screen and effects.ALLOW_ONCE in map(effects.classify_label, request.options):
+    option_effects = dict(enumerate(request.effects or map(effects.classify_option_label, request.options), 1))
+    if on_screen and effects.ALLOW_ONCE in map(effects.classify_option_label, request.options):
         # A permission dialog that was mistaken for a question must not become a one-tap choice.
         option_effects |= {
-            position: effects.classify_label(item)
+            position: effects.classify_option_label(item)
             for position, item in options.items()
             if option_effects.get(position) == effects.CHOICE
         }
@@ -72,7 +72,10 @@ def build_push_content(
     )
     if not is_question:
         first, second = _build_permission_pushes(
-            _join_visible_lines(lines), _split_allow_and_deny(request, options, option_effects), assessment, envelope
+            _join_lines_showing_controls(lines),
+            _find_allow_and_deny_options(request, options, option_effects),
+            assessment,
+            envelope,
         )
         return second if confirming else first
     if not on_screen:
@@ -83,7 +86,7 @@ def build_push_content(
             for position, item in options.items()
             if option_effects.get(position) in {effects.CHOICE, effects.DENY}
         }
-    return _build_question_push(request, _join_visible_lines(lines), options, envelope)
+    return _build_question_push(request, _join_lines_showing_controls(lines), options, envelope)
 
 
 def _build_question_push(
@@ -101,7 +104,7 @@ def _build_question_push(
     )
 
 
-def _split_allow_and_deny(
+def _find_allow_and_deny_options(
     request: Request, options: dict[int, str], option_effects: dict[int, str]
 ) -> tuple[dict[int, str], dict[int, str]]:
     """Return the option that allows the request once, if there is one, and the options that refuse it."""
@@ -158,7 +161,7 @@ def _build_truncated_push(note: str, full_text: str, labels: dict[int, str], env
     return PushContent(body, labels)
 
 
-def _join_visible_lines(lines: list[str]) -> str:
+def _join_lines_showing_controls(lines: list[str]) -> str:
     """Join lines, making control characters visible. Only text that is too long for any push is truncated."""
     return "\n".join(sanitize(line.expandtabs(4), TEXT_BYTES + 1) for line in lines[: TEXT_BYTES + 2])
 

@@ -41,23 +41,25 @@ class PushEnvelope(NamedTuple):
 
     def actions_header(self, buttons: Iterable[tuple[str, str]]) -> str:
         """Return ntfy's `Actions` header, which defines each button's label and the secret code that it posts."""
-        actions = [self._build_action(label, code) for label, code in buttons]
+        actions = [self._build_ntfy_button_action(label, code) for label, code in buttons]
         # ntfy decodes =?…?= words before it parses the JSON, so a label could add a button of its own.
         return json.dumps(actions).replace("=?", "=\\u003f") if actions else ""
 
     def fits(self, body: str, labels: Iterable[str]) -> bool:
         """Return whether the body reaches the phone untruncated when sent with these buttons."""
-        actions = _as_go_json([{"id": _ACTION_ID, **self._build_action(label, _CODE)} for label in labels])
+        actions = _encode_json_like_go(
+            [{"id": _ACTION_ID, **self._build_ntfy_button_action(label, _CODE)} for label in labels]
+        )
         alert = body.encode()[:_ALERT_BYTES].decode(errors="ignore")
-        size = len(_as_go_json([*2 * [self.heading, body, actions], self.heading, alert]).encode())
+        size = len(_encode_json_like_go([*2 * [self.heading, body, actions], self.heading, alert]).encode())
         return len(body.encode()) <= TEXT_BYTES and size + _OTHER_FIELDS_BYTES <= FIREBASE_BYTES
 
-    def _build_action(self, label: str, code: str) -> dict[str, object]:
+    def _build_ntfy_button_action(self, label: str, code: str) -> dict[str, object]:
         login = {"headers": headers} if (headers := sender.auth_headers(self.answer_topic)) else {}
         action = {"action": "http", "method": "POST", "url": self.answer_topic.url, "clear": True, **login}
         return {**action, "label": f"{label} ({self.tag})" if self.tag else label, "body": code}
 
 
-def _as_go_json(value: object) -> str:
+def _encode_json_like_go(value: object) -> str:
     text = json.dumps(value, ensure_ascii=False, separators=(",", ":"))
     return re.sub("[<>&\u2028\u2029]", lambda match: f"\\u{ord(match[0]):04x}", text)

@@ -24,10 +24,14 @@ MAX_CHARS, MAX_MATCHES, MAX_FOLDERS = 2000, 500, 8
 _TRUSTED_BIN_PREFIX = re.compile(r"(/usr/bin|/bin|(\./)?(\.?venv/bin|node_modules/\.bin))/(?=[\w.-]+$)")
 
 
-def is_harmless(line: str, folder: str, project: ProjectPathChecker, user_allow_list: Sequence[str] = ()) -> bool:
+def is_harmless_command(
+    line: str, folder: str, project: ProjectPathChecker, user_allow_list: Sequence[str] = ()
+) -> bool:
     """Return whether a command line that is run in `folder` is known to be harmless."""
     try:
-        return len(line) <= MAX_CHARS and _CommandChecker(folder, project, user_allow_list).accepts_line(line)
+        return len(line) <= MAX_CHARS and _CommandChecker(folder, project, user_allow_list).is_command_line_allowed(
+            line
+        )
     except UnsupportedShellSyntax:
         return False
 
@@ -38,10 +42,10 @@ class _CommandChecker:
         # A `cd` may fail, be skipped or run in a subshell, so each path must be harmless from every folder so far.
         self._folders = {folder}
 
-    def accepts_line(self, line: str) -> bool:
+    def is_command_line_allowed(self, line: str) -> bool:
         commands = shell_syntax.parse(line)
         return bool(commands) and all(
-            self._accepts_command(self._expand_wildcards(words, folder))
+            self._is_simple_command_allowed(self._expand_wildcards(words, folder))
             for words in commands
             for folder in sorted(self._folders)
         )
@@ -61,26 +65,26 @@ class _CommandChecker:
             expanded += matches or [word.text]
         return expanded
 
-    def _accepts_command(self, words: list[str]) -> bool:
+    def _is_simple_command_allowed(self, words: list[str]) -> bool:
         if not words:
             return False
-        if any(self._matches_user_entry(entry, words) for entry in self._user_allow_list):
+        if any(self._matches_user_allow_list(entry, words) for entry in self._user_allow_list):
             return True
         if prefix := _TRUSTED_BIN_PREFIX.match(words[0]):
             words = [words[0][prefix.end() :], *words[1:]]
-        if (inner := self._strip_wrapper(words)) is not None:
-            return self._accepts_command(inner)
+        if (inner := self._strip_wrapper_command(words)) is not None:
+            return self._is_simple_command_allowed(inner)
         match words:
             case ["bash" | "sh" | "zsh", "-c" | "-lc", line]:
-                return self.accepts_line(line)
+                return self.is_command_line_allowed(line)
             case ["cd", target]:
-                return self._accepts_cd(target)
+                return self._is_cd_allowed(target)
             case ["source" | ".", ".venv/bin/activate" | "venv/bin/activate"]:
                 return True
             case _:
                 return self._is_on_allow_list(words)
 
-    def _strip_wrapper(self, words: list[str]) -> list[str] | None:
+    def _strip_wrapper_command(self, words: list[str]) -> list[str] | None:
         """Return the command without its leading harmless wrapper program or option; None if it has neither."""
         match words:
             case [first, *rest] if first in {"time", "env", "nice"} or ALLOWED_ASSIGNMENTS.fullmatch(first):
@@ -102,7 +106,7 @@ class _CommandChecker:
                 return PROGRAMS[name].accepts(words[count:], self._is_allowed_path)
         return False
 
-    def _matches_user_entry(self, entry: str, words: list[str]) -> bool:
+    def _matches_user_allow_list(self, entry: str, words: list[str]) -> bool:
         try:
             (listed,) = shell_syntax.parse(entry)
         except ValueError:
@@ -113,7 +117,7 @@ class _CommandChecker:
             return words[: len(start) - 1] == start[:-1] and all(map(self._is_allowed_path, more))
         return words == start
 
-    def _accepts_cd(self, target: str) -> bool:
+    def _is_cd_allowed(self, target: str) -> bool:
         joined = [os.path.join(folder, target) for folder in self._folders]
         reached = {resolve(path) for path in joined for resolve in (os.path.normpath, os.path.realpath)}
         self._folders |= reached

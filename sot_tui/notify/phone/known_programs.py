@@ -44,7 +44,7 @@ class AllowedArguments(NamedTuple):
                 operands += [] if self.forwards else list(remaining)
             elif argument == "-" or not argument.startswith("-"):
                 operands.append(argument)
-            elif (option := _read_option(argument, remaining, known)) is None:
+            elif (option := _parse_allowed_option(argument, remaining, known)) is None:
                 return False
             else:
                 name, value = option
@@ -70,7 +70,7 @@ class AllowedArguments(NamedTuple):
         return known
 
 
-def _read_option(argument: str, remaining: Iterator[str], known: dict[str, str]) -> tuple[str, str] | None:
+def _parse_allowed_option(argument: str, remaining: Iterator[str], known: dict[str, str]) -> tuple[str, str] | None:
     """Return a command-line option's name and value, or None if the option is not allowed.
 
     For combined short options like `-rnA3`, return the last.

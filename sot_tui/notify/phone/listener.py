@@ -31,7 +31,7 @@ LINE_BYTES = 1 << 15
 _CONNECTION_ERRORS = (OSError, ValueError, http.client.HTTPException)
 
 
-class TapListener(Thread):
+class PhoneTapListener(Thread):
     """A thread that streams button taps from the answer topic, and reconnects with backoff.
 
     It calls `on_message` with each message's id and code. It calls `on_status` with an error message when the
@@ -64,7 +64,7 @@ class TapListener(Thread):
                 else:
                     self._report_status(outcome.failure)
                 if outcome.status == http.client.TOO_MANY_REQUESTS:
-                    limit = limit.after_refusal(monotonic(), "")
+                    limit = limit.extend_after_refusal(monotonic(), "")
                 pause, tries = max(PAUSES[tries], limit.seconds_left(monotonic())), min(tries + 1, len(PAUSES) - 1)
 
     def _listen(self) -> SendResult:
@@ -96,7 +96,7 @@ class TapListener(Thread):
                     self._on_message(name, code)
 
 
-def probe_topic(topic: PushTarget) -> SendResult:
+def check_topic_is_readable(topic: PushTarget) -> SendResult:
     """Check with one HTTP request that an ntfy topic can be read."""
     try:
         with _subscribe(topic, "poll=1") as (_, response):
@@ -109,7 +109,7 @@ def probe_topic(topic: PushTarget) -> SendResult:
 def _subscribe(topic: PushTarget, query: str) -> Iterator[tuple[socket.socket, http.client.HTTPResponse]]:
     parts = urlsplit(topic.url)
     url = parts._replace(path=f"{parts.path}/json", query=f"{query}&{parts.query}".rstrip("&")).geturl()
-    connection, path, headers = sender.prepare_connection(topic._replace(url=url))
+    connection, path, headers = sender.prepare_ntfy_connection(topic._replace(url=url))
     with closing(connection):
         connection.request("GET", path, headers=headers)
         sock = connection.sock

@@ -66,13 +66,13 @@ class ButtonOfferLedger:
             self.all, self.notes = [], []
         for offer in self.all:
             if offer.under_way:
-                self.finish_tap(offer, INTERRUPTED)
+                self.finish_button_tap(offer, INTERRUPTED)
 
     def to_json(self) -> dict[str, object]:
         """Return a copy of the ledger as JSON data."""
         return {"offers": [asdict(offer) for offer in self.all], "notes": list(self.notes)}
 
-    def pushed_needs(self) -> set[str]:
+    def already_pushed_request_keys(self) -> set[str]:
         """Return the keys of the agent requests that already have an active push and must not be pushed again."""
         return {offer.need for offer in self.all if offer.stands or offer.under_way}
 
@@ -94,11 +94,11 @@ class ButtonOfferLedger:
         for earlier in self.all:
             earlier.awaits_confirmation &= earlier is offer or earlier.need != offer.need
 
-    def needs_to_confirm(self) -> set[str]:
+    def request_keys_to_confirm(self) -> set[str]:
         """Return the keys of the agent requests whose next push asks the user to confirm an answer."""
         return {offer.need for offer in self.all if offer.awaits_confirmation}
 
-    def next_tag(self, need: str, waiting: Container[str]) -> int:
+    def next_push_tag_number(self, need: str, waiting: Container[str]) -> int:
         """Return a number to show on a push whose buttons could be confused with another push's, otherwise 0."""
         others = [
             offer
@@ -106,9 +106,9 @@ class ButtonOfferLedger:
             if offer.sequence and offer.answers and offer.need != need and offer.need in waiting
         ]
         last = next((offer.tag for offer in reversed(self.all) if offer.tag), 1)
-        return last % MAX_TAG + 1 if others or need in self.needs_to_confirm() else 0
+        return last % MAX_TAG + 1 if others or need in self.request_keys_to_confirm() else 0
 
-    def outdated_offers(self, waiting: Container[str]) -> list[ButtonOffer]:
+    def pushes_to_remove_from_phone(self, waiting: Container[str]) -> list[ButtonOffer]:
         """Return the pushes to remove from the phone, because a button was used or the request is gone."""
         return [offer for offer in self.all if offer.sequence and (offer.used or offer.need not in waiting)]
 
@@ -116,16 +116,16 @@ class ButtonOfferLedger:
         """Forget the oldest pushes, except active ones whose request is still unanswered."""
         self.all[:-MAX_OFFERS] = [offer for offer in self.all[:-MAX_OFFERS] if offer.stands and offer.need in waiting]
 
-    def find_tapped_offer(self, message_id: str, code: str) -> ButtonOffer | None:
+    def find_push_for_button_tap(self, message_id: str, code: str) -> ButtonOffer | None:
         """Return the push whose button was tapped, or None if the tap is unknown, replayed or one too many."""
         code_hash = hash_secret(code)
         match = next((offer for offer in self.all if code_hash in offer.answers), None)
         return match if match and message_id not in match.taps and len(match.taps) < MAX_TAPS else None
 
-    def accept_tap(self, offer: ButtonOffer, message_id: str, waiting: Container[str], now: float) -> str:
+    def accept_button_tap(self, offer: ButtonOffer, message_id: str, waiting: Container[str], now: float) -> str:
         """Mark a push's buttons as used. Return an error message if the tap is too late, otherwise "".
 
-        On success the caller must act on the tap and then call `finish_tap`.
+        On success the caller must act on the tap and then call `finish_button_tap`.
         """
         is_fresh = abs(now - offer.made) <= BUTTON_TTL_SECS
         reason = USED if offer.used else GONE if offer.need not in waiting else "" if is_fresh else EXPIRED
@@ -133,11 +133,11 @@ class ButtonOfferLedger:
         for related in [offer] if reason else [related for related in self.all if related.need == offer.need]:
             related.used, related.stands = True, False
             related.awaits_confirmation &= bool(reason)
-        self.finish_tap(offer, reason)
+        self.finish_button_tap(offer, reason)
         offer.under_way = not reason
         return reason
 
-    def finish_tap(self, offer: ButtonOffer, note: str) -> None:
+    def finish_button_tap(self, offer: ButtonOffer, note: str) -> None:
         """Finish handling a tap, and queue `note` as feedback for the user unless it is empty."""
         offer.under_way = False
         self.notes += [(offer.title, note)] if note else []

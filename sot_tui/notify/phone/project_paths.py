@@ -51,7 +51,7 @@ class ProjectPathChecker:
         self._real_root = os.path.realpath(root) if os.path.isabs(root) else ""
 
     @property
-    def includes_home(self) -> bool:
+    def contains_home_directory(self) -> bool:
         """Whether the folder contains the home directory, which makes it too broad to count as a project."""
         return self.contains(self._home)
 
@@ -61,7 +61,7 @@ class ProjectPathChecker:
 
     def holds_credentials(self, path: str) -> bool:
         """Return whether the name of a path, or of its symlink target, suggests credentials."""
-        return any(_CREDENTIALS.search(name) for name in self._normalized_names(path))
+        return any(_CREDENTIALS.search(name) for name in self._normalized_path_names(path))
 
     def is_safe_to_read(self, path: str) -> bool:
         """Return whether a path is inside the project and does not look like credentials."""
@@ -69,13 +69,17 @@ class ProjectPathChecker:
 
     def is_protected(self, path: str) -> bool:
         """Return whether a path controls agents, hooks, Git, CI, installed tools or sot-tui itself."""
-        if any(_PROTECTED_NAME.fullmatch(part) for name in self._normalized_names(path) for part in name.split("/")):
+        if any(
+            _PROTECTED_NAME.fullmatch(part) for name in self._normalized_path_names(path) for part in name.split("/")
+        ):
             return True
         real = PurePath(_normalize_name(os.path.realpath(path)))
         has_other_names = os.path.isfile(path) and os.stat(path).st_nlink > 1
-        return has_other_names or not path.isprintable() or any(map(real.is_relative_to, self._protected_targets))
+        return (
+            has_other_names or not path.isprintable() or any(map(real.is_relative_to, self._indirectly_protected_files))
+        )
 
-    def _normalized_names(self, path: str) -> list[str]:
+    def _normalized_path_names(self, path: str) -> list[str]:
         spellings = (self._relative_to_root(os.path.normpath(path)), self._relative_to_root(os.path.realpath(path)))
         return [_normalize_name(name) for name in spellings if name]
 
@@ -88,7 +92,7 @@ class ProjectPathChecker:
         return None
 
     @cached_property
-    def _protected_targets(self) -> list[str]:
+    def _indirectly_protected_files(self) -> list[str]:
         """The files that a protected file links to or runs, which are therefore protected too."""
         candidates = [paths.settings_file(self._environ), *filter(None, map(self._environ.get, _FOLDER_VARIABLES))]
         for folder in (self._real_root, self._home):

@@ -51,11 +51,11 @@ def assess_risk(request: Request, project: ProjectPathChecker, user_allow_list: 
         return RiskAssessment(PhoneApproval.DESK_ONLY)
     try:
         if request.action in {"edit", "read"} and request.paths:
-            return _assess_files(request, project)
+            return _assess_file_access_risk(request, project)
         if request.action == "command" and request.command:
-            return _assess_command(request, project, user_allow_list)
+            return _assess_command_risk(request, project, user_allow_list)
         text = _dialog_text(request) if request.door == KEYS else "\n".join(request.lines)
-        return _assess_warning_signs(
+        return _risk_from_warning_signs(
             warning_signs.find_risky_keywords(text),
             is_outside=warning_signs.mentions_outside_project(text, project.root),
         )
@@ -63,7 +63,7 @@ def assess_risk(request: Request, project: ProjectPathChecker, user_allow_list: 
         return RiskAssessment(PhoneApproval.DESK_ONLY, "its paths could not be checked")
 
 
-def _assess_files(request: Request, project: ProjectPathChecker) -> RiskAssessment:
+def _assess_file_access_risk(request: Request, project: ProjectPathChecker) -> RiskAssessment:
     files = [os.path.join(request.folder, path) for path in request.paths]
     if not all(map(os.path.isabs, files)):
         return _UNKNOWN
@@ -73,28 +73,30 @@ def _assess_files(request: Request, project: ProjectPathChecker) -> RiskAssessme
     files += [os.path.normpath(path) for path in files]
     is_outside = any(path.startswith("~") for path in request.paths) or not all(map(project.contains, files))
     if signs or is_outside:
-        return _assess_warning_signs(signs, is_outside=is_outside)
+        return _risk_from_warning_signs(signs, is_outside=is_outside)
     if request.action == "edit" and any(map(project.is_protected, files)):
         return RiskAssessment(PhoneApproval.CONFIRM, "it changes settings, instructions, hooks, Git or CI")
-    return _ESCALATES if request.escalates else _UNKNOWN if project.includes_home else _HARMLESS
+    return _ESCALATES if request.escalates else _UNKNOWN if project.contains_home_directory else _HARMLESS
 
 
-def _assess_command(request: Request, project: ProjectPathChecker, user_allow_list: Sequence[str]) -> RiskAssessment:
+def _assess_command_risk(
+    request: Request, project: ProjectPathChecker, user_allow_list: Sequence[str]
+) -> RiskAssessment:
     command, folder = request.command, request.folder
-    is_placed = os.path.isabs(folder) and project.is_safe_to_read(folder) and not project.includes_home
+    is_placed = os.path.isabs(folder) and project.is_safe_to_read(folder) and not project.contains_home_directory
     may_be_harmless = is_placed and not request.escalates
-    if may_be_harmless and harmless_commands.is_harmless(command, folder, project):
+    if may_be_harmless and harmless_commands.is_harmless_command(command, folder, project):
         return _HARMLESS
     signs = warning_signs.find_risky_keywords("\n".join((command, *request.lines)))
     is_outside = warning_signs.mentions_outside_project(command, project.root, folder)
     if signs or is_outside:
-        return _assess_warning_signs(signs, is_outside=is_outside)
-    if may_be_harmless and harmless_commands.is_harmless(command, folder, project, user_allow_list):
+        return _risk_from_warning_signs(signs, is_outside=is_outside)
+    if may_be_harmless and harmless_commands.is_harmless_command(command, folder, project, user_allow_list):
         return _HARMLESS
     return _ESCALATES if request.escalates else _UNKNOWN
 
 
-def _assess_warning_signs(signs: list[str], *, is_outside: bool) -> RiskAssessment:
+def _risk_from_warning_signs(signs: list[str], *, is_outside: bool) -> RiskAssessment:
     """Forbid approval from the phone if the request shows any sign of danger. Otherwise require a confirmation."""
     reasons = signs + [OUTSIDE] * is_outside
     return RiskAssessment(PhoneApproval.DESK_ONLY, ", ".join(reasons)) if reasons else _UNKNOWN

@@ -52,12 +52,12 @@ def parse(line: str) -> list[list[ShellWord]]:
             commands.append([])
             position = match.end()
         else:
-            word, position = _read_word(line, position)
+            word, position = _read_shell_word(line, position)
             commands[-1].append(word)
     return [words for words in commands if words]
 
 
-def _read_word(line: str, start: int) -> tuple[ShellWord, int]:
+def _read_shell_word(line: str, start: int) -> tuple[ShellWord, int]:
     text, pattern, has_wildcard, position = "", "", False, start
     while match := _WORD_PART.match(line, position):
         kind = match.lastgroup or ""

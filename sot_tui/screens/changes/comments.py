@@ -11,7 +11,7 @@ from sot_tui.engine.client import HEAD_CHARS, ReadInbox
 from sot_tui.screens import show
 from sot_tui.screens.changes.git_watch import run_in_daemon_thread
 from sot_tui.screens.messages import message_list
-from sot_tui.screens.prompts.sending import describe_sent, send_text
+from sot_tui.screens.prompts.sending import describe_successful_send, send_text
 from sot_tui.work import review
 
 if TYPE_CHECKING:
@@ -61,22 +61,22 @@ class ReviewComments:
     def save_comment(self, comment: ReviewComment) -> None:
         """Add or replace a comment, and save it in the background."""
         self.by_id[comment.id] = comment
-        self._queue_write(comment.id, partial(self._review.save_comment, comment))
+        self._queue_review_write(comment.id, partial(self._review.save_comment, comment))
 
     def mark_seen(self, facts: GitSnapshot) -> None:
         """Record which version of the diff the user has seen. The write is queued with the comment saves."""
-        self._queue_write("seen", partial(self._review.mark_seen, facts))
+        self._queue_review_write("seen", partial(self._review.mark_seen, facts))
 
-    def _queue_write(self, key: str, write: Callable[[], None]) -> None:
+    def _queue_review_write(self, key: str, write: Callable[[], None]) -> None:
         self._unsaved[key] = write
         if self._save_task is None or self._save_task.done():
-            self._save_task = asyncio.create_task(self._flush_writes())
+            self._save_task = asyncio.create_task(self._flush_review_writes())
 
     def delete_comment(self, comment: ReviewComment) -> None:
         self.save_comment(comment._replace(text=""))
         del self.by_id[comment.id]
 
-    async def _flush_writes(self) -> None:
+    async def _flush_review_writes(self) -> None:
         while self._unsaved:
             key = min(self._unsaved)  # comments first
             write = self._unsaved[key]
@@ -96,7 +96,7 @@ class ReviewComments:
             await asyncio.wait([self.send_task])
         if self._save_task:
             await self._save_task
-        await self._flush_writes()
+        await self._flush_review_writes()
 
     async def send(self, recipient: str, name: str) -> None:
         """Send the finished comments to the agent. On success, delete the comments that were sent earlier."""
@@ -112,7 +112,7 @@ class ReviewComments:
                 self.delete_comment(comment)
             elif comment in ready:
                 self.save_comment(comment._replace(sent=sent))
-        self._window_state.show_success(describe_sent(outcome, show.pluralize(len(ready), "comment"), name))
+        self._window_state.show_success(describe_successful_send(outcome, show.pluralize(len(ready), "comment"), name))
         await self.update_delivery_status(recipient)
 
     async def update_delivery_status(self, handle: str) -> None:

@@ -272,12 +272,12 @@ class DiffView(LineList):
             LineSpan(f"{row.sign} ", f"{background} {'added' if row.sign == diff.ADDED else 'removed'}"),
             *(
                 LineSpan(text, f"{word if marked else background} {part}")
-                for text, part, marked in self._styled_runs(spot, row)
+                for text, part, marked in self._split_into_styled_runs(spot, row)
             ),
             LineSpan(" " * width, background),
         )
 
-    def _styled_runs(self, spot: DiffScreenRow, row: diff.DiffLine) -> list[tuple[str, str, bool]]:
+    def _split_into_styled_runs(self, spot: DiffScreenRow, row: diff.DiffLine) -> list[tuple[str, str, bool]]:
         """Split a row's code into runs of (text, syntax style, whether the run is a changed word)."""
         if spot not in self._runs_cache:
             file, text = self.files[spot.file], _sanitize_and_truncate(row.text)
@@ -292,7 +292,7 @@ class DiffView(LineList):
             blob, (block, line) = file.blobs[bool(row.new)], divmod((row.new or row.old) - 1, _HIGHLIGHT_BATCH)
             if (blob, block) not in self._syntax_cache and not self._is_highlighting:
                 self._is_highlighting = True
-                self.call_after_refresh(self._highlight_block, file.path, blob, block)
+                self.call_after_refresh(self._highlight_syntax_batch, file.path, blob, block)
             parts = chain(*self._syntax_cache.get((blob, block), [])[line : line + 1], repeat(""))
             chars = list(zip(text, parts, chain(marks, repeat(False)), strict=False))[spot.start : spot.end]
             runs = groupby(chars, key=lambda char: char[1:])
@@ -300,7 +300,7 @@ class DiffView(LineList):
         return self._runs_cache[spot]
 
     @work(exit_on_error=False)
-    async def _highlight_block(self, path: str, blob: str, block: int) -> None:
+    async def _highlight_syntax_batch(self, path: str, blob: str, block: int) -> None:
         styles = []
         with suppress(SotError):  # a submodule has no content
             styles = await run_in_daemon_thread(

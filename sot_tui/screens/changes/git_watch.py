@@ -93,8 +93,8 @@ class GitStatusWatcher:
         self._changed()
         async with asyncio.TaskGroup() as group:
             for loop in (
-                self._refresh_selected_loop,
-                self._refresh_pending_loop,
+                self._keep_selected_folder_fresh,
+                self._refresh_queued_folders,
                 self._poll_git_dirs,
                 self._poll_github,
             ):
@@ -135,24 +135,24 @@ class GitStatusWatcher:
                 self._pending_folders |= dict.fromkeys(outdated)
                 self._refresh_needed.set()
 
-    async def _refresh_selected_loop(self) -> None:
+    async def _keep_selected_folder_fresh(self) -> None:
         while await self._selection_changed.wait():
             self._selection_changed.clear()
             await asyncio.sleep(_SELECT_DELAY_SECS)
             if self._selected and not self._selection_changed.is_set():
-                await self._refresh_folder(self._selected)
+                await self._refresh_git_status(self._selected)
 
-    async def _refresh_pending_loop(self) -> None:
+    async def _refresh_queued_folders(self) -> None:
         while await self._refresh_needed.wait():
             self._refresh_needed.clear()
             while self._pending_folders:
                 began = monotonic()
-                await self._refresh_folder(
+                await self._refresh_git_status(
                     self._selected if self._selected in self._pending_folders else next(iter(self._pending_folders))
                 )
                 await asyncio.sleep(min(STAT_SECS, monotonic() - began))  # leave CPU time for the agents
 
-    async def _refresh_folder(self, folder: str) -> None:
+    async def _refresh_git_status(self, folder: str) -> None:
         self._pending_folders.pop(folder, None)
         self.store_status(folder, await run_in_daemon_thread(changes.read_changes, folder))
 
@@ -161,7 +161,7 @@ class GitStatusWatcher:
         previous = self.facts.get(folder)
         if previous is None or not facts.at < previous.at <= self._window_state.now():
             self.facts[folder] = facts
-            if facts.work_tree.base and self._wants_pull_status(folder):
+            if facts.work_tree.base and self._should_check_pull_request(folder):
                 self._pull_requested_at[folder] = facts.at
                 self._pull_check_needed.set()
             if facts.files or (previous and previous.files) or folder == self._selected:
@@ -169,7 +169,7 @@ class GitStatusWatcher:
 
     # -- GitHub --------------------------------------------------------------------------------------------------------
 
-    def _wants_pull_status(self, folder: str) -> bool:
+    def _should_check_pull_request(self, folder: str) -> bool:
         finished = (
             self._local_folder(line)
             for line in self._window_state.overview.entries.values()
@@ -191,7 +191,9 @@ class GitStatusWatcher:
 
     async def _poll_github(self) -> None:
         while await self._pull_check_needed.wait():
-            wanted = [key for key in self._pull_requested_at if key in self.facts and self._wants_pull_status(key)]
+            wanted = [
+                key for key in self._pull_requested_at if key in self.facts and self._should_check_pull_request(key)
+            ]
             waiting = [self.facts[key] for key in wanted if self._needs_github_query(key)]
             if waiting and pull_requests.is_throttled(self._answers, self._window_state.now()):
                 await asyncio.sleep(STAT_SECS)

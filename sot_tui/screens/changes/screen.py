@@ -94,12 +94,12 @@ class ChangesScreen(BaseScreen[None]):
         self.window_state.show_error("".join(f"Comments could not be read: {path}" for path in damaged[:1]))
         last = self.window_state.git.facts.get(self._folder) if self.window_state.git else None
         if last and last.files and last.status_secs > _SLOW_SECS:
-            quick = await run_in_daemon_thread(lambda: self._build_comparison(self._review.take_snapshot(last)))
+            quick = await run_in_daemon_thread(lambda: self._build_review_diff(self._review.take_snapshot(last)))
             if quick.files:
                 return quick
-        return await run_in_daemon_thread(lambda: self._build_comparison(self._review.take_snapshot()))
+        return await run_in_daemon_thread(lambda: self._build_review_diff(self._review.take_snapshot()))
 
-    def _build_comparison(self, facts: changes.GitSnapshot) -> ReviewDiff:
+    def _build_review_diff(self, facts: changes.GitSnapshot) -> ReviewDiff:
         try:
             return self._review.build_diff(facts, self._view)
         except SotError as error:
@@ -114,7 +114,7 @@ class ChangesScreen(BaseScreen[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def _show_initial_diff(self) -> None:
-        self._show_comparison(await asyncio.shield(self._initial_load))
+        self._show_review_diff(await asyncio.shield(self._initial_load))
         self.call_after_refresh(self.action_reload)
 
     @work(group="changes", exit_on_error=False)
@@ -131,9 +131,9 @@ class ChangesScreen(BaseScreen[None]):
                 self._comparison = self._comparison._replace(snapshot=facts)
                 self._mark_seen(by_user=by_user)
             else:
-                comparison = await run_in_daemon_thread(self._build_comparison, facts)
+                comparison = await run_in_daemon_thread(self._build_review_diff, facts)
                 if not (self._editing_id or self.diff.range_from):
-                    self._show_comparison(comparison, by_user=by_user)
+                    self._show_review_diff(comparison, by_user=by_user)
         self.fleet_changed()
 
     @work(group=OPENING, exit_on_error=False)
@@ -141,9 +141,9 @@ class ChangesScreen(BaseScreen[None]):
         """Switch to the next diff tab (such as uncommitted changes), or to the tab with the given number."""
         async with self._loading_lock:
             self._view = (int(number) - 1 if number else self._view + 1) % 3
-            self._show_comparison(await run_in_daemon_thread(self._build_comparison, self._comparison.snapshot))
+            self._show_review_diff(await run_in_daemon_thread(self._build_review_diff, self._comparison.snapshot))
 
-    def _show_comparison(self, comparison: ReviewDiff, *, by_user: bool = True) -> None:
+    def _show_review_diff(self, comparison: ReviewDiff, *, by_user: bool = True) -> None:
         """Display a newly loaded diff, keeping the cursor on the same line of code."""
         self.action_typed("back")
         view, spot, row = self.diff, self.diff.cursor_row, self.diff.diff_row_at(self.diff.cursor_row)
@@ -218,7 +218,7 @@ class ChangesScreen(BaseScreen[None]):
         if len("   ".join(names)) > width - self._sidebar_width - 2:
             names[1] = "All"
         tabs = (show.safe_content(name, "b u" if at == self._view else "$faint") for at, name in enumerate(names))
-        self.get_part("changes-views", show.Buttons).set_buttons(
+        self.get_cached_child("changes-views", show.Buttons).set_buttons(
             [(tab, f"view('{at}')") for at, tab in enumerate(tabs, 1)], 3
         )
         about = (
@@ -241,7 +241,7 @@ class ChangesScreen(BaseScreen[None]):
             if answer and answer.find_for_checkout(facts.work_tree)
             else ""
         )
-        self.get_part("changes-note", show.SafeText).display = bool(pull or note)
+        self.get_cached_child("changes-note", show.SafeText).display = bool(pull or note)
         self.set_text("changes-note", Content("\n").join(map(show.safe_content, filter(None, (pull, note)))))
 
     def on_screen_resume(self, event: ScreenResume) -> None:
@@ -479,7 +479,7 @@ class ChangesScreen(BaseScreen[None]):
     def action_copy(self) -> None:
         """Copy the comments as the message that would be sent."""
         self.app.copy_to_clipboard(show.sanitize_for_editing(review.format_comments(self.comments.ready_to_send)))
-        self.window_state.show_success(show.copied_message("the comments"))
+        self.window_state.show_success(show.format_clipboard_notice("the comments"))
 
     @work(group="send", exit_on_error=False)
     async def action_send(self) -> None:

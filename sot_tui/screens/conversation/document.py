@@ -60,7 +60,7 @@ class ConversationDocument:
         self._search_terms, self._query = transcript.search_terms, ""
         self._match: tuple[EntryKey, int] | None = None
         self._search_state = ""
-        self._task: Iterator[None] | None = self._open_at_line() if transcript.line else None
+        self._task: Iterator[None] | None = self._scroll_to_initial_line() if transcript.line else None
         """The jump or search in progress: a generator that yields after each page of the log."""
         self._deadline = 0.0
         self._opening = self._task
@@ -119,7 +119,7 @@ class ConversationDocument:
     def _find_next_match(self, direction: int) -> Iterator[None]:
         key, line = self._match or (None, 0)
         if key is not None:
-            self._ensure_loaded(key)
+            self._ensure_entry_loaded(key)
             further = [y for y in self._matching_lines(key)[::direction] if (y - line) * direction > 0]
             if further:
                 self._show_match(key, further[0])
@@ -128,7 +128,7 @@ class ConversationDocument:
             if entry is None:
                 yield
             elif entry.kind != RESULT and self._query in _normalize_for_search(f"{entry.verb} {entry.text}"):
-                self._ensure_loaded(entry.key)
+                self._ensure_entry_loaded(entry.key)
                 block = self._block_for_key(entry.key)
                 if block.group and not block.is_open:
                     self._window.toggle_group(block)
@@ -152,7 +152,7 @@ class ConversationDocument:
             yield None
             page = log.page_after(page.end) if direction > 0 else log.page_before(page.start)
 
-    def _open_at_line(self) -> Iterator[None]:
+    def _scroll_to_initial_line(self) -> Iterator[None]:
         key = (logs.position_of_line(self._transcript.path, self._transcript.line), 0)
         self._window.move_to(key[0])
         while self._window.has_later and not self._window.blocks:
@@ -162,7 +162,7 @@ class ConversationDocument:
             key = self._window.blocks[0].entry.key
             self._show_match(key, self._matching_lines(key)[0])
 
-    def _ensure_loaded(self, key: EntryKey) -> None:
+    def _ensure_entry_loaded(self, key: EntryKey) -> None:
         if not self._window.is_loaded(key):
             self._window.move_to(key[0])
             self._window.load_later()
@@ -204,7 +204,9 @@ class ConversationDocument:
             if isinstance(error, LogReplacedError):
                 return ConversationFrame(is_partial=True)
             is_missing = isinstance(error, FileNotFoundError)
-            return self._notice_frame(f"Its log {'is missing' if is_missing else f'cannot be read: {error.strerror}'}.")
+            return self._build_notice_frame(
+                f"Its log {'is missing' if is_missing else f'cannot be read: {error.strerror}'}."
+            )
 
     def _build_frame(self) -> ConversationFrame:
         window, height = self._window, self._options.height
@@ -226,7 +228,7 @@ class ConversationDocument:
             is_complete = self._fill_viewport_from_end(height)
         is_partial = not is_complete or self._task is not None
         if not window.blocks:
-            return ConversationFrame(is_partial=True) if is_partial else self._notice_frame(EMPTY_NOTICE)
+            return ConversationFrame(is_partial=True) if is_partial else self._build_notice_frame(EMPTY_NOTICE)
         del self._visible[height:]
         lines = tuple(self._render_block(block)[y] for block, y in self._visible)
         if is_complete:
@@ -238,7 +240,7 @@ class ConversationDocument:
             lines, self._is_following, answer, self._search_terms, match_line, self._search_state, is_partial
         )
 
-    def _notice_frame(self, text: str) -> ConversationFrame:
+    def _build_notice_frame(self, text: str) -> ConversationFrame:
         state = "No matches" if self._query else ""
         return ConversationFrame(tuple(self._renderer.render_message(TranscriptEntry(NOTE, text))), search_state=state)
 

@@ -130,7 +130,7 @@ class EntryRenderer:
             has_files = _NOUNS.get(call.verb) == "file"
             known = subjects.setdefault(call.verb, [])
             known += [path for path in call.text.split("\n") if path not in known] if has_files else [call.text]
-        described = " · ".join(starmap(_describe_calls, subjects.items()))
+        described = " · ".join(starmap(_describe_tool_calls, subjects.items()))
         text = f"▾ {show.pluralize(len(calls), 'tool call')}" if is_open else f"▸ {described}"
         failed = f" · {failures} failed" if failures else ""
         text = show.fit_to_width(show.sanitize(text), self._width - len(failed)).rstrip()
@@ -154,7 +154,7 @@ class EntryRenderer:
         return [Strip([Segment(INDENT * depth + line, style)]) for line in lines]
 
 
-def _describe_calls(verb: str, subjects: list[str]) -> str:
+def _describe_tool_calls(verb: str, subjects: list[str]) -> str:
     if len(subjects) > 1:
         return f"{verb} {show.pluralize(len(subjects), _NOUNS.get(verb, 'tool'))}"
     subject = os.path.basename(subjects[0]) if _NOUNS.get(verb) == "file" else subjects[0]

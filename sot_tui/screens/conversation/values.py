@@ -36,7 +36,7 @@ class Transcript(NamedTuple):
     @property
     def speaker(self) -> str:
         """The agent's display name, shown above its answers."""
-        return catalog.get_definition(self.agent).name
+        return catalog.get_agent_definition(self.agent).name
 
 
 def transcript_for_agent(fleet: Fleet, line: AgentListEntry | None) -> Transcript | None:

@@ -6,7 +6,7 @@ from bisect import bisect_right
 from itertools import groupby
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.transcripts.reading.entries import CALL, RESULT, apply_call_outcome
+from sot_tui.agents.transcripts.reading.entries import CALL, RESULT, mark_tool_call_outcome
 from sot_tui.base.light_typing import NamedTuple
 
 if TYPE_CHECKING:
@@ -63,16 +63,16 @@ class LogWindow:
         page = self.log.page_before(self._start)
         self._start, self.has_earlier = page.start, page.has_more
         self._end = page.end if self._end is None else self._end
-        self._add_page(page)
+        self._add_log_page(page)
 
     def load_later(self) -> None:
         """Load the page of the log that follows the loaded entries."""
         if self._end is not None:
             page = self.log.page_after(self._end)
             self._end, self.has_later = page.end, page.has_more
-            self._add_page(page)
+            self._add_log_page(page)
 
-    def _add_page(self, page: TranscriptPage) -> None:
+    def _add_log_page(self, page: TranscriptPage) -> None:
         if page.entries:
             self._entries.update((entry.key, entry) for entry in page.entries)
             self._rebuild_blocks()
@@ -123,7 +123,7 @@ class LogWindow:
         for start in range(0, len(calls), GROUP_CALLS):
             group = calls[start : start + GROUP_CALLS]
             results = [latest.get((RESULT, call.id)) for call in group]
-            group = tuple(map(apply_call_outcome, group, results))
+            group = tuple(map(mark_tool_call_outcome, group, results))
             failures = sum(result.failed for result in results if result)
             if self.unfolded == any(call.key in self._toggled for call in group):
                 yield ConversationBlock(group[0], group, failures)

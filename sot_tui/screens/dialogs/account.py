@@ -37,7 +37,7 @@ class AccountPicker(Dialog[str]):
         self._line, self._accounts = line, accounts
         session, plans = (
             rules.find_session(window_state.fleet, line.agent),
-            usage.most_used_windows(window_state.fleet, window_state.now()),
+            usage.most_used_rate_limit_windows(window_state.fleet, window_state.now()),
         )
         self._current = self._account_name(session.account) if session else ""
         self._usage_by_account = {
@@ -55,7 +55,7 @@ class AccountPicker(Dialog[str]):
 
     def _paint_entry(self, name: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
         usage_text = (
-            usage.format_window_usage(self._usage_by_account[name], self.window_state.now())
+            usage.format_rate_limit_usage(self._usage_by_account[name], self.window_state.now())
             if name in self._usage_by_account
             else "usage not known"
         )
@@ -69,11 +69,11 @@ class AccountPicker(Dialog[str]):
     def on_mount(self) -> None:
         """Preselect the first account that is not the current one. If that is unknown, skip the default account."""
         other = next(name for name in self._accounts if name != (self._current or self._accounts[0]))
-        self.get_part("accounts", LineList).show(self._accounts, first=other)
+        self.get_cached_child("accounts", LineList).show(self._accounts, first=other)
 
     @on(LineList.Opened)
     def action_keep(self) -> None:
-        self.dismiss(self.get_part("accounts", LineList).selected)
+        self.dismiss(self.get_cached_child("accounts", LineList).selected)
 
     def action_back(self) -> None:
         self.dismiss("")

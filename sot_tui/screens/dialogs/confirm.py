@@ -60,7 +60,7 @@ class ConfirmDialog(Dialog[int]):
     def on_mount(self) -> None:
         self.on_resize()
         if self._focus_confirm:
-            self.set_focus(self.get_part("confirm-yes", Button))
+            self.set_focus(self.get_cached_child("confirm-yes", Button))
 
     def on_resize(self) -> None:
         width = self.usable_width(_MAX_WIDTH)

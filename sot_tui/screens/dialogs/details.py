@@ -49,10 +49,10 @@ class AgentDetailsDialog(Dialog[None]):
             ("agent", line.label.kind_and_location if line.label.agent else ""),
             ("machine", agent.host),
             *(self.window_state.git.format_details(line) if self.window_state.git else ()),
-            ("needs you", overview.describe_need(line.why) if line.why else ""),
+            ("needs you", overview.describe_why_user_is_needed(line.why) if line.why else ""),
             *(
                 fact
-                for fact in explanation.explain_agent(fleet, agent, now)
+                for fact in explanation.explain_agent_state(fleet, agent, now)
                 if fact.label not in {"needs you", "set aside"}
             ),
         ]

@@ -73,11 +73,13 @@ class FullScreenQuestion(BaseScreen[str]):
         scrolls = view.total_rows > view.page_rows
         position = f"lines {view.top + 1}–{view.top + view.page_rows} of {view.total_rows}" * scrolls
         asks = "asks" if sending.is_still_open(self.window_state, self._line, question) else "no longer asks this"
-        head = show.fill_markup(" [b]$who[/] $asks  [$faint]$place[/]", who=self._line.name, asks=asks, place=position)
+        head = show.fill_markup_template(
+            " [b]$who[/] $asks  [$faint]$place[/]", who=self._line.name, asks=asks, place=position
+        )
         self.set_text("whole-head", head)
         offered = {"page_down": scrolls, "page_up": scrolls, "open": not question.answers}
         actions = (action for action in labelled_actions(KeyContext.WHOLE) if offered.get(action.name, True))
-        self.get_part("keys", KeyLine).show(
+        self.get_cached_child("keys", KeyLine).show(
             actions, rows.key_hints(question, "" if view.all_seen else "read on", can_submit=bool(ticks))
         )
 
@@ -91,7 +93,7 @@ class FullScreenQuestion(BaseScreen[str]):
         window_state, view, answer = self.window_state, self._view, self._question.answer_for_key(key)
         if answer is None:
             window_state.show_error(guards.invalid_answer_message(self._question, key))
-        elif guards.is_too_soon(
+        elif guards.is_too_soon_to_answer(
             window_state, max(view.seen_at, self._refused_at, view.moved_at * window_state.was_clicked)
         ):
             self._refused_at = monotonic()

@@ -101,7 +101,7 @@ class HelpScreen(Dialog[None]):
 
     def on_click(self, event: Click) -> None:
         """Run the action of the clicked key. A click on or outside the border closes the dialog."""
-        text = self.get_part("help-text", show.SafeText)
+        text = self.get_cached_child("help-text", show.SafeText)
         x, y = event.screen_offset - text.content_region.offset
         line = "".join(str(text.content).split("\n")[y : y + 1])
         if not self.query_one("#help", VerticalScroll).region.shrink(_BORDER).contains_point(event.screen_offset):
@@ -112,7 +112,7 @@ class HelpScreen(Dialog[None]):
 
     def _build_help_text(self) -> Content:
         lines = [Content.styled(f"Keys {self._below.value}", "b")]
-        unlisted = {action.name: action for action in actions.actions_in(self._below)}
+        unlisted = {action.name: action for action in actions.actions_for_context(self._below)}
         groups = {
             heading: [self._format_action_entry(unlisted.pop(name)) for name in names.split()]
             for heading, names in _GROUPS.get(self._below, {}).items()
@@ -132,9 +132,11 @@ class HelpScreen(Dialog[None]):
         if self._below in actions.DIALOGS:
             lines.append(self._format_action_entry(actions.find_action(KeyContext.EVERYWHERE, "command_palette")))
         else:
-            lines += [self._format_action_entry(action) for action in actions.actions_in(KeyContext.EVERYWHERE)]
+            lines += [
+                self._format_action_entry(action) for action in actions.actions_for_context(KeyContext.EVERYWHERE)
+            ]
             lines += [Content(""), Content.styled("Keys in a list", "b")]
-            lines += [self._format_action_entry(action) for action in actions.actions_in(KeyContext.LINES)]
+            lines += [self._format_action_entry(action) for action in actions.actions_for_context(KeyContext.LINES)]
         if self._signs:
             lines += [Content(""), Content.styled("Signs here", "b")]
             lines += [self._format_entry(sign, meaning, "b $foreground") for sign, meaning in self._signs]

@@ -26,7 +26,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import HIGH_FROM, Dialog
 from sot_tui.screens.prompts.recipients import recipient_for_agent
-from sot_tui.screens.prompts.sending import describe_sent, send_text
+from sot_tui.screens.prompts.sending import describe_successful_send, send_text
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyLine
 from sot_tui.work.merge import plan as plans, steps, wording
@@ -78,7 +78,7 @@ class MergeDialog(Dialog[None]):
                     yield RadioGroup(
                         options,
                         options[0].key,
-                        self._handle_option_change,
+                        self._handle_merge_option_change,
                         self._focus_next_control,
                         id=f"merge-{name}",
                     )
@@ -100,7 +100,7 @@ class MergeDialog(Dialog[None]):
 
     # -- planning ------------------------------------------------------------------------------------------------------
 
-    def _list_occupants(self) -> list[FolderOccupant]:
+    def _list_folder_occupants(self) -> list[FolderOccupant]:
         names = {key: line.name for key, line in self.window_state.overview.entries.items()}
         return occupants.list_occupants(self.window_state.fleet, self.window_state.now(), names)
 
@@ -108,10 +108,10 @@ class MergeDialog(Dialog[None]):
         """Recompute the merge plan."""
         self._progress_text, self._failed, self._output = "Trying the merge …", None, steps.OutputTail()
         self._update_display()
-        self._compute_plan()
+        self._compute_merge_plan()
 
     @work(group="plan", exclusive=True, exit_on_error=False)
-    async def _compute_plan(self) -> None:
+    async def _compute_merge_plan(self) -> None:
         line, previous = self.window_state.find_entry(self._key), self._plan
         try:
             if line is None or not (line.agent.root and rules.is_local(self.window_state.fleet, line.agent)):
@@ -119,7 +119,9 @@ class MergeDialog(Dialog[None]):
             self._unsent = await asyncio.to_thread(
                 CodeReview(os.environ, line.agent.root, writes=False).count_unsent_comments
             )
-            self._plan = await asyncio.to_thread(plans.plan_merge, self._home, line.agent.root, self._list_occupants())
+            self._plan = await asyncio.to_thread(
+                plans.plan_merge, self._home, line.agent.root, self._list_folder_occupants()
+            )
         except SotError as error:
             self._plan, self._failed = None, steps.MergeResult(ok=False, message=error.message)
         else:
@@ -132,7 +134,7 @@ class MergeDialog(Dialog[None]):
         self._progress_text = ""
         self._update_display()
 
-    def _handle_option_change(self, key: str) -> None:
+    def _handle_merge_option_change(self, key: str) -> None:
         if not self._progress_text:
             self._choices = (
                 self._choices._replace(method=key)
@@ -145,7 +147,7 @@ class MergeDialog(Dialog[None]):
     def action_merge(self) -> None:
         """Cycle to the next merge method."""
         methods = [method for method in plans.METHODS if method != PULL_REQUEST or (self._plan and self._plan.remote)]
-        self._handle_option_change(dict(pairwise(methods)).get(self._choices.method, MERGE))
+        self._handle_merge_option_change(dict(pairwise(methods)).get(self._choices.method, MERGE))
 
     def _focus_next_control(self) -> None:
         self.focus_next()
@@ -165,16 +167,16 @@ class MergeDialog(Dialog[None]):
     action_down = _focus_next_control
 
     def action_page_up(self) -> None:
-        self.get_part("merge-body", VerticalScroll).scroll_page_up(animate=False)
+        self.get_cached_child("merge-body", VerticalScroll).scroll_page_up(animate=False)
 
     def action_page_down(self) -> None:
-        self.get_part("merge-body", VerticalScroll).scroll_page_down(animate=False)
+        self.get_cached_child("merge-body", VerticalScroll).scroll_page_down(animate=False)
 
     # -- display -------------------------------------------------------------------------------------------------------
 
-    def _task_for_agent(self) -> str:
+    def _build_fix_prompt(self) -> str:
         return (self._failed.fix_prompt if self._failed else "") or (
-            wording.prompt_to_unblock(self._plan) if self._plan else ""
+            wording.prompt_to_unblock_merge(self._plan) if self._plan else ""
         )
 
     def refusal_reason(self, name: str) -> str:
@@ -184,7 +186,7 @@ class MergeDialog(Dialog[None]):
         if (reason := super().refusal_reason(name) or self._progress_text) or name == "reload":
             return reason
         if name == "reply":
-            can_send = self._task_for_agent() and line and recipient_for_agent(self.window_state.fleet, line)
+            can_send = self._build_fix_prompt() and line and recipient_for_agent(self.window_state.fleet, line)
             return "" if can_send else "There is no task that the agent could be sent"
         if plan is None or not (
             plan.subjects or (name == "start" and wording.will_remove_worktree(plan, self._choices))
@@ -211,7 +213,7 @@ class MergeDialog(Dialog[None]):
             > max_lines
         )
         return (
-            wording.find_obstacle(plan, self._choices)
+            wording.merge_blocked_reason(plan, self._choices)
             or "The check is too long to show here. Use sot-tui merge" * is_truncated
         )
 
@@ -221,14 +223,14 @@ class MergeDialog(Dialog[None]):
         plan, choices, width = self._plan, self._choices, self.usable_width(_MAX_WIDTH) - 1
         self.set_text("merge-title", show.safe_content(wording.format_title(plan, choices) if plan else "Merge", "b"))
         merges = bool(plan and plan.subjects)
-        self.get_part("merge-how-line", Horizontal).display = merges
-        self.get_part("merge-then-line", Horizontal).display = bool(
+        self.get_cached_child("merge-how-line", Horizontal).display = merges
+        self.get_cached_child("merge-then-line", Horizontal).display = bool(
             plan and merges and wording.will_remove_worktree(plan, MergeOptions(choices.method))
         )
         if plan and (plan.remote or choices.method == PULL_REQUEST):
-            self.get_part("merge-how", RadioGroup).add_options([RadioOption(PULL_REQUEST, "pull request")])
-        self.get_part("merge-how", RadioGroup).set_selected(choices.method)
-        self.get_part("merge-then", RadioGroup).set_selected("clean" if choices.clean else "keep")
+            self.get_cached_child("merge-how", RadioGroup).add_options([RadioOption(PULL_REQUEST, "pull request")])
+        self.get_cached_child("merge-how", RadioGroup).set_selected(choices.method)
+        self.get_cached_child("merge-then", RadioGroup).set_selected("clean" if choices.clean else "keep")
         error = self._failed.message if self._failed else self._why_cannot_merge(plan) if plan else ""
         unsent = f"{show.pluralize(self._unsent, 'comment')} of yours not sent yet" * bool(self._unsent)
         status = self._progress_text or error or self.window_state.fleet.stance_why or unsent
@@ -236,8 +238,8 @@ class MergeDialog(Dialog[None]):
             "$second" if self._progress_text else "b $error"
         )
         self.set_text("merge-result", result)
-        self.get_part("merge-result", show.SafeText).display = bool(status)
-        body = self.get_part("merge-body", VerticalScroll)
+        self.get_cached_child("merge-result", show.SafeText).display = bool(status)
+        body = self.get_cached_child("merge-body", VerticalScroll)
         rows = self._available_rows() - (len(result.split()) if status else 0)
         body.styles.max_height, body.display = max(2, rows), plan is not None
         output = [show.safe_content(line, "$second") for line in self._output.lines()]
@@ -245,7 +247,7 @@ class MergeDialog(Dialog[None]):
         text = Content("\n").join(
             output or [show.hanging_indent(*fact, width, _LABEL_CELLS, _MAX_LINES) for fact in facts]
         )
-        if text != self.get_part("merge-facts", show.SafeText).content:
+        if text != self.get_cached_child("merge-facts", show.SafeText).content:
             self.set_text("merge-facts", text)
             (body.scroll_end if output else body.scroll_home)(animate=False)
         self._show_buttons(_BUTTONS[choices.method] if merges else "Clean up")
@@ -256,7 +258,7 @@ class MergeDialog(Dialog[None]):
         plan, check_failed = self._plan, self._failed and self._failed.fix_prompt
         request = "fix" if check_failed else "commit" if plan and plan.result.tree else "resolve"
         for name, label in (("start", verb), ("reply", f"Ask it to {request}")):
-            button = self.get_part(f"merge-{name}", Button)
+            button = self.get_cached_child(f"merge-{name}", Button)
             if button.has_focus and self.refusal_reason(name):
                 self.set_focus(None)  # a second Enter must not land on Cancel
             button.display = not self.refusal_reason(name)
@@ -287,7 +289,7 @@ class MergeDialog(Dialog[None]):
 
     async def _run_merge(self, plan: plans.MergePlan, choices: MergeOptions) -> None:
         window_state, loop = self.window_state, asyncio.get_running_loop()
-        names = {occupant.handle: occupant.name for occupant in self._list_occupants()}
+        names = {occupant.handle: occupant.name for occupant in self._list_folder_occupants()}
 
         def remove_agent(row: str) -> None:
             ended = asyncio.run_coroutine_threadsafe(
@@ -315,7 +317,7 @@ class MergeDialog(Dialog[None]):
         result = await asyncio.to_thread(steps.execute_plan, callbacks, plan, choices)
         if result.ok:
             await self._mark_seen()
-        self._handle_result(result)
+        self._handle_merge_result(result)
 
     def action_reply(self) -> None:
         """Send the agent a prompt that asks it to fix the check, commit, or resolve the conflicts."""
@@ -323,15 +325,15 @@ class MergeDialog(Dialog[None]):
         async def send(recipient: str, name: str, task: str) -> None:
             await self._mark_seen()  # before sending, because the agent may finish again immediately
             sent = await send_text(self.window_state, recipient, task, self._source)
-            success_message = f"{describe_sent(sent, 'the task', name)}. Press M again when it has finished"
-            self._handle_result(
+            success_message = f"{describe_successful_send(sent, 'the task', name)}. Press M again when it has finished"
+            self._handle_merge_result(
                 steps.MergeResult(sent.good, success_message if sent.good else f"Not sent: {sent.sentence}", task)
             )
 
         if line := self.window_state.find_entry(self._key):
             self._progress_text = "Sending …"
             self.app.run_worker(
-                send(recipient_for_agent(self.window_state.fleet, line), line.name, self._task_for_agent()),
+                send(recipient_for_agent(self.window_state.fleet, line), line.name, self._build_fix_prompt()),
                 exit_on_error=False,
             )
 
@@ -340,10 +342,10 @@ class MergeDialog(Dialog[None]):
         if line and rules.has_unseen_result(window_state.fleet, line.agent, window_state.now()):
             await window_state.client.run_command(MarkTurnSeen(line.agent.handle))
 
-    def _handle_result(self, result: steps.MergeResult) -> None:
+    def _handle_merge_result(self, result: steps.MergeResult) -> None:
         if self.is_open and not result.ok:
             self._failed = result
-            self._compute_plan()
+            self._compute_merge_plan()
             return
         for screen in self.app.screen_stack[:0:-1] if self.is_open else ():
             screen.dismiss()

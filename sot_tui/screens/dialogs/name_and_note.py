@@ -36,7 +36,9 @@ class NameAndNoteDialog(Dialog[None]):
         mark = self.window_state.marks.for_agent(self._key)
         with Vertical(classes="frame"):
             yield show.SafeText(
-                show.fill_markup("[b]Name[/] [$second]for $name; it replaces the title[/]", name=self._agent_name)
+                show.fill_markup_template(
+                    "[b]Name[/] [$second]for $name; it replaces the title[/]", name=self._agent_name
+                )
             )
             yield TextField(show.sanitize(mark.name), "Leave empty for the default", id="name", compact=True)
             yield show.SafeText(Content.styled("Note", "b"))
@@ -49,6 +51,6 @@ class NameAndNoteDialog(Dialog[None]):
     @on(Input.Submitted)
     def action_keep(self) -> None:
         self.window_state.update_marks(
-            self._key, **{name: self.get_part(name, TextField).value.strip() for name in ("name", "note")}
+            self._key, **{name: self.get_cached_child(name, TextField).value.strip() for name in ("name", "note")}
         )
         self.dismiss()

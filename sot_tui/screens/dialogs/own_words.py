@@ -59,7 +59,7 @@ class TextAnswerDialog(Dialog[bool]):
     def on_mount(self) -> None:
         """For a permission request, label the send key "refuse and send", because a text answer denies the request."""
         if self._request.kind == PERMISSION:
-            self.get_part("keys", KeyLine).show(
+            self.get_cached_child("keys", KeyLine).show(
                 action._replace(label="refuse and send") if action.name == "send" else action
                 for action in labelled_actions(KeyContext.OWN_WORDS)
             )
@@ -71,7 +71,7 @@ class TextAnswerDialog(Dialog[bool]):
     @on(Input.Submitted)
     def action_send(self) -> None:
         """Send the answer. The app owns the worker, so closing this dialog does not cancel it."""
-        text = self.get_part("own-text", Input).value.strip()
+        text = self.get_cached_child("own-text", Input).value.strip()
         if text and not self._is_sending:
             self._is_sending = True
             self.app.run_worker(self._send_answer(text), exit_on_error=False)
@@ -101,7 +101,7 @@ class TextAnswerDialog(Dialog[bool]):
 
     def action_back(self) -> None:
         """Close the dialog and save the text as a draft, since the request may be gone when the user returns."""
-        text = self.get_part("own-text", Input).value.strip()
+        text = self.get_cached_child("own-text", Input).value.strip()
         if not self._is_sending:
             self.app.run_worker(self._save_draft(text), exit_on_error=False)
         self.dismiss(result=False)

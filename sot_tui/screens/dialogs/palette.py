@@ -80,11 +80,11 @@ class ActionAndAgentProvider(Provider):
         screen = self.screen
         if not isinstance(screen, BaseScreen):
             return
-        screen_actions = actions.actions_in(screen.active_context)
+        screen_actions = actions.actions_for_context(screen.active_context)
         names = {action.name for action in screen_actions}
         for action in (
             *screen_actions,
-            *(general for general in actions.actions_in(KeyContext.EVERYWHERE) if general.name not in names),
+            *(general for general in actions.actions_for_context(KeyContext.EVERYWHERE) if general.name not in names),
         ):
             if action.takes_key:
                 continue  # it has several keys, and the palette cannot know which one is meant

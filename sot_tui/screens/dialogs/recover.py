@@ -107,7 +107,7 @@ class LockRecoveryDialog(Dialog[None]):
     def _show_final_message(self, message: str) -> None:
         self._final_message = message
         self._update_display()
-        self.get_part("recover-cancel", Button).focus()
+        self.get_cached_child("recover-cancel", Button).focus()
 
     # -- display -------------------------------------------------------------------------------------------------------
 
@@ -126,11 +126,14 @@ class LockRecoveryDialog(Dialog[None]):
         lines = [show.hanging_indent(label, value, width, _LABEL_CELLS, _FIELD_LINES) for label, value in fields]
         self.set_text("recover-record", Content("\n").join(lines))
         self.set_text("recover-what", self._format_explanation())
-        clear_button, cancel = self.get_part("recover-go", Button), self.get_part("recover-cancel", Button)
+        clear_button, cancel = (
+            self.get_cached_child("recover-go", Button),
+            self.get_cached_child("recover-cancel", Button),
+        )
         clear_button.display = can_clear
         clear_button.disabled = self._busy
         cancel.label = Content("Cancel" if can_clear else "Close")
-        self.get_part("keys", KeyLine).show(
+        self.get_cached_child("keys", KeyLine).show(
             action for action in labelled_actions(KeyContext.RECOVER) if can_clear or action.name != "recover"
         )
 
@@ -190,4 +193,4 @@ class LockRecoveryDialog(Dialog[None]):
             # The second check did not prove the holder dead. Show the reason in place of the button.
             self._lock = self._lock._replace(dead=False, recovery=answer.sentence)
             self._update_display()
-            self.get_part("recover-cancel", Button).focus()
+            self.get_cached_child("recover-cancel", Button).focus()

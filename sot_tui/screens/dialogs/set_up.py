@@ -53,7 +53,7 @@ async def offer_missing_setup(window_state: WindowState, home: CommHome) -> None
     An outdated plugin is reported at every start, because it may no longer deliver prompts.
     """
     new = [name for name in _OFFERS if not window_state.marks.get_string(name)]
-    missing = await to_thread(lambda: [name for name in new if _needs_setup(home, name)])
+    missing = await to_thread(lambda: [name for name in new if _is_setup_step_missing(home, name)])
     is_outdated = await to_thread(other_terminals.is_plugin_outdated, home, os.environ)
     if is_outdated and not (window_state.last_outcome or window_state.fleet.faults):
         window_state.setup_hints = {"hooks": _UPDATE_OFFER}
@@ -67,7 +67,7 @@ async def offer_missing_setup(window_state: WindowState, home: CommHome) -> None
         window_state.update_marks(SCREEN, **dict.fromkeys(missing, "offered"))
 
 
-def _needs_setup(home: CommHome, name: str) -> bool:
+def _is_setup_step_missing(home: CommHome, name: str) -> bool:
     if name == "hooks":
         return bool(_targets_without_hooks(home, notify=False))
     return not (_why_push_setup_unavailable() or settings.read_push_target(home, os.environ))
@@ -76,7 +76,7 @@ def _needs_setup(home: CommHome, name: str) -> bool:
 def _targets_without_hooks(home: CommHome, *, notify: bool) -> list[InstallTarget]:
     return [
         target
-        for target in install_targets.existing_targets(os.environ)
+        for target in install_targets.existing_install_targets(os.environ)
         if install_targets.lacks_hooks(home, target, notify=notify)
     ]
 
@@ -92,25 +92,25 @@ async def confirm_hook_setup(app: App[object], window_state: WindowState, home: 
     if plan.is_empty:
         if plan.problems:
             window_state.show_error(". ".join(plan.problems))
-        elif await to_thread(install_targets.existing_targets, os.environ):
+        elif await to_thread(install_targets.existing_install_targets, os.environ):
             window_state.show_success(". ".join(("Your other terminals are already set up", *plan.notes)))
         else:
             window_state.show_error("No agent has settings on this machine yet. Run one once, then press H")
         return
 
     async def apply() -> None:
-        _report_outcome(window_state, "hooks", await to_thread(_apply_plan, home, plan))
+        _report_outcome(window_state, "hooks", await to_thread(_apply_setup_plan, home, plan))
 
     def answered(yes: int | None) -> None:
         if yes:
             app.run_worker(apply(), exit_on_error=False)
 
     app.push_screen(
-        ConfirmDialog(window_state, "Set up your other terminals?", _summarize_plan(plan), "Set up"), answered
+        ConfirmDialog(window_state, "Set up your other terminals?", _summarize_setup_plan(plan), "Set up"), answered
     )
 
 
-def _summarize_plan(plan: SetupPlan) -> tuple[tuple[str, str], ...]:
+def _summarize_setup_plan(plan: SetupPlan) -> tuple[tuple[str, str], ...]:
     """Summarize a setup plan for the confirmation dialog. With four agents, it fits in 50 by 20 cells."""
     parts = {part for change in plan.changes for part in change.parts}
     added = [part.label for part in SetupComponent if part in parts] + ["script names"] * bool(plan.scripts)
@@ -125,7 +125,7 @@ def _summarize_plan(plan: SetupPlan) -> tuple[tuple[str, str], ...]:
     return tuple(line for line in lines if line[1])
 
 
-def _apply_plan(home: CommHome, plan: SetupPlan) -> CommandOutcome:
+def _apply_setup_plan(home: CommHome, plan: SetupPlan) -> CommandOutcome:
     try:
         result = other_terminals.apply_plan(home, os.environ, plan)
     except SotError as error:
@@ -168,7 +168,7 @@ def _report_outcome(window_state: WindowState, name: str, outcome: CommandOutcom
 def _why_push_setup_unavailable() -> str:
     if settings.is_disabled(os.environ):
         return "Pushes are turned off here by STEWARD_NTFY_DISABLED"
-    name = settings.overriding_variable(os.environ)
+    name = settings.topic_override_env_var(os.environ)
     if name == "SOT_WORKSPACE_ID":
         return "Set up pushes from a dashboard outside an agent's terminal"
     return name and f"Pushes are already set up by {name}. To try them, run sot-tui notify test"
@@ -195,7 +195,7 @@ class PushSetupDialog(ConfirmDialog):
         self.mount(TextField(self.address, id="address", compact=True), after="#confirm-question")
 
     @on(Input.Changed)
-    def _validate_address(self, event: Input.Changed) -> None:
+    def _validate_ntfy_address(self, event: Input.Changed) -> None:
         self.address = user_input.strip_pasted_value(event.value)
         self.query_one("#confirm-yes").disabled = is_invalid = not _ADDRESS.fullmatch(self.address)
         text = "Type an address like https://server/topic" if is_invalid else self._question

@@ -120,33 +120,33 @@ class StartAgentDialog(Dialog[str]):
     def on_mount(self) -> None:
         """Restore the form's previous values, and focus the task field."""
         for name in _FIELDS:
-            field = self.get_part(f"spawn-{name}", TextField)
+            field = self.get_cached_child(f"spawn-{name}", TextField)
             field.intercepted_keys, field.key_handler = frozenset({"tab", "enter"}), self._handle_next_field_key
-        folder = self.get_part("spawn-folder", TextField)
+        folder = self.get_cached_child("spawn-folder", TextField)
         folder.intercepted_keys, folder.key_handler = (
             frozenset({"tab", "enter", "up", "down"}),
             self._handle_suggestion_key,
         )
-        account = self.get_part("spawn-account", TextField)
+        account = self.get_cached_child("spawn-account", TextField)
         account.intercepted_keys, account.key_handler = folder.intercepted_keys, self._handle_suggestion_key
         self._folder_autocomplete = Autocomplete(
             folder,
-            self.get_part("spawn-known", LineList),
-            self._accept_folder,
-            self.get_part("spawn-known-line", Horizontal),
+            self.get_cached_child("spawn-known", LineList),
+            self._accept_folder_suggestion,
+            self.get_cached_child("spawn-known-line", Horizontal),
         )
         self._account_autocomplete = Autocomplete(
             account,
-            self.get_part("spawn-accounts", LineList),
-            self._accept_account,
-            self.get_part("spawn-accounts-line", Horizontal),
+            self.get_cached_child("spawn-accounts", LineList),
+            self._accept_account_suggestion,
+            self.get_cached_child("spawn-accounts-line", Horizontal),
         )
-        task = self.get_part("spawn-task", SanitizedTextArea)
+        task = self.get_cached_child("spawn-task", SanitizedTextArea)
         task.border_title = Content("Task (optional)")
         task.move_cursor(task.document.end)
         self.set_focus(task)
         folder.select_all()
-        self._show_fields()
+        self._show_applicable_fields()
         self._show_result()
         self._load_folders_in_background(folder.value)
 
@@ -161,18 +161,20 @@ class StartAgentDialog(Dialog[str]):
 
     async def _load_folders(self, typed: str) -> None:
         folders = await self.window_state.client.run_command(ListFolders(to_absolute_path(typed)))
-        if self.is_open and typed == self.get_part("spawn-folder", TextField).value:
+        if self.is_open and typed == self.get_cached_child("spawn-folder", TextField).value:
             self._folders, self._listed_path = folders, typed
-            self.get_part("spawn-agent", RadioGroup).add_options(RadioOption(*agent) for agent in self._folders.agents)
+            self.get_cached_child("spawn-agent", RadioGroup).add_options(
+                RadioOption(*agent) for agent in self._folders.agents
+            )
             self._form.propose_agent(folders)
-            self.get_part("spawn-agent", RadioGroup).set_selected(self._form.agent)
-            self._show_arguments()
-            self._show_fields()
+            self.get_cached_child("spawn-agent", RadioGroup).set_selected(self._form.agent)
+            self._update_arguments_field()
+            self._show_applicable_fields()
             self._show_suggestions()
 
     def _folder_suggestions(self) -> tuple[str, ...]:
         """Return the completions for the folder field, or the recent projects if the user has not edited it."""
-        typed = self.get_part("spawn-folder", TextField).value.strip()
+        typed = self.get_cached_child("spawn-folder", TextField).value.strip()
         matches = self._folders.names
         if typed in {"", self._form.prefilled}:
             matches = tuple(dict.fromkeys(filter(None, (typed, *self._folders.recent))))
@@ -214,7 +216,10 @@ class StartAgentDialog(Dialog[str]):
 
     def _is_prefilled_folder_selected(self) -> bool:
         """Return whether the folder field has focus and is still prefilled, with no other suggestion selected."""
-        field, marked = self.get_part("spawn-folder", TextField), self.get_part("spawn-known", LineList).selected
+        field, marked = (
+            self.get_cached_child("spawn-folder", TextField),
+            self.get_cached_child("spawn-known", LineList).selected,
+        )
         is_first = marked == field.value or self._listed_path != field.value
         return field.has_focus and field.value == self._form.prefilled and is_first
 
@@ -223,7 +228,7 @@ class StartAgentDialog(Dialog[str]):
         """The account suggestions if the account field has focus, otherwise the folder suggestions."""
         return (
             self._account_autocomplete
-            if self.get_part("spawn-account", TextField).has_focus
+            if self.get_cached_child("spawn-account", TextField).has_focus
             else self._folder_autocomplete
         )
 
@@ -236,7 +241,7 @@ class StartAgentDialog(Dialog[str]):
     @work(group=OPENING, exit_on_error=False)
     async def action_complete(self) -> None:
         """Accept the selected suggestion once the list has loaded or, if there is none, move to the next field."""
-        folder, keeps = self.get_part("spawn-folder", TextField), self._is_prefilled_folder_selected()
+        folder, keeps = self.get_cached_child("spawn-folder", TextField), self._is_prefilled_folder_selected()
         if not keeps and self.focused is folder and self._listed_path != (typed := folder.value):
             await self._load_folders(typed)
             if not self.is_open or folder.value != typed:
@@ -244,7 +249,7 @@ class StartAgentDialog(Dialog[str]):
         if keeps or not self._active_autocomplete.accept_selected():
             self._focus_next_field()
 
-    def _accept_folder(self, folder: str) -> str:
+    def _accept_folder_suggestion(self, folder: str) -> str:
         """Accept a folder suggestion, adding a trailing slash so that completion continues inside it."""
         self._form.folder = folder.rstrip("/") + "/"
         return self._form.folder
@@ -257,11 +262,11 @@ class StartAgentDialog(Dialog[str]):
 
     def _account_suggestions(self) -> list[str]:
         """Return the account names that start with the typed text."""
-        typed = self.get_part("spawn-account", TextField).value.strip()
+        typed = self.get_cached_child("spawn-account", TextField).value.strip()
         matches = [name for name in self._folders.accounts if name.startswith(typed)]
         return [] if matches == [typed] else matches
 
-    def _accept_account(self, account: str) -> str:
+    def _accept_account_suggestion(self, account: str) -> str:
         self._form.account = account
         return account
 
@@ -274,7 +279,7 @@ class StartAgentDialog(Dialog[str]):
         if event.value != self._form.folder:
             self._form.folder = event.value
             self._show_error("")
-        self._show_fields()
+        self._show_applicable_fields()
         self._load_folders_in_background(event.value)
 
     def on_descendant_focus(self) -> None:
@@ -294,7 +299,9 @@ class StartAgentDialog(Dialog[str]):
     def _focus_next_field(self) -> None:
         """Focus the next visible field, including one that has only just been revealed."""
         shown = (
-            name for name in _FOCUS_ORDER if name == "task" or self.get_part(f"spawn-{name}-line", Horizontal).display
+            name
+            for name in _FOCUS_ORDER
+            if name == "task" or self.get_cached_child(f"spawn-{name}-line", Horizontal).display
         )
         order = [f"spawn-{name}" for name in shown]
         index = order.index(self.focused.id) if self.focused is not None and self.focused.id in order else -1
@@ -305,12 +312,12 @@ class StartAgentDialog(Dialog[str]):
 
     def _handle_agent_change(self, agent: str) -> None:
         self._form.agent, self._form.chose_agent = agent, True
-        self._show_arguments()
+        self._update_arguments_field()
         self._show_error("")
-        self._show_fields()
+        self._show_applicable_fields()
 
-    def _show_arguments(self) -> None:
-        field, text = self.get_part("spawn-arguments", TextField), self._form.arguments_text(self._folders)
+    def _update_arguments_field(self) -> None:
+        field, text = self.get_cached_child("spawn-arguments", TextField), self._form.arguments_text(self._folders)
         if field.value == self._shown_arguments != text or not field.has_focus:
             with field.prevent(Input.Changed):
                 field.value = text
@@ -323,7 +330,7 @@ class StartAgentDialog(Dialog[str]):
 
     def _handle_location_change(self, where: str) -> None:
         self._form.where = where
-        self._show_fields()
+        self._show_applicable_fields()
         self._show_error("")
 
     def _find_folder_occupant(self) -> str:
@@ -336,7 +343,7 @@ class StartAgentDialog(Dialog[str]):
             self.window_state.overview.entries.values() if project and self._listed_path == self._form.folder else ()
         ):
             if row := rules.find_row(fleet, line.agent):
-                root = "" if row.beside or rules.describe_row_end(row) else row.root
+                root = "" if row.beside or rules.describe_how_row_ended(row) else row.root
             else:
                 has_ended = (link := fleet.links.get(line.agent.handle)) is not None and link.gone
                 counts = self._form.is_agent and line.agent.handle != fleet.operator and not has_ended
@@ -345,25 +352,27 @@ class StartAgentDialog(Dialog[str]):
                 return line.name
         return ""
 
-    def _show_fields(self) -> None:
+    def _show_applicable_fields(self) -> None:
         """Show the fields that apply to the chosen agent. The account field appears only if there is a choice."""
         chooses = len(self._folders.accounts) > 1 or bool(self._form.account)
-        self.get_part("spawn-account-line", Horizontal).display = (
-            bool(catalog.get_definition(self._form.agent).accounts) and chooses
+        self.get_cached_child("spawn-account-line", Horizontal).display = (
+            bool(catalog.get_agent_definition(self._form.agent).accounts) and chooses
         )
-        self.get_part("spawn-command-line", Horizontal).display = self._form.agent == "command"
-        self.get_part("spawn-arguments-line", Horizontal).display = self._form.is_agent
+        self.get_cached_child("spawn-command-line", Horizontal).display = self._form.agent == "command"
+        self.get_cached_child("spawn-arguments-line", Horizontal).display = self._form.is_agent
         if self._starting:  # otherwise the new agent itself would count as occupying the folder
             return
         where = self._form.where or (WORKTREE if self._folders.in_git and self._find_folder_occupant() else HERE)
-        self.get_part("spawn-where", RadioGroup).set_selected(where)
-        self.get_part("spawn-branch-line", Horizontal).display = where == WORKTREE
-        self.get_part("spawn-branch", TextField).placeholder = self._form.proposed_branch(self.window_state.fleet)
+        self.get_cached_child("spawn-where", RadioGroup).set_selected(where)
+        self.get_cached_child("spawn-branch-line", Horizontal).display = where == WORKTREE
+        self.get_cached_child("spawn-branch", TextField).placeholder = self._form.proposed_branch(
+            self.window_state.fleet
+        )
 
     @on(Input.Changed, "#spawn-name")
     def _handle_name_change(self, event: Input.Changed) -> None:
         self._form.name = event.value
-        self._show_fields()
+        self._show_applicable_fields()
 
     @on(Input.Changed, "#spawn-branch")
     def _handle_branch_change(self, event: Input.Changed) -> None:
@@ -381,7 +390,7 @@ class StartAgentDialog(Dialog[str]):
     @on(TextArea.Changed, "#spawn-task")
     def _handle_task_change(self, event: TextArea.Changed) -> None:
         self._form.task = event.text_area.text
-        self._show_fields()
+        self._show_applicable_fields()
 
     # -- starting ------------------------------------------------------------------------------------------------------
 
@@ -396,8 +405,8 @@ class StartAgentDialog(Dialog[str]):
             self.set_focus(self.query_one(f"#spawn-{field}"))
 
     def _show_result(self) -> None:
-        result = self.get_part("spawn-result", show.SafeText)
-        listing = self._folders.fault if self.get_part("spawn-folder", TextField).has_focus else ""
+        result = self.get_cached_child("spawn-result", show.SafeText)
+        listing = self._folders.fault if self.get_cached_child("spawn-folder", TextField).has_focus else ""
         if name := self._find_folder_occupant():
             listing = f"This folder is in use by {name}"
         result.display = self._starting or bool(self._error or listing)
@@ -420,7 +429,7 @@ class StartAgentDialog(Dialog[str]):
     def action_start(self) -> None:
         if self._starting:
             return
-        where = self.get_part("spawn-where", RadioGroup).selected_key
+        where = self.get_cached_child("spawn-where", RadioGroup).selected_key
         if self._listed_path != self._form.folder and self._form.folder.strip():
             self._load_folders_and_start(where)
         else:
@@ -447,7 +456,7 @@ class StartAgentDialog(Dialog[str]):
                 self._show_field_error("A worktree needs a git repository, and this folder is not in one", "where")
                 return
             branch = "-".join(self._form.branch.split()).removeprefix(BRANCH_PREFIX)
-            request = replace(request, worktree=branch or self.get_part("spawn-branch", TextField).placeholder)
+            request = replace(request, worktree=branch or self.get_cached_child("spawn-branch", TextField).placeholder)
         self._starting = True
         self._show_error("")
         # The app owns the worker, so that the new agent still gets its name if this dialog is closed.
@@ -474,8 +483,8 @@ class StartAgentDialog(Dialog[str]):
         if result.worktree:  # a retry reuses this worktree instead of creating another
             self._form.folder, self._form.where, self._form.branch = result.worktree, "", ""
         if self.is_open:
-            self.get_part("spawn-folder", TextField).value = self._form.folder
-            self._show_fields()
+            self.get_cached_child("spawn-folder", TextField).value = self._form.folder
+            self._show_applicable_fields()
             self._show_field_error(message, field)
         else:
             self.window_state.show_error(message)

@@ -111,7 +111,7 @@ class StartAgentForm:
             to_absolute_path(self.folder).rstrip("/") or "/",
             "none" if self.agent == "command" else self.agent,
             task=self.task.strip(),
-            account=self.account.strip() if catalog.get_definition(self.agent).accounts else "",
+            account=self.account.strip() if catalog.get_agent_definition(self.agent).accounts else "",
             command=command,
             arguments=extra,
         )

@@ -40,7 +40,7 @@ class ThemePicker(Dialog[None]):
     def on_mount(self) -> None:
         self._original_theme = self.app.theme
         names = sorted(self.app.available_themes, key=lambda name: (not name.startswith("sot-"), name))
-        self.get_part("themes", LineList).show(names, first=self._original_theme)
+        self.get_cached_child("themes", LineList).show(names, first=self._original_theme)
 
     @on(LineList.Moved)
     def _preview_theme(self, event: LineList.Moved) -> None:

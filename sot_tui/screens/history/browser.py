@@ -91,11 +91,11 @@ class HistoryBrowser(BaseScreen[None]):
 
     @property
     def result_list(self) -> LineList:
-        return self.get_part("index", LineList)
+        return self.get_cached_child("index", LineList)
 
     @property
     def preview(self) -> ConversationView:
-        return self.get_part("letter-text", ConversationView)
+        return self.get_cached_child("letter-text", ConversationView)
 
     def show_note(self, text: str) -> None:
         """Show a notice in the preview pane instead of a conversation."""
@@ -104,7 +104,9 @@ class HistoryBrowser(BaseScreen[None]):
     def show_title(self, state: str, hidden: int = 0) -> None:
         """Update the title with the search status and the number of hidden headless (scripted) conversations."""
         state += f" · {show.pluralize(hidden, 'headless run')} hidden" if hidden else ""
-        self.set_text("mail-title", show.fill_markup(" [b]$name[/]  [$faint]$state[/]", name=self.HEADING, state=state))
+        self.set_text(
+            "mail-title", show.fill_markup_template(" [b]$name[/]  [$faint]$state[/]", name=self.HEADING, state=state)
+        )
 
     def on_mount(self) -> None:
         self.action_reload()
@@ -131,7 +133,7 @@ class HistoryBrowser(BaseScreen[None]):
         await asyncio.sleep(delay)
         with TranscriptArchive(self.window_state.home or current_home(), os.environ) as archive:
             await self.load_results(archive)
-        self.window_state.show_error(archive.describe_skipped())
+        self.window_state.show_error(archive.describe_skipped_files())
 
     @on(LineList.Moved)
     def _show_selected(self) -> None:
@@ -142,7 +144,7 @@ class HistoryBrowser(BaseScreen[None]):
                 " · open now" * bool(resuming.find_open_session(self.window_state, hit)),
             )
             template = "[b]$agent[/]$now [$faint]$id[/]\n[$second]$folder[/]"
-            head = show.fill_markup(
+            head = show.fill_markup_template(
                 template, agent=agent, now=now, id=hit.file.id, folder=wording.abbreviate_home(hit.folder)[-200:]
             )
         self.set_text("letter-head", head)
@@ -166,7 +168,7 @@ class HistoryBrowser(BaseScreen[None]):
 
     def on_descendant_focus(self) -> None:
         """Let the preview fill a narrow screen while it has focus."""
-        self.get_part("mail", SplitView).set_class(self.focused is self.preview, "reading")
+        self.get_cached_child("mail", SplitView).set_class(self.focused is self.preview, "reading")
 
     def _leave_field(self, _key: str) -> bool:
         self.action_pane_left()
@@ -177,10 +179,10 @@ class HistoryBrowser(BaseScreen[None]):
         (self.action_pane_left if name == "keep" else self.action_back)()
 
     def action_search(self) -> None:
-        self.set_focus(self.get_part("search-words", TextField))
+        self.set_focus(self.get_cached_child("search-words", TextField))
 
     def action_pane_left(self) -> None:
-        self.get_part("mail", SplitView).remove_class("reading")
+        self.get_cached_child("mail", SplitView).remove_class("reading")
         self.set_focus(self.result_list)
 
     def action_pane_right(self) -> None:
@@ -209,13 +211,13 @@ class HistoryBrowser(BaseScreen[None]):
         """Copy the text selected with the mouse in the preview."""
         if text := self.preview.selected_text:
             self.app.copy_to_clipboard(text)
-            self.window_state.show_success(show.copied_message(show.pluralize(len(text), "character")))
+            self.window_state.show_success(show.format_clipboard_notice(show.pluralize(len(text), "character")))
 
     def action_copy(self) -> None:
         """Copy the selected conversation's id."""
         conversation = self.hits[self.result_list.selected or ""].file.id
         self.app.copy_to_clipboard(conversation)
-        self.window_state.show_success(show.copied_message(conversation))
+        self.window_state.show_success(show.format_clipboard_notice(conversation))
 
     @on(LineList.Opened)
     async def _handle_double_click(self) -> None:

@@ -61,7 +61,7 @@ class FinishedWorkScreen(HistoryBrowser):
         if not self.shows_headless and turn.hit.file.path in self._headless:
             return False
         parts = (group.period, group.project, turn.hit.text, turn.answer, turn.branch, turn.state, *turn.files)
-        return not self.search_terms or search.contains_all("\n".join(parts), self.search_terms)
+        return not self.search_terms or search.contains_all_terms("\n".join(parts), self.search_terms)
 
     def _group_and_turn_for_key(self, key: str) -> tuple[finished.TurnGroup, finished.FinishedTurn | None]:
         number, _, index = key.partition("/")

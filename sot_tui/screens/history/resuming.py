@@ -27,7 +27,7 @@ def find_open_session(window_state: WindowState, hit: ConversationHit) -> Sessio
     sessions = (
         session
         for session in window_state.fleet.sessions.values()
-        if session.id == conversation_id and not rules.describe_row_end(rows.get(session.row))
+        if session.id == conversation_id and not rules.describe_how_row_ended(rows.get(session.row))
     )
     return max(sessions, key=lambda session: session.row in rows, default=None)
 
@@ -61,7 +61,7 @@ async def resume_conversation(
 async def _start_agent(
     screen: BaseScreen[None], original: CreateRow, past: PastConversation, *, may_move: bool = True
 ) -> str:
-    window_state, request = screen.window_state, await _resolve_folder(screen, original)
+    window_state, request = screen.window_state, await _choose_resume_folder(screen, original)
     if request is None:
         return ""
     result = await window_state.client.run_command(request)
@@ -79,7 +79,7 @@ async def _start_agent(
     return rules.row_key(result.row)
 
 
-async def _resolve_folder(screen: BaseScreen[None], request: CreateRow) -> CreateRow | None:
+async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow) -> CreateRow | None:
     """Choose a folder for the resumed agent that exists and is not in use.
 
     Return the updated request, or None if there is no such folder or the user cancels.
@@ -108,10 +108,12 @@ async def _resolve_folder(screen: BaseScreen[None], request: CreateRow) -> Creat
     if row is None:
         return request
     has_shell = any(other.beside == row.id for other in window_state.fleet.rows.values())
-    if rules.describe_row_end(row) and (has_shell or row.agent != request.agent):
+    if rules.describe_how_row_ended(row) and (has_shell or row.agent != request.agent):
         return request  # the engine replaces the ended row and keeps the shell
     choice = (
-        2 if rules.describe_row_end(row) else await _ask_worktree_or_replace(screen, row, can_branch=folders.in_git)
+        2
+        if rules.describe_how_row_ended(row)
+        else await _ask_worktree_or_replace(screen, row, can_branch=folders.in_git)
     )
     if choice == 1:
         return replace(

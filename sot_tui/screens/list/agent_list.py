@@ -52,7 +52,7 @@ def _summary_style(line: AgentListEntry) -> str:
     return "" if line.why else _title_style(line) or "second"
 
 
-def _heading_pieces(line: AgentListEntry, heading: EntryHeading, cells: int) -> list[LineSpan]:
+def _heading_spans(line: AgentListEntry, heading: EntryHeading, cells: int) -> list[LineSpan]:
     name, title = heading.fit_to_width(cells)
     name_style = ("blocked" if line.state is State.BLOCKED else "strong") if line.why else _title_style(line)
     return [LineSpan(name, name_style), LineSpan(title, _title_style(line))]
@@ -85,7 +85,9 @@ class AgentList(LineList):
         """Show these entries. If the selected one is gone, select `first`."""
         self._lines = {line.agent.handle: line for line in lines}
         previous, self._sort_keys = self._sort_keys, {key: line.sort_key for key, line in self._lines.items()}
-        self._sort_keys |= {key: previous[key] for key in self._keys_to_hold(previous) if key in self._sort_keys}
+        self._sort_keys |= {
+            key: previous[key] for key in self._entries_to_keep_in_place(previous) if key in self._sort_keys
+        }
         if previous != self._sort_keys:
             order = sorted(self._sort_keys, key=self._sort_keys.__getitem__)
             self._ordered = [ListRow(ListRowKind.LINE, self._sort_keys[key][0], key) for key in order]
@@ -94,12 +96,12 @@ class AgentList(LineList):
         self._arranger.uncounted = self._window_state.fleet.operator
         old_positions = self._layout_snapshot
         self.show([slot.key for slot in self._ordered], first)
-        if previous != self._sort_keys or self._wanted_heights() != self._heights:
+        if previous != self._sort_keys or self._multi_row_entry_heights() != self._heights:
             self._scroll_to_selection()
             self._record_layout_change(old_positions)
             self.repaint()
 
-    def _keys_to_hold(self, previous: dict[str, SortKey]) -> list[str]:
+    def _entries_to_keep_in_place(self, previous: dict[str, SortKey]) -> list[str]:
         key = self.selected
         if monotonic() - self._pointed_at < HOLD_SECS:
             return list(previous)
@@ -127,12 +129,12 @@ class AgentList(LineList):
 
     def _scroll_to_selection(self) -> None:
         narrow = self.size.width < layout.BELOW_FROM
-        heights = self._heights = self._wanted_heights()
+        heights = self._heights = self._multi_row_entry_heights()
         lines = [slot._replace(rows=sum(heights[slot.key])) if slot.key in heights else slot for slot in self._ordered]
         self._slots = self._arranger.arrange(lines, self.size.height, self.selected, narrow=narrow)
         self._layout_snapshot = self._snapshot_layout()
 
-    def _wanted_heights(self) -> dict[str, EntryHeight]:
+    def _multi_row_entry_heights(self) -> dict[str, EntryHeight]:
         """Return the heights of the entries that need more than one row."""
         if len(self._lines) >= self.size.height:
             return {}
@@ -166,11 +168,11 @@ class AgentList(LineList):
         word_rows = len(list(show.wrap_text(text, room - _total_width(self._render_diff_stat(line))))) if text else 1
         return EntryHeight(1 + wraps, min(word_rows, layout.MAX_SUMMARY_ROWS))
 
-    def _slot_at(self, row: int) -> ListRow:
+    def _list_row_at(self, row: int) -> ListRow:
         return self._slots[row] if 0 <= row < len(self._slots) else layout.EMPTY
 
     def _key_and_spans_at(self, row: int, width: int) -> tuple[str | None, tuple[LineSpan, ...]]:
-        slot = self._slot_at(row)
+        slot = self._list_row_at(row)
         if slot.kind not in _LINES or slot.key not in self._lines:
             text = show.fit_to_width(f"{'   ' if slot.kind is ListRowKind.FOLD else ' '}{slot.text}", width)
             return None, (LineSpan(text, "blocked" if slot.section is ListSection.NEEDS else "dim"),)
@@ -199,7 +201,7 @@ class AgentList(LineList):
         if slot.kind is ListRowKind.LINE:
             middle = self._render_single_row(line, heading, room, width)
         elif heading_rows > 1 and not slot.part:
-            middle = _heading_pieces(line, columns.split_title(heading, room, keep_whole=bool(line.mark.name))[0], room)
+            middle = _heading_spans(line, columns.split_title(heading, room, keep_whole=bool(line.mark.name))[0], room)
         elif heading_rows > 1:
             rest = columns.split_title(heading, room, keep_whole=bool(line.mark.name))[1]
             location = columns.location_beside_heading(line.label, EntryHeading(rest, ""), width - 3, narrow=narrow)
@@ -207,7 +209,7 @@ class AgentList(LineList):
             return [bar, LineSpan(f"  {text}", _title_style(line)), LineSpan(location, "dim")]
         else:
             location = columns.location_beside_heading(line.label, heading, room, narrow=narrow)
-            middle = [*_heading_pieces(line, heading, room - show.cell_width(location)), LineSpan(location, "dim")]
+            middle = [*_heading_spans(line, heading, room - show.cell_width(location)), LineSpan(location, "dim")]
         marked = LineSpan(
             "+" if overview.identity(self._window_state.fleet, line.agent) in self._window_state.marked else " ",
             "count",
@@ -226,9 +228,9 @@ class AgentList(LineList):
         elif heading.title and not line.why and line.state in _AT_REST:  # the title is more useful than an old summary
             summary = summary if heading.width + _MIN_SUMMARY_CELLS <= room else ""
             column = max(column, heading.width + 1)
-        cells = min(room, columns.heading_cells(heading, summary, column, room, narrow=narrow))
+        cells = min(room, columns.choose_heading_width(heading, summary, column, room, narrow=narrow))
         shown = LineSpan(show.fit_to_width(f" {summary}", room - cells), _summary_style(line))
-        return [*_heading_pieces(line, heading, cells), shown, LineSpan(location, "dim")]
+        return [*_heading_spans(line, heading, cells), shown, LineSpan(location, "dim")]
 
     def _summary_text(self, line: AgentListEntry) -> str:
         answered = self._window_state.answered_at(line.agent.handle) is not None
@@ -249,7 +251,7 @@ class AgentList(LineList):
         narrow = self.size.width < layout.BELOW_FROM
         fleet, now = self._window_state.fleet, self._window_state.now()
         mail, since = fleet.get_mail(line.agent.handle), rules.display_status(fleet, line.agent, now).since
-        context = usage.format_high_context(rules.find_session(fleet, line.agent), short=narrow)
+        context = usage.format_context_usage_if_high(rules.find_session(fleet, line.agent), short=narrow)
         tail = [LineSpan(context, "strong")] if context else []
         if (queue := get_prompt_queue(fleet, line.agent)).prompts:
             tail.append(
@@ -267,12 +269,12 @@ class AgentList(LineList):
     def _display_name(self, row: int, line: AgentListEntry) -> str:
         """Return an entry's name. A worktree listed directly below its repository is drawn as a tree branch."""
         project, _, branch = line.name.partition("/")
-        if not branch or not project or self._slot_at(row).section is ListSection.NEEDS:
+        if not branch or not project or self._list_row_at(row).section is ListSection.NEEDS:
             return line.name
 
         def names(rows: range) -> Iterator[str]:
             """Yield the name of each entry in these rows, and an empty string for any other row."""
-            for slot in map(self._slot_at, rows):
+            for slot in map(self._list_row_at, rows):
                 if slot.kind is not ListRowKind.SECOND:
                     yield self._lines[slot.key].name if slot.kind in _LINES and slot.key in self._lines else ""
 
@@ -290,7 +292,7 @@ class AgentList(LineList):
 
     @on(events.MouseMove)
     @on(events.MouseDown)
-    def _hold_under_pointer(self) -> None:
+    def _freeze_order_on_hover(self) -> None:
         self._pointed_at = monotonic()
 
     def on_leave(self) -> None:
@@ -307,7 +309,7 @@ class AgentList(LineList):
 
     def on_click(self, event: events.Click) -> None:
         """Filter by the clicked section heading, or expand the clicked group of hidden entries."""
-        slot = self._slot_at(event.y)
+        slot = self._list_row_at(event.y)
         if slot.kind in {ListRowKind.HEADING, ListRowKind.FOLD}:
             event.prevent_default()
             self._first_click_key = None

@@ -64,20 +64,24 @@ class QuestionAnswerer:
     def key_hints(self) -> list[tuple[Content, str]]:
         """Return the key hints for the question's answers."""
         line, asked = self._selection.line, self._pane.shown_question
-        if line is None or self._window_state.fleet.stance is not EngineRole.HOST or self._why_no_question(line):
+        if (
+            line is None
+            or self._window_state.fleet.stance is not EngineRole.HOST
+            or self._explain_missing_question(line)
+        ):
             return []
         if asked.question is None and self._pane.display:
             return []
-        can_tick = asked.request is not None and asked.request.several and self._shows_answers
+        can_tick = asked.request is not None and asked.request.several and self._are_answers_visible
         step = "" if asked.fully_visible or can_tick else "show question"
-        return rows.key_hints(asked.question, step, can_submit=self.has_ticks)
+        return rows.key_hints(asked.question, step, can_submit=self.has_ticked_options)
 
     @property
-    def _shows_answers(self) -> bool:
+    def _are_answers_visible(self) -> bool:
         return self._pane.display and self._pane.request_view.shows_answers
 
     @property
-    def has_ticks(self) -> bool:
+    def has_ticked_options(self) -> bool:
         """Whether any option is ticked, so that Enter would submit."""
         return bool(self._window_state.ticks.ticked_keys(self._pane.shown_question.question))
 
@@ -89,7 +93,7 @@ class QuestionAnswerer:
             return ""
         return "no, say why" if request.kind == PERMISSION else "own answer"
 
-    def _why_no_question(self, line: AgentListEntry) -> str:
+    def _explain_missing_question(self, line: AgentListEntry) -> str:
         fleet, now, asked = self._window_state.fleet, self._window_state.now(), self._pane.shown_question
         if line.state is State.YOU:
             is_asked = rules.mailed_questions(fleet, line.agent)
@@ -98,27 +102,31 @@ class QuestionAnswerer:
             return f"{line.name} is offline and cannot get an answer. Press z to snooze it, or x to remove it"
         if line.state is not State.BLOCKED:
             return f"{line.name} is not asking anything"
-        by_mail = rules.get_verdict(fleet, line.agent, now).fact == "question" and asked.question is None
+        by_mail = rules.get_state_with_source(fleet, line.agent, now).fact == "question" and asked.question is None
         if asked.request is None and (by_mail or rules.find_row(fleet, line.agent) is None):
             return wording.answer_instructions(fleet, line, now)
         return ""
 
     def refusal_reason(self, line: AgentListEntry) -> str:
         """Return why the number keys cannot answer this agent now, or an empty string if they can."""
-        if reason := self._why_no_question(line):
+        if reason := self._explain_missing_question(line):
             return reason
         if line.agent.handle in self._in_flight:
             return "Your answer is on its way"
         return _JUST_APPEARED if self._pane.view.is_opening else ""
 
-    def _is_too_soon(self) -> bool:
+    def _is_too_soon_to_answer(self) -> bool:
         window_state, pane = self._window_state, self._pane
         shown_at = max(pane.question_shown_at, self._advanced_at)
-        if window_state.was_clicked and pane.display and guards.is_too_soon(window_state, pane.request_view.moved_at):
+        if (
+            window_state.was_clicked
+            and pane.display
+            and guards.is_too_soon_to_answer(window_state, pane.request_view.moved_at)
+        ):
             return True
         if self._selection.by_user and self._shown[1] == pane.shown_question:
             return window_state.typed_at - window_state.screen_lag < shown_at
-        return guards.is_too_soon(window_state, shown_at)
+        return guards.is_too_soon_to_answer(window_state, shown_at)
 
     # -- answering -----------------------------------------------------------------------------------------------------
 
@@ -127,16 +135,16 @@ class QuestionAnswerer:
         window_state, (question, in_sight) = self._window_state, self._pane.shown_question
         answer = question and question.answer_for_key(key)
         approves_nothing = answer is not None and answer.effect in {DENY, FREE_TEXT, TICK}
-        acts_now = in_sight or key == NO_KEY or (approves_nothing and self._shows_answers)
-        if question and not answer and (acts_now or (question.answers and self._shows_answers)):
+        acts_now = in_sight or key == NO_KEY or (approves_nothing and self._are_answers_visible)
+        if question and not answer and (acts_now or (question.answers and self._are_answers_visible)):
             window_state.show_error(guards.invalid_answer_message(question, key))
-        elif acts_now and self._is_too_soon():
+        elif acts_now and self._is_too_soon_to_answer():
             window_state.show_error(_JUST_APPEARED)
         elif acts_now and question and answer and answer.effect == TICK:
             window_state.ticks.toggle(question, key)
             self._screen.time_passed()
             self._screen.update_key_line()
-        elif key == SUBMIT_KEY and not self.has_ticks:
+        elif key == SUBMIT_KEY and not self.has_ticked_options:
             window_state.show_error(guards.NOTHING_TICKED)
         else:
             self._start_answer_worker(question, key if acts_now else "")
@@ -150,9 +158,9 @@ class QuestionAnswerer:
     def _start_answer_worker(self, question: AgentQuestion | None, key: str) -> None:
         line = self._selection.require_entry()
         self._in_flight.add(line.agent.handle)
-        self._screen.run_worker(self._run_answer(line, question, key), group="answer", exit_on_error=False)
+        self._screen.run_worker(self._choose_and_send_answer(line, question, key), group="answer", exit_on_error=False)
 
-    async def _run_answer(self, line: AgentListEntry, question: AgentQuestion | None, key: str) -> None:
+    async def _choose_and_send_answer(self, line: AgentListEntry, question: AgentQuestion | None, key: str) -> None:
         """Send the answer for `key`. Without a key, open the question on the full screen for the user to choose."""
         try:
             if question is None or (question.dialog and question.dialog.cut and key != NO_KEY):
@@ -163,7 +171,7 @@ class QuestionAnswerer:
             if key == TERMINAL_KEY:
                 await self._screen.action_act("open")
             elif (answer := question.answer_for_key(key)) and await self._send_answer(line, question, answer):
-                self._after_answer(line, question, key)
+                self._advance_after_answer(line, question, key)
         finally:
             self._in_flight.discard(line.agent.handle)
             self._screen.update_key_line()
@@ -171,13 +179,13 @@ class QuestionAnswerer:
     async def _read_dialog(self, line: AgentListEntry, *, whole: bool) -> AgentQuestion | None:
         row = rules.find_row(self._window_state.fleet, line.agent)
         if row is None:
-            self._window_state.show_outcome(sending.too_late_outcome(line))
+            self._window_state.show_outcome(sending.question_closed_outcome(line))
             return None
         dialog = await self._window_state.client.run_command(ReadWholeDialog(row.id) if whole else ReadDialog(row.id))
         if dialog.fault:
             self._window_state.show_error(f"{line.name}: {dialog.fault}")
             return None
-        return questions.from_dialog(dialog)
+        return questions.question_from_dialog(dialog)
 
     async def _choose_on_full_screen(self, line: AgentListEntry, question: AgentQuestion) -> str:
         from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestion  # noqa: PLC0415  (not in the first frame)
@@ -221,14 +229,14 @@ class QuestionAnswerer:
         facts = (("Request", about), ("Answer", " ".join(answer.label.split())), ("Effect", effect))
         if not await self._screen.push_and_wait(ConfirmDialog(window_state, title, facts, verb)):
             return False
-        if window_state.was_clicked and guards.is_too_soon(
+        if window_state.was_clicked and guards.is_too_soon_to_answer(
             window_state, opened_at
         ):  # the second half of a double click
             window_state.show_error("That button had only just appeared. Nothing was sent")
             return False
         return True
 
-    def _after_answer(self, line: AgentListEntry, question: AgentQuestion, key: str) -> None:
+    def _advance_after_answer(self, line: AgentListEntry, question: AgentQuestion, key: str) -> None:
         """Select the next agent that needs the user, unless this one has more questions."""
         window_state, request = self._window_state, question.request
         current = window_state.find_entry(line.agent.handle)
@@ -236,16 +244,16 @@ class QuestionAnswerer:
             return
         if request is None:
             # A question that the agent reports now is a new one. Only the registry lags behind the answer.
-            if rules.get_verdict(window_state.fleet, current.agent, window_state.now()).fact:
+            if rules.get_state_with_source(window_state.fleet, current.agent, window_state.now()).fact:
                 window_state.record_answer(current.agent.handle)
         elif any(
             other.id != request.id
             for other in rules.answerable_requests(window_state.fleet, current.agent, window_state.now())
         ):
             return
-        self.select_next_need(line.agent.handle)
+        self.select_next_waiting_agent(line.agent.handle)
 
-    def select_next_need(self, answered: str) -> None:
+    def select_next_waiting_agent(self, answered: str) -> None:
         """Select the next agent that needs the user, unless the user has left the answered one meanwhile."""
         if self._selection.key == answered and self._screen.list_has_focus():
             self._selection.select(self._selection.next_need(shown_only=True))

@@ -52,10 +52,10 @@ class ActionAvailability:
         """Return why an action is refused. Empty if it is possible."""
         window_state, selection, line = self._window_state, self._selection, self._selection.line
         if name in {"go_on", "account"}:
-            return self._limit_action_refusal(name)
+            return self._usage_limit_refusal_reason(name)
         if name == "next_need" and not selection.next_need(shown_only=True):
             hidden = selection.next_need(shown_only=False)
-            return "The filter hides those who need you; esc shows all" if hidden else overview.format_needs_count(0)
+            return "The filter hides those who need you; esc shows all" if hidden else overview.format_need_you_count(0)
         if name == "tool_calls" and not self._pane.shows_conversation:
             return "No conversation is shown. Press t to see it"
         if name == "unclear" and not self._seen.can_undo:
@@ -76,22 +76,24 @@ class ActionAvailability:
         if line is None or (line.state is State.YOU and name in _NEED_AGENT):
             return "Select an agent first"
         return (
-            self._terminal_action_refusal(name, line)
+            self._terminal_refusal_reason(name, line)
             if name in _NEED_TERMINAL
-            else self._entry_action_refusal(name, line)
+            else self._agent_refusal_reason(name, line)
         )
 
-    def _limit_action_refusal(self, name: str) -> str:
+    def _usage_limit_refusal_reason(self, name: str) -> str:
         fleet, now, line = self._window_state.fleet, self._window_state.now(), self._selection.line
         if name == "go_on":
             stopped = rules.local_limited_agents(fleet, now) or rules.local_interrupted_agents(fleet, now)
             return "" if stopped else "No agent on this machine is interrupted or stopped by a limit"
         row = rules.find_row(fleet, line.agent) if line else None
         return (
-            "" if row and catalog.get_definition(row.agent).accounts else "Select a Claude Code that was started here"
+            ""
+            if row and catalog.get_agent_definition(row.agent).accounts
+            else "Select a Claude Code that was started here"
         )
 
-    def _entry_action_refusal(self, name: str, line: AgentListEntry) -> str:
+    def _agent_refusal_reason(self, name: str, line: AgentListEntry) -> str:
         fleet, now, agent = self._window_state.fleet, self._window_state.now(), line.agent
         if name == "answer":
             return self._answerer.refusal_reason(line)
@@ -99,9 +101,9 @@ class ActionAvailability:
             return "" if get_prompt_queue(fleet, agent).prompts else f"No prompts are queued for {line.name}"
         if (agent.label and name in _NEED_ADDRESS) or (name == "reply" and not recipient_for_agent(fleet, line)):
             return f"{line.name} cannot get messages until it runs sot-tui join"
-        if name == "clear_done" and not self._seen.has_unseen(line):
+        if name == "clear_done" and not self._seen.has_unseen_work(line):
             return f"{line.name} has no finished work to mark as seen"
-        if name == "aside" and rules.get_verdict(fleet, agent, now).has_reset(now):
+        if name == "aside" and rules.get_state_with_source(fleet, agent, now).has_reset(now):
             return "Its limit has reset. Press C to continue"
         if name == "aside" and not rules.get_need_ignoring_snooze(fleet, agent, now):
             return "Press d to mark it as seen" if line.why else "There is nothing to snooze"
@@ -111,7 +113,7 @@ class ActionAvailability:
             return f"{line.name} has no folder on this machine"
         return "That is not a valid address" if name == "copy" and not is_handle(agent.handle) else ""
 
-    def _terminal_action_refusal(self, name: str, line: AgentListEntry) -> str:
+    def _terminal_refusal_reason(self, name: str, line: AgentListEntry) -> str:
         fleet, agent = self._window_state.fleet, line.agent
         row = rules.find_row(fleet, agent)
         if name == "switch_view" and not transcript_for_agent(fleet, line):
@@ -124,20 +126,22 @@ class ActionAvailability:
                 or (name in {"look", "to_terminal"} and rules.is_remote_row(fleet, agent))
             )
             return "" if is_possible else wording.describe_location(fleet, line)
-        if name == "run_again" and not rules.describe_row_end(row):
+        if name == "run_again" and not rules.describe_how_row_ended(row):
             return f"{line.name} is still running"
         return (
-            f"{line.name} has ended. Press a to run it again" if name == "type" and rules.describe_row_end(row) else ""
+            f"{line.name} has ended. Press a to run it again"
+            if name == "type" and rules.describe_how_row_ended(row)
+            else ""
         )
 
     def is_suggested(self, name: str) -> bool:  # noqa: PLR0911  (one case for each action)
         """Return whether a possible action is useful enough to get a key hint."""
         window_state, line, outside = self._window_state, self._selection.line, self._selection.outside_session
         match name:
-            case "open" if self._answerer.has_ticks:
+            case "open" if self._answerer.has_ticked_options:
                 return False
             case "open" | "type" if outside:
-                return jumping.can_jump_to_pane(self._pane.app, outside)
+                return jumping.can_jump_to_tmux_pane(self._pane.app, outside)
             case "open":
                 return self._selection.can_type()
             case "wall":

@@ -60,7 +60,7 @@ def location_beside_heading(label: AgentLabel, heading: EntryHeading, room: int,
     """Return the agent kind and location, with leading spaces, for the first row of a multi-row entry."""
     free = room - heading.width
     forms = ((label.kind_and_location, 0 if narrow else free), (label.short_kind_and_location, free))
-    return _first_that_fits(
+    return _first_text_that_fits(
         *forms, (label.agent if narrow else label.short_kind_and_location, room - _MIN_HEADING_CELLS)
     )
 
@@ -69,12 +69,12 @@ def location_beside_summary(label: AgentLabel, summary: str, room: int, *, brief
     """Return the agent kind and location for a single-row entry, if they fit. A question is never cut for them."""
     cells = show.cell_width(summary) + 1
     reserved = cells if asks else min(cells, _MIN_SUMMARY_CELLS)
-    return _first_that_fits(
+    return _first_text_that_fits(
         (label.kind_and_location, 0 if briefly else room - cells), (label.short_kind_and_location, room - reserved)
     )
 
 
-def _first_that_fits(*forms: tuple[str, int]) -> str:
+def _first_text_that_fits(*forms: tuple[str, int]) -> str:
     texts = ((f"  {show.sanitize(form)}", cells) for form, cells in forms if form)
     return next((text for text, cells in texts if show.cell_width(text) <= cells), "")
 
@@ -85,7 +85,7 @@ def shared_heading_width(longest: int, width: int, *, titled: bool) -> int:
     return max(_NAME_CELLS, min(longest + 1, share))
 
 
-def heading_cells(heading: EntryHeading, summary: str, column: int, room: int, *, narrow: bool) -> int:
+def choose_heading_width(heading: EntryHeading, summary: str, column: int, room: int, *, narrow: bool) -> int:
     """Return the width for an agent's heading.
 
     This is the shared column width, adjusted if the heading or the summary needs space that the other leaves free.

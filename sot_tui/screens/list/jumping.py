@@ -23,12 +23,12 @@ def attach_instructions(name: str, session: Session) -> str:
     return f"{where}. To attach: {command}" if command else where
 
 
-def can_jump_to_pane(app: App[None], session: Session) -> bool:
+def can_jump_to_tmux_pane(app: App[None], session: Session) -> bool:
     """Return whether this window can switch to a session's tmux pane. A browser has no terminal to switch."""
     return tmux_jump.has_pane(session) and not session.attach and not session.elsewhere and not app.is_web
 
 
-async def jump_to_pane(app: App[None], name: str, session: Session) -> CommandOutcome:
+async def jump_to_tmux_pane(app: App[None], name: str, session: Session) -> CommandOutcome:
     """Switch to a session's tmux pane. Outside tmux this attaches, and returns when the user detaches."""
     from sot_tui.screens.messages import editor  # noqa: PLC0415  (too slow for the first frame)
 

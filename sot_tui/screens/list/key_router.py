@@ -42,9 +42,9 @@ class KeyRouter:
         """Return the tasks that the next key waits for: an opening screen or terminal, or unsent terminal input."""
         view = self._view
         waits = (self._focus.agent and view.is_opening) or (view.is_sending and not view.typing)
-        return self._opening_workers() | ({view.id} if waits else set())
+        return self._screen_opening_workers() | ({view.id} if waits else set())
 
-    def _opening_workers(self) -> set[object]:
+    def _screen_opening_workers(self) -> set[object]:
         app = self._screen.app
         running: set[object] = {worker for worker in app.workers if worker.group == OPENING and not worker.is_finished}
         return running.difference(
@@ -60,12 +60,12 @@ class KeyRouter:
         window_state, focus, at = self._window_state, self._focus, self._window_state.typed_at
         reserved_key = None if isinstance(key, str) else window_state.keys.match_key(key)
         last, self._exit = self._exit, None
-        overdue, self._overdue = self._overdue, self._opening_workers()
+        overdue, self._overdue = self._overdue, self._screen_opening_workers()
         if self._overdue - overdue and not (reserved_key or focus.is_typing or key == KeyPress("escape")):
             focus.ignore_keys_until_pause()  # these keys timed out waiting for the screen that they were meant for
             window_state.show_error("This is taking a while, so what you typed ahead was ignored")
         if reserved_key and reserved_key == window_state.keys.next_need_key:
-            focus.go_to_next_need()
+            focus.go_to_next_waiting_agent()
         elif (
             reserved_key
             and last

@@ -56,7 +56,7 @@ class WindowSplit(NamedTuple):
         return max(_MIN_TERMINAL_SIZE[0], width), max(_MIN_TERMINAL_SIZE[1], height - 1)  # one row is the pane's header
 
 
-def choose_split(width: int, height: int, lines: int, needs: int) -> WindowSplit:
+def choose_window_split(width: int, height: int, lines: int, needs: int) -> WindowSplit:
     """Choose the window layout for a list of `lines` entries.
 
     In a short window, the terminal pane shrinks to make room for the `needs` agents that are waiting for the user.
@@ -101,28 +101,30 @@ class ListRow(NamedTuple):
 EMPTY = ListRow(ListRowKind.EMPTY)
 
 
-def _best_arrangement(sections: Sequence[list[ListRow]], height: int) -> list[ListRow]:
+def _roomiest_rows_that_fit(sections: Sequence[list[ListRow]], height: int) -> list[ListRow]:
     """Return the most spacious arrangement in which all entries fit."""
     for limits in _ROW_LIMITS:
-        if len(slots := _arrange_with_limits(sections, limits, spaced=True)) < height:
+        if len(slots := _arrange_with_height_limits(sections, limits, spaced=True)) < height:
             return slots
     needs, working, quiet = sections
     if any(line.rows > 1 for line in working):
         groups = (
-            _arrange_with_limits([needs], [2], spaced=False),
-            _arrange_with_limits([working, quiet], [2, 1], spaced=False),
+            _arrange_with_height_limits([needs], [2], spaced=False),
+            _arrange_with_height_limits([working, quiet], [2, 1], spaced=False),
         )
         if len(slots := [slot for group in groups if group for slot in (EMPTY, *group)]) <= height:
             return slots
-    if len(slots := _arrange_with_limits(sections, (4, 1, 1), spaced=True)) < height:
+    if len(slots := _arrange_with_height_limits(sections, (4, 1, 1), spaced=True)) < height:
         return slots
-    compact = _arrange_with_limits(sections, (2, 1, 1), spaced=False)
+    compact = _arrange_with_height_limits(sections, (2, 1, 1), spaced=False)
     limits = (2, 1, 1) if len(compact) <= height else (1, 1, 1)
-    spaced = _arrange_with_limits(sections, limits, spaced=True)
-    return spaced if len(spaced) < height else _arrange_with_limits(sections, limits, spaced=False)
+    spaced = _arrange_with_height_limits(sections, limits, spaced=True)
+    return spaced if len(spaced) < height else _arrange_with_height_limits(sections, limits, spaced=False)
 
 
-def _arrange_with_limits(sections: Sequence[list[ListRow]], limits: Sequence[int], *, spaced: bool) -> list[ListRow]:
+def _arrange_with_height_limits(
+    sections: Sequence[list[ListRow]], limits: Sequence[int], *, spaced: bool
+) -> list[ListRow]:
     slots: list[ListRow] = []
     for section, limit in zip(sections, limits, strict=True):
         for at, line in enumerate(section):
@@ -153,7 +155,7 @@ class RowArranger:
         rest = working + quiet
         if len(needs) + len(rest) <= height:
             needs = [need._replace(rows=max(need.rows, 1 + narrow)) for need in needs]
-            return _best_arrangement((needs, working, quiet), height)
+            return _roomiest_rows_that_fit((needs, working, quiet), height)
         if any(need.key == selected for need in needs):
             self._tops["rest"] = 0
             return self._visible_rows("needs", needs + rest, height, selected)

@@ -52,8 +52,8 @@ async def open_shell(
 async def end_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:
     """End an agent, or remove one that has ended or is offline. Asks first."""
     window_state, row = screen.window_state, rules.find_row(screen.window_state.fleet, line.agent)
-    verbs = ("End", "End and remove") if row is not None and not rules.describe_row_end(row) else ("Remove",)
-    facts = wording.describe_end_effects(window_state.fleet, line, window_state.now())
+    verbs = ("End", "End and remove") if row is not None and not rules.describe_how_row_ended(row) else ("Remove",)
+    facts = wording.describe_ending_an_agent(window_state.fleet, line, window_state.now())
     if choice := await screen.push_and_wait(
         ConfirmDialog(window_state, f"{verbs[0]} {line.label.heading}?", facts, *verbs)
     ):

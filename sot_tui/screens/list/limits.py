@@ -77,7 +77,7 @@ async def _move_to_account(
         ConfirmDialog(window_state, f"Move {line.name} to {account}?", facts, "Move", move_all)
     ):
         # Each is checked when its turn comes: one that has continued meanwhile must not be stopped.
-        due = (key for key in rows if key == rows[0] or (choice != 1 and _is_limited(window_state, key)))
+        due = (key for key in rows if key == rows[0] or (choice != 1 and _is_stopped_by_usage_limit(window_state, key)))
         for count, key in enumerate(due, 1):
             outcome = await window_state.client.run_command(ChangeAccount(key, account))
             window_state.report_outcome(
@@ -87,6 +87,6 @@ async def _move_to_account(
                 break
 
 
-def _is_limited(window_state: WindowState, row: str) -> bool:
+def _is_stopped_by_usage_limit(window_state: WindowState, row: str) -> bool:
     agent = rules.find_agent(window_state.fleet, rules.row_key(row))
     return agent is not None and rules.get_state(window_state.fleet, agent, window_state.now()) is State.LIMITED

@@ -43,14 +43,16 @@ class MainLayout:
         glance, line, size = self._window_state.overview, self._selection.line, self._screen.app.size
         needs = 0 if line and line.state is State.BLOCKED else glance.needs  # a question needs the space more
         shape = (
-            layout.WindowSplit("whole") if self.full_screen else layout.choose_split(*size, len(glance.entries), needs)
+            layout.WindowSplit("whole")
+            if self.full_screen
+            else layout.choose_window_split(*size, len(glance.entries), needs)
         )
         return shape.while_prompting() if self.prompt_bar.draft else shape
 
     def terminal_size(self, *, filtered: bool = False) -> tuple[int, int]:
         """Return the size of a terminal that has the focus, with or without the filter line above it."""
         width, height = self._screen.app.size
-        banners = self._screen.get_part("banners", Vertical).outer_size.height
+        banners = self._screen.get_cached_child("banners", Vertical).outer_size.height
         return self.window_split.terminal_size(width, height - 3 - filtered - banners)
 
     def refresh(self) -> None:
@@ -65,14 +67,14 @@ class MainLayout:
         elif window_state.has_no_agents:
             line, placeholder, shape = (
                 None,
-                wording.format_no_agents(window_state.fleet),
+                wording.format_empty_list_text(window_state.fleet),
                 layout.WindowSplit("below", 1),
             )
             placeholder += f"\n\n{window_state.setup_hint_text}." if window_state.setup_hints else ""
         elif line is None:
             placeholder, shape = wording.NO_MATCHES, layout.WindowSplit("below", 1) if shape.kind == "alone" else shape
         classes = {kind: kind == shape.kind for kind in _KINDS} | {"panel": shape.panel}
-        self._screen.get_part("cockpit", show.BlankContainer).update_classes(classes)
+        self._screen.get_cached_child("cockpit", show.BlankContainer).update_classes(classes)
         pane.set_class(shape.kind == "beside", "beside")
         lines.display, pane.display = shape.kind != "whole", shape.kind != "alone"
         lines.styles.width = shape.list_cells if shape.kind == "beside" else "1fr"

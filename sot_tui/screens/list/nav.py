@@ -58,7 +58,9 @@ class NavScreen(BaseScreen[None]):
 
     def __init__(self, window_state: WindowState) -> None:
         super().__init__(window_state)
-        self.selection = AgentSelection(window_state, on_move=self._show_pane, in_use=self._entry_in_use)
+        self.selection = AgentSelection(
+            window_state, on_move=self._show_pane, in_use=self._agent_being_read_or_typed_to
+        )
         self.pane, self.prompt_bar = Pane(window_state), PromptBar(window_state, self._prompt_box_toggled)
         self._cockpit = MainLayout(self, self.selection, self.pane, self.prompt_bar)
         self._seen = SeenMarks(self)
@@ -68,7 +70,10 @@ class NavScreen(BaseScreen[None]):
         self._availability = ActionAvailability(window_state, self.selection, self.pane, self._seen, self.answerer)
         self.select, self.go_to = self.selection.select, self.terminal.go_to_entry
         self.terminal_size = self._cockpit.terminal_size
-        window_state.on_answered, window_state.on_open_prompt = self.answerer.select_next_need, self._go_to_prompt
+        window_state.on_answered, window_state.on_open_prompt = (
+            self.answerer.select_next_waiting_agent,
+            self._open_prompt_draft,
+        )
 
     def compose(self) -> ComposeResult:
         with Vertical(id="banners"):
@@ -110,7 +115,7 @@ class NavScreen(BaseScreen[None]):
     def _is_typing(self) -> bool:
         return self.terminal.is_typing or self.prompt_bar.draft is not None
 
-    def _entry_in_use(self) -> AgentListEntry | None:
+    def _agent_being_read_or_typed_to(self) -> AgentListEntry | None:
         return None if self.list_has_focus() else self.prompt_bar.recipient_entry or self.selection.line
 
     # -- drawing -----------------------------------------------------------------------------------------------------
@@ -123,7 +128,7 @@ class NavScreen(BaseScreen[None]):
             ("stance", wording.format_role_banner(fleet)),
             ("registry", wording.format_registry_banner(fleet, now)),
         ):
-            self.get_part(f"{name}-banner", show.SafeText).display = bool(text)
+            self.get_cached_child(f"{name}-banner", show.SafeText).display = bool(text)
             self.set_text(f"{name}-banner", text)
         self.selection.refresh()
         self._show_pane()
@@ -136,7 +141,7 @@ class NavScreen(BaseScreen[None]):
     def _show_pane(self) -> None:
         self._cockpit.full_screen |= bool(self.terminal.agent) and not self._cockpit.window_split.has_typing_room
         self._cockpit.refresh()
-        self.get_part("message", show.SafeText).set_class(self.pane.view.typing, "one-line")
+        self.get_cached_child("message", show.SafeText).set_class(self.pane.view.typing, "one-line")
         self.terminal.pane_updated()
         self.answerer.pane_updated()
 
@@ -170,7 +175,7 @@ class NavScreen(BaseScreen[None]):
         back = format_key_hint(keys, f"back to the {'wall' if self.terminal.origin.wall else 'list'}")
         rest = Content.styled(f"every other key goes to the {rules.program_kind(self.pane.view.row)}", "$faint")
         fits = back.cell_length + rest.cell_length + 4 <= self.app.size.width
-        self.get_part("keys", KeyLine).show((), [(back, "screen.leave"), GAP, *[(rest, ""), GAP] * fits])
+        self.get_cached_child("keys", KeyLine).show((), [(back, "screen.leave"), GAP, *[(rest, ""), GAP] * fits])
 
     def shows_agent_states(self) -> bool:
         return True
@@ -182,7 +187,7 @@ class NavScreen(BaseScreen[None]):
 
     def on_key(self) -> None:
         if self.selection.key not in {None, self.window_state.fleet.operator}:
-            self.selection.stop_following_top()
+            self.selection.stop_selecting_top_entry()
 
     on_mouse_scroll_down = on_key
 
@@ -210,7 +215,7 @@ class NavScreen(BaseScreen[None]):
         await self.action_act("open")
 
     @on(AgentList.Counted)
-    def _count_clicked(self, event: AgentList.Counted) -> None:
+    def _section_heading_clicked(self, event: AgentList.Counted) -> None:
         self.show_counted_items(event.section.name.lower())
 
     def show_counted_items(self, what: str) -> None:
@@ -224,7 +229,7 @@ class NavScreen(BaseScreen[None]):
             self.selection.filter.toggle(f"is:{what}")
 
     @on(DescendantFocus)
-    def _focus_moved(self, event: DescendantFocus) -> None:
+    def _handle_focus_change(self, event: DescendantFocus) -> None:
         """Close the prompt box when focus leaves it, and stop typing to the agent when focus leaves its pane."""
         if event.widget is self.focused and self.prompt_bar not in event.widget.ancestors:
             self.prompt_bar.run_box_action("back")
@@ -255,7 +260,7 @@ class NavScreen(BaseScreen[None]):
             self.terminal.enter_terminal()
 
     @on(TerminalView.Refused)
-    def _terminal_refused(self, event: TerminalView.Refused) -> None:
+    def _show_terminal_input_error(self, event: TerminalView.Refused) -> None:
         self.window_state.show_error(event.why)
 
     @on(TerminalView.Marked)
@@ -269,20 +274,20 @@ class NavScreen(BaseScreen[None]):
 
     def _copy_and_report(self, text: str) -> None:
         self.app.copy_to_clipboard(text)
-        self.window_state.show_success(show.copied_message(show.pluralize(len(text), "character")))
+        self.window_state.show_success(show.format_clipboard_notice(show.pluralize(len(text), "character")))
 
     # -- actions: terminal and conversation --------------------------------------------------------------------------
 
     def action_open(self, *, types: bool = True) -> None:
-        from sot_tui.screens.terminal.remote_row import RemoteRowScreen
+        from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen
 
         fleet, line = self.window_state.fleet, self.selection.require_entry()
         if rules.is_remote_row(fleet, line.agent):
-            self.app.push_screen(RemoteRowScreen(self.window_state, line.agent.handle))
+            self.app.push_screen(RemoteTerminalScreen(self.window_state, line.agent.handle))
         elif rules.find_row(fleet, line.agent) or not types:
             self.terminal.enter_terminal(types=types)
         elif session := self.selection.outside_session:
-            self._jump_to_pane(line, session)
+            self._jump_to_tmux_pane(line, session)
         elif not line.agent.label:
             self.action_open_mail()
 
@@ -292,14 +297,14 @@ class NavScreen(BaseScreen[None]):
     action_type, action_to_terminal = action_open, action_look
 
     @work(group="jump", exit_on_error=False)
-    async def _jump_to_pane(self, line: AgentListEntry, session: Session) -> None:
+    async def _jump_to_tmux_pane(self, line: AgentListEntry, session: Session) -> None:
         if line.state is State.ENDED:
             self.window_state.show_error(f"{line.name} has ended. Press h to resume its conversation")
-        elif not jumping.can_jump_to_pane(self.app, session):
+        elif not jumping.can_jump_to_tmux_pane(self.app, session):
             if not self.pane.display and self.pane.shows_conversation:
                 self.terminal.enter_terminal()
             self.window_state.show_success(jumping.attach_instructions(line.name, session))
-        elif (outcome := await jumping.jump_to_pane(self.app, line.name, session)).good:
+        elif (outcome := await jumping.jump_to_tmux_pane(self.app, line.name, session)).good:
             self._seen.mark_seen(line, explicit=False)
         else:
             self.window_state.show_outcome(outcome)
@@ -387,7 +392,7 @@ class NavScreen(BaseScreen[None]):
     def action_copy(self) -> None:
         handle = self.selection.require_entry().agent.handle
         self.app.copy_to_clipboard(handle)
-        self.window_state.show_success(show.copied_message(handle))
+        self.window_state.show_success(show.format_clipboard_notice(handle))
 
     # -- actions: commands to agents ---------------------------------------------------------------------------------
 
@@ -396,14 +401,14 @@ class NavScreen(BaseScreen[None]):
 
     async def key_enter(self, event: Key) -> None:
         """Submit ticked options. Only the key does this, not a double click or the palette's "open"."""
-        if self.focused is self.selection.lines and self.answerer.has_ticks:
+        if self.focused is self.selection.lines and self.answerer.has_ticked_options:
             event.stop()
             await self.action_act("answer", SUBMIT_KEY)
 
     async def action_reply(self) -> None:
         takes_words = bool(self.answerer.free_text_label)
         if recipients := replying.prompt_recipients(self.window_state, self.selection, accepts_free_text=takes_words):
-            self.selection.stop_following_top()
+            self.selection.stop_selecting_top_entry()
             self.prompt_bar.run_box_action("back")
             self.terminal.focus_list()
             await self.prompt_bar.open(self.window_state.drafts.open_prompt(recipients))
@@ -413,7 +418,7 @@ class NavScreen(BaseScreen[None]):
             self.app.push_screen(replying.make_message_dialog(self.window_state, self.selection))
 
     @work(group=OPENING, exit_on_error=False)
-    async def _go_to_prompt(self, draft: Draft) -> None:
+    async def _open_prompt_draft(self, draft: Draft) -> None:
         line = find_recipient_entry(self.window_state, draft.recipients[0])
         self.go_to(line.agent.handle if line else "")
         await self.prompt_bar.open(draft)
@@ -528,13 +533,13 @@ class NavScreen(BaseScreen[None]):
         self.window_state.open.open_history(self.terminal_size(), self.go_to, finished=True)
 
     def action_hooks(self) -> None:
-        self._open_setup(hooks=True)
+        self._open_hook_or_push_setup(hooks=True)
 
     def action_pushes(self) -> None:
-        self._open_setup(hooks=False)
+        self._open_hook_or_push_setup(hooks=False)
 
     @work(group=OPENING, exit_on_error=False)
-    async def _open_setup(self, *, hooks: bool) -> None:
+    async def _open_hook_or_push_setup(self, *, hooks: bool) -> None:
         from sot_tui.screens.dialogs import set_up
 
         if self.window_state.home is None:

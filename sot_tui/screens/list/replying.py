@@ -33,7 +33,7 @@ def make_message_dialog(window_state: WindowState, selection: AgentSelection) ->
     from sot_tui.screens.messages import compose  # noqa: PLC0415  (not in the first frame)
 
     if handles := tuple(sorted(line.agent.handle for line in selection.marked)):
-        return compose.compose_to_several(window_state, handles, "They take no prompts, so this is a message")
+        return compose.compose_to_many_recipients(window_state, handles, "They take no prompts, so this is a message")
     line = selection.require_entry()
     if question := _question_answerable_by_mail(window_state, line):
         return compose.compose_answer(window_state, line.agent.handle, question)
@@ -44,5 +44,5 @@ def _question_answerable_by_mail(window_state: WindowState, line: AgentListEntry
     """Return the question that a message to this agent would answer. A dialog in its terminal does not count."""
     if line.why is not rules.NeedReason.BLOCKED or line.agent.label:
         return ""
-    verdict = rules.get_verdict(window_state.fleet, line.agent, window_state.now())
+    verdict = rules.get_state_with_source(window_state.fleet, line.agent, window_state.now())
     return verdict.summary if verdict.fact == "question" or not accepts_prompts(window_state.fleet, line.agent) else ""

@@ -21,7 +21,7 @@ class SeenMarks:
         self._history: list[str] = []
         self._last_message = self._window_state.last_outcome
 
-    def has_unseen(self, line: AgentListEntry) -> bool:
+    def has_unseen_work(self, line: AgentListEntry) -> bool:
         """Return whether an agent has finished work that the user has not seen."""
         return line.mark.unseen or rules.has_unseen_result(
             self._window_state.fleet, line.agent, self._window_state.now()
@@ -42,7 +42,7 @@ class SeenMarks:
         fleet = self._window_state.fleet
         if (
             line
-            and self.has_unseen(line)
+            and self.has_unseen_work(line)
             and (explicit or (fleet.stance is EngineRole.HOST and rules.is_local(fleet, line.agent)))
         ):
             self._screen.start_worker(lambda: self._apply_seen_mark(line, explicit=explicit))

@@ -68,7 +68,9 @@ class AgentSelection:
         """Return whether the selected agent has a terminal that this window may type into."""
         row = self.line and rules.find_row(self._window_state.fleet, self.line.agent)
         return (
-            row is not None and not rules.describe_row_end(row) and self._window_state.fleet.stance is EngineRole.HOST
+            row is not None
+            and not rules.describe_how_row_ended(row)
+            and self._window_state.fleet.stance is EngineRole.HOST
         )
 
     @property
@@ -97,7 +99,7 @@ class AgentSelection:
         self.identity = overview.identity(self._window_state.fleet, line.agent) if line else ""
         return line
 
-    def stop_following_top(self) -> None:
+    def stop_selecting_top_entry(self) -> None:
         """Keep the selection where it is when another entry moves to the top."""
         self._follows_top_until, self._followed_key = 0.0, None
 
@@ -105,7 +107,7 @@ class AgentSelection:
         """Fill the list with the entries that match the filter."""
         fleet, everyone, in_use = self._window_state.fleet, self._window_state.overview.entries, self._in_use()
         previous = in_use or self.line
-        shown = filters.filter_entries(fleet, everyone.values(), self.filter.text, self._window_state.now())
+        shown = filters.filter_agent_list(fleet, everyone.values(), self.filter.text, self._window_state.now())
         if in_use is not None and in_use not in shown:
             shown.append(in_use)
         self.lines.set_entries(shown, previous.agent.handle if previous else "")
@@ -122,7 +124,7 @@ class AgentSelection:
             self._show_match_count(shown, len(everyone))
 
     def _show_match_count(self, shown: list[AgentListEntry], total: int) -> None:
-        hidden = self._window_state.overview.needs - overview.count_needing_user(shown)
+        hidden = self._window_state.overview.needs - overview.count_agents_needing_user(shown)
         text = f"{len(shown)} of {total}" + (f" · {show.pluralize(hidden, 'need')} hidden" if hidden else "")
         error = filters.unknown_field_warning(self.filter.text)
         if self.lines.screen.size.width >= layout.BELOW_FROM:
@@ -137,7 +139,7 @@ class AgentSelection:
         if line is not None and overview.identity(self._window_state.fleet, line.agent) != self.identity:
             if self.key != self._followed_key:
                 self.by_user = True
-                self.stop_following_top()
+                self.stop_selecting_top_entry()
             if self.lines.has_held_entries:
                 self.refresh()
             self._on_move()
@@ -145,7 +147,7 @@ class AgentSelection:
     def select(self, key: str) -> None:
         """Select an entry by its key or identity, and clear a filter that hides it."""
         if line := self._window_state.find_entry(key):
-            self.stop_following_top()
+            self.stop_selecting_top_entry()
             self.refresh()
             if line.agent.handle not in self.lines.keys:
                 self.filter.clear()

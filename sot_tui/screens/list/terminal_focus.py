@@ -64,7 +64,7 @@ class TerminalFocus:
         """Focus the selected terminal. If it cannot be typed into, focus it for reading."""
         cockpit, pane, view = self._cockpit, self._pane, self._pane.view
         cockpit.prompt_bar.run_box_action("back")
-        self._selection.stop_following_top()
+        self._selection.stop_selecting_top_entry()
         cockpit.full_screen = full_screen or cockpit.full_screen or not cockpit.window_split.has_typing_room
         self.agent, self._was_done = self._selection.identity, True
         self._seen.mark_seen(self._selection.line, explicit=False)
@@ -114,12 +114,12 @@ class TerminalFocus:
         self._screen.set_focus(self._selection.lines)
         self._selection.select(key)
 
-    def go_to_next_need(self) -> None:
+    def go_to_next_waiting_agent(self) -> None:
         """Go to the next agent that needs the user, from any screen. If there is none, stay."""
         if key := self._selection.next_need(shown_only=False, after_this=self._screen.is_active):
             self.go_to_entry(key)
         else:
-            self._window_state.show_success(overview.format_needs_count(0))
+            self._window_state.show_success(overview.format_need_you_count(0))
 
     def open_wall(self, previous: tuple[str, ...] = ()) -> None:
         """Show several terminals side by side, and enter the one that the user picks."""
@@ -156,7 +156,7 @@ class TerminalFocus:
             screen.set_focus(pane.body)
         if view.typing:
             owner = f"{self._window_state.fleet.operator or 'a dashboard'} (window {os.getpid()})"
-            view.claim_size(self._cockpit.terminal_size(filtered=selection.filter.display), owner)
+            view.request_resize_to_window(self._cockpit.terminal_size(filtered=selection.filter.display), owner)
         is_done = selection.require_entry().state is State.DONE
         if is_done and not self._was_done and screen.is_active and screen.app.app_focus:
             self._seen.mark_seen(selection.line, explicit=False)  # the user watched the turn end

@@ -98,7 +98,7 @@ def format_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answered: 
             else ""
         )
     elif state is State.DONE:
-        text = rules.get_verdict(fleet, agent, now).summary
+        text = rules.get_state_with_source(fleet, agent, now).summary
     elif state in _DASHBOARD_SUMMARY_STATES:
         text = _capitalize_first(text).replace("new mail", "new messages")
     elif state is State.WAITING and text.startswith("for "):
@@ -164,7 +164,7 @@ def describe_location(fleet: Fleet, line: AgentListEntry) -> str:
 
 def answer_instructions(fleet: Fleet, line: AgentListEntry, now: float) -> str:
     """Return instructions for answering a question that the number keys cannot answer."""
-    if rules.get_verdict(fleet, line.agent, now).fact == "question":
+    if rules.get_state_with_source(fleet, line.agent, now).fact == "question":
         return "Press r to write your answer"
     return (
         "Press enter to answer in its terminal"
@@ -175,7 +175,7 @@ def answer_instructions(fleet: Fleet, line: AgentListEntry, now: float) -> str:
 
 def format_terminal_note(fleet: Fleet, line: AgentListEntry, now: float) -> Content:
     """Return the note below a terminal: how the agent ended, a failure, or a question sent as a message."""
-    verdict = rules.get_verdict(fleet, line.agent, now)
+    verdict = rules.get_state_with_source(fleet, line.agent, now)
     if line.state is State.BLOCKED and (verdict.fact or verdict.source == REGISTRY):
         return _LINES.join(
             [
@@ -234,13 +234,13 @@ def format_recent_messages(recent: Sequence[InboxMessage], now: float, width: in
     return _LINES.join(lines)
 
 
-def describe_end_effects(fleet: Fleet, line: AgentListEntry, now: float) -> tuple[tuple[str, str], ...]:
+def describe_ending_an_agent(fleet: Fleet, line: AgentListEntry, now: float) -> tuple[tuple[str, str], ...]:
     """Return the (label, text) pairs that explain what ending or removing an agent stops, removes and keeps."""
     row, unread = rules.find_row(fleet, line.agent), fleet.get_mail(line.agent.handle).unread
     mail = "" if line.agent.label else f" and its messages ({unread} unread)" if unread else " and its messages"
     recording = "" if row is None else ", its recording" if mail else " and its recording"
     facts = [("Now", format_status(fleet, line, now))]
-    if row is not None and not rules.describe_row_end(row):
+    if row is not None and not rules.describe_how_row_ended(row):
         shell = ", including its shell" * any(other.beside == row.id for other in fleet.rows.values())
         facts.append(
             (
@@ -259,7 +259,9 @@ def format_role_banner(fleet: Fleet) -> Content:
     """Return the banner that says why this window is read-only, or that the user is away."""
     if fleet.stance is not EngineRole.HOST:
         return show.safe_content(fleet.stance_why)
-    return show.fill_markup("You are [b]away[/]. Press [b]A[/] when you are back") if fleet.away else Content("")
+    return (
+        show.fill_markup_template("You are [b]away[/]. Press [b]A[/] when you are back") if fleet.away else Content("")
+    )
 
 
 def format_registry_banner(fleet: Fleet, now: float) -> Content:
@@ -284,13 +286,13 @@ def format_registry_banner(fleet: Fleet, now: float) -> Content:
     )
 
 
-def format_no_agents(fleet: Fleet) -> Content:
+def format_empty_list_text(fleet: Fleet) -> Content:
     """Return the text shown instead of a terminal while the list has no agents."""
     if fleet.registry.reading is RegistryReadStatus.NOT_YET:
         return Content("")
     if fleet.registry.reading is RegistryReadStatus.UNREADABLE:
         return Content("Agents cannot be listed until the address book can be read.")
-    return show.fill_markup(
+    return show.fill_markup_template(
         "[b]No agents yet.[/] $start\n\n[$second]Claude Code and Codex sessions in other terminals appear here by "
         "themselves. To let one send and receive messages, have it run [b]$command join[/].[/]",
         start="Press n to start one." if fleet.stance is EngineRole.HOST else "",

@@ -24,7 +24,13 @@ from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list import wording
 from sot_tui.screens.messages import editor
-from sot_tui.screens.messages.drafts import BROADCAST_SLOT, Draft, slot_for_handle, slot_for_handles, slot_for_reply
+from sot_tui.screens.messages.drafts import (
+    BROADCAST_SLOT,
+    Draft,
+    draft_slot_for_handle,
+    draft_slot_for_handles,
+    draft_slot_for_reply,
+)
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, LineSpan
 from sot_tui.screens.widgets.status_lines import KeyLine
@@ -54,27 +60,27 @@ _HANDLE_CELLS = 30
 
 
 def compose_to_handle(window_state: WindowState, handle: str, note: str = "") -> ComposeScreen:
-    return ComposeScreen(window_state, window_state.drafts.open(Draft(slot_for_handle(handle), handle)), note)
+    return ComposeScreen(window_state, window_state.drafts.open(Draft(draft_slot_for_handle(handle), handle)), note)
 
 
 def compose_answer(window_state: WindowState, handle: str, question: str) -> ComposeScreen:
     """Return a compose dialog that quotes an agent's question."""
     quote = "\n".join(f"> {show.sanitize_long_line(line)}".rstrip() for line in question.split("\n"))
     text = f"@{handle} asks:\n{quote}\n\n"
-    draft = Draft(slot_for_handle(handle), handle, text, question.split("\n", 1)[0][:ABOUT_CHARS], prefill=text)
+    draft = Draft(draft_slot_for_handle(handle), handle, text, question.split("\n", 1)[0][:ABOUT_CHARS], prefill=text)
     return ComposeScreen(window_state, window_state.drafts.open(draft))
 
 
 def compose_new_message(window_state: WindowState) -> ComposeScreen:
     """Return a compose dialog with no recipient filled in."""
-    return ComposeScreen(window_state, window_state.drafts.open(Draft(slot_for_handle(""))))
+    return ComposeScreen(window_state, window_state.drafts.open(Draft(draft_slot_for_handle(""))))
 
 
 def compose_reply(window_state: WindowState, message: InboxMessage) -> ComposeScreen:
     """Return a compose dialog that quotes the message being replied to."""
     text = quote_message(message)
     about = message.text.lstrip("\n").split("\n", 1)[0][:ABOUT_CHARS]
-    draft = Draft(slot_for_reply(message), message.sender, text, about, prefill=text)
+    draft = Draft(draft_slot_for_reply(message), message.sender, text, about, prefill=text)
     return ComposeScreen(window_state, window_state.drafts.open(draft))
 
 
@@ -82,10 +88,12 @@ def compose_broadcast(window_state: WindowState) -> ComposeScreen:
     return ComposeScreen(window_state, window_state.drafts.open(Draft(BROADCAST_SLOT, to_all=True)))
 
 
-def compose_to_several(window_state: WindowState, handles: tuple[str, ...], note: str = "") -> ComposeScreen:
+def compose_to_many_recipients(window_state: WindowState, handles: tuple[str, ...], note: str = "") -> ComposeScreen:
     """Return a compose dialog that sends the same message to each of several recipients."""
     return ComposeScreen(
-        window_state, window_state.drafts.open(Draft(slot_for_handles(handles), to_all=True, recipients=handles)), note
+        window_state,
+        window_state.drafts.open(Draft(draft_slot_for_handles(handles), to_all=True, recipients=handles)),
+        note,
     )
 
 
@@ -157,7 +165,7 @@ class ComposeScreen(Dialog[None]):
 
     def on_mount(self) -> None:
         """Restore the draft, and focus the recipient field if it is empty, otherwise the text."""
-        draft, recipient_field = self._draft, self.get_part("compose-to", TextField)
+        draft, recipient_field = self._draft, self.get_cached_child("compose-to", TextField)
         draft.is_editing = True
         recipient_field.intercepted_keys, recipient_field.key_handler = (
             frozenset({"tab", "enter", "up", "down"}),
@@ -166,12 +174,12 @@ class ComposeScreen(Dialog[None]):
         recipient_field.border_title = Content("To")
         recipient_field.display = not draft.to_all
         self._suggestions = Autocomplete(
-            recipient_field, self.get_part("compose-known", LineList), self._accept_recipient
+            recipient_field, self.get_cached_child("compose-known", LineList), self._accept_recipient
         )
-        text_area = self.get_part("compose-text", SanitizedTextArea)
+        text_area = self.get_cached_child("compose-text", SanitizedTextArea)
         text_area.border_title = Content("Message")
         self.set_text("compose-title", self._format_title())
-        about = self.get_part("compose-about", show.SafeText)
+        about = self.get_cached_child("compose-about", show.SafeText)
         about.display = bool(draft.about or self._note)
         about.set_content(show.safe_content(f"In reply to: {draft.about}" if draft.about else self._note, "$faint"))
         text_area.move_cursor(text_area.document.end)
@@ -188,7 +196,7 @@ class ComposeScreen(Dialog[None]):
             return Content.styled("Write to all agents", "b")
         prefix = "Reply to" if draft.about else "Write to"
         return (
-            show.fill_markup("[b]$what @$to[/]", what=prefix, to=draft.to)
+            show.fill_markup_template("[b]$what @$to[/]", what=prefix, to=draft.to)
             if draft.to
             else Content.styled("New message", "b")
         )
@@ -218,7 +226,7 @@ class ComposeScreen(Dialog[None]):
             return _format_broadcast_status(
                 fleet, broadcast_recipients(fleet, self._draft), now, again=bool(self._draft.recipients)
             )
-        to = _parse_handle(self.get_part("compose-to", Input).value)
+        to = _parse_handle(self.get_cached_child("compose-to", Input).value)
         if self._suggestions.is_open:
             return show.safe_content("Press tab to accept the selected address", "$faint")
         if not to:
@@ -234,14 +242,18 @@ class ComposeScreen(Dialog[None]):
 
     def _sync_recipient_field(self) -> None:
         """Update the suggestions from the field's current value, without waiting for its `Changed` event."""
-        self._draft.to = _parse_handle(self.get_part("compose-to", Input).value)
+        self._draft.to = _parse_handle(self.get_cached_child("compose-to", Input).value)
         self._show_suggestions()
 
     def _show_suggestions(self) -> None:
         """Suggest the addresses of online agents while the recipient field has focus."""
-        field = self.get_part("compose-to", Input)
+        field = self.get_cached_child("compose-to", Input)
         typed = _parse_handle(field.value)
-        matches = complete_handle(self.window_state.fleet, typed, self.window_state.now()) if field.has_focus else []
+        matches = (
+            suggest_recipient_handles(self.window_state.fleet, typed, self.window_state.now())
+            if field.has_focus
+            else []
+        )
         self._suggestions.show([] if matches == [typed] else matches, _SUGGESTION_LINES)
 
     def _paint_suggestion(self, handle: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
@@ -280,7 +292,7 @@ class ComposeScreen(Dialog[None]):
                 self._sync_recipient_field()
                 if self._draft.to not in self.window_state.fleet.agents:
                     self._suggestions.accept_selected()
-                self.set_focus(self.get_part("compose-text", SanitizedTextArea))
+                self.set_focus(self.get_cached_child("compose-text", SanitizedTextArea))
         return True
 
     def action_known_up(self) -> None:
@@ -333,7 +345,7 @@ class ComposeScreen(Dialog[None]):
     async def action_open_outside(self) -> None:
         """Edit the draft in the user's external editor."""
         text, error = await editor.edit_text(self.app, self.window_state, self._draft.text)
-        text_area = self.get_part("compose-text", SanitizedTextArea)
+        text_area = self.get_cached_child("compose-text", SanitizedTextArea)
         text_area.text = text
         text_area.move_cursor(text_area.document.end)
         self._show_error(error)
@@ -341,7 +353,7 @@ class ComposeScreen(Dialog[None]):
     # -- sending -------------------------------------------------------------------------------------------------------
 
     def _show_result(self) -> None:
-        result = self.get_part("compose-result", show.SafeText)
+        result = self.get_cached_child("compose-result", show.SafeText)
         error = self._error or self._draft.send_error
         result.display = self._draft.sending or bool(error)
         if self._draft.sending:
@@ -402,7 +414,7 @@ class ComposeScreen(Dialog[None]):
             self.dismiss()
 
 
-def complete_handle(fleet: Fleet, typed: str, now: float) -> list[str]:
+def suggest_recipient_handles(fleet: Fleet, typed: str, now: float) -> list[str]:
     """Return the online agents' addresses (handles) that contain the typed text, prefix matches first."""
     query = typed.lower()
     matches = [

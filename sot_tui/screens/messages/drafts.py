@@ -38,16 +38,16 @@ BROADCAST_SLOT = "all"
 """The draft slot for a broadcast."""
 
 
-def slot_for_handle(handle: str) -> str:
+def draft_slot_for_handle(handle: str) -> str:
     """Return the key (slot) of the draft to an address. The empty key is for a draft with no recipient yet."""
     return f"to:{handle}" if handle else ""
 
 
-def slot_for_reply(message: InboxMessage) -> str:
+def draft_slot_for_reply(message: InboxMessage) -> str:
     return f"re:{message.inbox}:{message.line}:{message.mark}"
 
 
-def slot_for_handles(handles: tuple[str, ...]) -> str:
+def draft_slot_for_handles(handles: tuple[str, ...]) -> str:
     return f"{_SEVERAL}{zlib.crc32(' '.join(sorted(handles)).encode())}"
 
 
@@ -143,7 +143,7 @@ class DraftStore:
             is_pending_edit = draft.slot.startswith(_EDIT) and not draft.send_error
             if draft.is_prompt and draft.recipients == recipients and not is_pending_edit:
                 return draft
-        return self._new_prompt(recipients)
+        return self._create_prompt_draft(recipients)
 
     def open_edit(self, prompt_id: str, recipient: str, text: str) -> Draft:
         """Return the unfinished edit of a queued prompt, else a new one that starts with its text."""
@@ -153,14 +153,14 @@ class DraftStore:
         """Turn any draft into a prompt for one recipient. The old one is removed once the new one is on disk."""
         if draft.is_prompt and draft.recipients == (recipient,):
             return draft
-        prompt = self._new_prompt((recipient,))
+        prompt = self._create_prompt_draft((recipient,))
         prompt.text = draft.text
         await self.save(prompt)
         if prompt.stored is not None:
             await self.delete(draft)
         return prompt
 
-    def _new_prompt(self, recipients: tuple[str, ...]) -> Draft:
+    def _create_prompt_draft(self, recipients: tuple[str, ...]) -> Draft:
         # The random slot goes into the prompt's id, so the same text can be sent again as a new prompt.
         return self.open(Draft(f"{_PROMPT}{os.urandom(8).hex()}", recipients=recipients))
 
@@ -222,7 +222,7 @@ class DraftStore:
         async with self._storage_lock:
             outcome = await self._client.run_command(SaveDraft(record))
         if outcome.good and previous_name:
-            outcome = await self._delete_stored(previous_name)
+            outcome = await self._delete_stored_draft(previous_name)
         if not outcome.good:
             draft.stored = None
             self._report(outcome)
@@ -232,9 +232,9 @@ class DraftStore:
             del self._by_slot[draft.slot]
         if draft.stored is not None:
             draft.stored = None
-            self._report(await self._delete_stored(draft.name))
+            self._report(await self._delete_stored_draft(draft.name))
 
-    async def _delete_stored(self, name: str) -> CommandOutcome:
+    async def _delete_stored_draft(self, name: str) -> CommandOutcome:
         self._deleting.add(name)
         try:
             async with self._storage_lock:
@@ -258,7 +258,9 @@ class DraftStore:
             return False
         sent_text, draft.sending, draft.send_error = draft.text, True, ""
         try:
-            succeeded, summary, errors = await (self._send_to_all(draft) if draft.to_all else self._send_to_one(draft))
+            succeeded, summary, errors = await (
+                self._send_as_broadcast(draft) if draft.to_all else self._send_to_one_recipient(draft)
+            )
         finally:
             draft.sending = False
         if succeeded and draft.text == sent_text:
@@ -289,16 +291,16 @@ class DraftStore:
         draft.stored, draft.send_error = None, _SENT_ELSEWHERE
         return True
 
-    async def _send_to_one(self, draft: Draft) -> tuple[bool, str, list[str]]:
+    async def _send_to_one_recipient(self, draft: Draft) -> tuple[bool, str, list[str]]:
         outcome = await self._client.run_command(SendMessage(draft.to, draft.text))
         if outcome.good:
             self._filed_callback(draft.to)
             return True, f"Delivered to @{draft.to}", []
         return False, outcome.sentence, [outcome.sentence]
 
-    async def _send_to_all(self, draft: Draft) -> tuple[bool, str, list[str]]:
+    async def _send_as_broadcast(self, draft: Draft) -> tuple[bool, str, list[str]]:
         result = await (
-            self._send_to_each(draft)
+            self._send_to_each_recipient(draft)
             if draft.to_several
             else self._client.run_command(SendBroadcast(draft.text, draft.recipients))
         )
@@ -307,7 +309,7 @@ class DraftStore:
         summary = f"Delivered to {result.reached} of {show.pluralize(tried, 'agent')}." if tried else result.sentence
         return result.good, summary, [] if result.good else [summary, *result.failed]
 
-    async def _send_to_each(self, draft: Draft) -> BroadcastResult:
+    async def _send_to_each_recipient(self, draft: Draft) -> BroadcastResult:
         text, recipients, failed = draft.text, draft.recipients, {}
         for handle in recipients:
             outcome = await self._client.run_command(SendMessage(handle, text))

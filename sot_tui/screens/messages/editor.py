@@ -80,7 +80,7 @@ async def _run_in_foreground(argv: list[str], terminal: int | None, folder: str 
     try:
         if terminal is not None:
             _set_foreground_group(terminal, process.pid)
-        watch = asyncio.ensure_future(_resume_whenever_stopped(process))
+        watch = asyncio.ensure_future(_keep_editor_running(process))
         try:
             code = await process.wait()
         finally:
@@ -141,14 +141,14 @@ def _set_foreground_group(terminal: int, group: int) -> None:
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
 
-async def _resume_whenever_stopped(process: Process) -> None:
+async def _keep_editor_running(process: Process) -> None:
     """Resume the editor whenever it stops, whether by Ctrl+Z or by reading the terminal before it owned it."""
     while True:
         await asyncio.sleep(STOP_POLL_SECS)
-        _resume_if_stopped(process.pid)
+        _resume_editor_if_stopped(process.pid)
 
 
-def _resume_if_stopped(pid: int) -> None:
+def _resume_editor_if_stopped(pid: int) -> None:
     with suppress(OSError):  # the process has exited
         if os.waitid(os.P_PID, pid, os.WSTOPPED | os.WNOHANG) is not None:
             os.killpg(pid, signal.SIGCONT)

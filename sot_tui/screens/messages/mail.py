@@ -55,7 +55,7 @@ class InboxScreen(MessageListScreen):
         return self.handle == self.window_state.fleet.operator
 
     @property
-    def _advances_cursor(self) -> bool:
+    def _viewing_marks_read(self) -> bool:
         """Whether viewing this inbox marks its messages as read, by advancing its read cursor."""
         return self.is_own_inbox and self.window_state.fleet.stance is EngineRole.HOST
 
@@ -74,7 +74,7 @@ class InboxScreen(MessageListScreen):
 
     def action_pane_left(self) -> None:
         """Move from the reading pane to the list, or from the list back to the agents."""
-        if self.get_part("index", LineList).has_focus:
+        if self.get_cached_child("index", LineList).has_focus:
             self.dismiss()
         else:
             super().action_pane_left()
@@ -83,7 +83,7 @@ class InboxScreen(MessageListScreen):
 
     def on_mount(self) -> None:
         self.update_title()
-        self.watch(self.get_part("index", LineList), "scroll_y", self.update_title, init=False)
+        self.watch(self.get_cached_child("index", LineList), "scroll_y", self.update_title, init=False)
         # Wait for layout: the list needs its size before it can scroll to the end.
         self.call_after_refresh(self._load_inbox)
 
@@ -98,7 +98,7 @@ class InboxScreen(MessageListScreen):
     @work(group="read", exclusive=True, exit_on_error=False)
     async def _load_inbox(self) -> None:
         self._counts_at_load = self.window_state.fleet.get_mail(self.handle)
-        page = await self.window_state.client.run_command(ReadInbox(self.handle, PAGE_SIZE, self._advances_cursor))
+        page = await self.window_state.client.run_command(ReadInbox(self.handle, PAGE_SIZE, self._viewing_marks_read))
         if page.busy:
             # A locked inbox is retried, never skipped. The list and the cursor stay as they are.
             self.window_state.show_error(" ".join(page.notes) or "The inbox is busy; trying again in a moment")
@@ -107,7 +107,7 @@ class InboxScreen(MessageListScreen):
         if page.fault and self._page.total:
             self.window_state.show_error(page.fault)  # keep the current list: unreadable does not mean empty
             return
-        self._show_page(page)
+        self._show_message_page(page)
         for note in page.notes:
             self.window_state.show_error(note)
         if page.batch:
@@ -124,7 +124,7 @@ class InboxScreen(MessageListScreen):
 
     # -- message list --------------------------------------------------------------------------------------------------
 
-    def _show_page(self, page: MessagePage) -> None:
+    def _show_message_page(self, page: MessagePage) -> None:
         if not self.is_open:
             return
         self._unavailable.clear()
@@ -135,13 +135,13 @@ class InboxScreen(MessageListScreen):
             cached.clear()  # the inbox was truncated or replaced
             self._listed_up_to = 0
         self._page, self._has_loaded = page, True
-        self._cache_page(page)
-        index = self.get_part("index", LineList)
-        index.show(NumberedKeys(page.total), first=str(self._first_to_select(page)))
+        self._cache_message_page(page)
+        index = self.get_cached_child("index", LineList)
+        index.show(NumberedKeys(page.total), first=str(self._initial_line_to_select(page)))
         self.update_title()
         self.show_selected_message()
 
-    def _first_to_select(self, page: MessagePage) -> int:
+    def _initial_line_to_select(self, page: MessagePage) -> int:
         if self._initial_line:
             return min(self._initial_line, page.total)
         new = [message for message in page.letters if not (message.opened if self.is_own_inbox else message.read)]
@@ -163,7 +163,7 @@ class InboxScreen(MessageListScreen):
 
     def _describe_offscreen_unread(self) -> str:
         """Describe how many unopened messages are above and below the visible lines, or return "" if none are."""
-        index = self.get_part("index", LineList)
+        index = self.get_cached_child("index", LineList)
         top = index.scroll_offset.y
         lines = self._unopened_lines() if self._has_loaded else []
         above = sum(line <= top for line in lines)
@@ -174,17 +174,17 @@ class InboxScreen(MessageListScreen):
 
     def action_next_need(self) -> None:
         """Select the user's next unopened message, wrapping around at the end."""
-        index, lines = self.get_part("index", LineList), self._unopened_lines()
+        index, lines = self.get_cached_child("index", LineList), self._unopened_lines()
         current = int(index.selected or 0)
         index.select(str(next((line for line in lines if line > current), lines[0])))
         self.focus_message_list()
         index.repaint()
         self.update_title()
 
-    def _cache_page(self, page: MessagePage) -> None:
+    def _cache_message_page(self, page: MessagePage) -> None:
         self._messages |= {message.line: message for message in page.letters}
         if len(self._messages) > MAX_CACHED_MESSAGES:
-            selected = int(self.get_part("index", LineList).selected or 0)
+            selected = int(self.get_cached_child("index", LineList).selected or 0)
             near = sorted(self._messages, key=lambda line: abs(line - selected))[: MAX_CACHED_MESSAGES // 2]
             self._messages = {line: self._messages[line] for line in near}
 
@@ -206,7 +206,7 @@ class InboxScreen(MessageListScreen):
         await self._fetch_visible_page()
 
     async def _fetch_visible_page(self) -> None:
-        index = self.get_part("index", LineList)
+        index = self.get_cached_child("index", LineList)
         top = index.scroll_offset.y
         # After fast scrolling, most of the requested lines are no longer visible.
         self._missing.intersection_update(range(top + 1, top + index.size.height + 1))
@@ -221,7 +221,7 @@ class InboxScreen(MessageListScreen):
             self._fetching = False
         if not self.is_open or page.handle != self.handle:
             return
-        self._cache_page(page)
+        self._cache_message_page(page)
         if page.fault:
             self.window_state.show_error(page.fault)
         if last not in self._messages:
@@ -235,22 +235,24 @@ class InboxScreen(MessageListScreen):
     def update_title(self) -> None:
         count = show.pluralize(self._page.total, "message")
         state = "unreadable" if self._page.fault else "" if self._has_loaded else "loading …"
-        unread_note = "" if self._advances_cursor else "they stay unread"
+        unread_note = "" if self._viewing_marks_read else "they stay unread"
         if self.is_own_inbox:
             heading, details = "Your inbox" if state else f"{count} in your inbox", [state, unread_note]
         elif self.size.width < MEDIUM_FROM:
             heading, details = f"Messages to {self.handle}", [state or unread_note]
         else:
             heading, details = f"Messages to {self.handle}", [state or count, f"{unread_note} for the agent"]
-        title = show.fill_markup(" [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(filter(None, details)))
+        title = show.fill_markup_template(
+            " [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(filter(None, details))
+        )
         offscreen = self._describe_offscreen_unread()
         if offscreen:
-            badge = show.fill_markup(" [b $accent]● $away[/]  [$faint]space[/]", away=offscreen)
+            badge = show.fill_markup_template(" [b $accent]● $away[/]  [$faint]space[/]", away=offscreen)
             title = badge if title.cell_length + badge.cell_length > self.size.width else title.append(badge)
         self.set_text("mail-title", title)
 
     def placeholder_text(self) -> str:
-        if self._page.total and self.get_part("index", LineList).selected is not None:
+        if self._page.total and self.get_cached_child("index", LineList).selected is not None:
             return "Loading …"
         if self._page.fault:
             return f"{self._page.fault} · Press R to try again, or run sot-tui doctor"

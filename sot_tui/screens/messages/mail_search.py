@@ -136,7 +136,7 @@ class MailResultsScreen(MessageListScreen):
     def _show_results(self) -> None:
         if not self.is_open:
             return
-        self.get_part("index", LineList).show(self.ordered_keys())
+        self.get_cached_child("index", LineList).show(self.ordered_keys())
         self.update_title()
         self.show_selected_message()
 
@@ -152,7 +152,7 @@ class MailResultsScreen(MessageListScreen):
     def show_title(self, heading: str, details: str) -> None:
         """Set the title, followed by the details and the search progress."""
         parts = [piece for piece in (details, self._progress) if piece]
-        title = show.fill_markup(" [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(parts))
+        title = show.fill_markup_template(" [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(parts))
         self.set_text("mail-title", title)
 
     def placeholder_text(self) -> str:
@@ -176,11 +176,11 @@ class MailSearchScreen(MailResultsScreen):
         return [field]
 
     def _leave_field(self, _: str) -> bool:
-        self.set_focus(self.get_part("index", LineList))
+        self.set_focus(self.get_cached_child("index", LineList))
         return True
 
     def set_initial_focus(self) -> None:
-        self.set_focus(self.get_part("search-words", TextField))
+        self.set_focus(self.get_cached_child("search-words", TextField))
 
     def ordered_keys(self) -> list[str]:
         """Return the list keys, newest first, with all copies of a broadcast merged into one entry."""
@@ -210,7 +210,7 @@ class MailSearchScreen(MailResultsScreen):
         copies = self._copies.get(key)
         return self._messages.get(copies[0]) if copies else None
 
-    def _count_copies(self, message: InboxMessage) -> int:
+    def _count_broadcast_copies(self, message: InboxMessage) -> int:
         key = _message_key(message)
         return next((len(copies) for copies in self._copies.values() if key in copies), 1)
 
@@ -226,7 +226,7 @@ class MailSearchScreen(MailResultsScreen):
             self.action_back()
 
     def build_search(self) -> SearchMail | None:
-        words = tuple(self.get_part("search-words", Input).value.split())
+        words = tuple(self.get_cached_child("search-words", Input).value.split())
         self.search_terms = tuple(word for word in words if not word.startswith(("from:", "to:")))
         return SearchMail(words) if words else None
 
@@ -246,13 +246,13 @@ class MailSearchScreen(MailResultsScreen):
 
     def name_column_text(self, message: InboxMessage) -> str:
         """Return "sender → recipient"."""
-        count = self._count_copies(message)
+        count = self._count_broadcast_copies(message)
         if count > 1:
             return f"{super().name_column_text(message)} → all ({count} inboxes)"
         return f"{super().name_column_text(message)} → {self.display_name(message.inbox)}"
 
     def placeholder_text(self) -> str:
-        if not self.get_part("search-words", Input).value.strip():
+        if not self.get_cached_child("search-words", Input).value.strip():
             return "Type words to find in the text, sender, recipient or project of any message."
         return super().placeholder_text()
 
@@ -271,7 +271,7 @@ class MailSearchScreen(MailResultsScreen):
         self.dismiss()
 
 
-class HandleMailScreen(MailResultsScreen):
+class SingleAddressMailScreen(MailResultsScreen):
     """Base class for screens that search the mail of one address (handle)."""
 
     def __init__(self, window_state: WindowState, owner: str) -> None:
@@ -286,7 +286,7 @@ class HandleMailScreen(MailResultsScreen):
         return SearchMail(owner=self._owner)
 
 
-class SentMessagesScreen(HandleMailScreen):
+class SentMessagesScreen(SingleAddressMailScreen):
     """Lists the messages sent from one address (handle), and whether each was read."""
 
     def build_search(self) -> SearchMail:
@@ -309,7 +309,7 @@ class SentMessagesScreen(HandleMailScreen):
         self.dismiss()
 
 
-class ThreadListScreen(HandleMailScreen):
+class ThreadListScreen(SingleAddressMailScreen):
     """Lists everyone that one address (handle) has exchanged messages with, most recent first."""
 
     def __init__(self, window_state: WindowState, owner: str) -> None:
@@ -351,7 +351,7 @@ class ThreadListScreen(HandleMailScreen):
         self.show_title(f"Threads with {self.display_name(self._owner)}", show.pluralize(count, "thread"))
 
     def action_open_letter(self) -> None:
-        peer = self.get_part("index", LineList).selected
+        peer = self.get_cached_child("index", LineList).selected
         if peer is None:
             return
         messages = [self._messages[key] for key in self._threads[peer]]
@@ -361,7 +361,7 @@ class ThreadListScreen(HandleMailScreen):
         self.dismiss()
 
 
-class ThreadScreen(HandleMailScreen):
+class ThreadScreen(SingleAddressMailScreen):
     """Lists the messages exchanged with one peer, newest last."""
 
     def __init__(self, window_state: WindowState, owner: str, peer: str, messages: list[InboxMessage]) -> None:
@@ -373,7 +373,7 @@ class ThreadScreen(HandleMailScreen):
         """Show the messages passed to the constructor, without searching again."""
         self._searched_at, self._mail_at_search = self.window_state.now(), self.window_state.fleet.mail
         self._show_results()
-        index = self.get_part("index", LineList)
+        index = self.get_cached_child("index", LineList)
         if index.keys:
             index.select(index.keys[-1])
             index.repaint()
@@ -386,7 +386,7 @@ class ThreadScreen(HandleMailScreen):
         return with_peer[::-1]
 
     def update_title(self) -> None:
-        count = len(self.get_part("index", LineList).keys)
+        count = len(self.get_cached_child("index", LineList).keys)
         self.show_title(
             f"Between {self.display_name(self._owner)} and {self.display_name(self._peer)}",
             f"{count:,} message{'' if count == 1 else 's'}",

@@ -134,7 +134,7 @@ class MessageListScreen(BaseScreen[None]):
         """Refresh the message ages, and mark the displayed message as opened after `MARK_OPENED_SECS`."""
         if not self.is_open:
             return
-        self.get_part("index", LineList).repaint()
+        self.get_cached_child("index", LineList).repaint()
         message = self._shown
         if message is not None:
             self._show_header(message)
@@ -144,7 +144,7 @@ class MessageListScreen(BaseScreen[None]):
     # -- message list --------------------------------------------------------------------------------------------------
 
     def selected_message(self) -> InboxMessage | None:
-        selected = self.get_part("index", LineList).selected
+        selected = self.get_cached_child("index", LineList).selected
         return self.message_for_key(selected) if selected is not None else None
 
     def _paint_entry(self, key: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
@@ -166,7 +166,7 @@ class MessageListScreen(BaseScreen[None]):
             ),
             LineSpan(
                 "  " + show.fit_to_width(show.sanitize(show.preview_line(message.text)), text_width),
-                "dim" if self._is_dimmed(message) else "",
+                "dim" if self._should_dim_message(message) else "",
             ),
             LineSpan(
                 show.align_right(show.format_age(parse_timestamp(message.at), self.window_state.now()), _AGE_CELLS),
@@ -181,7 +181,7 @@ class MessageListScreen(BaseScreen[None]):
             return "" if message.opened else "strong"
         return "dim" if message.opened else ""
 
-    def _is_dimmed(self, message: InboxMessage) -> bool:
+    def _should_dim_message(self, message: InboxMessage) -> bool:
         return message.kind is not MessageKind.DIRECTED or (
             message.opened and message.inbox != self.window_state.fleet.operator
         )
@@ -197,19 +197,19 @@ class MessageListScreen(BaseScreen[None]):
         if message is None:
             self._shown = None
             self.set_text("letter-head", show.safe_content(self.placeholder_text(), "$faint"))
-            self.get_part("letter-text", TextViewer).show_text("")
+            self.get_cached_child("letter-text", TextViewer).show_text("")
             return
-        if not self._is_showing(message):
+        if not self._is_message_displayed(message):
             self._shown_since = self.window_state.now()
-            self.get_part("mail", SplitView).remove_class("reading")
+            self.get_cached_child("mail", SplitView).remove_class("reading")
         self._shown = message
         self._show_header(message)
         if message.is_complete:
-            self.get_part("letter-text", TextViewer).show_text(message.text, words=self.search_terms)
+            self.get_cached_child("letter-text", TextViewer).show_text(message.text, words=self.search_terms)
         elif self._body is not None and _message_id(self._body[0]) == _message_id(message):
-            self._show_body(message, self._body[1])
+            self._show_message_body(message, self._body[1])
         else:
-            self.get_part("letter-text", TextViewer).show_text(
+            self.get_cached_child("letter-text", TextViewer).show_text(
                 message.text, note="Loading the rest …", words=self.search_terms
             )
             self._load_full_text(message)
@@ -218,19 +218,19 @@ class MessageListScreen(BaseScreen[None]):
     async def _load_full_text(self, message: InboxMessage) -> None:
         body = await self.window_state.client.run_command(ReadMessage(message))
         self._body = (message, body)
-        if self._is_showing(message) and self.is_open:
-            self._show_body(message, body)
+        if self._is_message_displayed(message) and self.is_open:
+            self._show_message_body(message, body)
 
-    def _is_showing(self, message: InboxMessage) -> bool:
+    def _is_message_displayed(self, message: InboxMessage) -> bool:
         return self._shown is not None and _message_id(self._shown) == _message_id(message)
 
-    def _show_body(self, message: InboxMessage, body: MessageBody) -> None:
+    def _show_message_body(self, message: InboxMessage, body: MessageBody) -> None:
         text = body.text or message.text
         omitted = body.chars - len(body.text)
         note = body.fault or (
             f"… and {omitted:,} more characters. Press o to open it all in your editor" if omitted else ""
         )
-        self.get_part("letter-text", TextViewer).show_text(text, note=note, words=self.search_terms)
+        self.get_cached_child("letter-text", TextViewer).show_text(text, note=note, words=self.search_terms)
 
     def _show_header(self, message: InboxMessage) -> None:
         now = self.window_state.now()
@@ -253,7 +253,7 @@ class MessageListScreen(BaseScreen[None]):
             ]
         if message.kind in _NOTES:
             fields.append(("note" if fields[0][0] else "", _NOTES[message.kind]))
-        width = max(10, self.get_part("letter-head", show.SafeText).size.width)
+        width = max(10, self.get_cached_child("letter-head", show.SafeText).size.width)
         lines = [show.hanging_indent(label, value, width, _LABEL_CELLS if label else 0, 2) for label, value in fields]
         self.set_text("letter-head", Content("\n").join(lines))
 
@@ -268,10 +268,10 @@ class MessageListScreen(BaseScreen[None]):
         self.window_state.show_outcome(await self.window_state.client.run_command(MarkMessageOpened(message)))
         opened = replace(message, opened=True)
         self.update_opened_message(opened)
-        if self._is_showing(message):
+        if self._is_message_displayed(message):
             self._shown = opened
         if self.is_open:
-            self.get_part("index", LineList).repaint()
+            self.get_cached_child("index", LineList).repaint()
 
     @on(LineList.Clicked, "#index")
     def _handle_click(self) -> None:
@@ -281,7 +281,7 @@ class MessageListScreen(BaseScreen[None]):
 
     @on(LineList.Opened, "#index")
     def _handle_double_click(self) -> None:
-        if self.check_allowed("open_letter"):
+        if self.check_action_allowed("open_letter"):
             self.action_open_letter()
 
     # -- actions -------------------------------------------------------------------------------------------------------
@@ -289,9 +289,9 @@ class MessageListScreen(BaseScreen[None]):
     def refusal_reason(self, name: str) -> str:
         if reason := super().refusal_reason(name):
             return reason
-        if name == "pane_left" and not self.get_part("letter-text", TextViewer).has_focus:
+        if name == "pane_left" and not self.get_cached_child("letter-text", TextViewer).has_focus:
             return "There is nothing further left"
-        if name == "pane_right" and self.get_part("letter-text", TextViewer).has_focus:
+        if name == "pane_right" and self.get_cached_child("letter-text", TextViewer).has_focus:
             return "There is nothing further right"
         if name == "next_need":
             return "That works in an inbox only"
@@ -312,12 +312,12 @@ class MessageListScreen(BaseScreen[None]):
         message = self.selected_message()
         if message is not None:
             self.mark_opened(message)
-            self.get_part("mail", SplitView).add_class("reading")
-            self.get_part("letter-text", TextViewer).focus()
+            self.get_cached_child("mail", SplitView).add_class("reading")
+            self.get_cached_child("letter-text", TextViewer).focus()
 
     def focus_message_list(self) -> None:
-        self.get_part("mail", SplitView).remove_class("reading")
-        self.get_part("index", LineList).focus()
+        self.get_cached_child("mail", SplitView).remove_class("reading")
+        self.get_cached_child("index", LineList).focus()
 
     def action_pane_left(self) -> None:
         self.focus_message_list()
@@ -372,7 +372,9 @@ class MessageListScreen(BaseScreen[None]):
         description = (
             f"the first {len(copied):,} of {body.chars:,} characters" if is_truncated else f"{len(copied):,} characters"
         )
-        self.window_state.show_outcome(CommandOutcome(good=not is_truncated, sentence=show.copied_message(description)))
+        self.window_state.show_outcome(
+            CommandOutcome(good=not is_truncated, sentence=show.format_clipboard_notice(description))
+        )
 
     @work(group="editor", exclusive=True, exit_on_error=False)
     async def action_open_outside(self) -> None:
@@ -394,7 +396,7 @@ class MessageListScreen(BaseScreen[None]):
 
     def action_back(self) -> None:
         """Return focus to the list, or close the screen if the list already has focus."""
-        if self.get_part("letter-text", TextViewer).has_focus:
+        if self.get_cached_child("letter-text", TextViewer).has_focus:
             self.focus_message_list()
         else:
             self.dismiss()

@@ -75,7 +75,7 @@ class DraftsScreen(BaseScreen[None]):
     def time_passed(self) -> None:
         """Refresh the ages of the drafts."""
         if self.is_open:
-            self.get_part("index", LineList).repaint()
+            self.get_cached_child("index", LineList).repaint()
 
     def _show_drafts(self) -> None:
         if not self.is_open:
@@ -83,24 +83,27 @@ class DraftsScreen(BaseScreen[None]):
         self._drafts = {f"s{draft.slot}": draft for draft in self.window_state.drafts.list_unsent()}
         count = len(self._drafts)
         failed = sum(bool(draft.send_error) for draft in self._drafts.values())
-        title = show.fill_markup(
+        title = show.fill_markup_template(
             " [b]Drafts[/]  [$faint]$refused failed · $begun unfinished[/]",
             refused=f"{failed}",
             begun=f"{count - failed}",
         )
         self.set_text("mail-title", title)
-        index = self.get_part("index", LineList)
+        index = self.get_cached_child("index", LineList)
         index.show(tuple(self._drafts))
         index.repaint()
         self._show_preview()
         self.update_key_line()
 
     def _selected_draft(self) -> Draft | None:
-        return self._drafts.get(self.get_part("index", LineList).selected or "")
+        return self._drafts.get(self.get_cached_child("index", LineList).selected or "")
 
     @on(LineList.Moved, "#index")
     def _show_preview(self) -> None:
-        head, text = self.get_part("letter-head", show.SafeText), self.get_part("letter-text", TextViewer)
+        head, text = (
+            self.get_cached_child("letter-head", show.SafeText),
+            self.get_cached_child("letter-text", TextViewer),
+        )
         draft = self._selected_draft()
         if draft is None:
             head.set_content(show.safe_content("No drafts", "$faint"))
@@ -108,12 +111,12 @@ class DraftsScreen(BaseScreen[None]):
             return
         state = "Sending …" if draft.sending else "" if draft.send_error else "Draft"
         title = f"{'Prompt for' if draft.is_prompt else 'To'} {self._recipient_label(draft)}"
-        lines = [show.safe_content(draft.about or title if self._has_no_agent(draft) else title, "b")]
+        lines = [show.safe_content(draft.about or title if self._is_orphaned_prompt(draft) else title, "b")]
         lines += [show.safe_content(line, "b $error") for line in draft.send_error.split("\n") if line]
         lines += [show.safe_content(state, "$faint")] if state else []
         if draft.about and not draft.is_prompt:
             lines.append(show.safe_content(f"In reply to: {draft.about}", "$faint"))
-        elif self._has_no_agent(draft):
+        elif self._is_orphaned_prompt(draft):
             lines.append(show.safe_content("Press r to choose an agent for it", "$faint"))
         head.set_content(Content("\n").join(lines))
         text.show_text(draft.text)
@@ -125,7 +128,7 @@ class DraftsScreen(BaseScreen[None]):
             else describe_recipients(draft)
         )
 
-    def _has_no_agent(self, draft: Draft) -> bool:
+    def _is_orphaned_prompt(self, draft: Draft) -> bool:
         """Return whether a draft is a prompt whose agents have all been removed from the list."""
         return draft.is_prompt and not format_recipient_names(self.window_state, draft.recipients)
 
@@ -157,7 +160,7 @@ class DraftsScreen(BaseScreen[None]):
 
     @on(LineList.Opened, "#index")
     def _handle_double_click(self) -> None:
-        if self.check_allowed("open_draft"):
+        if self.check_action_allowed("open_draft"):
             self.action_open_draft()
 
     def refusal_reason(self, name: str) -> str:
@@ -166,13 +169,13 @@ class DraftsScreen(BaseScreen[None]):
         draft = self._selected_draft()
         if draft is None:
             return "There are no drafts"
-        if name == "reply" or (name == "open_draft" and self._has_no_agent(draft)):
+        if name == "reply" or (name == "open_draft" and self._is_orphaned_prompt(draft)):
             if not any(
                 accepts_prompts(self.window_state.fleet, line.agent)
                 for line in self.window_state.overview.entries.values()
             ):
                 return "No agent in the list takes prompts. Start one, or press y to copy the text"
-        elif name == "send" and self._has_no_agent(draft):
+        elif name == "send" and self._is_orphaned_prompt(draft):
             return "Its agent is gone. Press r to choose another"
         elif name == "send" and not draft.send_error:
             return "Open this draft with enter, and send it from there"
@@ -182,7 +185,7 @@ class DraftsScreen(BaseScreen[None]):
         draft = self._selected_draft()
         if draft is None:
             return
-        if self._has_no_agent(draft):
+        if self._is_orphaned_prompt(draft):
             self._choose_agent(draft)
         elif draft.is_prompt:
             self._open_prompt(draft)
@@ -205,7 +208,7 @@ class DraftsScreen(BaseScreen[None]):
     def action_copy(self) -> None:
         if draft := self._selected_draft():
             self.app.copy_to_clipboard(draft.text)
-            self.window_state.show_success(show.copied_message("the draft"))
+            self.window_state.show_success(show.format_clipboard_notice("the draft"))
 
     def action_send(self) -> None:
         """Send the selected draft. Open a broadcast or an invalid draft for editing instead."""

@@ -42,7 +42,7 @@ class AgentPicker(Dialog[str]):
             yield KeyLine(KeyContext.PICK_AGENT)
 
     def on_mount(self) -> None:
-        self.get_part("agents", LineList).show(tuple(self._lines))
+        self.get_cached_child("agents", LineList).show(tuple(self._lines))
 
     def _paint_entry(self, target: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
         line, cells = self._lines[target], width // 2
@@ -55,7 +55,7 @@ class AgentPicker(Dialog[str]):
 
     @on(LineList.Opened)
     def action_keep(self) -> None:
-        self.dismiss(self.get_part("agents", LineList).selected)
+        self.dismiss(self.get_cached_child("agents", LineList).selected)
 
     def action_back(self) -> None:
         self.dismiss("")

@@ -64,7 +64,7 @@ class PromptBox(Vertical):
 
     def close(self) -> None:
         """Hide the box and save the draft, or delete the draft if it is empty."""
-        if draft := self._detach_draft():
+        if draft := self._hide_and_take_draft():
             save = self._window_state.drafts.delete if draft.is_empty else self._window_state.drafts.save
             self.app.run_worker(save(draft), group="keep", exit_on_error=False)
             self._on_close()
@@ -93,11 +93,11 @@ class PromptBox(Vertical):
             self.close()
         elif not self.field.text.strip():
             self._window_state.show_error("The prompt is empty")
-        elif draft := self._detach_draft():
+        elif draft := self._hide_and_take_draft():
             self._on_submit(draft)
             self._on_close()
 
-    def _detach_draft(self) -> Draft | None:
+    def _hide_and_take_draft(self) -> Draft | None:
         draft, self.draft = self.draft, None
         if draft is not None:
             draft.text, draft.is_editing, self.display = self.field.text, False, False

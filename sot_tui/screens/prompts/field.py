@@ -26,7 +26,7 @@ class SubmitField(SanitizedTextArea):
 
     def __init__(self, where: actions.KeyContext, *, id: str) -> None:  # noqa: A002  (Textual's own name)
         super().__init__(id=id, highlight_cursor_line=False)
-        self._actions = {key: action.name for action in actions.actions_in(where) for key in action.keys}
+        self._actions = {key: action.name for action in actions.actions_for_context(where) for key in action.keys}
 
     async def _on_key(self, event: Key) -> None:
         key = key_for_agent(event)  # Textual reports Alt+Enter as Enter

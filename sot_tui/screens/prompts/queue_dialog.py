@@ -220,10 +220,10 @@ class QueueDialog(Dialog[None]):
 
     def action_delete(self) -> None:
         """Remove the selected prompt, after confirmation."""
-        self._confirm_and_remove(self._selected_prompt())
+        self._confirm_and_remove_prompt(self._selected_prompt())
 
     @work(group="delete", exit_on_error=False)
-    async def _confirm_and_remove(self, prompt: QueuedPrompt) -> None:
+    async def _confirm_and_remove_prompt(self, prompt: QueuedPrompt) -> None:
         lines = (("For", self._agent_name), ("Text", " ".join(prompt.text.split())))
         if await self.push_and_wait(
             ConfirmDialog(self.window_state, "Remove this prompt from the queue?", lines, "Remove")
@@ -242,4 +242,4 @@ class QueueDialog(Dialog[None]):
 
     def action_copy(self) -> None:
         self.app.copy_to_clipboard(show.sanitize_for_editing(self._selected_prompt().text))
-        self.window_state.show_success(show.copied_message("the prompt"))
+        self.window_state.show_success(show.format_clipboard_notice("the prompt"))

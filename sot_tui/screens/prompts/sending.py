@@ -42,7 +42,7 @@ async def send_text(window_state: WindowState, recipient: str, text: str, source
     return PromptOutcome(good=False, sentence=outcome.sentence.removeprefix("Not sent: "))
 
 
-def describe_sent(outcome: PromptOutcome, subject: str, name: str) -> str:
+def describe_successful_send(outcome: PromptOutcome, subject: str, name: str) -> str:
     """Describe a successful send, for example "Queued 2 comments for api"."""
     if not outcome.id:
         return f"Sent {subject} to {name} as a message"
@@ -60,7 +60,7 @@ class PromptSender:
     def send(self, draft: Draft) -> asyncio.Task[bool]:
         """Start sending a draft. The task's result is whether every recipient received it."""
         draft.sending = True
-        task = asyncio.create_task(self._send_in_order(draft))
+        task = asyncio.create_task(self._send_draft_in_order(draft))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
@@ -70,7 +70,7 @@ class PromptSender:
         if self._tasks:
             await asyncio.wait(self._tasks)
 
-    async def _send_in_order(self, draft: Draft) -> bool:
+    async def _send_draft_in_order(self, draft: Draft) -> bool:
         try:
             async with self._locks[draft.recipients]:
                 outcome = await self._send_draft(draft)
@@ -104,11 +104,13 @@ class PromptSender:
             return CommandOutcome(good=False, sentence=f"{summary.rstrip('.')}. Your text is kept in the drafts (u)")
         await window_state.drafts.delete(draft)
         if len(sent) == 1:
-            return CommandOutcome(good=True, sentence=describe_sent(sent[0], "your prompt", names[draft.recipients[0]]))
-        return CommandOutcome(good=True, sentence=_summarize_outcomes(sent))
+            return CommandOutcome(
+                good=True, sentence=describe_successful_send(sent[0], "your prompt", names[draft.recipients[0]])
+            )
+        return CommandOutcome(good=True, sentence=_summarize_send_results(sent))
 
 
-def _summarize_outcomes(outcomes: list[PromptOutcome]) -> str:
+def _summarize_send_results(outcomes: list[PromptOutcome]) -> str:
     queued = sum(bool(outcome.id) and not outcome.delivered for outcome in outcomes)
     mailed = sum(not outcome.id for outcome in outcomes)
     details = ", ".join([f"{queued} queued"] * bool(queued) + [f"{mailed} as a message"] * bool(mailed))

@@ -15,7 +15,7 @@ NOTHING_TICKED = "Nothing is ticked yet. Press a number to tick an option"
 ONLY_IN_TERMINAL = "No number answers this. Press enter to go to its terminal"
 
 
-def is_too_soon(window_state: WindowState, shown_at: float) -> bool:
+def is_too_soon_to_answer(window_state: WindowState, shown_at: float) -> bool:
     """Return whether the current key or click came too soon after `shown_at` to be a reaction to the question."""
     return window_state.typed_at - window_state.screen_lag < shown_at + dialogs.READ_SECS
 

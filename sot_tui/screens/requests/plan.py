@@ -46,7 +46,7 @@ def render_plan(source: str, width: int) -> list[Content]:
     rows = [
         Content.assemble(*((_text(segment), _segment_style(segment)) for segment in line)).rstrip() for line in lines
     ]
-    languages = "".join(filter(_is_language, _FENCE.findall(source)))
+    languages = "".join(filter(_is_known_code_language, _FENCE.findall(source)))
     written = _count_alphanumerics("".join(map(show.sanitize_long_line, source.split("\n"))))
     hidden = written - _count_alphanumerics("".join(row.plain for row in rows)) - _count_alphanumerics(languages)
     return [] if hidden else rows
@@ -61,7 +61,7 @@ def _count_alphanumerics(text: str) -> Counter[str]:
     return Counter(filter(str.isalnum, text))
 
 
-def _is_language(name: str) -> bool:
+def _is_known_code_language(name: str) -> bool:
     try:
         find_lexer_class_by_name(name)
     except ClassNotFound:

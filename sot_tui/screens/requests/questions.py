@@ -61,7 +61,7 @@ class AgentQuestion(NamedTuple):
         return next((answer for answer in self.answers if answer.effect == FREE_TEXT), None)
 
 
-def from_request(request: Request) -> AgentQuestion:
+def question_from_request(request: Request) -> AgentQuestion:
     """Build the question for an agent's request. The key after the last option opens the free-text field."""
     if not request.options and not request.words:
         return AgentQuestion(request.lines or (request.title,), (), request)
@@ -81,18 +81,18 @@ def from_request(request: Request) -> AgentQuestion:
 def _option_effect(request: Request, index: int) -> str:
     if index < len(request.effects):
         return request.effects[index]
-    return effects.CHOICE if request.kind == QUESTION else effects.classify_label(request.options[index])
+    return effects.CHOICE if request.kind == QUESTION else effects.classify_option_label(request.options[index])
 
 
-def from_dialog(dialog: RowDialog) -> AgentQuestion:
+def question_from_dialog(dialog: RowDialog) -> AgentQuestion:
     """Build the question for a dialog in an agent's terminal. Every line is kept, as text or as an answer label."""
-    lines, labels = (dialog.lines, dialog.labels) if dialog.labels else _split_numbered(dialog)
-    known = dialog.effects or [effects.classify_label(label.partition("\n")[0]) for label in labels]
+    lines, labels = (dialog.lines, dialog.labels) if dialog.labels else _split_text_and_options(dialog)
+    known = dialog.effects or [effects.classify_option_label(label.partition("\n")[0]) for label in labels]
     answers = map(AnswerOption, dialog.keys, labels, known)
     return AgentQuestion(lines, (*answers, AnswerOption(NO_KEY, NO, effects.DENY)), None, dialog)
 
 
-def option_lines(dialog: RowDialog) -> list[range]:
+def option_line_ranges(dialog: RowDialog) -> list[range]:
     """Return which lines each option of a numbered dialog takes. Earlier numbered lines belong to its text."""
     from sot_tui.wake.dialog import OPTION  # noqa: PLC0415  (not in the first frame)
 
@@ -108,8 +108,8 @@ def option_lines(dialog: RowDialog) -> list[range]:
     return spans
 
 
-def _split_numbered(dialog: RowDialog) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    spans = option_lines(dialog)
+def _split_text_and_options(dialog: RowDialog) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    spans = option_line_ranges(dialog)
     labels = ("\n".join(dialog.lines[index].strip() for index in span).partition(".")[2].strip() for span in spans)
     text = (line for index, line in enumerate(dialog.lines) if not any(index in span for span in spans))
     return tuple(text), tuple(labels)

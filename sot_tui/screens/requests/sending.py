@@ -27,7 +27,7 @@ def is_still_open(window_state: WindowState, line: AgentListEntry, question: Age
     return current is not None and current.state is State.BLOCKED
 
 
-def too_late_outcome(line: AgentListEntry) -> CommandOutcome:
+def question_closed_outcome(line: AgentListEntry) -> CommandOutcome:
     """Return the outcome for a question that is no longer waiting."""
     return CommandOutcome(
         good=False, sentence=f"Too late: {line.name}'s question was settled or changed. Nothing was sent"
@@ -40,7 +40,7 @@ async def send_answer(
     """Send the chosen keys or free text as the answer, unless the question has changed or closed."""
     row = rules.find_row(window_state.fleet, line.agent)
     if not is_still_open(window_state, line, question):
-        return too_late_outcome(line)
+        return question_closed_outcome(line)
     try:
         if question.request:
             outcome = await window_state.client.run_command(
@@ -49,13 +49,13 @@ async def send_answer(
         elif row and question.dialog:
             outcome = await window_state.client.run_command(AnswerDialog(row.id, keys[0], question.dialog.lines))
         else:
-            return too_late_outcome(line)
+            return question_closed_outcome(line)
     except SotError as error:
         return CommandOutcome(good=False, sentence=error.message)
-    return CommandOutcome(outcome.good, _with_listed_name(outcome.sentence, line, row.label if row else ""))
+    return CommandOutcome(outcome.good, _substitute_display_name(outcome.sentence, line, row.label if row else ""))
 
 
-def _with_listed_name(message: str, line: AgentListEntry, row_label: str) -> str:
+def _substitute_display_name(message: str, line: AgentListEntry, row_label: str) -> str:
     """Replace the agent's address or terminal label in an engine message with the name that the list shows."""
     names = [rf"{re.escape(rules.format_agent_name(line.agent))}(?![\w-])"]
     if row_label:

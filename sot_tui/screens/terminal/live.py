@@ -10,7 +10,7 @@ from textual import on, work
 from textual.message import Message
 
 from sot_tui.engine.client import TerminalUnavailable
-from sot_tui.screens.terminal.picture import TerminalPicture
+from sot_tui.screens.terminal.picture import TerminalDisplay
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import EngineClient, TerminalViewer
@@ -24,7 +24,7 @@ DEBOUNCE_SECS = 0.15
 _RUNNING_PHASES = frozenset({"starting", "ready"})
 
 
-class LiveTerminal(TerminalPicture):
+class LiveTerminal(TerminalDisplay):
     """A read-only view of an agent's terminal that connects and reconnects by itself."""
 
     class Copied(Message):
@@ -51,14 +51,14 @@ class LiveTerminal(TerminalPicture):
     def attach(self, viewer: TerminalViewer) -> None:
         """Show a live terminal, and listen for its clipboard requests."""
         super().attach(viewer)
-        viewer.on_copied(lambda text: self._offer_copy(viewer, text))
+        viewer.on_copied(lambda text: self._forward_clipboard_request(viewer, text))
 
-    def _offer_copy(self, viewer: TerminalViewer, text: str) -> None:
+    def _forward_clipboard_request(self, viewer: TerminalViewer, text: str) -> None:
         """Forward the program's clipboard request, but only while the user is typing to it rather than watching."""
         if viewer is self._viewer and self.typing and self.app.app_focus and self.app.focused is self:
             self.post_message(self.Copied(text))
 
-    def follow_row(self, row: RowSnapshot | None) -> None:
+    def follow_agent_terminal(self, row: RowSnapshot | None) -> None:
         """Show this agent terminal (row), connecting if needed. None disconnects."""
         previous, self.row = self.row, row
         if (previous and previous.id) != (row and row.id):
@@ -101,8 +101,8 @@ class LiveTerminal(TerminalPicture):
             self.attach(viewer)
         self.post_message(self.Changed())
 
-    @on(TerminalPicture.Closed)
-    def _reconnect_after_close(self, event: TerminalPicture.Closed) -> None:
+    @on(TerminalDisplay.Closed)
+    def _reconnect_after_close(self, event: TerminalDisplay.Closed) -> None:
         if event.viewer is self._viewer and self.row is not None:
             self.detach()
             self.is_opening = True

@@ -120,8 +120,10 @@ class Pane(Horizontal):
     def show_agent(self, line: AgentListEntry | None, placeholder: Content, *, watched: bool) -> None:
         """Show an agent, or `placeholder` if there is none. Its terminal is connected only while `watched` is true."""
         self._line, self._placeholder, self._watched = line, placeholder, watched
-        self.view.follow_row(rules.find_row(self._window_state.fleet, line.agent) if line and watched else None)
-        self._choose_view()
+        self.view.follow_agent_terminal(
+            rules.find_row(self._window_state.fleet, line.agent) if line and watched else None
+        )
+        self._choose_terminal_or_transcript()
         if any(session.transcript and not session.row for session in self._window_state.fleet.sessions.values()):
             self.conversation.preload()
 
@@ -149,13 +151,13 @@ class Pane(Horizontal):
         """Choose whether agents' conversations or their terminals are shown."""
         self.close_search()
         self._prefers_conversation, self._scrolled_back = to_conversation, ""
-        self._choose_view()
+        self._choose_terminal_or_transcript()
 
     @on(TerminalView.NoScrollback)
     def _scroll_in_conversation(self, event: TerminalView.NoScrollback) -> None:
         if self._line and not self.shows_conversation:
             self._scrolled_back = self._line.agent.handle
-            self._choose_view()
+            self._choose_terminal_or_transcript()
         self.conversation.step(event.lines)
 
     @on(ConversationView.ScrolledPastEnd)
@@ -163,7 +165,7 @@ class Pane(Horizontal):
         if self._scrolled_back:
             self.go_to_end()
 
-    def _choose_view(self) -> None:
+    def _choose_terminal_or_transcript(self) -> None:
         fleet, line = self._window_state.fleet, self._line
         transcript = transcript_for_agent(fleet, line)
         if line is None or line.agent.handle != self._scrolled_back or self.view.typing:
@@ -214,7 +216,7 @@ class Pane(Horizontal):
         git = self._window_state.git
         git_details = git.format_card_summary(line) if git and line else ()
         header = (
-            wording.format_pane_header(fleet, line, now, self._view_status(asked), width, git_details)
+            wording.format_pane_header(fleet, line, now, self._format_view_status(asked), width, git_details)
             if line
             else Content("")
         )
@@ -243,7 +245,7 @@ class Pane(Horizontal):
         self._labels[name].display = bool(content)
         self._labels[name].set_content(content)
 
-    def _view_status(self, asked: ShownQuestion) -> str:
+    def _format_view_status(self, asked: ShownQuestion) -> str:
         view, snapshot = self.view, self.view.snapshot
         if self.shows_conversation:
             return "" if self.conversation.frame.at_end else "more below ↓"
@@ -276,10 +278,10 @@ class Pane(Horizontal):
         if request and not entered:
             is_mail = request.request is not None and request.request.door == MAIL
             view.display = (
-                has_terminal and (dialog is not None or is_mail) and self._question_leaves_room(request, width)
+                has_terminal and (dialog is not None or is_mail) and self._question_fits_with_spare_rows(request, width)
             )
             view.hide_rows_from(dialog.rows.start if dialog else None)
-            return self._present_question(request, width)
+            return self._fill_question_view(request, width)
         view.display = has_terminal
         if dialog and not view.typing:
             return self._show_dialog(dialog, width)
@@ -298,16 +300,16 @@ class Pane(Horizontal):
         room = self._available_rows() - len(footer)
         is_cut = asked.dialog is not None and asked.dialog.cut
         if not (is_cut or self.has_class("entered")) and (dialog.columns > width or len(dialog.rows) > room):
-            view.display = self._question_leaves_room(asked, width)
+            view.display = self._question_fits_with_spare_rows(asked, width)
             view.hide_rows_from(dialog.rows.start)
-            return self._present_question(asked, width)
+            return self._fill_question_view(asked, width)
         view.hide_rows_from(dialog.rows.stop)
         self._terminal_rows = dialog.rows.stop
         self.request_view.show_footer(footer)
         shown = view.to_window_rows(dialog.rows, dialog.columns)
         if shown:
             self._keys_by_row = {shown.start + row - dialog.rows.start: key for row, key in dialog.keys_by_row.items()}
-        return ShownQuestion(asked, self._is_on_screen() and bool(shown) and not is_cut), shown
+        return ShownQuestion(asked, self._is_question_fully_visible() and bool(shown) and not is_cut), shown
 
     def _show_question_below_conversation(
         self, line: AgentListEntry, request: AgentQuestion | None, width: int
@@ -315,10 +317,12 @@ class Pane(Horizontal):
         fleet, now, note = self._window_state.fleet, self._window_state.now(), self.request_view.show_note
         self.view.display = False
         self.conversation.display = (
-            self.has_class("entered") or not request or self._question_leaves_room(request, width, 1)
+            self.has_class("entered") or not request or self._question_fits_with_spare_rows(request, width, 1)
         )
         if request:
-            return self._present_question(request, width, gap=int(self._question_leaves_room(request, width, 1)))
+            return self._fill_question_view(
+                request, width, gap=int(self._question_fits_with_spare_rows(request, width, 1))
+            )
         if line.state is State.BLOCKED:
             asks = show.safe_content(wording.format_summary(fleet, line, now), "$state-blocked")
             note(asks + "\n" + show.safe_content(wording.answer_instructions(fleet, line, now), "$second"))
@@ -336,7 +340,7 @@ class Pane(Horizontal):
         self._further_requests = max(0, len(waiting) - 1)
         if not waiting:
             return None, None if self.view.typing else self._find_screen_dialog()
-        request = questions.from_request(waiting[0])
+        request = questions.question_from_request(waiting[0])
         if waiting[0].door == MAIL:  # it blocks nothing in the terminal
             return None if self.has_class("entered") else request, None
         return request, self._find_screen_dialog()
@@ -346,10 +350,10 @@ class Pane(Horizontal):
         panel = self._labels["panel"]
         return self.size.height - 1 - (panel.outer_size.height if panel.display else 0)
 
-    def _question_leaves_room(self, asked: AgentQuestion, width: int, gap: int = 0) -> bool:
+    def _question_fits_with_spare_rows(self, asked: AgentQuestion, width: int, gap: int = 0) -> bool:
         return self.request_view.rows_needed(asked, width) + gap < self._available_rows()
 
-    def _present_question(self, asked: AgentQuestion, width: int, gap: int = 0) -> tuple[ShownQuestion, range]:
+    def _fill_question_view(self, asked: AgentQuestion, width: int, gap: int = 0) -> tuple[ShownQuestion, range]:
         view = self.request_view
         view.show_question(
             asked,
@@ -359,11 +363,11 @@ class Pane(Horizontal):
             self._further_requests,
             gap=gap,
         )
-        if (is_on_screen := self._is_on_screen()) and self._watched and self.screen.is_active:
+        if (is_on_screen := self._is_question_fully_visible()) and self._watched and self.screen.is_active:
             view.mark_seen()
         return ShownQuestion(asked, is_on_screen and view.all_seen), view.region.line_range
 
-    def _is_on_screen(self) -> bool:
+    def _is_question_fully_visible(self) -> bool:
         view = self.request_view
         return self.display and view.is_laid_out and self.region.contains_region(view.region)
 

@@ -63,17 +63,17 @@ class TerminalMatch(NamedTuple):
     end: int
 
 
-class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
+class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
     """Draws a terminal. `attach` shows a live one, and `show_static_screen` the last screen of one that has ended."""
 
     ALLOW_SELECT = False
     BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LINES)]
     COMPONENT_CLASSES: ClassVar[set[str]] = {"terminal--selected", "terminal--hit", "terminal--here"}
     DEFAULT_CSS = """
-    TerminalPicture { height: 1fr; width: 1fr; }
-    TerminalPicture > .terminal--selected { background: #3b5b85; color: #f5f7fa; }
-    TerminalPicture > .terminal--hit { background: #0d6a76; color: #f5f7fa; }
-    TerminalPicture > .terminal--here { background: #9fe2e8; color: #101014; }
+    TerminalDisplay { height: 1fr; width: 1fr; }
+    TerminalDisplay > .terminal--selected { background: #3b5b85; color: #f5f7fa; }
+    TerminalDisplay > .terminal--hit { background: #0d6a76; color: #f5f7fa; }
+    TerminalDisplay > .terminal--here { background: #9fe2e8; color: #101014; }
     """
 
     class Changed(Message):
@@ -81,7 +81,7 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
 
         def can_replace(self, message: Message) -> bool:
             """Merge with a pending message of the same type."""
-            return isinstance(message, TerminalPicture.Changed)
+            return isinstance(message, TerminalDisplay.Changed)
 
     class Closed(Message):
         """Posted when the connection to the attached terminal closes."""
@@ -95,7 +95,7 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
 
         def can_replace(self, message: Message) -> bool:
             """Merge with a pending message of the same type."""
-            return isinstance(message, TerminalPicture.Resized)
+            return isinstance(message, TerminalDisplay.Resized)
 
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  (Textual's parameter name)
         super().__init__(id=id)
@@ -177,7 +177,7 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
     @property
     def rows_scrolled_up(self) -> int:
         """How many rows the user has scrolled up. 0 at the bottom."""
-        return 0 if self._scroll_top is None else max(0, self._unscrolled_top - self._scroll_top)
+        return 0 if self._scroll_top is None else max(0, self._top_row_when_unscrolled - self._scroll_top)
 
     @property
     def match_position(self) -> tuple[int, int]:
@@ -235,12 +235,12 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
     # -- painting ----------------------------------------------------------------------------------------------------
 
     @property
-    def _unscrolled_top(self) -> int:
+    def _top_row_when_unscrolled(self) -> int:
         """The index of the first visible row when the view is not scrolled up."""
-        return self._total + self._rows_cut_off
+        return self._total + self._hidden_top_row_count
 
     @property
-    def _rows_cut_off(self) -> int:
+    def _hidden_top_row_count(self) -> int:
         """How many top rows of the terminal are hidden: the fewest that keep its last drawn row visible."""
         screen, height = self._screen, self.outer_size.height  # it has no border, and `size` is slow
         if screen is None or screen.lines <= height:
@@ -263,7 +263,7 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
 
     def to_window_rows(self, rows: range, columns: int) -> range:
         """Map rows of the terminal's screen to window rows. Return an empty range unless all are fully visible."""
-        top = self._rows_cut_off if self._scroll_top is None else self._scroll_top - self._total
+        top = self._hidden_top_row_count if self._scroll_top is None else self._scroll_top - self._total
         if columns > self.size.width or rows.start < top or rows.stop > top + self.size.height:
             return range(0)
         return range(self.region.y + rows.start - top, self.region.y + rows.stop - top)
@@ -273,7 +273,7 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
         screen = self._screen
         if screen is None:
             return None
-        at = line + self._rows_cut_off if self._scroll_top is None else self._scroll_top + line - self._total
+        at = line + self._hidden_top_row_count if self._scroll_top is None else self._scroll_top + line - self._total
         if at >= 0:
             return screen.rows[at] if at < min(screen.lines, screen.lines if self._end is None else self._end) else None
         return self._history_cache.get(at + self._total)
@@ -283,7 +283,7 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
         screen = self._screen
         if screen is None:
             return 0
-        at = line + self._rows_cut_off if self._scroll_top is None else self._scroll_top + line - self._total
+        at = line + self._hidden_top_row_count if self._scroll_top is None else self._scroll_top + line - self._total
         if at >= 0:
             return screen.wrapped[at] if at < len(screen.wrapped) else 0
         return self._wrapped.get(at + self._total, 0)
@@ -293,13 +293,13 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
         screen = self._screen
         if screen is None or self._scroll_top is not None or self._viewer is None:
             return None
-        spot = CellPosition(screen.cursor_y - self._rows_cut_off, screen.cursor_x)
+        spot = CellPosition(screen.cursor_y - self._hidden_top_row_count, screen.cursor_x)
         return spot if 0 <= spot.line < self.outer_size.height else None
 
     def _overlay_spans(self, line: int, row: CellRow | None) -> tuple[tuple[int, int, str], ...]:
         spans: list[tuple[int, int, str]] = []
         if self._hits and row is not None:
-            row_index = line + (self._unscrolled_top if self._scroll_top is None else self._scroll_top)
+            row_index = line + (self._top_row_when_unscrolled if self._scroll_top is None else self._scroll_top)
             hits = ((at, self._hits[at]) for at in self._hits_at.get(row_index, ()))
             spans += [(hit.start, hit.end, "here" if at == self._hit else "hit") for at, hit in hits]
         if self._selected_range:
@@ -312,7 +312,7 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
             spans.append((cursor.column, cursor.column + 1, "cursor"))
         return tuple(spans)
 
-    def _line_state(self, line: int) -> tuple[CellRow | None, tuple[tuple[int, int, str], ...], int]:
+    def _line_repaint_key(self, line: int) -> tuple[CellRow | None, tuple[tuple[int, int, str], ...], int]:
         row = self._row_at_line(line)
         return (row, self._overlay_spans(line, row), self.outer_size.width)
 
@@ -321,11 +321,11 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
         width, height = self.size
         if len(self._painted) != height:
             self._painted = [()] * height
-        if changed := [line for line in range(height) if self._line_state(line) != self._painted[line]]:
+        if changed := [line for line in range(height) if self._line_repaint_key(line) != self._painted[line]]:
             self.refresh(*([Region(0, line, width, 1) for line in changed] if len(changed) < height - 1 else []))
 
     def render_line(self, y: int) -> Strip:
-        row, spans, width = state = self._line_state(y)
+        row, spans, width = state = self._line_repaint_key(y)
         if y < len(self._painted):
             self._painted[y] = state
         overlays = [cells.OverlaySpan(start, end, self._overlay_style(name)) for start, end, name in spans]
@@ -396,7 +396,8 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
             while self._steps:
                 steps, self._steps = self._steps, 0
                 await self._scroll_to_row(
-                    (self._unscrolled_top if self._scroll_top is None else self._scroll_top) + steps, by_step=True
+                    (self._top_row_when_unscrolled if self._scroll_top is None else self._scroll_top) + steps,
+                    by_step=True,
                 )
         except SotError:
             self._reset_scroll()  # the terminal is gone, which is reported elsewhere
@@ -407,11 +408,11 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
         """Scroll so that row `row_index` is at the top, limited to the range from the oldest row to the bottom."""
         viewer = self._viewer
         if self._scroll_top is None and viewer is not None:
-            before = self._unscrolled_top
+            before = self._top_row_when_unscrolled
             await self._fetch_history(viewer)
-            row_index += self._unscrolled_top - before if by_step else 0
+            row_index += self._top_row_when_unscrolled - before if by_step else 0
         self._selected_range = None
-        if row_index >= self._unscrolled_top:
+        if row_index >= self._top_row_when_unscrolled:
             self._reset_scroll()
         else:
             self._scroll_top = max(row_index, self._first)
@@ -485,7 +486,7 @@ class TerminalPicture(ScrollKeysMixin, Widget, can_focus=True):
     async def _show_match(self, index: int) -> None:
         self._hit = index
         row_index = self._hits[index].row_index
-        top = self._unscrolled_top if self._scroll_top is None else self._scroll_top
+        top = self._top_row_when_unscrolled if self._scroll_top is None else self._scroll_top
         if not top <= row_index < top + self.size.height:
             await self._scroll_to_row(row_index - self.size.height // 2)
         else:

@@ -41,16 +41,16 @@ def find_dialog(screen: ScreenSnapshot) -> ScreenDialog | None:
     dialog = RowDialog(
         offer.lines, offer.keys, "", () if offer.numbered else offer.labels, offer.is_truncated, offer.effects
     )
-    unfinished = frozenset(key for key in offer.keys if offer.needs_more_input(int(key) - 1))
+    unfinished = frozenset(key for key in offer.keys if offer.option_keeps_dialog_open(int(key) - 1))
     texts = prompt.screen_lines(screen)
     row_of_line = _locate_lines(offer.lines, texts)
     if row_of_line:
         rows = range(min(row_of_line.values()), max(row_of_line.values()) + 1)
     else:
         rows = range(max(row for row, text in enumerate(texts) if text) + 1)
-    options = zip(dialog.keys, questions.option_lines(dialog), strict=False)
+    options = zip(dialog.keys, questions.option_line_ranges(dialog), strict=False)
     return ScreenDialog(
-        questions.from_dialog(dialog)._replace(unfinished=unfinished),
+        questions.question_from_dialog(dialog)._replace(unfinished=unfinished),
         rows,
         max(cell_len(texts[row].rstrip(" ─╌╭╮╰╯│")) for row in rows),
         {row_of_line[line]: key for key, lines in options for line in lines if line in row_of_line},

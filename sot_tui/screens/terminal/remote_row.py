@@ -30,7 +30,7 @@ POLL_SECS = 2.0
 """The delay between a response and the next request."""
 
 
-class RemoteRowScreen(BaseScreen[None]):
+class RemoteTerminalScreen(BaseScreen[None]):
     """Shows the terminal of an agent on another machine."""
 
     WHERE = KeyContext.FAR
@@ -66,7 +66,7 @@ class RemoteRowScreen(BaseScreen[None]):
             else:
                 self._fetched_at = self.window_state.now()
             self._last_result = result
-            self.get_part("far-text", TextViewer).show_text("\n".join(result.lines), note=result.fault)
+            self.get_cached_child("far-text", TextViewer).show_text("\n".join(result.lines), note=result.fault)
             self.time_passed()
             await asyncio.sleep(POLL_SECS)
 
@@ -88,7 +88,7 @@ class RemoteRowScreen(BaseScreen[None]):
             )
         else:
             status = "read-only"
-        title = show.fill_markup(
+        title = show.fill_markup_template(
             " [b]@$handle[/] on [b]$host[/]  [$faint]$told[/]", handle=self.handle, host=host, told=status
         )
         self.set_text("far-head", title)

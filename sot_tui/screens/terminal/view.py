@@ -88,7 +88,7 @@ class TerminalView(LiveTerminal):
     def attach(self, viewer: TerminalViewer) -> None:
         """Show a live terminal, and send the input that was typed while it was connecting."""
         super().attach(viewer)
-        self._send_pending()
+        self._start_sending_input()
 
     def show_static_screen(self, screen: ScreenSnapshot | None) -> None:
         """Show a fixed screen. Input queued for the previous terminal goes only to that terminal."""
@@ -118,7 +118,7 @@ class TerminalView(LiveTerminal):
         self._is_typing, self._claimed = typing, None
         if typing:
             self._reset_scroll()
-        self._sync_driver_mode()
+        self._sync_exact_key_mode()
         self.repaint()
 
     # -- the cursor --------------------------------------------------------------------------------------------------
@@ -153,7 +153,7 @@ class TerminalView(LiveTerminal):
         if driver is not None and not self.app.is_headless:
             driver.write(sequence)
 
-    def _sync_driver_mode(self) -> None:
+    def _sync_exact_key_mode(self) -> None:
         driver = self.app._driver  # noqa: SLF001  (as above)
         if isinstance(driver, TerminalDriver):
             driver.exact = self._is_typing
@@ -163,17 +163,17 @@ class TerminalView(LiveTerminal):
     def on_unmount(self) -> None:
         """Leave typing mode, and reset the real cursor."""
         self._is_typing = False
-        self._sync_driver_mode()
+        self._sync_exact_key_mode()
         if self._cursor_state is not None:
             self._cursor_state = None
             self._write_to_terminal(_HIDE)
 
-    def claim_size(self, size: tuple[int, int], owner: str) -> None:
+    def request_resize_to_window(self, size: tuple[int, int], owner: str) -> None:
         """Resize the agent's terminal to this window's size before the next key is sent."""
         if self._claimed != (request := _ResizeRequest(*size, owner)):
             self._claimed = request
             self._pending.append(request)
-            self._send_pending()
+            self._start_sending_input()
 
     def send_input(self, item: KeyPress | MouseInput | str) -> None:
         """Queue a key, mouse event or paste for the agent. Ignored unless the user is typing here."""
@@ -186,14 +186,14 @@ class TerminalView(LiveTerminal):
                 self._pending.append(claimed)  # another window has resized it since
         self._typed_at = asyncio.get_running_loop().time()
         self._pending.append(item)
-        self._send_pending()
+        self._start_sending_input()
 
     @property
     def is_sending(self) -> bool:
         """Whether typed input is still being sent."""
         return self._sending_to is not None
 
-    def _send_pending(self) -> None:
+    def _start_sending_input(self) -> None:
         if self._pending and self._viewer is not None and not self.is_sending:
             self._sending_to = self._viewer
             self.run_worker(self._send_queued_input(self._viewer, self._pending), exit_on_error=False)
@@ -214,7 +214,7 @@ class TerminalView(LiveTerminal):
             self._sending_to = None
             if viewer is not self._viewer:
                 await viewer.close()
-        self._send_pending()
+        self._start_sending_input()
 
     async def _send_next_input(self, viewer: TerminalViewer, pending: _Pending) -> str:
         item = pending.popleft()
@@ -243,7 +243,7 @@ class TerminalView(LiveTerminal):
     def _send_mouse_event(self, kind: str, event: events.MouseEvent, button: str) -> bool:
         """Send a mouse event to the agent if it lies within the agent's screen, and return whether it did."""
         screen = self._screen
-        column, line = event.x, event.y + self._rows_cut_off
+        column, line = event.x, event.y + self._hidden_top_row_count
         if screen is None or not (0 <= column < screen.columns and 0 <= line < screen.lines):
             return False
         self.send_input(MouseInput(kind, column, line, button, event.ctrl, event.meta, event.shift))

@@ -51,7 +51,7 @@ def _can_show_on_wall(fleet: Fleet, line: AgentListEntry) -> bool:
     """Return whether an agent has a running terminal in this dashboard, or else an ongoing conversation."""
     row = rules.find_row(fleet, line.agent)
     return (
-        not rules.describe_row_end(row)
+        not rules.describe_how_row_ended(row)
         if row
         else line.state is not State.ENDED and bool(transcript_for_agent(fleet, line))
     )
@@ -130,9 +130,9 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
         )
         self.selected = self.selected if self.selected in shown else next(iter(shown), "")
         self._grid_columns = max(1, min(across, math.ceil(math.sqrt(len(shown)))))
-        if (grid := self.get_part("tiles", show.BlankContainer).styles).grid_size_columns != self._grid_columns:
+        if (grid := self.get_cached_child("tiles", show.BlankContainer).styles).grid_size_columns != self._grid_columns:
             grid.grid_size_columns = self._grid_columns  # assigning even the same number would repaint everything
-        self.get_part("none", show.SafeText).display = not shown
+        self.get_cached_child("none", show.SafeText).display = not shown
         for at, (tile, view, conversation) in enumerate(
             zip(self._tiles, self._views, self._conversations, strict=True)
         ):
@@ -140,7 +140,7 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
             tile.display = line is not None
             row = line and rules.find_row(fleet, line.agent)
             view.display, conversation.display = row is not None, row is None
-            view.follow_row(row)
+            view.follow_agent_terminal(row)
             is_growing = line is not None and line.state is State.WORKING
             conversation.show(None if row else transcript_for_agent(fleet, line), is_growing=is_growing)
             if line is not None:
@@ -170,7 +170,7 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
             return Content("")
         waiting = rules.answerable_requests(fleet, line.agent, now)
         asked = (
-            questions.from_request(waiting[0])
+            questions.question_from_request(waiting[0])
             if waiting
             else AgentQuestion((wording.format_summary(fleet, line, now),), ())
         )
@@ -187,7 +187,7 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
 
     def refusal_reason(self, name: str) -> str:
         if name == "next_need":
-            return "" if self.window_state.overview.needs else overview.format_needs_count(0)
+            return "" if self.window_state.overview.needs else overview.format_need_you_count(0)
         return (
             super().refusal_reason(name)
             if self.shown or name in {"back", "recover"}

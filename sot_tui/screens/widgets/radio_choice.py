@@ -101,7 +101,7 @@ class RadioGroup(show.SafeText, can_focus=True):
         lines: list[Content] = []
         for option in self._options:
             mark, style = ("●", "b") if option.key == self.selected_key else ("○", "$second")
-            item = show.fill_markup(
+            item = show.fill_markup_template(
                 f"[@click=choose('{option.key}')][{style}]$words[/][/]", words=f"{mark} {option.label}"
             )
             # Wrap manually: Textual would break a line at any space, even a no-break space.

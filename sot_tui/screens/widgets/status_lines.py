@@ -36,7 +36,7 @@ class MessageLine(show.SafeText):
         self.update_text()
 
     def update_text(self) -> None:
-        status = self._window_state.current_status(
+        status = self._window_state.current_status_message(
             in_list=getattr(self.screen, "active_context", None) is actions.KeyContext.NAV
         )
         self.set_class(status is not None and not status.good, "bad")
@@ -80,7 +80,7 @@ class LockBanner(show.SafeText):
         """Return the long and the short banner text. The host name is truncated before the key hint is."""
         fleet = self._window_state.fleet
         lock, host = fleet.lock, show.sanitize(fleet.lock.holder.partition(" pid ")[0])
-        key = show.fill_markup(
+        key = show.fill_markup_template(
             "[b]^r[/] $does", does="clears it" if lock.dead and fleet.stance is EngineRole.HOST else "details"
         )
         lock_description = "a dead process's lock" if lock.dead else f"a lock held on {host}" if host else "a lock"
@@ -164,5 +164,7 @@ def format_key_hint(key: str, label: str) -> Content:
 
 def labelled_actions(where: actions.KeyContext) -> list[actions.UserAction]:
     """Return the actions that have a label and so can appear in a screen's key hints."""
-    everywhere = () if where in actions.DIALOGS | actions.TYPING else actions.actions_in(actions.KeyContext.EVERYWHERE)
-    return [action for action in (*actions.actions_in(where), *everywhere) if action.label]
+    everywhere = (
+        () if where in actions.DIALOGS | actions.TYPING else actions.actions_for_context(actions.KeyContext.EVERYWHERE)
+    )
+    return [action for action in (*actions.actions_for_context(where), *everywhere) if action.label]

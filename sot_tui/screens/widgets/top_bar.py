@@ -39,7 +39,11 @@ class TopBar(show.Buttons):
             window_state.drafts.list_unsent(),
         )
         parts = [
-            (overview.format_needs_count(needs), "b reverse $state-blocked" if needs else "$faint", "app.show('needs')")
+            (
+                overview.format_need_you_count(needs),
+                "b reverse $state-blocked" if needs else "$faint",
+                "app.show('needs')",
+            )
         ]
         if fleet.registry.reading is RegistryReadStatus.NOT_YET:
             parts = [("Loading …", "$faint", "")]
@@ -58,7 +62,7 @@ class TopBar(show.Buttons):
         if fleet.stance is not EngineRole.HOST:
             parts.append(("Read-only", "$second", ""))
         free_width = self.size.width - sum(show.cell_width(text) + 3 for text, _, _ in parts) - 2
-        choices, is_high = usage.format_usage_headlines(fleet, window_state.now())
+        choices, is_high = usage.format_top_bar_usage(fleet, window_state.now())
         if usage_text := next(
             (text for text in map(show.sanitize, choices) if show.cell_width(text) <= free_width), ""
         ):

@@ -46,7 +46,9 @@ def prepend_access_problems(
         more = f" (and {len(owned_by_root) - 1} more)" if len(owned_by_root) > 1 else ""
         fact = f"{owned_by_root[0]}{more} belongs to root, probably after a command that was run with sudo"
         step = f"sudo chown -hR {os.geteuid()}:{os.getegid()} {' '.join(map(quote_for_shell, owned_by_root))}"
-        return _prepend_cause(DoctorFinding(FindingLevel.FAULT, "owner", fact, step), findings, owned_by_root)
+        return _prepend_root_cause_finding(
+            DoctorFinding(FindingLevel.FAULT, "owner", fact, step), findings, owned_by_root
+        )
     if read_only := {name: path for name, path in folders.items() if _is_read_only(path)}:
         fact = (
             f"cannot write to {', '.join(read_only.values())}; choose a writable place and set it in your shell profile"
@@ -55,11 +57,13 @@ def prepend_access_problems(
         assignments = " ".join(f"{name}={fallback}/{name.split('_')[1].lower()}" for name in read_only)
         level = FindingLevel.WARN if set(read_only) == {"XDG_CONFIG_HOME"} else FindingLevel.FAULT
         cause = DoctorFinding(level, "read-only", fact, f"mkdir -m 700 {fallback} && export {assignments}")
-        return _prepend_cause(cause, findings, list(read_only.values()))
+        return _prepend_root_cause_finding(cause, findings, list(read_only.values()))
     return findings
 
 
-def _prepend_cause(cause: DoctorFinding, findings: list[DoctorFinding], blocked: Sequence[str]) -> list[DoctorFinding]:
+def _prepend_root_cause_finding(
+    cause: DoctorFinding, findings: list[DoctorFinding], blocked: Sequence[str]
+) -> list[DoctorFinding]:
     def follows(finding: DoctorFinding) -> bool:
         return bool(finding.step) and any(
             path in finding.fact or quote_for_shell(path) in finding.step for path in blocked

@@ -43,7 +43,7 @@ def check_daemon(subject: CheckContext) -> list[DoctorFinding]:
     local = endpoints.find_local_daemon(home, os.environ)
     socket, ping_error = endpoints.local_socket_path(home, os.environ), probes.ping_daemon(home, host, local.endpoint)
     pid = (
-        daemon_lock.find_current_holder(home, os.environ).pid
+        daemon_lock.find_current_lock_holder(home, os.environ).pid
         if ping_error and local.endpoint == f"unix:{socket}"
         else ""
     )
@@ -66,12 +66,14 @@ def check_daemon(subject: CheckContext) -> list[DoctorFinding]:
             path = hub_route.endpoint.removeprefix("unix:")
             missing_socket = "" if os.path.exists(path) else path
         findings.append(assess_hub_endpoint(hub_route.endpoint, hub_route.warnings, missing_socket, hub))
-        link_probe = probes.query_links(home, host)
+        link_probe = probes.query_machine_links(home, host)
         if link_probe is not None:
             log = paths.events_log(os.environ)
-            holder = daemon_lock.find_current_holder(home, os.environ)
+            holder = daemon_lock.find_current_lock_holder(home, os.environ)
             daemon_process = (holder.process_kind, int(holder.pid) if holder.pid.isdecimal() else 0)
-            findings += assess_links(link_probe.concern, link_probe.standing, link_probe.error, log, daemon_process)
+            findings += assess_machine_links(
+                link_probe.concern, link_probe.standing, link_probe.error, log, daemon_process
+            )
             if (
                 link_probe.concern.hub
                 and not mounts.is_on_local_disk(home)
@@ -98,7 +100,7 @@ def describe_topology_role(host: str, machines: Topology | NoRoute | None) -> st
     return f"{kind} of the hub {machines.hub}"
 
 
-def reword_role(role_name: str) -> str:
+def format_machine_role(role_name: str) -> str:
     """Reword a machine's role for display. `info --json` keeps the wording of earlier releases."""
     return role_name.replace("a box of", "a member of", 1)
 
@@ -114,7 +116,9 @@ def assess_topology(path: str, host: str, machines: Topology | NoRoute | None) -
     warnings = () if machines is None else machines.warnings
     warned = (DoctorFinding(FindingLevel.WARN, what, f"{path}: {warning}", edit) for warning in warnings)
     return (
-        DoctorFinding(FindingLevel.OK, what, f"this machine is {reword_role(role_name)}", quiet=machines is None),
+        DoctorFinding(
+            FindingLevel.OK, what, f"this machine is {format_machine_role(role_name)}", quiet=machines is None
+        ),
         *warned,
     )
 
@@ -171,7 +175,7 @@ def assess_hub_endpoint(endpoint: str, notes: Sequence[str], missing: str = "", 
     return DoctorFinding(FindingLevel.OK, "relay", endpoint or "this machine is the hub, and its daemon is not running")
 
 
-def assess_links(
+def assess_machine_links(
     concern: ExpectedLinks, standing: LinkStatus | None, error: str, log: str, host: tuple[str, int] = ("", 0)
 ) -> tuple[DoctorFinding, ...]:
     """Report this machine's link to its hub or, on the hub, the other machines' links to it.
@@ -215,7 +219,7 @@ def _assess_link_to_hub(hub: str, standing: LinkStatus, host: tuple[str, int]) -
     fact = f"disconnected from {hub} for {age}: {standing.why}; {retry}"
     if standing.why.startswith("hello refused"):
         return DoctorFinding(FindingLevel.FAULT, "link", fact, f"ssh -- {quote_for_shell(hub)} sot-tui doctor")
-    target, bridge = wire.bridge_command(SshEndpoint(hub, ""), shared=())[-2:]
+    target, bridge = wire.build_ssh_bridge_command(SshEndpoint(hub, ""), shared=())[-2:]
     return DoctorFinding(
         FindingLevel.FAULT,
         "link",

@@ -13,7 +13,7 @@ from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_proof import UNREADABLE_FIELD, current_process_record
 from sot_tui.comm import cursor, lock_inspection, mounts, names, registry
-from sot_tui.comm.home import PROTOCOL_VERSION, find_exposed_entries, is_unrelated_folder
+from sot_tui.comm.home import PROTOCOL_VERSION, find_non_private_paths, is_unrelated_folder
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.mounts import NFS_TYPES, NO_MANAGER, Mount
 from sot_tui.comm.registry import Registry, RegistryReadFailed
@@ -62,7 +62,7 @@ def check_comm_home(subject: CheckContext) -> list[DoctorFinding]:
     findings = [assess_home_folder(home.path, info, os.geteuid(), anothers=is_folder and _has_unrelated_files(home))]
     if info.mode is not None and is_folder and info.mode & FOLDER_MODE == FOLDER_MODE:
         if stat.S_IMODE(info.mode) == FOLDER_MODE:  # the fix for an open folder also covers its contents
-            findings.append(_check_permissions(home))
+            findings.append(_check_home_permissions(home))
         findings += _check_home_contents(home, subject.host)
     return findings
 
@@ -127,7 +127,7 @@ def assess_permissions(home: CommHome, open_entries: Sequence[str]) -> DoctorFin
     return DoctorFinding(FindingLevel.WARN, "modes", fact, f"chmod -R go-rwx {paths}")
 
 
-def assess_mount(path: str, mount: Mount | None, *, linux: bool) -> DoctorFinding:
+def assess_home_file_system(path: str, mount: Mount | None, *, linux: bool) -> DoctorFinding:
     """Report whether the message folder's file system is writable and has locks that work across machines."""
     if mount is None:
         if not linux:
@@ -171,7 +171,7 @@ def assess_free_space(path: str, space: FreeSpace | PathReadError, what: str = "
     return DoctorFinding(FindingLevel.OK, what, f"{space.free_bytes >> 20} MiB are left")
 
 
-def assess_dead_holder_detection(me: ProcessRecord, mount: Mount | None, *, fresh: bool) -> DoctorFinding:
+def assess_stale_lock_detection(me: ProcessRecord, mount: Mount | None, *, fresh: bool) -> DoctorFinding:
     """Report whether this machine can prove that a lock holder has died. If not, stale locks are never cleared."""
     what = "proof of death"
     if me.has_all_proof_fields:
@@ -209,13 +209,13 @@ def assess_registry(home: CommHome, snapshot: Registry | RegistryReadFailed, *, 
             FindingLevel.WARN, "registry", "does not exist yet; it is created when needed", JOIN, quiet=True
         )
     fact = f"could not be read: {snapshot.why}"
-    step = _suggest_read_fix(home.registry, PathReadError(snapshot.why, snapshot.errno))
+    step = _suggest_fix_for_read_error(home.registry, PathReadError(snapshot.why, snapshot.errno))
     if step.startswith("mv "):
         fact += "; if you move it away, the next command creates an empty one"
     return DoctorFinding(FindingLevel.FAULT, "registry", fact, step)
 
 
-def _suggest_read_fix(path: str, error: PathReadError) -> str:
+def _suggest_fix_for_read_error(path: str, error: PathReadError) -> str:
     """Return the shell command that fixes or diagnoses a read error."""
     if error.errno in {errno.EACCES, errno.EPERM}:
         return f"chmod 600 {quote_for_shell(path)}"
@@ -278,7 +278,7 @@ def assess_direct_delivery(
     """
     what = "filing mail"
     if own == NO_MANAGER:
-        return DoctorFinding(FindingLevel.FAULT, what, mounts.format_missing_machine_id(home), _CREATE_MACHINE_ID)
+        return DoctorFinding(FindingLevel.FAULT, what, mounts.format_no_machine_id_error(home), _CREATE_MACHINE_ID)
     if isinstance(record, str):
         fact = f"the inbox lock record at {home.lock_manager} could not be read: {record}"
         return DoctorFinding(FindingLevel.FAULT, what, fact, f"ls -l {quote_for_shell(home.lock_manager)}")
@@ -293,7 +293,7 @@ def assess_direct_delivery(
         if record.writer == home.procs.machine_id():
             fact = f"the inbox lock record names {record.manager}, from before a remount; the dashboard renews it"
             return DoctorFinding(FindingLevel.WARN, what, fact, DASHBOARD)
-        fact = mounts.format_manager_conflict(home, record, own)
+        fact = mounts.format_lock_manager_conflict(home, record, own)
         return DoctorFinding(FindingLevel.FAULT, what, fact, f"rm {quote_for_shell(home.lock_manager)}")
     if not linux:
         return DoctorFinding(
@@ -319,17 +319,17 @@ def assess_inboxes(home: CommHome, unread: Sequence[tuple[str, PathReadError]]) 
     handle, error = unread[0]
     more = f", and {len(unread) - 1} more" if len(unread) > 1 else ""
     fact = f"the inbox of @{handle} could not be read: {error.why}{more}"
-    return DoctorFinding(FindingLevel.FAULT, what, fact, _suggest_read_fix(home.inbox(handle), error))
+    return DoctorFinding(FindingLevel.FAULT, what, fact, _suggest_fix_for_read_error(home.inbox(handle), error))
 
 
 def _check_home_contents(home: CommHome, host: str) -> list[DoctorFinding]:
     linux = sys.platform == "linux"
-    mount, fresh = mounts.home_mount(home), mounts.home_has_fresh_reads(home)
+    mount, fresh = mounts.home_mount(home), mounts.home_reads_are_never_stale(home)
     me = current_process_record(home.procs, fresh_reads=fresh)
     snapshot, lock = registry.read(home), lock_inspection.inspect_lock(home)
     findings = [
-        assess_mount(home.path, mount, linux=linux),
-        assess_dead_holder_detection(me, mount, fresh=fresh),
+        assess_home_file_system(home.path, mount, linux=linux),
+        assess_stale_lock_detection(me, mount, fresh=fresh),
         assess_free_space(home.path, probes.read_free_space(home, home.path)),
         assess_registry(home, snapshot, dangling=probes.stat_path(home, home.registry).broken_symlink),
     ]
@@ -345,9 +345,9 @@ def _check_home_contents(home: CommHome, host: str) -> list[DoctorFinding]:
     return [*findings, machine_checks.check_scripts(home), machine_checks.check_clock(home, snapshot)]
 
 
-def _check_permissions(home: CommHome) -> DoctorFinding:
+def _check_home_permissions(home: CommHome) -> DoctorFinding:
     try:
-        return assess_permissions(home, find_exposed_entries(home))
+        return assess_permissions(home, find_non_private_paths(home))
     except OSError as error:
         fact = f"the files in {home.path} cannot be checked: {error.strerror}"
         return DoctorFinding(FindingLevel.FAULT, "modes", fact, f"ls -la {quote_for_shell(home.path)}")
@@ -363,7 +363,7 @@ def _read_lock_record(home: CommHome) -> LockManagerRecord | str | None:
 def _find_unreadable_inboxes(home: CommHome, snapshot: Registry) -> list[tuple[str, PathReadError]]:
     """Return the address and error for each registered agent whose inbox cannot be opened. A missing one is fine."""
     errors = []
-    for handle in filter(names.is_file_safe, snapshot.agents):  # other handles cannot have an inbox
+    for handle in filter(names.is_file_safe_handle, snapshot.agents):  # other handles cannot have an inbox
         try:
             home.disk.close(home.disk.open(home.inbox(handle), os.O_RDONLY))
         except FileNotFoundError:
@@ -382,7 +382,7 @@ def _has_unrelated_files(home: CommHome) -> bool:
 
 def _find_invalid_cursors(home: CommHome, snapshot: Registry) -> list[str]:
     handles = []
-    for handle in filter(names.is_file_safe, snapshot.agents):
+    for handle in filter(names.is_file_safe_handle, snapshot.agents):
         try:
             contents = home.disk.read_up_to(home.cursor(handle), 1 << 16)
         except OSError:

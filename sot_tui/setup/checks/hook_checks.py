@@ -47,7 +47,7 @@ def check_agents(subject: CheckContext) -> list[DoctorFinding]:
     for table in BUILT_IN.values():
         accounts = [
             (target, _read_hook_status(home, target))
-            for target in install_targets.targets_for_agent(table, os.environ)
+            for target in install_targets.install_targets_for_agent(table, os.environ)
             if table.hooks
         ]
         per_account = [
@@ -111,7 +111,7 @@ def _check_account(home: CommHome, target: InstallTarget, hooks: HookInstallStat
     findings, what = disabled or [finding], f"files of {target.name}"
     for name, path in target.extra_files().items():
         try:
-            is_stale = skills.check_file_state(home, path, name) in {
+            is_stale = skills.check_skill_file_state(home, path, name) in {
                 skills.SkillFileState.MISSING,
                 skills.SkillFileState.OTHER,
             }

@@ -93,13 +93,13 @@ def check_settings(subject: CheckContext) -> list[DoctorFinding]:
 
 def check_installation(_subject: CheckContext) -> list[DoctorFinding]:
     """Check where this program is installed, and with which libraries."""
-    if why := program.cache_install_warning(os.environ):
+    if why := program.temporary_install_warning(os.environ):
         command = DoctorFinding(FindingLevel.WARN, "command", why, program.INSTALL_ADVICE)
     else:
-        run, link = program.resolve_scripts_command(os.environ), program.add_to_path_command(os.environ)
+        run, link = program.find_executable_for_scripts(os.environ), program.add_to_path_command(os.environ)
         command = assess_command_path(*run, program.executable_path(), link)
-    level = FindingLevel.FAULT if libraries.describe_conflict(pinned_only=True) else FindingLevel.WARN
-    fact, _, step = libraries.describe_conflict().partition("; ")
+    level = FindingLevel.FAULT if libraries.describe_library_conflict(pinned_only=True) else FindingLevel.WARN
+    fact, _, step = libraries.describe_library_conflict().partition("; ")
     return [command, DoctorFinding(level, "libraries", fact, step)] if fact else [command]
 
 

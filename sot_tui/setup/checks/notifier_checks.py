@@ -120,7 +120,7 @@ def assess_notifications(facts: NotificationFacts) -> tuple[DoctorFinding, ...]:
     return tuple(findings)
 
 
-def report_socket_owner(path: str) -> DoctorFinding:
+def report_wrong_socket_owner(path: str) -> DoctorFinding:
     """Warn that another user owns the notifier's socket or its folder."""
     fact = (
         f"{path} belongs to another account, so hooks send their notifications directly; "
@@ -166,5 +166,5 @@ def _check_socket_owner(home: CommHome, socket: str) -> list[DoctorFinding]:
     for path in (os.path.dirname(socket), socket):
         with suppress(OSError):
             if home.disk.stat(path).st_uid != os.geteuid():
-                return [report_socket_owner(path)]
+                return [report_wrong_socket_owner(path)]
     return []

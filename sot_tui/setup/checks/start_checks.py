@@ -57,7 +57,7 @@ def check_plugin(home: CommHome, target: InstallTarget) -> list[DoctorFinding]:
                 FindingLevel.WARN, what, f"{folder} is out of date or was edited, so prompts may not arrive", SETUP
             )
         ]
-    if plugin.is_name_taken(target.folder):
+    if plugin.is_plugin_name_taken(target.folder):
         return [
             DoctorFinding(
                 FindingLevel.WARN, what, f"{folder} is your own, so the plugin cannot be installed; rename it", SETUP

@@ -52,9 +52,11 @@ def main(argv: list[str]) -> int:
     as_json, count, buffer = args.has("--json"), 0, ""
     for count, hit in enumerate(islice(search.search_conversations(archive, terms, may_index=True), int(limit)), 1):
         if as_json:
-            buffer += ('{"hits": [\n  ' if count == 1 else " ,") + jsonline.encode(_hit_as_json(hit), indent=None)
+            buffer += ('{"hits": [\n  ' if count == 1 else " ,") + jsonline.encode(
+                _search_hit_as_json(hit), indent=None
+            )
         else:
-            buffer += _format_hit(hit)
+            buffer += _format_search_hit(hit)
         if count < _BATCH_SIZE or not count % _BATCH_SIZE:
             write_stdout(buffer)
             buffer = ""
@@ -64,12 +66,12 @@ def main(argv: list[str]) -> int:
         write_stdout('{"hits": [' * (not count) + f'], "skipped": {jsonline.encode(skipped).rstrip()}}}\n')
     elif not count:
         print_stderr("sot-tui find: no conversation has a message with all of these words")
-    if note := archive.describe_skipped():
+    if note := archive.describe_skipped_files():
         print_stderr(note)
     return ExitCode.OK
 
 
-def _hit_as_json(hit: search.ConversationHit) -> dict[str, object]:
+def _search_hit_as_json(hit: search.ConversationHit) -> dict[str, object]:
     return {
         **wording.location_as_json(hit),
         "title": hit.title or None,
@@ -80,7 +82,7 @@ def _hit_as_json(hit: search.ConversationHit) -> dict[str, object]:
     }
 
 
-def _format_hit(hit: search.ConversationHit) -> str:
+def _format_search_hit(hit: search.ConversationHit) -> str:
     head = (
         f"{hit.file.id}  {wording.format_time(hit.file.modified_at)}  {hit.file.source.format.table.key}  {hit.folder}"
     )

@@ -40,9 +40,9 @@ def main(argv: list[str]) -> int:
     if args.has("--json"):
         print_json({"turns": [_turn_as_json(group, turn) for group in groups for turn in group.turns]})
     else:
-        blocks = ("".join(f"{sanitize(line)}\n" for line in _format_group(group)) for group in groups)
+        blocks = ("".join(f"{sanitize(line)}\n" for line in _format_turn_group(group)) for group in groups)
         write_stdout("\n".join(blocks) or f"nothing was finished {'today' if args.has('--today') else 'this week'}\n")
-    if note := archive.describe_skipped():
+    if note := archive.describe_skipped_files():
         print_stderr(note)
     return ExitCode.OK
 
@@ -62,7 +62,7 @@ def _turn_as_json(group: finished.TurnGroup, turn: finished.FinishedTurn) -> dic
     }
 
 
-def _format_group(group: finished.TurnGroup) -> Iterator[str]:
+def _format_turn_group(group: finished.TurnGroup) -> Iterator[str]:
     yield f"{group.period}: {group.project or 'folder not known'}"
     for turn in group.turns:
         yield f"  {wording.format_time(turn.ended, '%a %H:%M')}  {turn.summary}  {turn.branch}  {turn.hit.file.id}"

@@ -37,7 +37,7 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, "sot-tui install: give --steward or --no-steward, not both")
     steward = args.has("--steward") or (False if args.has("--no-steward") else None)
     home = current_home()
-    if steward and (other := _find_other_steward(f"{home.path}/bin")):
+    if steward and (other := _find_other_steward_command(f"{home.path}/bin")):
         print_stderr(
             f"sot-tui install: {other} is another program of that name and would be hidden; nothing was written"
         )
@@ -54,13 +54,13 @@ def main(argv: list[str]) -> int:
         print_result(f"removed scripts that are no longer needed: {', '.join(result.removed)}")
     if result.folder not in os.environ.get("PATH", "").split(os.pathsep):
         print_stderr(f'  so that agents find them, add it to PATH: export PATH="{result.folder}:$PATH"')
-    name, resolved = program.resolve_scripts_command(os.environ)
+    name, resolved = program.find_executable_for_scripts(os.environ)
     if not resolved:
         print_stderr(f"  they run {name}, which is not on your PATH: {program.add_to_path_command(os.environ)}")
     return ExitCode.OK
 
 
-def _find_other_steward(folder: str) -> str:
+def _find_other_steward_command(folder: str) -> str:
     """Return the path of another program named `steward` on PATH, which our script must not shadow, or ""."""
     path = os.environ.get("PATH", os.defpath).split(os.pathsep)
     others = os.pathsep.join(entry for entry in path if os.path.realpath(entry) != os.path.realpath(folder))

@@ -47,7 +47,7 @@ def main(argv: list[str]) -> int:
     home, removes = current_home(), args.has("--remove")
     if not removes:
         program.require_permanent_install(os.environ)
-        if not install_targets.existing_targets(os.environ):
+        if not install_targets.existing_install_targets(os.environ):
             return report_failure(
                 "sot-tui setup: no agent has settings on this machine yet; run one once, then try again"
             )

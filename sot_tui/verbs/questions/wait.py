@@ -72,7 +72,7 @@ def main(argv: list[str]) -> int:
 
 def _waiter_for_display_name(home: CommHome, snapshot: registry.Registry, target: str) -> AgentWaiter | None:
     """Return a waiter for the agent with this display name, or None if the name is an address or unknown."""
-    name = handle_spelling.resolve_spelling(home, snapshot, target)
+    name = handle_spelling.resolve_handle_spelling(home, snapshot, target)
     if name in snapshot.agents or is_operator_alias(target):
         return None
     fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
@@ -101,9 +101,11 @@ def resolve_recipient(home: CommHome, snapshot: registry.Registry, target: str) 
     user = from_registry.operator_handle(
         names.declared_host(os.environ, home.procs), config.load_config(os.environ, home.disk)
     )
-    handle = user if user and is_operator_alias(target) else handle_spelling.resolve_spelling(home, snapshot, target)
-    if not names.is_file_safe(handle):
-        raise RefusedError(names.format_invalid_handle(handle))
+    handle = (
+        user if user and is_operator_alias(target) else handle_spelling.resolve_handle_spelling(home, snapshot, target)
+    )
+    if not names.is_file_safe_handle(handle):
+        raise RefusedError(names.format_invalid_handle_error(handle))
     return handle, user
 
 
@@ -146,7 +148,7 @@ class AgentWaiter:
         while True:
             waited, result = home.clock.monotonic() - started, None
             if waited >= min(next_check, seconds):
-                result, next_check = self._check_state(), waited + STATE_SECS
+                result, next_check = self._check_if_wait_is_over(), waited + STATE_SECS
             # Check the inbox after the state, so an agent that answers and then exits counts as answered.
             if question and (version := inbox.mailbox_fingerprint(home, question.asker)) != last_version:
                 last_version, reply = version, questions.find_reply(home, question)
@@ -161,7 +163,7 @@ class AgentWaiter:
                 registry.update_last_seen(home, self._own_handle)
             home.clock.sleep(min(INBOX_SECS, seconds - waited))
 
-    def _check_state(self) -> WaitResult | None:
+    def _check_if_wait_is_over(self) -> WaitResult | None:
         snapshot = registry.read(self._home)
         if isinstance(snapshot, registry.RegistryReadFailed):
             self._state = "not known, as the registry cannot be read"
@@ -173,24 +175,25 @@ class AgentWaiter:
         if self._handle not in snapshot.agents:
             is_remote = self._question and not home.disk.exists(home.inbox(self._handle))
             return None if is_remote else WaitResult("ended", "it is not in the list")
-        unread = scan.count_mail(
+        unread = scan.count_unread_mail(
             home, self._handle, locked=False
         ).unread  # read first: an agent that has read its mail since is working
         fleet = scan.read_agent_states(home, os.environ, self._settings, snapshot)
         agent = fleet.agents[self._handle]
         is_woken = unread and (
-            notice_policy.uses_typed_wake(fleet, agent) or agent.handle in notice_policy.notifiable_sessions(fleet)
+            notice_policy.is_notified_by_typing(fleet, agent)
+            or agent.handle in notice_policy.notifiable_sessions(fleet)
         )
         return self._check_status_and_queue(fleet, agent, turn_is_due=bool(is_woken))
 
     def _check_status_and_queue(self, fleet: Fleet, agent: Agent, *, turn_is_due: bool) -> WaitResult | None:
         queue = prompts.get_prompt_queue(fleet, agent)
-        end = self._result_from_status(fleet, agent, turn_is_due=turn_is_due)
+        end = self._wait_result_from_status(fleet, agent, turn_is_due=turn_is_due)
         return None if end and end.outcome == "done" and queue.prompts and not queue.paused else end
 
-    def _result_from_status(self, fleet: Fleet, agent: Agent, *, turn_is_due: bool) -> WaitResult | None:
+    def _wait_result_from_status(self, fleet: Fleet, agent: Agent, *, turn_is_due: bool) -> WaitResult | None:
         now = self._home.clock.now()
-        status, evidence = rules.display_status(fleet, agent, now), rules.collect_evidence(fleet, agent)
+        status, evidence = rules.display_status(fleet, agent, now), rules.collect_state_evidence(fleet, agent)
         self._state = ": ".join(
             filter(None, (status.word, "it has unread messages" if turn_is_due else status.summary))
         )

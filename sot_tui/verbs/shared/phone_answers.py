@@ -42,7 +42,7 @@ def main(argv: list[str]) -> int:
             home.disk.unlink(switch.settings_path(os.environ))
     if switch.read(home, os.environ, target):
         print_result("Answers from away are on." + " A test push was sent: tap its button." * bool(enable))
-        if reason := _diagnose_button_listener(home, _DAEMON_SECS if enable else 0.0):
+        if reason := _why_phone_taps_cannot_arrive(home, _DAEMON_SECS if enable else 0.0):
             print_stderr(f"note: nothing listens for the buttons: {reason}")
     elif home.disk.exists(switch.settings_path(os.environ)):
         print_result("Answers from away were switched on, but not for this shell's push topic.")
@@ -67,10 +67,10 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
         share_login,
     )
     try:
-        button_target = setting.button_topic(target)
+        button_target = setting.answer_topic_for_buttons(target)
     except ValueError:
         raise RefusedError("the push topic's address is not valid") from None
-    if not (read := listener.probe_topic(setting.answer_topic(target))).delivered:
+    if not (read := listener.check_topic_is_readable(setting.answer_topic(target))).delivered:
         raise RefusedError(
             f"topics named {switch.ANSWER_TOPIC_PREFIX}* cannot be "
             f"read ({sender.explain_failure(read)}); nothing was changed"
@@ -92,11 +92,13 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
     if not sent.delivered:
         raise RefusedError(f"the test push was not delivered ({sender.explain_failure(sent)}); nothing was changed")
     JsonFile(home.disk, switch.settings_path(os.environ)).write(setting._asdict())
-    decision_log.append_engine_push(home, base, engine_pushes.TEST, notice, sent)  # makes the daemon reload the setting
+    decision_log.log_engine_push_result(
+        home, base, engine_pushes.TEST, notice, sent
+    )  # makes the daemon reload the setting
     print_result(warning)
 
 
-def _diagnose_button_listener(home: CommHome, seconds: float) -> str:
+def _why_phone_taps_cannot_arrive(home: CommHome, seconds: float) -> str:
     engine, deadline = LocalEngineClient(home, os.environ), home.clock.monotonic() + seconds
     try:
         while (

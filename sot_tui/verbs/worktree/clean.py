@@ -47,7 +47,7 @@ def main(argv: list[str]) -> int:
     if args.error:
         return report_usage_error(USAGE, f"{_PREFIX} {args.error}")
     wanted = args.positionals
-    invalid = next((word for word in wanted if not worktrees.is_shortname(word)), "")
+    invalid = next((word for word in wanted if not worktrees.is_valid_worktree_name(word)), "")
     if invalid:
         return report_usage_error(USAGE, f"{_PREFIX} {invalid} is neither an option nor a short name")
     home = current_home()
@@ -74,8 +74,8 @@ def main(argv: list[str]) -> int:
         reason = worktrees.find_removal_blocker(state, cwd, named=bool(wanted), ignored=args.has("--ignored"))
         reason = (
             reason
-            or worktrees.find_dependent_blocker(state, remaining.values())
-            or remove_worktree.find_hidden_blocker(state.tree.path)
+            or worktrees.reason_to_keep_as_base(state, remaining.values())
+            or remove_worktree.find_extra_removal_blocker(state.tree.path)
         )
         reason = reason or _remove_worktree_and_branch(repo, state, dry=args.has("--dry-run"))
         if reason:
@@ -93,7 +93,7 @@ def _remove_worktree_and_branch(repo: Repository, state: WorktreeState, *, dry: 
         print_result(f"would remove {tree.path} and {tree.branch}")
         return ""
     try:
-        reason = remove_worktree.remove_with_branch(repo, tree)
+        reason = remove_worktree.remove_worktree_and_branch(repo, tree)
     except SotError as error:
         return error.message
     print_result(f"removed {tree.path}" + (f"; {tree.branch} stays: {reason}" if reason else f" and {tree.branch}"))

@@ -77,13 +77,13 @@ def main(argv: list[str]) -> int:
 
 def _plan_and_merge(home: CommHome, caller: SessionIdentity, args: options.ParsedArgs, method: str) -> int:
     def everybody() -> list[FolderOccupant]:
-        return occupants.list_occupants(_read_fleet_or_refuse(home), home.clock.now(), {})
+        return occupants.list_occupants(_read_agents_or_raise(home), home.clock.now(), {})
 
     def end(row: str) -> None:
         if isinstance(ended := spawning.despawn(home, os.environ, caller, row), spawning.RowCommandFailure):
             raise RefusedError(ended.message)
 
-    fleet = _read_fleet_or_refuse(home)
+    fleet = _read_agents_or_raise(home)
     agent = agent_lookup.resolve_agent(home, fleet, args.positionals[0])
     plan = plans.plan_merge(home, agent_lookup.local_folder(fleet, agent), everybody(), args.values.get("--into", ""))
     if any(occupant.row == caller.row for occupant in plan.rows):
@@ -94,7 +94,7 @@ def _plan_and_merge(home: CommHome, caller: SessionIdentity, args: options.Parse
     write_stdout(
         "".join(f"{sanitize(line, len(line) + 1)}\n" for line in (wording.format_title(plan, request), *facts))
     )
-    obstacle = wording.find_obstacle(plan, request)
+    obstacle = wording.merge_blocked_reason(plan, request)
     if args.has("--dry-run"):
         return report_failure(f"{_PREFIX} {obstacle}") if obstacle else ExitCode.OK
     if (
@@ -153,7 +153,7 @@ def _send_task_as_message(home: CommHome, caller: SessionIdentity, handle: str, 
         raise
 
 
-def _read_fleet_or_refuse(home: CommHome) -> Fleet:
+def _read_agents_or_raise(home: CommHome) -> Fleet:
     snapshot = registry.read(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         raise RefusedError("The registry could not be read, so it is not known who is working")

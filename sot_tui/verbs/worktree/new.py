@@ -54,7 +54,7 @@ def main(argv: list[str]) -> int:
     agent, task = values.get("--agent", catalog.DEFAULT.key), values.get("--task", "")
     if usage_error or len(operands) != 1:
         usage_error = usage_error or "say one short name"
-    elif not worktrees.is_shortname(operands[0]):
+    elif not worktrees.is_valid_worktree_name(operands[0]):
         usage_error = "a short name has letters, digits, '.', '_' and '-', 40 at most"
     elif not catalog.is_known_agent(agent, os.environ):
         usage_error = f"no such agent: {agent}"
@@ -99,7 +99,7 @@ def main(argv: list[str]) -> int:
 def _run_setup_command(path: str) -> str:
     """Run the project's setup command here, because no agent will be started to run it. Return an error, or ""."""
     command, note = projects.pending_setup(path)
-    if command and (not os.isatty(0) or projects.confirm_setup(command, note)):
+    if command and (not os.isatty(0) or projects.confirm_setup_command(command, note)):
         print_stderr(f"Setting up: {command}")
         with CommandOutputForwarder() as relay:
             if code := projects.run_shell_command(path, command, relay.feed):

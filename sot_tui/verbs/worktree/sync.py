@@ -46,12 +46,12 @@ def main(argv: list[str]) -> int:
     if caller.refusal:
         return report_failure(f"{_PREFIX} {caller.refusal}")
     try:
-        return _merge_base_branch(home, caller) if args.has("--merge") else _remind_outdated_worktrees(home, caller)
+        return _merge_base_branch(home, caller) if args.has("--merge") else _remind_agents_behind_base(home, caller)
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
 
 
-def _remind_outdated_worktrees(home: CommHome, caller: SessionIdentity) -> ExitCode:
+def _remind_agents_behind_base(home: CommHome, caller: SessionIdentity) -> ExitCode:
     snapshot = registry.read(home)
     if isinstance(snapshot, RegistryReadFailed):
         return report_failure(_REGISTRY_UNREADABLE)

@@ -1,7 +1,8 @@
 """Fast-forwards a checked-out branch to a finished commit, either completely or not at all.
 
 Git runs in its own session, so it finishes even if we are killed. In case git itself is killed, both commits are
-written to a journal first, and `undo_interrupted` reverts the files that git had written. Files edited since are left
+written to a journal first, and `undo_interrupted_fast_forward` reverts the files that git had written. Files edited
+since are left
 alone.
 """
 
@@ -26,7 +27,7 @@ _SECTOR = 512
 _ABSENT, _SUBMODULE = "000000", "160000"
 
 
-def find_interrupted(top: str) -> tuple[str, str] | None:
+def find_interrupted_fast_forward(top: str) -> tuple[str, str] | None:
     """Return the old and new commits of an unfinished fast-forward in this checkout, or None."""
     with (
         suppress(FileNotFoundError, ValueError),
@@ -66,10 +67,10 @@ def advance_branch(top: str, branch: str, old: str, new: str, source: str = "") 
             raise RefusedError(result.error)
 
 
-def undo_interrupted(top: str) -> None:
+def undo_interrupted_fast_forward(top: str) -> None:
     """Revert the files that an interrupted fast-forward has written. Raises RefusedError or OSError on failure."""
     with _lock_journal(top) as journal:
-        if commits := find_interrupted(top):
+        if commits := find_interrupted_fast_forward(top):
             _revert_written_files(top, *commits)
         os.ftruncate(journal, 0)
 

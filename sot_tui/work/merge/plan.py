@@ -121,7 +121,7 @@ def _build_plan(home: CommHome, work_tree: checkout.Checkout, all_occupants: Seq
     size = git.output(
         top, "diff-tree", "-r", "-M", "--shortstat", *((onto, result.tree) if result.tree else (fork, tip))
     )
-    present = occupants_in(source.path, all_occupants)
+    present = agents_and_shells_in(source.path, all_occupants)
     rows = tuple(occupant for occupant in present if occupant.row)
     busy = next((occupant for occupant in present if occupant.in_turn or (occupant.row and not occupant.at_rest)), None)
     keep_reason = (
@@ -134,10 +134,10 @@ def _build_plan(home: CommHome, work_tree: checkout.Checkout, all_occupants: Seq
     return MergePlan(
         repo, source, target, onto, settings, subjects, bool(earlier),
         behind=int(git.output(top, "rev-list", "--count", f"{tip}..{onto}", "--")),
-        result=result, shortstat=size, uncommitted=_count_uncommitted(top), target_folder=target_folder,
+        result=result, shortstat=size, uncommitted=_count_uncommitted_files(top), target_folder=target_folder,
         target_blocker=target_blocker,
-        interrupted=bool(target_folder and fast_forward.find_interrupted(target_folder)), rows=rows,
-        keep_reason=keep_reason or find_keep_reason(home, repo, source, target, rows), remote=remote,
+        interrupted=bool(target_folder and fast_forward.find_interrupted_fast_forward(target_folder)), rows=rows,
+        keep_reason=keep_reason or reason_to_keep_worktree(home, repo, source, target, rows), remote=remote,
         unpushed=int(unpushed or 0),
     )  # fmt: skip
 
@@ -149,7 +149,7 @@ def _find_repository(work_tree: checkout.Checkout) -> Repository:
     return repo._replace(main=repo.main._replace(path=top or repo.main.path))
 
 
-def find_keep_reason(
+def reason_to_keep_worktree(
     home: CommHome, repo: Repository, tree: Worktree, target: str, ending: Sequence[FolderOccupant] | None = None
 ) -> str:
     """Return why `worktree-clean` would keep a worktree, or "".
@@ -176,12 +176,12 @@ def find_keep_reason(
     if any(reasons):
         return "; ".join(filter(None, reasons))
     others = (state._replace(tree=other, base=git.recorded_base(other.path)) for other in repo.linked)
-    return worktrees.find_dependent_blocker(state, others) or remove_worktree.find_hidden_blocker(
+    return worktrees.reason_to_keep_as_base(state, others) or remove_worktree.find_extra_removal_blocker(
         tree.path, [item.row for item in ending or ()]
     )
 
 
-def occupants_in(top: str, all_occupants: Sequence[FolderOccupant]) -> list[FolderOccupant]:
+def agents_and_shells_in(top: str, all_occupants: Sequence[FolderOccupant]) -> list[FolderOccupant]:
     """Return the agents and shells that are working in a checkout, excluding those in a nested checkout."""
 
     def checkout_root(folder: str) -> str:
@@ -193,7 +193,7 @@ def occupants_in(top: str, all_occupants: Sequence[FolderOccupant]) -> list[Fold
     return [occupant for occupant in all_occupants if checkout_root(occupant.folder) == os.path.realpath(top)]
 
 
-def _count_uncommitted(top: str) -> UncommittedCounts:
+def _count_uncommitted_files(top: str) -> UncommittedCounts:
     return worktrees.count_uncommitted(
         os.fsencode(git.output(top, "status", "--porcelain=v1", "-z", "--untracked-files=normal"))
     )
@@ -216,7 +216,7 @@ def _check_target_checkout(
         return "", f"{prefix} and in {trees[1].path}. Switch one of them to another branch"
     if trees[0].missing or not os.path.isdir(top):
         return "", f"{prefix}, which is gone. Bring it back, or run git worktree prune"
-    present, git_folder = occupants_in(top, all_occupants), git.git_folder(top)
+    present, git_folder = agents_and_shells_in(top, all_occupants), git.git_folder(top)
     if working := [item.name for item in present if item.in_turn]:
         return top, f"{prefix}, where {working[0]} is working. Merge when its turn has ended"
     prefix += f" (used by {present[0].name})" if present else ""
@@ -224,9 +224,9 @@ def _check_target_checkout(
         return top, f"{prefix}, where {operation} is under way. Finish or abort it first"
     if os.path.lexists(f"{git_folder}/index.lock"):
         return top, f"{prefix}, which git has locked. If no git is running there, delete {git_folder}/index.lock"
-    if fast_forward.find_interrupted(top):
+    if fast_forward.find_interrupted_fast_forward(top):
         return top, ""
-    if _count_uncommitted(top).changed:
+    if _count_uncommitted_files(top).changed:
         return top, f"{prefix}, which has uncommitted changes. Commit or stash them first"
     name = git.find_overwritten_path(top, tip)
     return top, name and f"{prefix}, where the merge would overwrite {name}. Move it away first"

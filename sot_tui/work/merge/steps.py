@@ -53,16 +53,16 @@ class MergeResult(NamedTuple):
 def execute_plan(context: MergeContext, shown: MergePlan, options: MergeOptions) -> MergeResult:
     """Execute the merge plan that the user was shown, after checking that it is still accurate."""
     try:
-        if failure := _check_obstacles(shown, options) or _run_check_command(context, shown, options):
+        if failure := _refuse_if_merge_blocked(shown, options) or _run_check_command(context, shown, options):
             return failure
         context.before_merge()
         plan = plans.plan_merge(context.home, shown.source.path, context.list_occupants(), shown.target)
         if plan.interrupted and not plan.target_blocker and options.method != PULL_REQUEST:
-            fast_forward.undo_interrupted(plan.target_folder)
+            fast_forward.undo_interrupted_fast_forward(plan.target_folder)
             plan = plans.plan_merge(context.home, shown.source.path, context.list_occupants(), shown.target)
         if plan.source != shown.source or len(plan.subjects) > len(shown.subjects):
             return MergeResult(ok=False, message=f"{shown.source.branch} has changed since you looked. Look again")
-        if failure := _check_obstacles(plan, options):
+        if failure := _refuse_if_merge_blocked(plan, options):
             return failure
         if options.method == PULL_REQUEST:
             return MergeResult(ok=True, message=_open_pull_request(plan, options))
@@ -81,9 +81,11 @@ def execute_plan(context: MergeContext, shown: MergePlan, options: MergeOptions)
         return MergeResult(ok=True, message=f"{summary}. Its folder stays: {describe_error(error)}")
 
 
-def _check_obstacles(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
-    obstacle = wording.find_obstacle(plan, options)
-    return MergeResult(ok=False, message=obstacle, fix_prompt=wording.prompt_to_unblock(plan)) if obstacle else None
+def _refuse_if_merge_blocked(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
+    obstacle = wording.merge_blocked_reason(plan, options)
+    return (
+        MergeResult(ok=False, message=obstacle, fix_prompt=wording.prompt_to_unblock_merge(plan)) if obstacle else None
+    )
 
 
 class OutputTail:
@@ -189,7 +191,7 @@ def _clean_up_worktree(context: MergeContext, shown: MergePlan, plan: MergePlan)
     if reason := plan.keep_reason or shown.keep_reason:
         raise RefusedError(reason)
     present, confirmed_rows = (
-        plans.occupants_in(source.path, context.list_occupants()),
+        plans.agents_and_shells_in(source.path, context.list_occupants()),
         {occupant.row for occupant in shown.rows},
     )
     if busy := [
@@ -205,13 +207,13 @@ def _clean_up_worktree(context: MergeContext, shown: MergePlan, plan: MergePlan)
             if any(occupant.row == row for occupant in context.list_occupants()):  # a side shell ends with its agent
                 raise
     for _ in range(_EXIT_POLLS if confirmed_rows else 0):
-        if not git.find_process_in(source.path):
+        if not git.find_process_in_folder(source.path):
             break
         context.home.clock.sleep(_EXIT_POLL_SECS)
     repo = git.find_repository(source.path)
     if source not in repo.linked:
         raise RefusedError(f"{source.branch} has changed since")
-    if reason := plans.find_keep_reason(context.home, repo, source, plan.target):
+    if reason := plans.reason_to_keep_worktree(context.home, repo, source, plan.target):
         raise RefusedError(reason)
-    reason = remove_worktree.remove_with_branch(repo, source)
+    reason = remove_worktree.remove_worktree_and_branch(repo, source)
     return f"Removed its worktree; the branch stays: {reason}" if reason else "Removed its worktree and branch"

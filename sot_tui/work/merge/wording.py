@@ -27,10 +27,10 @@ def format_title(plan: MergePlan, options: MergeOptions) -> str:
     return f"{verb} {plan.source.branch} into {plan.target}"
 
 
-def find_obstacle(plan: MergePlan, options: MergeOptions) -> str:
+def merge_blocked_reason(plan: MergePlan, options: MergeOptions) -> str:
     """Return why the merge cannot go ahead with these options and what to do about it, or "" if it can."""
     if not plan.subjects:
-        if _count_uncommitted(plan):
+        if _count_uncommitted_files(plan):
             return f"There is nothing to merge until the work in {plan.source.branch} is committed"
         return "There is nothing to open a pull request for" if options.method == PULL_REQUEST else ""
     if options.method == PULL_REQUEST:
@@ -53,7 +53,7 @@ def will_remove_worktree(plan: MergePlan, options: MergeOptions) -> bool:
 def describe_plan(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
     """Return everything that the merge will do, as (label, text) pairs."""
     source, details = plan.source, _describe_merge(plan, options) if plan.subjects else []
-    if count := _count_uncommitted(plan):
+    if count := _count_uncommitted_files(plan):
         details.append(("Left out", f"{_pluralize(count, 'file')} not committed"))
     branch_and_folder = f"Branch {source.branch} and {source.path}"
     if will_remove_worktree(plan, options):
@@ -87,7 +87,7 @@ def _describe_merge(plan: MergePlan, options: MergeOptions) -> list[tuple[str, s
     return [*details, ("Updates", plan.target_folder + ", after undoing an interrupted merge" * plan.interrupted)]
 
 
-def prompt_to_unblock(plan: MergePlan) -> str:
+def prompt_to_unblock_merge(plan: MergePlan) -> str:
     """Return a prompt that asks the agent to resolve conflicts or commit its work, or "" if neither would help."""
     if not plan.result.tree:
         files = join_truncated([f"- {sanitize(name)}" for name in plan.result.conflicts], _MAX_PROMPT_FILES, "\n")
@@ -96,7 +96,7 @@ def prompt_to_unblock(plan: MergePlan) -> str:
             f"Please run `git merge {shlex.quote(plan.target)}` in your folder, resolve the conflicts so that both "
             f"changes keep working, and commit. Do not change {plan.target} itself."
         )
-    if _count_uncommitted(plan) and not (plan.subjects and plan.target_blocker):
+    if _count_uncommitted_files(plan) and not (plan.subjects and plan.target_blocker):
         return f"Please commit your work on {plan.source.branch}, so that it can be merged into {plan.target}."
     return ""
 
@@ -107,7 +107,7 @@ def prompt_to_fix_check(plan: MergePlan, output: Sequence[str]) -> str:
     return "\n> ".join((f"{request} Its output ends with:\n", *map(sanitize, output))) if output else request
 
 
-def _count_uncommitted(plan: MergePlan) -> int:
+def _count_uncommitted_files(plan: MergePlan) -> int:
     return plan.uncommitted.changed + plan.uncommitted.untracked
 
 

@@ -30,7 +30,7 @@ from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.messages.unsent import DraftsScreen
 from sot_tui.screens.prompts.agent_picker import AgentPicker
 from sot_tui.screens.prompts.queue_dialog import QueueDialog
-from sot_tui.screens.terminal.remote_row import RemoteRowScreen
+from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen
 from sot_tui.screens.terminal.wall import WallScreen
 from tests.screens.list.scenes import CROWD, cockpit
 from tests.screens.real import Opened, dashboard, joined, put
@@ -51,7 +51,7 @@ SCREENS: dict[KeyContext, type[BaseScreen[Any]]] = {
     KeyContext.RECOVER: LockRecoveryDialog,
     KeyContext.LOCKS: LocksScreen,
     KeyContext.EVENTS: EventsScreen,
-    KeyContext.FAR: RemoteRowScreen,
+    KeyContext.FAR: RemoteTerminalScreen,
     KeyContext.HELP: HelpScreen,
     KeyContext.OWN_WORDS: TextAnswerDialog,
     KeyContext.WALL: WallScreen,
@@ -96,7 +96,10 @@ async def test_palette_when_opened_then_lists_every_action_that_works_here_and_e
     put(comm_home, anna=WORKING, bob=WORKING)
     async with joined(comm_home, (120, 60)) as opened:
         names = "\n".join(await open_palette(opened))
-        for action in (*actions.actions_in(KeyContext.NAV), *actions.actions_in(KeyContext.EVERYWHERE)):
+        for action in (
+            *actions.actions_for_context(KeyContext.NAV),
+            *actions.actions_for_context(KeyContext.EVERYWHERE),
+        ):
             if not action.takes_key:
                 assert f"  ({actions.format_keys(action)})\n" in names
         for handle in ("@anna", "@bob", "@operator-box"):
@@ -172,7 +175,7 @@ def test_action_when_it_is_in_the_table_then_its_screen_can_do_it(action: action
     assert SCREENS[action.where].WHERE is action.where
 
 
-@pytest.mark.parametrize("action", actions.actions_in(KeyContext.EVERYWHERE), ids=lambda action: action.name)
+@pytest.mark.parametrize("action", actions.actions_for_context(KeyContext.EVERYWHERE), ids=lambda action: action.name)
 def test_action_when_it_works_everywhere_then_the_app_can_do_it(action: actions.UserAction) -> None:
     assert callable(getattr(SotApp, f"action_{action.name}"))
 
@@ -229,12 +232,15 @@ async def test_help_when_asked_then_shows_the_keys_of_this_screen_alone(comm_hom
         await opened.until(lambda: isinstance(opened.app.screen, HelpScreen))
         text = " ".join(opened.screen_text().replace("│", " ").split())
         assert f"Keys {where.value}" in text
-        for action in (*actions.actions_in(where), *actions.actions_in(KeyContext.EVERYWHERE)):
+        for action in (*actions.actions_for_context(where), *actions.actions_for_context(KeyContext.EVERYWHERE)):
             assert action.help in text
         for other in TABLE:
             if other.where in SCREENS and other.where not in {where, KeyContext.HELP}:
-                general = (*actions.actions_in(KeyContext.LINES), *actions.actions_in(KeyContext.EVERYWHERE))
-                mine = {action.help for action in (*actions.actions_in(where), *general)}
+                general = (
+                    *actions.actions_for_context(KeyContext.LINES),
+                    *actions.actions_for_context(KeyContext.EVERYWHERE),
+                )
+                mine = {action.help for action in (*actions.actions_for_context(where), *general)}
                 assert any(other.help in one for one in mine) or other.help not in text, other
 
 
@@ -248,12 +254,14 @@ async def test_key_line_when_there_is_little_room_then_leaves_out_what_is_wanted
         await opened.pilot.pause()
         can = [
             action
-            for action in actions.actions_in(KeyContext.NAV)
+            for action in actions.actions_for_context(KeyContext.NAV)
             if action.label and opened.nav.should_show_key(action.name)
         ]
         named = [f"{actions.format_key(action.keys[0])} {opened.nav.label_for_action(action)}" for action in can]
         general = [
-            f"{actions.format_key(a.keys[0])} {a.label}" for a in actions.actions_in(KeyContext.EVERYWHERE) if a.label
+            f"{actions.format_key(a.keys[0])} {a.label}"
+            for a in actions.actions_for_context(KeyContext.EVERYWHERE)
+            if a.label
         ]
         assert told[-len(general) :] == general
         shown = told[: -len(general)]

@@ -113,7 +113,7 @@ async def test_pushes_when_agreed_to_then_the_running_engine_and_the_hooks_use_t
         await opened.until(lambda: os.path.exists(settings.socket_path(os.environ)), "the engine serves the hooks")
         await answer(opened, "P", "shift+tab", "end", "z", "enter", "enter")
         await opened.until(
-            lambda: running_senders.list_running_senders(opened.home, os.environ)[0].sends.value == "as here"
+            lambda: running_senders.list_running_push_senders(opened.home, os.environ)[0].sends.value == "as here"
         )
         inbox.append_lines(
             opened.home,

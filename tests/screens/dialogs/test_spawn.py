@@ -208,7 +208,7 @@ async def test_form_when_an_agent_has_ended_there_then_a_task_starts_the_same_ag
         opened.app.window_state.form = StartAgentForm(str(folder), "pi")
         await opened.pilot.press("n", "tab", "tab", *"--model 'a b' hello", "ctrl+s")
         first = await until_started(opened)
-        await opened.until(lambda: rules.describe_row_end(opened.fleet.rows[first]), "it has ended")
+        await opened.until(lambda: rules.describe_how_row_ended(opened.fleet.rows[first]), "it has ended")
         opened.app.window_state.form = None  # as in a new window
         await opened.pilot.press("n")
         await opened.until(lambda: "--model 'a b'" in opened.screen_text(), "the remembered arguments")

@@ -10,7 +10,7 @@ import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.fleet.values import State
 from sot_tui.screens.messages.mail import InboxScreen
 from tests.screens.real import dashboard, entry, joined, put, put_row
@@ -174,7 +174,7 @@ async def test_operator_when_the_registry_was_made_anew_then_joins_again(comm_ho
     async with joined(comm_home) as opened:
         (comm_home / "registry.json").rename(comm_home / "aside.json")
         await opened.until(lambda: opened.says("#registry-banner"))
-        ensure_home(opened.home)
+        ensure_comm_home(opened.home)
         await opened.until(lambda: not opened.says("#registry-banner"))
         await opened.until(lambda: opened.fleet.operator in opened.fleet.agents)
 

@@ -78,7 +78,9 @@ def sent(one):
 
 
 def rendered(width=70, **changes):
-    return [row.content.plain for row in rows.render_text(questions.from_request(ASKED._replace(**changes)), width)]
+    return [
+        row.content.plain for row in rows.render_text(questions.question_from_request(ASKED._replace(**changes)), width)
+    ]
 
 
 # -- 0 ----------------------------------------------------------------------------------------------------------------
@@ -170,7 +172,7 @@ async def test_a_click_does_not_confirm_a_dialog_that_has_just_opened(monkeypatc
 
 def test_a_wrapped_option_is_judged_whole_and_numbers_in_the_text_are_no_options():
     lines = ("1. No", "Proceed?", "❯ 1. Yes", "  2. Yes, and", "     don't ask again", "  3. No", "", "Esc to cancel")
-    asked = questions.from_dialog(RowDialog(lines, ("1", "2", "3")))
+    asked = questions.question_from_dialog(RowDialog(lines, ("1", "2", "3")))
     assert [(it.key, it.effect) for it in asked.answers] == [
         ("1", "allow"),
         ("2", "lasting"),

@@ -69,7 +69,9 @@ async def test_detail_when_a_handle_is_selected_then_says_why_as_explain_does(co
         for handle in opened.lines.keys:
             await choose(opened, handle)
             await opened.pilot.press("I")
-            why = dict(explanation.explain_agent(opened.fleet, opened.fleet.agents[handle], opened.engine.now()))["why"]
+            why = dict(explanation.explain_agent_state(opened.fleet, opened.fleet.agents[handle], opened.engine.now()))[
+                "why"
+            ]
             assert f"Why {ageless(why)}" in ageless(opened.says("#details")), handle
             await opened.pilot.press("escape")
 

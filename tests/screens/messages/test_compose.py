@@ -23,7 +23,7 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.messages.compose import ComposeScreen, complete_handle, quote_message
+from sot_tui.screens.messages.compose import ComposeScreen, quote_message, suggest_recipient_handles
 from sot_tui.screens.messages.drafts import Draft, DraftStore
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.messages.mail_search import MailSearchScreen
@@ -173,7 +173,7 @@ async def test_compose_when_the_receiver_is_typed_then_says_whether_it_is_known_
 
 
 def test_completions_when_typed_then_live_handles_those_that_begin_so_first() -> None:
-    assert complete_handle(fleet(), "b", NOW) == [
+    assert suggest_recipient_handles(fleet(), "b", NOW) == [
         "Backend-box",
         "Analysis-wt-rot-box",
         "Docs-box",
@@ -182,9 +182,9 @@ def test_completions_when_typed_then_live_handles_those_that_begin_so_first() ->
         "Notes-box",
         "Slow-box",
     ]
-    assert complete_handle(fleet(), "REPO", NOW) == ["MyRepo-box"]
-    assert complete_handle(fleet(), "laptop", NOW) == ["Paper-laptop"], "Old-laptop is stale"
-    assert "operator-box" not in complete_handle(fleet(), "", NOW)
+    assert suggest_recipient_handles(fleet(), "REPO", NOW) == ["MyRepo-box"]
+    assert suggest_recipient_handles(fleet(), "laptop", NOW) == ["Paper-laptop"], "Old-laptop is stale"
+    assert "operator-box" not in suggest_recipient_handles(fleet(), "", NOW)
 
 
 async def test_completion_when_by_keys_then_the_marked_handle_is_taken(comm_home: Path) -> None:

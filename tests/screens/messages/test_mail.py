@@ -64,7 +64,7 @@ async def test_own_mail_when_opened_then_the_whole_batch_is_listed_and_the_curso
         await opened.until(lambda: len(index(opened).keys) == 31)
         cursor = comm_home / "read" / f"{ME}.cursor"
         await opened.until(cursor.exists)
-        batch = inbox.read_batch(opened.home, ME)
+        batch = inbox.read_unread_batch(opened.home, ME)
         assert isinstance(batch, inbox.UnreadBatch)
         assert (batch.start, batch.lines) == (31, [])
         await opened.until(lambda: opened.fleet.get_mail(ME).unread == 0)
@@ -292,7 +292,7 @@ async def test_message_when_it_is_gone_before_the_rest_of_it_was_read_then_says_
             gone = await opened.engine.run_command(ReadMessage(letter))
             assert gone.text == ""
             assert gone.fault == "it is no longer there: the inbox of @bob was cut back, or is another one"
-            screen._show_body(letter, gone)
+            screen._show_message_body(letter, gone)
         assert "it is no longer there" in body(opened)
 
 

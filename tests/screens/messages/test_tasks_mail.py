@@ -51,7 +51,7 @@ async def click_row(opened: Opened, row: int, times: int = 1) -> None:
 
 def cursor_of(home: CommHome, handle: str) -> int:
     """Return how many lines the cursor of a handle has passed."""
-    batch = inbox.read_batch(home, handle)
+    batch = inbox.read_unread_batch(home, handle)
     assert isinstance(batch, inbox.UnreadBatch)
     return batch.start
 

@@ -142,7 +142,7 @@ def test_unknown_keys_when_there_are_many_then_the_last_ones_are_told_together(o
 
 def test_keys_when_listed_then_every_default_is_of_its_kind_and_every_help_one_sentence() -> None:
     for key in KEYS:
-        assert config._coerce_value(key, key.default) == key.default
+        assert config._coerce_setting_value(key, key.default) == key.default
         assert key.help.endswith(".")
         assert key.kind is not SettingType.SWITCH or isinstance(key.default, bool)
     assert len({key.name for key in KEYS}) == len(KEYS)

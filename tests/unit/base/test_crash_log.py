@@ -64,5 +64,5 @@ def test_report_when_the_log_cannot_be_written_then_the_user_gets_the_traceback(
 
 def test_warning_when_logged_then_it_is_no_crash(environ):
     crash_log.log_warning(environ, "asyncio", crash())
-    assert "KeyError" in Path(crash_log.warnings_path(environ)).read_text()
+    assert "KeyError" in Path(crash_log.warnings_log_path(environ)).read_text()
     assert crash_log.last_crash_time(Disk(), environ) is None

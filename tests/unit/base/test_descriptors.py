@@ -76,7 +76,7 @@ def filed(home: CommHome) -> None:
 
 
 def polled(home: CommHome) -> None:
-    batch = inbox.read_batch(home, "a")
+    batch = inbox.read_unread_batch(home, "a")
     assert isinstance(batch, UnreadBatch)
     inbox.write_cursor(home, "a", UnreadBatch([LINE[:-1]]))
 
@@ -89,7 +89,7 @@ def counted(home: CommHome) -> None:
 
 def not_read(home: CommHome) -> None:
     torn = home._replace(disk=Torn())
-    assert inbox.read_batch(torn, "a") == InboxReadFailed("Input/output error")
+    assert inbox.read_unread_batch(torn, "a") == InboxReadFailed("Input/output error")
     assert inbox.count_unread(torn, "a") == InboxReadFailed("Input/output error")
     assert inbox.count_unread(home._replace(disk=TornLater()), "a") == InboxReadFailed("Input/output error")
 
@@ -98,7 +98,7 @@ def engine(home: CommHome) -> None:
     held = daemon_lock.try_acquire(home, os.environ)
     assert isinstance(held, daemon_lock.HeldDaemonLock)
     assert isinstance(daemon_lock.try_acquire(home, os.environ), daemon_lock.DaemonLockHolder)
-    assert daemon_lock.read_last_holder(home, os.environ).pid
+    assert daemon_lock.read_last_lock_holder(home, os.environ).pid
     daemon_lock.release(home, held)
     refused = daemon_lock.try_acquire(home._replace(disk=Lockless()), os.environ)
     assert isinstance(refused, daemon_lock.DaemonLockUnavailable)
@@ -122,10 +122,10 @@ def settings(home: CommHome) -> None:
 def looked_into(home: CommHome) -> None:
     assert isinstance(inbox_pages.peek_inbox(home, "a", 1), inbox_pages.InboxPage)
     assert isinstance(inbox_pages.peek_inbox(home, "a", 1, 2), inbox_pages.InboxPage)
-    assert isinstance(inbox_pages.search_backwards(home, "a", None, 10, bool), inbox_pages.InboxMatches)
+    assert isinstance(inbox_pages.search_inbox_backwards(home, "a", None, 10, bool), inbox_pages.InboxMatches)
     torn = home._replace(disk=Torn())
     assert inbox_pages.peek_inbox(torn, "a", 1) == InboxReadFailed("Input/output error")
-    assert inbox_pages.search_backwards(torn, "a", None, 10, bool) == InboxReadFailed("Input/output error")
+    assert inbox_pages.search_inbox_backwards(torn, "a", None, 10, bool) == InboxReadFailed("Input/output error")
 
 
 def stamped(home: CommHome) -> None:
@@ -146,7 +146,7 @@ def small_files(home: CommHome) -> None:
 def transcript(home: CommHome) -> None:
     path = f"{home.path}/transcript"
     home.disk.write_new_file(path, b'{"type":"assistant","message":{"role":"assistant","content":"SITREP: x"}}\n' * 2)
-    assert turn_report.find_turn_marker(home, path, "", "", ()) is not None
+    assert turn_report.find_turn_sitrep_marker(home, path, "", "", ()) is not None
 
 
 def whole_files(home: CommHome) -> None:

@@ -19,13 +19,13 @@ from sot_tui.base.process_proof import (
     _read_pid_namespace,
     _read_start_time,
     _run_ps,
-    check_liveness,
+    check_process_liveness,
     current_process_record,
     is_current_process,
     parse_record,
 )
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.mounts import home_has_fresh_reads
+from sot_tui.comm.mounts import home_reads_are_never_stale
 from tests.seams import Machine
 
 ME = ProcessRecord("box", "m1", "b1", "4026531836", "10", "100")
@@ -91,7 +91,7 @@ def test_judge_when_a_holder_is_of_a_kind_then_says_what_the_contract_says(
         asked.append(pid)
         return start_now if isinstance(start_now, str) else None
 
-    verdict = check_liveness(holder, me, never_asked if start_now is ... else table)
+    verdict = check_process_liveness(holder, me, never_asked if start_now is ... else table)
     assert verdict.liveness is proof
     assert verdict.dead is (proof in {ProcessLiveness.GONE, ProcessLiveness.REUSED, ProcessLiveness.REBOOTED})
     assert asked == ([] if start_now is ... else [42])
@@ -112,17 +112,17 @@ def test_judge_when_a_holder_is_of_a_kind_then_says_what_the_contract_says(
 def test_judge_when_asked_for_plain_words_then_a_person_understands_them(
     holder: ProcessRecord, start_now: str | None, words: str
 ) -> None:
-    assert check_liveness(holder, ME, lambda _: start_now).explanation == words
+    assert check_process_liveness(holder, ME, lambda _: start_now).explanation == words
 
 
 def test_judge_when_any_field_is_unread_then_a_death_never_gets_easier_to_prove() -> None:
     """Fail closed: taking a field away from either record never turns a live verdict into a death."""
     for holder in (D, D._replace(boot="b0"), D._replace(machine="m2"), D._replace(namespace="1")):
         for start_now in (None, "77", "78"):
-            alive = not check_liveness(holder, ME, lambda _, now=start_now: now).dead  # type: ignore[misc]
+            alive = not check_process_liveness(holder, ME, lambda _, now=start_now: now).dead  # type: ignore[misc]
             for field in ("name", "machine", "boot", "namespace"):
                 for one, other in ((holder._replace(**{field: "-"}), ME), (holder, ME._replace(**{field: "-"}))):
-                    judged = check_liveness(one, other, lambda _, now=start_now: now)  # type: ignore[misc]
+                    judged = check_process_liveness(one, other, lambda _, now=start_now: now)  # type: ignore[misc]
                     # A record without its machine may still be of this very boot and namespace, which says as much.
                     same_boot = field == "machine" and holder.machine == "m2"
                     assert not (alive and judged.dead) or same_boot
@@ -208,7 +208,7 @@ def test_system_when_asked_for_itself_then_agrees_with_the_kernel(tmp_path: Path
     assert procs.start_time(os.getpid()) == start_by_ps(os.getpid())
     assert procs.boot_id() == Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
     assert f"pid:[{procs.pid_namespace()}]" == os.readlink("/proc/self/ns/pid")
-    record = current_process_record(procs, fresh_reads=home_has_fresh_reads(CommHome(str(tmp_path))))
+    record = current_process_record(procs, fresh_reads=home_reads_are_never_stale(CommHome(str(tmp_path))))
     assert parse_record(record.line.encode()) == record
 
 

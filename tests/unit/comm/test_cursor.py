@@ -9,7 +9,7 @@ from sot_tui.comm.cursor import (
     format_cursor,
     line_hash,
     line_start,
-    parse_count,
+    parse_cursor_line_count,
     posix_cksum,
     read_position,
 )
@@ -148,5 +148,5 @@ def test_line_start_when_there_are_many_lines_then_the_same_from_either_end(tail
 
 
 def test_count_when_it_has_more_digits_than_any_inbox_has_lines_then_is_past_the_end_of_all() -> None:
-    assert parse_count(b"0" * 30 + b"9" * 18) == 10**18 - 1
-    assert parse_count(b"9" * 19) == parse_count(b"9" * 9000) == 10**18
+    assert parse_cursor_line_count(b"0" * 30 + b"9" * 18) == 10**18 - 1
+    assert parse_cursor_line_count(b"9" * 19) == parse_cursor_line_count(b"9" * 9000) == 10**18

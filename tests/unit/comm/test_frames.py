@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from sot_tui.comm.frames import MessageFrame, encode_frame, format_for_poll, is_mail_for, parse_line
+from sot_tui.comm.frames import MessageFrame, encode_frame, format_message_for_poll, is_mail_for, parse_line
 
 TS = "2026-01-02T03:04:05Z"
 
@@ -58,12 +58,12 @@ def test_frame_when_any_field_holds_a_newline_then_still_one_line() -> None:
     ],
 )
 def test_shown_when_a_json_object_then_one_entry(line: bytes, text: bytes) -> None:
-    assert format_for_poll(line) == text
+    assert format_message_for_poll(line) == text
 
 
 @pytest.mark.parametrize("line", [b"", b"\n", b"garbage", b"[1,2]", b'"text"', b"null", b"7", b'{"from":"b"', b"{}{}"])
 def test_shown_when_not_one_json_object_then_skipped(line: bytes) -> None:
-    assert format_for_poll(line) is None
+    assert format_message_for_poll(line) is None
     assert parse_line(line) is None
     assert not is_mail_for(line, "a")
 
@@ -79,7 +79,7 @@ def test_shown_when_a_line_is_nested_then_its_depth_decides_and_no_stack(depth: 
     line = b'{"msg":' + b"[" * depth + b"]" * depth + b"}"
 
     def deeper(left: int) -> bytes | None:
-        return format_for_poll(line) if not left else deeper(left - 1)
+        return format_message_for_poll(line) if not left else deeper(left - 1)
 
     for below in (0, 300):
         assert (deeper(below) is not None) is is_shown

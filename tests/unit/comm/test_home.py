@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.comm.home import CommHome, ensure_home, home_path
+from sot_tui.comm.home import CommHome, ensure_comm_home, home_path
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -32,7 +32,7 @@ def any_umask(request: pytest.FixtureRequest) -> object:
 def test_home_when_missing_then_is_made_private_whatever_the_umask(tmp_path: Path) -> None:
     """LAY-18: folders get mode 0700 and files 0600, whoever creates them."""
     home = CommHome(str(tmp_path / "comm"))
-    ensure_home(home)
+    ensure_comm_home(home)
     for folder in ("", "inbox", "read", "self"):
         assert mode_of(tmp_path / "comm" / folder) == 0o700
     assert mode_of(tmp_path / "comm" / "registry.json") == 0o600
@@ -67,7 +67,7 @@ def test_home_when_open_then_its_own_entries_are_closed_and_foreign_ones_keep_th
     (tmp_path / "probe" / "h").mkdir(parents=True)
     (tmp_path / "probe" / "h").chmod(0o755)
     tmp_path.chmod(0o755)
-    ensure_home(CommHome(str(tmp_path)))
+    ensure_comm_home(CommHome(str(tmp_path)))
     assert {name: oct(mode_of(tmp_path / name)) for name in ours} == dict.fromkeys(ours, oct(0o600))
     for folder in ("", "inbox", "read", "self", "state", "probe", "probe/h"):
         assert mode_of(tmp_path / folder) == 0o700
@@ -88,8 +88,8 @@ def test_home_when_closing_it_is_cut_then_the_next_call_closes_the_rest(tmp_path
     (tmp_path / "registry.json").chmod(0o644)
     tmp_path.chmod(0o755)
     with pytest.raises(OSError, match="cut here"):
-        ensure_home(CommHome(str(tmp_path), Cut()))
-    ensure_home(CommHome(str(tmp_path)))
+        ensure_comm_home(CommHome(str(tmp_path), Cut()))
+    ensure_comm_home(CommHome(str(tmp_path)))
     assert mode_of(tmp_path / "registry.json") == 0o600
 
 
@@ -99,12 +99,12 @@ def test_home_when_the_folder_is_used_for_something_else_then_is_left_as_it_is(t
     tmp_path.joinpath("VERSION").touch()
     tmp_path.chmod(0o755)
     with pytest.raises(OSError, match="nothing of a comm home"):
-        ensure_home(CommHome(str(tmp_path)))
+        ensure_comm_home(CommHome(str(tmp_path)))
     assert mode_of(tmp_path) == 0o755
     assert set(os.listdir(tmp_path)) == {"thesis", "VERSION"}
     tmp_path.joinpath("thesis").unlink()
     tmp_path.joinpath("bin").mkdir()
-    ensure_home(CommHome(str(tmp_path)))
+    ensure_comm_home(CommHome(str(tmp_path)))
     assert mode_of(tmp_path) == 0o700, "an install came before the first join"
 
 
@@ -116,15 +116,15 @@ def test_home_when_an_entry_is_a_link_then_what_it_names_keeps_its_mode(tmp_path
     (home / "inbox").mkdir(parents=True)
     (home / "inbox" / "a.jsonl").symlink_to(outside)
     home.chmod(0o755)
-    ensure_home(CommHome(str(home)))
+    ensure_comm_home(CommHome(str(home)))
     assert mode_of(outside) == 0o644
 
 
 @pytest.mark.parametrize("content", [b"", b"not json", b"[]", b'{"agents":{}}\n{"agents":{}}\n'])
 def test_registry_when_it_exists_then_is_never_replaced_truncated_or_repaired(tmp_path: Path, content: bytes) -> None:
-    """WRI-08: `ensure_home` leaves an existing registry alone, even a broken one."""
+    """WRI-08: `ensure_comm_home` leaves an existing registry alone, even a broken one."""
     (tmp_path / "registry.json").write_bytes(content)
-    ensure_home(CommHome(str(tmp_path)))
+    ensure_comm_home(CommHome(str(tmp_path)))
     assert (tmp_path / "registry.json").read_bytes() == content
 
 
@@ -143,7 +143,7 @@ def test_home_when_a_umask_takes_even_the_owners_right_then_its_folders_are_whol
     """What could not be written to would keep its own account out."""
     before = os.umask(0o200)
     try:
-        ensure_home(CommHome(str(tmp_path / "above" / "comm")))
+        ensure_comm_home(CommHome(str(tmp_path / "above" / "comm")))
     finally:
         os.umask(before)
     for folder in ("", "inbox", "read", "self"):

@@ -138,13 +138,13 @@ def test_file_line_when_a_dead_writer_left_a_partial_then_cut_to_the_last_newlin
     outcome = inbox.append_lines(home, "a", LINE)
     assert outcome == Filed(len(before) - len(kept))
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == kept + LINE
-    assert inbox.format_truncation_note("a", outcome) == (
+    assert inbox.format_partial_line_note("a", outcome) == (
         f"note: cut {len(before) - len(kept)} bytes of an unterminated line a dead writer left in @a's inbox"
     )
 
 
 def test_cut_note_when_nothing_was_cut_then_nothing_is_said() -> None:
-    assert inbox.format_truncation_note("a", Filed(0)) == ""
+    assert inbox.format_partial_line_note("a", Filed(0)) == ""
 
 
 @pytest.mark.parametrize(("operation", "said"), [(fcntl.LOCK_EX, "1"), (fcntl.LOCK_SH, "0.05")])
@@ -279,14 +279,14 @@ def test_file_line_when_a_signal_interrupts_the_flush_then_cut_back_and_released
 
 def test_read_batch_when_there_is_no_inbox_then_missing_and_no_lock_file_is_made(comm_home: Path) -> None:
     home = mail_home(comm_home)
-    assert inbox.read_batch(home, "a") == UnreadBatch([], missing=True)
+    assert inbox.read_unread_batch(home, "a") == UnreadBatch([], missing=True)
     assert os.listdir(comm_home / "inbox") == []
 
 
 def test_read_batch_when_lines_are_new_then_they_and_the_cursor_from_their_bytes(comm_home: Path) -> None:
     home = mail_home(comm_home)
     put(comm_home, WHOLE + LINE + b"garbage\n" + b"torn", cursor.format_cursor(1, WHOLE).encode())
-    batch = inbox.read_batch(home, "a")
+    batch = inbox.read_unread_batch(home, "a")
     assert batch == UnreadBatch([LINE[:-1], b"garbage"], start=1, total=3)
     assert (comm_home / "read" / "a.cursor").read_bytes() == cursor.format_cursor(1, WHOLE).encode()
     (comm_home / "inbox" / "a.jsonl").write_bytes(b"")  # the cursor comes from the batch, never from the file again
@@ -300,7 +300,7 @@ def test_read_batch_when_lines_are_new_then_they_and_the_cursor_from_their_bytes
 def test_write_cursor_when_the_batch_is_empty_then_nothing_is_written(comm_home: Path) -> None:
     home = mail_home(comm_home)
     put(comm_home, WHOLE, b"2 99-9")
-    batch = inbox.read_batch(home, "a")
+    batch = inbox.read_unread_batch(home, "a")
     assert batch == UnreadBatch(
         [],
         start=1,
@@ -338,7 +338,7 @@ def test_read_batch_when_a_writer_holds_the_lock_then_busy_and_nothing_moves(
     monkeypatch.setenv("SOT_INBOX_READ_WAIT_SECS", "0.05")
     put(comm_home, WHOLE)
     holder = held(comm_home, fcntl.LOCK_EX)
-    assert inbox.read_batch(home, "a") == InboxBusy("the inbox for @a is being written; try again")
+    assert inbox.read_unread_batch(home, "a") == InboxBusy("the inbox for @a is being written; try again")
     assert inbox.count_unread(home, "a", wait_s=0) == InboxBusy("the inbox for @a is being written; try again")
     os.close(holder)
     assert not (comm_home / "read" / "a.cursor").exists()
@@ -348,7 +348,7 @@ def test_read_batch_when_another_reader_holds_the_lock_then_read(comm_home: Path
     home = mail_home(comm_home)
     put(comm_home, WHOLE)
     holder = held(comm_home, fcntl.LOCK_SH)
-    assert inbox.read_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1)
+    assert inbox.read_unread_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1)
     os.close(holder)
 
 
@@ -356,7 +356,7 @@ def test_read_batch_when_it_has_read_then_a_writer_passes_at_once(comm_home: Pat
     """RDR-03: poll reads once and releases the lock before it prints."""
     home = mail_home(comm_home)
     put(comm_home, WHOLE)
-    assert isinstance(inbox.read_batch(home, "a"), UnreadBatch)
+    assert isinstance(inbox.read_unread_batch(home, "a"), UnreadBatch)
     assert inbox.append_lines(home, "a", LINE, wait_s=0) == Filed(0)
 
 
@@ -371,7 +371,7 @@ def test_read_batch_when_no_writer_would_append_here_then_no_lock_is_asked_for(
         path.write_text(record)
     put(comm_home, WHOLE)
     holder = held(comm_home, fcntl.LOCK_EX)
-    assert inbox.read_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1)
+    assert inbox.read_unread_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1)
     os.close(holder)
 
 
@@ -383,14 +383,14 @@ def test_read_batch_when_the_lock_fails_then_a_warning_and_the_read_runs_without
         "WARNING: the inbox lock for @a failed (cannot open its lock file) — "
         "reading without it; a line may show twice, none is lost"
     )
-    assert inbox.read_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1, warning=warning)
+    assert inbox.read_unread_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1, warning=warning)
     assert inbox.count_unread(home, "a") == UnreadCount(1, 1, TS, warning, 1)
 
 
 def test_read_batch_when_the_inbox_cannot_be_read_then_failed_and_never_empty(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "inbox" / "a.jsonl").mkdir()
-    assert inbox.read_batch(home, "a") == InboxReadFailed("Is a directory")
+    assert inbox.read_unread_batch(home, "a") == InboxReadFailed("Is a directory")
     assert inbox.count_unread(home, "a") == InboxReadFailed("Is a directory")
     assert isinstance(inbox_pages.peek_inbox(home, "a", 5), InboxReadFailed)
     assert inbox.format_count_error("a", InboxReadFailed("Is a directory")) == (
@@ -405,7 +405,7 @@ def test_read_batch_when_the_cursor_cannot_be_read_then_everything_shows_again(c
     home = mail_home(comm_home)
     put(comm_home, WHOLE)
     (comm_home / "read" / "a.cursor").mkdir()
-    assert inbox.read_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1)
+    assert inbox.read_unread_batch(home, "a") == UnreadBatch([WHOLE[:-1]], total=1)
 
 
 def test_read_batch_when_the_cursor_moves_meanwhile_then_it_is_not_taken_for_a_cut_back(comm_home: Path) -> None:
@@ -425,7 +425,7 @@ def test_read_batch_when_the_cursor_moves_meanwhile_then_it_is_not_taken_for_a_c
 
     home = mail_home(comm_home, disk=RacedDisk(), procs=NAMELESS)
     put(comm_home, WHOLE, cursor.format_cursor(1, WHOLE).encode())
-    assert inbox.read_batch(home, "a") == UnreadBatch([LINE[:-1]], start=1, total=2)
+    assert inbox.read_unread_batch(home, "a") == UnreadBatch([LINE[:-1]], start=1, total=2)
 
 
 # -- the count
@@ -538,7 +538,7 @@ def test_file_line_when_read_back_then_the_same_message(comm_home: Path) -> None
     home = mail_home(comm_home)
     body = "né\n\x1b[31m\x7f\0 🚢"
     assert inbox.append_lines(home, "a", frames.encode_frame("b", "a", "r", body, TS)) == Filed(0)
-    batch = inbox.read_batch(home, "a")
+    batch = inbox.read_unread_batch(home, "a")
     assert isinstance(batch, UnreadBatch)
     assert json.loads(batch.lines[0])["msg"] == body
 
@@ -550,6 +550,6 @@ def test_read_batch_when_only_the_first_line_of_a_big_inbox_was_shown_then_all_o
     home = mail_home(comm_home)
     lines = numbered(9)
     put(comm_home, b"".join(lines), cursor.format_cursor(1, lines[0]).encode())
-    batch = inbox.read_batch(home, "a")
+    batch = inbox.read_unread_batch(home, "a")
     assert isinstance(batch, UnreadBatch)
     assert (batch.start, batch.lines, batch.note) == (1, [line[:-1] for line in lines[1:]], "")

@@ -99,7 +99,7 @@ def looked_through(home: CommHome, most: int) -> tuple[list[InboxLine], int]:
     end: int | None = None
     looks = 0
     while end != 0:
-        got = inbox_pages.search_backwards(home, "a", end, most, lambda line: b"7" in line)
+        got = inbox_pages.search_inbox_backwards(home, "a", end, most, lambda line: b"7" in line)
         assert isinstance(got, InboxMatches)
         assert end is None or got.start < end
         found = got.lines + found
@@ -129,15 +129,15 @@ def test_look_back_when_a_line_is_longer_than_a_look_then_it_is_looked_through_w
 
 def test_look_back_when_there_is_nothing_to_read_then_nothing_is_left(comm_home: Path) -> None:
     home = put(comm_home, b"")
-    assert inbox_pages.search_backwards(home, "a", None, 10, bool) == InboxMatches([], 0)
-    assert inbox_pages.search_backwards(home, "nobody", None, 10, bool) == InboxMatches([], 0)
+    assert inbox_pages.search_inbox_backwards(home, "a", None, 10, bool) == InboxMatches([], 0)
+    assert inbox_pages.search_inbox_backwards(home, "nobody", None, 10, bool) == InboxMatches([], 0)
     (comm_home / "inbox" / "dir.jsonl").mkdir()
-    assert inbox_pages.search_backwards(home, "dir", None, 10, bool) == InboxReadFailed("Is a directory")
+    assert inbox_pages.search_inbox_backwards(home, "dir", None, 10, bool) == InboxReadFailed("Is a directory")
 
 
 def test_look_back_when_the_inbox_was_cut_back_meanwhile_then_goes_on_at_its_end(comm_home: Path) -> None:
     home = put(comm_home, joined(LINES[:7]))
-    got = inbox_pages.search_backwards(home, "a", 1 << 20, 1 << 20, lambda line: b"n7" in line)
+    got = inbox_pages.search_inbox_backwards(home, "a", 1 << 20, 1 << 20, lambda line: b"n7" in line)
     assert got == InboxMatches([InboxLine(7, LINES[6], read=False)], 0)
 
 
@@ -148,7 +148,7 @@ def test_look_back_when_the_cursor_is_an_old_timestamp_then_lines_are_compared_t
     found: list[InboxLine] = []
     end: int | None = None
     for _ in range(2):  # the second look has the stamps that the cursor is compared to behind it
-        got = inbox_pages.search_backwards(home, "a", end, 50_000, bool)
+        got = inbox_pages.search_inbox_backwards(home, "a", end, 50_000, bool)
         assert isinstance(got, InboxMatches)
         found, end = got.lines + found, got.start
     assert [(line.number, line.read) for line in found] == [(at, at <= 8) for at in range(1, 21)]

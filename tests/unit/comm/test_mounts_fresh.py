@@ -18,7 +18,13 @@ from sot_tui.base.disk import MOUNTINFO, Disk
 from sot_tui.base.process_proof import _read_start_time
 from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.mounts import find_mount, home_has_fresh_reads, home_mount, mount_has_fresh_reads, parse_mountinfo
+from sot_tui.comm.mounts import (
+    find_mount,
+    home_mount,
+    home_reads_are_never_stale,
+    mount_reads_are_never_stale,
+    parse_mountinfo,
+)
 
 ROOT = "27 1 254:0 / / rw,relatime - ext4 /dev/vda rw,discard"
 
@@ -89,7 +95,7 @@ def test_fresh_when_a_mount_is_listed_then_only_the_contracts_kinds_count(
 ) -> None:
     """PRF-04, PRF-05: reads are fresh on the known local file systems, and on NFS unless `nocto` is set."""
     (mount,) = parse_mountinfo(_line(30, 27, "/x", kind or "-", options).encode())
-    assert mount_has_fresh_reads(mount) is fresh
+    assert mount_reads_are_never_stale(mount) is fresh
 
 
 class Told(Disk):
@@ -121,7 +127,7 @@ def test_home_when_it_lies_behind_a_link_then_the_mount_behind_it_counts(tmp_pat
 def test_home_when_its_mount_is_told_or_not_then_proves_only_what_is_known(
     tmp_path: Path, text: bytes | None, *, proves: bool
 ) -> None:
-    assert home_has_fresh_reads(CommHome(str(tmp_path), Told(text))) is proves
+    assert home_reads_are_never_stale(CommHome(str(tmp_path), Told(text))) is proves
 
 
 def test_home_when_on_a_real_mount_then_agrees_with_the_device_the_kernel_names(tmp_path: Path) -> None:

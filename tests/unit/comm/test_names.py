@@ -32,7 +32,7 @@ def test_handle_when_of_anything_else_then_it_is_not(name: object) -> None:
 
 @pytest.mark.parametrize(("name", "safe"), [("a", True), (".", False), ("..", False), ("...", True), ("a/b", False)])
 def test_handle_when_it_names_a_folder_everywhere_then_it_cannot_name_files(name: str, safe: bool) -> None:
-    assert names.is_file_safe(name) is safe
+    assert names.is_file_safe_handle(name) is safe
 
 
 @pytest.mark.parametrize(
@@ -87,7 +87,7 @@ def test_hash_when_a_name_is_no_utf8_then_it_is_taken_of_the_bytes() -> None:
 def test_derived_handle_when_made_of_any_names_then_it_is_valid_and_names_files(base: str, raw: str, tier: int) -> None:
     handle = names.derive_handle(f"/p/{base}", raw, tier)
     assert names.is_handle(handle)
-    assert names.is_file_safe(handle)
+    assert names.is_file_safe_handle(handle)
 
 
 @given(st.text(), st.integers(1, 30))

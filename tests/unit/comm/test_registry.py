@@ -15,7 +15,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UsageError
 from sot_tui.base.race_points import set_listener
 from sot_tui.comm import registry
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.registry import Registry, RegistryReadFailed, RegistryWriteFailed, RegistryWritten, update
 from sot_tui.comm.registry_lock import HeldRegistryLock, RegistryTimeout, acquire, release
 from tests.faults.disks import Counting, Failing, Step
@@ -32,7 +32,7 @@ BOOK = {"protocol_version": 1, "agents": {"a-box": {"host": "box", "last_seen": 
 @pytest.fixture
 def home(tmp_path: Path) -> CommHome:
     made = CommHome(str(tmp_path / "comm"), Disk(), JumpingClock(), Machine().start())
-    ensure_home(made)
+    ensure_comm_home(made)
     put(made, json.dumps(BOOK).encode())
     return made
 
@@ -239,7 +239,7 @@ def test_replace_locked_when_the_caller_holds_the_lock_then_takes_none(home: Com
     held = acquire(home, RegistryTimeout.RULED)
     assert isinstance(held, HeldRegistryLock)
     try:
-        assert isinstance(registry.update_locked(home, held, set_summary("inside")), RegistryWritten)
+        assert isinstance(registry.update_while_locked(home, held, set_summary("inside")), RegistryWritten)
         assert os.path.exists(home.lock)
     finally:
         release(home, held)

@@ -17,7 +17,7 @@ from sot_tui.base.race_points import set_listener
 from sot_tui.comm import lock_files, registry_lock
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.lock_files import LockFileState
-from sot_tui.comm.lock_inspection import inspect_lock, inspect_markers
+from sot_tui.comm.lock_inspection import inspect_lock, inspect_reclaim_markers
 from sot_tui.comm.registry_lock import (
     HeldRegistryLock,
     LockAlreadyFree,
@@ -78,7 +78,7 @@ class World:
 
 @pytest.fixture
 def world(tmp_path: Path) -> Iterator[World]:
-    registry_lock.pop_reclaimed_holders()
+    registry_lock.pop_evicted_lock_holders()
     yield World(tmp_path)
     registry_lock._reset_mutex_after_fork()  # a test that ends inside leaves nobody waiting
 
@@ -398,8 +398,8 @@ def test_take_when_the_holder_is_dead_then_it_is_reclaimed_on_the_first_try_even
     assert stat.S_IMODE(os.stat(world.marker(dead)).st_mode) == 0o600
     release(home, held)
     assert world.files() == [os.path.basename(world.marker(dead))]
-    assert registry_lock.pop_reclaimed_holders(threading.get_ident()) == [dead]
-    assert registry_lock.pop_reclaimed_holders() == []  # it is told once
+    assert registry_lock.pop_evicted_lock_holders(threading.get_ident()) == [dead]
+    assert registry_lock.pop_evicted_lock_holders() == []  # it is told once
 
 
 def test_reclaimed_when_another_thread_has_cleared_a_lock_then_it_is_that_threads_to_tell(world: World) -> None:
@@ -409,8 +409,8 @@ def test_reclaimed_when_another_thread_has_cleared_a_lock_then_it_is_that_thread
     writer = threading.Thread(target=lambda: release(home, taken(acquire(home, RegistryTimeout.RULED))))
     writer.start()
     writer.join()
-    assert registry_lock.pop_reclaimed_holders(threading.get_ident()) == []
-    assert registry_lock.pop_reclaimed_holders() == [dead]
+    assert registry_lock.pop_evicted_lock_holders(threading.get_ident()) == []
+    assert registry_lock.pop_evicted_lock_holders() == [dead]
 
 
 def test_take_when_it_reclaims_then_its_steps_come_in_the_contracts_order(world: World, points: list[str]) -> None:
@@ -1179,7 +1179,7 @@ def test_markers_when_looked_at_then_the_locks_own_chain_is_told_and_the_others_
     world.hold(world.record(live), world.marker(one))
     world.hold(one, world.marker(world.dead()))
     before = world.files()
-    seen = inspect_markers(world.process(), holder)
+    seen = inspect_reclaim_markers(world.process(), holder)
     assert [(marker.path, marker.of, marker.by) for marker in seen.chain] == [
         (world.marker(holder), holder, one),
         (world.marker(one), one, world.record(live)),
@@ -1196,7 +1196,7 @@ def test_markers_when_one_names_a_record_before_it_then_the_chain_ends(world: Wo
     one, two = world.dead(), world.dead()
     world.hold(two, world.marker(one))
     world.hold(one, world.marker(two))
-    assert [marker.by for marker in inspect_markers(world.process(), one).chain] == [two, one]
+    assert [marker.by for marker in inspect_reclaim_markers(world.process(), one).chain] == [two, one]
 
 
 @pytest.mark.parametrize(
@@ -1223,14 +1223,14 @@ def test_marker_when_it_names_nobody_then_ends_the_chain_and_says_so(
         os.symlink("nowhere", world.marker(holder))
     else:
         world.hold(data, world.marker(holder))
-    (marker,) = inspect_markers(world.process(), holder).chain
+    (marker,) = inspect_reclaim_markers(world.process(), holder).chain
     assert (marker.state, marker.by) == (state, None)
     assert marker.verdict.startswith(verdict)
 
 
 def test_markers_when_the_lock_is_free_then_only_their_number_is_told(world: World) -> None:
     world.hold(ELSEWHERE, world.marker(world.dead()))
-    assert inspect_markers(world.process(), None) == ((), 1)
+    assert inspect_reclaim_markers(world.process(), None) == ((), 1)
 
 
 def test_markers_when_the_folder_cannot_be_listed_then_their_number_is_not_known(world: World) -> None:
@@ -1238,4 +1238,4 @@ def test_markers_when_the_folder_cannot_be_listed_then_their_number_is_not_known
         def listdir(self, path: str) -> list[str]:
             raise PermissionError(errno.EACCES, path)
 
-    assert inspect_markers(world.process(Unlisted()), None).others is None
+    assert inspect_reclaim_markers(world.process(Unlisted()), None).others is None

@@ -52,16 +52,16 @@ def decision(form, digit):
     ],
 )
 def test_answers_follow_the_dialog_and_zero_always_refuses(asked, dialog, effects):
-    form = hook_forms.build_hook_form("claude", asked, dialog)
+    form = hook_forms.form_from_hook_request("claude", asked, dialog)
     assert (" ".join(form.effects), len(form.options), bool(form.words)) == (effects, len(form.effects), bool(effects))
     assert not hook_forms.reply_allows_tool(form.refusal)
 
 
 def test_lasting_answer_applies_what_the_dialog_would():
-    command = hook_forms.build_hook_form("claude", event("Bash", FOLDER, EDITS))
+    command = hook_forms.form_from_hook_request("claude", event("Bash", FOLDER, EDITS))
     assert decision(command, 2)["updatedPermissions"] == [FOLDER]
     for path, rule in (("/shop/.claude/a", "/.claude/**"), ("/home/.claude/a", "~/.claude/**")):
-        form = hook_forms.build_hook_form(
+        form = hook_forms.form_from_hook_request(
             "claude", event("Write", EDITS, file_path=path), DialogContext((), "/home/.claude")
         )
         assert decision(form, 2)["updatedPermissions"][0]["rules"] == [{"toolName": "Edit", "ruleContent": rule}]
@@ -69,8 +69,8 @@ def test_lasting_answer_applies_what_the_dialog_would():
 
 def preview(path, tool, **tool_input):
     key = "notebook_path" if tool == "NotebookEdit" else "file_path"
-    file = file_edits.read_snapshot(Disk(), str(path), "/")
-    return hook_forms.build_hook_form("claude", event(tool, **{key: str(path)}, **tool_input), file=file)
+    file = file_edits.read_file_snapshot(Disk(), str(path), "/")
+    return hook_forms.form_from_hook_request("claude", event(tool, **{key: str(path)}, **tool_input), file=file)
 
 
 def change(old, new, **more):
@@ -131,9 +131,9 @@ def test_diff_is_one_that_git_applies(tmp_path, changed, end):
 
 
 def test_request_that_is_too_long_keeps_its_start_and_loses_its_answers():
-    form = hook_forms.build_hook_form(
+    form = hook_forms.form_from_hook_request(
         "claude", event("Bash", command="make " * request_form.MAX_CHARS)
     ).without_answers()
-    assert (form.fits_limits, form.has_answers, form.action) == (True, False, "")
+    assert (form.fits_size_limits, form.has_answers, form.action) == (True, False, "")
     assert "too long" in form.lines[0]
     assert form.lines[2].startswith("command: make")

@@ -25,7 +25,7 @@ def printed(**decision):
 
 @pytest.mark.parametrize(("agent", "shape"), [("claude", printed), ("codex", printed), ("copilot", dict)])
 def test_permission_when_a_hook_asks_then_it_is_whole_and_each_answer_is_in_its_agents_form(agent, shape):
-    asked = hook_forms.build_hook_form(agent, BASH)
+    asked = hook_forms.form_from_hook_request(agent, BASH)
     stop = {STOP: shape(**DENY, interrupt=True)} if agent == "copilot" else {}
     assert asked.lines == ("Allow Bash?", "command:", "  | ls", "  | reason: none", "description: tidy", "new: [1]")
     no = shape(**DENY, interrupt=True) if agent == "claude" else shape(**DENY)
@@ -43,18 +43,18 @@ def test_permission_when_a_hook_asks_then_it_is_whole_and_each_answer_is_in_its_
     ],
 )
 def test_proposal_when_offered_then_it_is_named_in_full_and_sent_back_as_it_came(change, named):
-    asked = hook_forms.build_hook_form("claude", {**BASH, "permission_suggestions": [change]})
+    asked = hook_forms.form_from_hook_request("claude", {**BASH, "permission_suggestions": [change]})
     assert named in asked.options[1]
     assert asked.submit([1], "").data == printed(behavior="allow", updatedPermissions=[change])
 
 
 def test_questions_when_there_are_two_then_the_agent_hears_both_answers_at_once():
     given = {"questions": QUESTIONS}
-    by_hook = hook_forms.build_hook_form("claude", {"tool_name": "AskUserQuestion", "tool_input": given})
+    by_hook = hook_forms.form_from_hook_request("claude", {"tool_name": "AskUserQuestion", "tool_input": given})
     assert (by_hook.title, by_hook.several) == ("Which? (1 of 2)", True)
     assert [
         one.submit([0, 1], "").submit([], "so").data
-        for one in (by_hook, server_forms.build_server_form(QUESTION, given))
+        for one in (by_hook, server_forms.form_from_codex_request(QUESTION, given))
     ] == [
         printed(behavior="allow", updatedInput={**given, "answers": {"Which?": "x, y", "Why?": "so"}}),
         {"answers": {"a": {"answers": ["x", "y"]}, "b": {"answers": ["so"]}}},
@@ -64,17 +64,17 @@ def test_questions_when_there_are_two_then_the_agent_hears_both_answers_at_once(
 @pytest.mark.parametrize(
     ("build", "kind", "fields"),
     [
-        (hook_forms.build_hook_form, "claude", {"tool_name": "Bash", "tool_input": "ls"}),
-        (hook_forms.build_hook_form, "claude", {"tool_name": "AskUserQuestion", "tool_input": {"questions": 7}}),
+        (hook_forms.form_from_hook_request, "claude", {"tool_name": "Bash", "tool_input": "ls"}),
+        (hook_forms.form_from_hook_request, "claude", {"tool_name": "AskUserQuestion", "tool_input": {"questions": 7}}),
         (
-            hook_forms.build_hook_form,
+            hook_forms.form_from_hook_request,
             "claude",
             {"tool_name": "Bash", "tool_input": {"command": "x" * request_form.MAX_CHARS}},
         ),
-        (server_forms.build_server_form, QUESTION, {"questions": [{"options": [{"label": "x"}] * 9}]}),
-        (server_forms.build_server_form, "item/new", {"questions": QUESTIONS}),
+        (server_forms.form_from_codex_request, QUESTION, {"questions": [{"options": [{"label": "x"}] * 9}]}),
+        (server_forms.form_from_codex_request, "item/new", {"questions": QUESTIONS}),
     ],
 )
 def test_request_when_unknown_secret_or_too_long_then_it_is_left_to_its_terminal(build, kind, fields):
     asked = build(kind, fields)
-    assert asked is None or not asked.fits_limits
+    assert asked is None or not asked.fits_size_limits

@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.agents.doors.request_form import FormReply
-from sot_tui.agents.doors.server_forms import COMMAND, EDIT, QUESTION, RIGHTS, TOOL, build_server_form
+from sot_tui.agents.doors.server_forms import COMMAND, EDIT, QUESTION, RIGHTS, TOOL, form_from_codex_request
 
 NO_FIELDS = {"message": "Go?", "mode": "form", "requestedSchema": {"properties": {}}}
 ADD = {"path": "/p/new", "kind": {"type": "add"}, "diff": "one\n--- two\n"}
@@ -28,7 +28,7 @@ def results(form):
     ],
 )
 def test_command_has_the_digits_of_its_dialog(available, decisions, effects):
-    form = build_server_form(COMMAND, {"command": "make", "availableDecisions": available})
+    form = form_from_codex_request(COMMAND, {"command": "make", "availableDecisions": available})
     assert results(form) == [{"decision": decision} for decision in decisions]
     assert form.effects == tuple(effects.split())
     assert (form.refusal, form.submit([], "later")) == tuple(
@@ -47,7 +47,7 @@ def test_command_has_the_digits_of_its_dialog(available, decisions, effects):
     ],
 )
 def test_command_escalates_only_if_it_asks_for_more_than_itself(more, action, escalates):
-    form = build_server_form(COMMAND, {"command": "/bin/bash -lc 'make test'", "cwd": "/p", **more})
+    form = form_from_codex_request(COMMAND, {"command": "/bin/bash -lc 'make test'", "cwd": "/p", **more})
     assert (form.action, form.command, form.folder) == (action, action and "make test", "/p")
     assert form.escalates == escalates
 
@@ -60,7 +60,7 @@ def test_edit_is_a_unified_diff_of_every_file():
         {"path": "/p/x\n+y", "kind": {"type": "delete"}, "diff": "gone\n"},
         {**move, "diff": "@@ -1 +1 @@\n-b\n+B\n\n\nMoved to: /p/b"},
     ]
-    form = build_server_form(EDIT, {"reason": None, "grantRoot": None}, changes, "/p")
+    form = form_from_codex_request(EDIT, {"reason": None, "grantRoot": None}, changes, "/p")
     assert form.lines[form.body_start :] == (
         *("--- /dev/null", "+++ /p/new", "@@ -0,0 +1,2 @@", "+one", "+--- two"),
         *("--- /p/old", "+++ /p/old", "@@ -1 +1 @@", "-before", "+after"),
@@ -71,11 +71,14 @@ def test_edit_is_a_unified_diff_of_every_file():
     assert (form.body_format, form.action, form.folder, form.escalates) == ("diff", "edit", "/p", False)
     assert form.paths == ("/p/new", "/p/old", "/p/x\n+y", "/p/a", "/p/b")
     assert [result["decision"] for result in results(form)] == ["accept", "acceptForSession", "cancel", "decline"]
-    assert build_server_form(EDIT, {"grantRoot": "/"}, [ADD]).escalates
+    assert form_from_codex_request(EDIT, {"grantRoot": "/"}, [ADD]).escalates
 
 
 def test_rights_have_the_digits_of_their_dialog():
-    form, turn = build_server_form(RIGHTS, {"permissions": {"net": 1}}), {"permissions": {"net": 1}, "scope": "turn"}
+    form, turn = (
+        form_from_codex_request(RIGHTS, {"permissions": {"net": 1}}),
+        {"permissions": {"net": 1}, "scope": "turn"},
+    )
     assert results(form) == [turn, turn | {"strictAutoReview": True}, turn | {"scope": "session"}, {"permissions": {}}]
     assert (form.escalates, form.effects) == (True, ("lasting", "lasting", "lasting", "deny"))
 
@@ -90,12 +93,12 @@ def test_rights_have_the_digits_of_their_dialog():
     ],
 )
 def test_mcp_approval_has_the_digits_of_its_dialog(meta, answers):
-    form = build_server_form(TOOL, {**NO_FIELDS, "_meta": meta})
+    form = form_from_codex_request(TOOL, {**NO_FIELDS, "_meta": meta})
     assert [result.get("_meta", {}).get("persist", result["action"]) for result in results(form)] == answers.split()
 
 
 def test_question_offers_none_of_the_above_as_its_dialog_does():
-    form = build_server_form(QUESTION, {"questions": [{"id": "a", "isOther": True, "options": [{"label": "x"}]}]})
+    form = form_from_codex_request(QUESTION, {"questions": [{"id": "a", "isOther": True, "options": [{"label": "x"}]}]})
     assert [result["answers"]["a"]["answers"] for result in results(form)] == [["x"], ["None of the above"]]
 
 
@@ -111,6 +114,6 @@ def test_question_offers_none_of_the_above_as_its_dialog_does():
     ],
 )
 def test_request_that_cannot_be_represented_is_shown_without_answers(method, params, shown):
-    form = build_server_form(method, params)
+    form = form_from_codex_request(method, params)
     assert (form.options, form.words) == ((), "")
     assert shown in "\n".join(form.lines)

@@ -111,7 +111,7 @@ async def test_dead_lock_when_the_persons_stamp_is_due_then_it_is_skipped(comm_h
     kill(hold_lock(home))
     dead = Path(home.lock).rename(comm_home.parent / "dead")
     async with Engine(home, environ(), stamp_s=0.05) as engine:
-        leaves, asked = engine._stamps._should_skip_for_dead_lock, []
+        leaves, asked = engine._stamps._should_skip_heartbeat, []
 
         async def crash_first(*args):
             if not asked:
@@ -119,7 +119,7 @@ async def test_dead_lock_when_the_persons_stamp_is_due_then_it_is_skipped(comm_h
             asked.append(args)
             return await leaves(*args)
 
-        engine._stamps._should_skip_for_dead_lock = crash_first
+        engine._stamps._should_skip_heartbeat = crash_first
         await until(lambda: len(asked) > 2, "two stamps were due")
         assert not list(comm_home.glob(".registry.lock.reclaim.*"))
 

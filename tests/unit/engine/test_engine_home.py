@@ -8,7 +8,7 @@ import shutil
 import time
 from typing import TYPE_CHECKING
 
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.service import Engine
 
 if TYPE_CHECKING:
@@ -32,5 +32,5 @@ async def test_home_when_it_is_removed_and_made_anew_then_it_gets_the_record_aga
         shutil.rmtree(comm_home)
         await until(lambda: engine.fleet.registry.missing, "a look at the missing home")
         assert not comm_home.exists(), "a home that a person removed is not put back"
-        ensure_home(CommHome(str(comm_home)))
+        ensure_comm_home(CommHome(str(comm_home)))
         await until(record.exists, "the record in the new home")

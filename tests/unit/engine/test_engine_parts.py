@@ -12,7 +12,7 @@ import pytest
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm import registry_lock
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine import home_watch, operator
 from sot_tui.engine.client import ANOTHER_WRITER, LockRecoveryStatus
 from sot_tui.engine.executors import GrowingThreadPool, SingleThreadExecutor
@@ -174,7 +174,7 @@ async def test_watch_when_a_hint_was_given_then_rests_but_not_after_a_lock_that_
     """What the holder of a lock writes comes at once, however long its disk took to flush it."""
     monkeypatch.setattr(home_watch, "PAUSE_SECS", 3600.0)
     home, hints, disk = CommHome(str(comm_home)), asyncio.Queue[str](), SingleThreadExecutor("disk")
-    ensure_home(home)
+    ensure_comm_home(home)
     begun = asyncio.Event()
     watching = asyncio.create_task(home_watch.watch_comm_home(home, disk, lambda: hints.put_nowait("hint"), begun.set))
     await asyncio.wait_for(begun.wait(), 60)
@@ -195,7 +195,7 @@ async def test_watch_when_a_hint_was_given_then_rests_but_not_after_a_lock_that_
 
 def test_recover_when_the_lock_is_free_or_anothers_then_leaves_it_alone(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
-    ensure_home(home)
+    ensure_comm_home(home)
     observer = RegistryObserver(home)
     assert observer.recover_lock("box:m:b:n:1:2").what is LockRecoveryStatus.ANOTHER
     lock = comm_home / ".registry.lock"
@@ -211,7 +211,7 @@ def test_recover_when_the_lock_is_free_or_anothers_then_leaves_it_alone(comm_hom
 def test_recover_when_the_proof_does_not_hold_then_gives_the_failed_line(comm_home: Path) -> None:
     """The proof is run again at the key press: what the dialog once showed proves nothing."""
     home = CommHome(str(comm_home))
-    ensure_home(home)
+    ensure_comm_home(home)
     held = registry_lock.acquire(home, registry_lock.RegistryTimeout.RULED)
     assert isinstance(held, registry_lock.HeldRegistryLock)
     try:
@@ -225,7 +225,7 @@ def test_recover_when_the_proof_does_not_hold_then_gives_the_failed_line(comm_ho
 
 def test_registry_when_its_bytes_are_the_same_then_is_not_taken_apart_again(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
-    ensure_home(home)
+    ensure_comm_home(home)
     observer = RegistryObserver(home)
     first, second = observer.read_registry(), observer.read_registry()
     assert first.agents is second.agents  # type: ignore[union-attr]  # both were read well

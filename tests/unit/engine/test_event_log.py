@@ -134,13 +134,13 @@ def test_memory_when_it_is_full_then_holds_the_newest_lines_and_counts_on() -> N
     for number in range(event_log.MEMORY_LINES + 5):
         book.add(LogMessage(EventTopic.MAIL, f"line {number}"), 1.0)
     assert book.last_number == event_log.MEMORY_LINES + 5
-    assert len(book.get_lines_after(0)) == len(book.get_unwritten()) == event_log.MEMORY_LINES
+    assert len(book.get_lines_after(0)) == len(book.get_unwritten_lines()) == event_log.MEMORY_LINES
     assert book.get_lines_after(book.last_number - 2) == (
         EventLogEntry(book.last_number - 1, 1.0, EventTopic.MAIL, f"line {book.last_number - 2}"),
         EventLogEntry(book.last_number, 1.0, EventTopic.MAIL, f"line {book.last_number - 1}"),
     )
     book.mark_written(book.last_number - 1)
-    assert [line.number for line in book.get_unwritten()] == [book.last_number]
+    assert [line.number for line in book.get_unwritten_lines()] == [book.last_number]
     assert len(book.get_lines_after(0)) == event_log.MEMORY_LINES
 
 

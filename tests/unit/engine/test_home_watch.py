@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.comm import frames, inbox, mounts
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine import home_watch
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.executors import SingleThreadExecutor
@@ -25,7 +25,7 @@ NAMES = [f"a.{number}" for number in range(200)]
 @pytest.fixture
 def home(comm_home, monkeypatch):
     home = CommHome(str(comm_home))
-    ensure_home(home)
+    ensure_comm_home(home)
     mounts.record_lock_manager(home, named_hub=True)
     monkeypatch.setattr(home_watch, "MAILBOXES_PER_SCAN", 0)
     monkeypatch.setattr(home_watch, "CHECK_SECS", 0.05)
@@ -45,7 +45,7 @@ async def watching(home):
     task = asyncio.create_task(home_watch.watch_comm_home(home, disk, hint.set, begun.set, boxes))
     try:
         await until(begun.is_set, "it watches")
-        assert boxes.take_handles_to_check(NAMES) == set(NAMES)
+        assert boxes.take_mailboxes_to_check(NAMES) == set(NAMES)
         yield boxes, hint, task
     finally:
         await cancel_and_wait(task)
@@ -54,11 +54,11 @@ async def watching(home):
 
 async def test_mailboxes_when_writes_are_reported_then_only_those_are_due_and_all_once_the_watch_ends(home):
     async with watching(home) as (boxes, _, _):
-        assert not boxes.take_handles_to_check(NAMES)
+        assert not boxes.take_mailboxes_to_check(NAMES)
         for name, path in (("a.7", home.inbox("a.7")), ("a.9", home.cursor("a.9"))):
             Path(path).touch()
-            await until(lambda name=name: boxes.take_handles_to_check(NAMES) == {name}, "it alone is due")
-    assert boxes.take_handles_to_check(NAMES) == boxes.take_handles_to_check(NAMES) == set(NAMES)
+            await until(lambda name=name: boxes.take_mailboxes_to_check(NAMES) == {name}, "it alone is due")
+    assert boxes.take_mailboxes_to_check(NAMES) == boxes.take_mailboxes_to_check(NAMES) == set(NAMES)
 
 
 async def test_mailboxes_when_writes_may_go_unreported_then_all_are_due_at_every_look(home, monkeypatch):
@@ -66,7 +66,7 @@ async def test_mailboxes_when_writes_may_go_unreported_then_all_are_due_at_every
     async with watching(home) as (boxes, hint, _):
         Path(home.inbox("a.7")).touch()
         await until(hint.is_set, "a hint")
-        assert boxes.take_handles_to_check(NAMES) == set(NAMES)
+        assert boxes.take_mailboxes_to_check(NAMES) == set(NAMES)
 
 
 async def test_watch_when_a_new_folder_has_the_old_ones_number_then_it_ends_all_the_same(home, monkeypatch):
@@ -81,8 +81,8 @@ async def test_watch_when_a_new_folder_has_the_old_ones_number_then_it_ends_all_
 def test_mailboxes_when_no_event_names_them_then_each_has_its_turn():
     boxes = home_watch.MailboxChangeTracker()
     boxes.reset(reliable=True)
-    boxes.take_handles_to_check(NAMES)
-    assert sorted(name for _ in range(4) for name in boxes.take_handles_to_check(NAMES)) == sorted(NAMES)
+    boxes.take_mailboxes_to_check(NAMES)
+    assert sorted(name for _ in range(4) for name in boxes.take_mailboxes_to_check(NAMES)) == sorted(NAMES)
 
 
 def test_count_when_a_mailbox_is_not_due_then_it_is_made_only_if_there_is_none_yet(home, tmp_path):

@@ -188,7 +188,7 @@ def _patient_hand_over(monkeypatch):
 def _daemons_end() -> Iterator[None]:
     """End the daemon that a hand-over has started, and see it gone."""
     yield
-    said = daemon_lock.read_last_holder(CommHome("/"), os.environ)
+    said = daemon_lock.read_last_lock_holder(CommHome("/"), os.environ)
     assert said.process_kind == "daemon"
     os.kill(int(said.pid), signal.SIGTERM)
     deadline = time.monotonic() + DEADLINE_SECS
@@ -206,14 +206,14 @@ async def left(home: CommHome, on_leave: str, rows: int) -> tuple[str, str]:
         await leaving.start_daemon_if_needed(fleet, on_leave)
     await leaving.wait_for_daemon()
     pool.close()
-    return leaving.exit_message, daemon_lock.read_last_holder(home, environ()).process_kind
+    return leaving.exit_message, daemon_lock.read_last_lock_holder(home, environ()).process_kind
 
 
 @pytest.mark.usefixtures("_daemons_end")
 async def test_leaving_when_rows_run_then_a_daemon_has_the_duties_before_it_is_said(comm_home: Path) -> None:
     home = put(comm_home)
     sentence, what = await left(home, "rows", 2)
-    pid = daemon_lock.read_last_holder(home, environ()).pid
+    pid = daemon_lock.read_last_lock_holder(home, environ()).pid
     assert (sentence, what) == ("Your 2 agents keep running. Run sot-tui to come back", "daemon")
     assert os.getsid(int(pid)) == int(pid)
     if not ancestry.non_user_reason(home, os.getpid()):  # the daemon asks who this test is
@@ -237,7 +237,7 @@ async def test_leaving_when_another_window_is_open_then_that_one_takes_over_and_
             await stack.aclose()
             assert not first.parting_message
             await until(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
-            assert daemon_lock.read_last_holder(home, environ()).process_kind == "dashboard"
+            assert daemon_lock.read_last_lock_holder(home, environ()).process_kind == "dashboard"
             monkeypatch.setattr(DaemonHandover, "start_daemon_if_needed", _nothing)  # its own end is another test's
 
 

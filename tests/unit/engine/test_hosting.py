@@ -17,7 +17,7 @@ from sot_tui.base import about, paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.comm import frames, inbox, registry
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine import client, hosting
 from sot_tui.engine.client import (
     AdvanceCursor,
@@ -185,7 +185,7 @@ async def test_engine_when_read_only_and_there_is_no_comm_home_then_says_so_and_
         assert one.fleet.registry.why == f"there is no message folder at {comm_home}"
         assert one.fleet.faults == ()
         assert not comm_home.exists()
-        ensure_home(CommHome(str(comm_home)))
+        ensure_comm_home(CommHome(str(comm_home)))
         await until(lambda: one.fleet.registry.reading is RegistryReadStatus.PRESENT, "somebody made one")
     assert os.listdir(comm_home.parent / "state") == []
 
@@ -496,7 +496,7 @@ def test_hosting_when_the_state_root_is_shared_by_machines_then_nobody_hosts_and
 ) -> None:
     """`daemon.lock` belongs in the state root and must not be on a network mount."""
     nfs = MountedDisk(b"27 1 0:40 / / rw,relatime - nfs4 server:/export rw\n")
-    found = hosting.HostLock(CommHome(str(comm_home), nfs), environ(), "", what=what).try_to_host()
+    found = hosting.HostLock(CommHome(str(comm_home), nfs), environ(), "", what=what).try_to_become_host()
     assert found.role is EngineRole.READ_ONLY
     only = "" if what == "daemon" else "this dashboard is read-only: "
     assert found.reason == (

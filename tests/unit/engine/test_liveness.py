@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine import liveness
 from tests.seams import EPOCH, JumpingClock, MountedDisk
 
@@ -21,7 +21,7 @@ NOW = "2026-05-28T20:26:40Z"
 @pytest.fixture
 def home(comm_home: Path) -> CommHome:
     home = CommHome(str(comm_home), MountedDisk(), JumpingClock(EPOCH))
-    ensure_home(home)
+    ensure_comm_home(home)
     return home
 
 

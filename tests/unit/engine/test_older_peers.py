@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import inspect_lock
 from sot_tui.comm.registry_lock import HeldRegistryLock, LockNotAcquired, RegistryTimeout, acquire, release
@@ -16,7 +16,7 @@ from sot_tui.comm.registry_lock import HeldRegistryLock, LockNotAcquired, Regist
 def test_older_waiter_when_our_lock_stands_then_its_mkdir_fails_and_ours_stays(tmp_path: Path) -> None:
     """OLD-02: our lock file blocks an older version's `mkdir`, so that version keeps waiting."""
     home = CommHome(str(tmp_path))
-    ensure_home(home)
+    ensure_comm_home(home)
     held = acquire(home, RegistryTimeout.HEARTBEAT)
     assert isinstance(held, HeldRegistryLock)
     record = Path(home.lock).read_bytes()

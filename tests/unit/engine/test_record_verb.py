@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui import cli
 from sot_tui.base import paths
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine import record_verb, screen_verb
 
 if TYPE_CHECKING:
@@ -20,14 +20,14 @@ if TYPE_CHECKING:
 
 def test_scrub_when_a_name_is_cut_by_events_then_it_is_replaced_and_every_length_stays() -> None:
     events = [(0.0, "o", "in /srv/wol"), (0.1, "i", "x"), (0.2, "o", "fram/api, WOLFRAM"), (0.3, "m", "wolfram")]
-    after = record_verb.scrub_events(events, ["wolfram", "ab"])
+    after = record_verb.anonymise_recording(events, ["wolfram", "ab"])
     assert [data for _, _, data in after] == ["in /srv/dem", "x", "osam/api, demosam", "wolfram"]
     assert [len(data) for _, _, data in after] == [len(data) for _, _, data in events]
 
 
 @pytest.mark.parametrize("secret", ["someone@example.org", "sk-ant-0123456789abcdef", "ghp_0123456789abcdef"])
 def test_scrub_when_a_secret_stands_anywhere_then_it_is_replaced(secret: str) -> None:
-    ((_, _, after),) = record_verb.scrub_events([(0.0, "o", f"key {secret} there")], [])
+    ((_, _, after),) = record_verb.anonymise_recording([(0.0, "o", f"key {secret} there")], [])
     assert secret not in after
     assert len(after) == len(f"key {secret} there")
 
@@ -46,7 +46,7 @@ def test_record_when_a_program_is_run_then_what_it_wrote_is_a_recording_that_rep
 def test_record_when_a_row_has_run_then_its_recording_is_taken_scrubbed(
     comm_home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ensure_home(CommHome(str(comm_home)))
+    ensure_comm_home(CommHome(str(comm_home)))
     entry = {"host": "box", "workspace_id": "ws-api-1"}
     (comm_home / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": {"api-box": entry}}))
     run = "01920000-0000-7000-8000-000000000000"

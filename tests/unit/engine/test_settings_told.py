@@ -32,7 +32,7 @@ async def test_settings_when_several_keys_are_wrong_then_each_is_told_once(comm_
         for words in WRONG.values():
             assert len([line for line in told if words in line]) == 1, told
             assert len([fault for fault in stand if words in fault]) == 1, stand
-        said = WindowState(engine, "vi").current_status(in_list=True)
+        said = WindowState(engine, "vi").current_status_message(in_list=True)
         assert said is not None
         assert said.sentence.endswith("2 more: e lists them")
 
@@ -40,7 +40,7 @@ async def test_settings_when_several_keys_are_wrong_then_each_is_told_once(comm_
 async def test_settings_when_one_key_is_wrong_then_it_alone_is_said(comm_home: Path) -> None:
     settings("colour = 1\n")
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
-        said = WindowState(engine, "vi").current_status(in_list=True)
+        said = WindowState(engine, "vi").current_status_message(in_list=True)
         assert said is not None
         assert said.sentence.startswith("settings: ")
         assert said.sentence.endswith("the key 'colour' is not known (line 1)")

@@ -37,5 +37,7 @@ def test_session_when_it_is_in_a_container_then_it_is_on_one_line(comm_home, row
     conversations.store_conversation_id(home, paths.row_folder(environ, row.id), "claude", "started")
     agents = {"shop-box": Agent("shop-box", host="box", workspace_id=row.id)}
     fleet = Fleet(host="box", agents=agents, rows={row.id: row})
-    lines = session_matching.match_sessions(fleet, [session], handle_links.read_links(home, environ, agents), NOW)
+    lines = session_matching.match_sessions_to_agents(
+        fleet, [session], handle_links.read_handle_links(home, environ, agents), NOW
+    )
     assert list(lines) == {"row": [rules.row_key(row.id)], "own": [rules.session_key(session)], "nowhere": []}[where]

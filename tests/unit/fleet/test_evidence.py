@@ -16,7 +16,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.fleet import registry_entry
-from sot_tui.fleet.evidence import StateEvidence, derive_verdict, main_turn_state
+from sot_tui.fleet.evidence import StateEvidence, derive_agent_state, main_turn_state
 from sot_tui.fleet.values import Fleet, RowSnapshot, State
 from sot_tui.notify import unhooked_needs
 
@@ -85,7 +85,7 @@ CASES = [
 
 @pytest.mark.parametrize(("known", "line"), CASES, ids=[line for _, line in CASES])
 def test_evidence_when_weighed_then_the_first_that_fits_decides(known, line):
-    found = derive_verdict(known, NOW)
+    found = derive_agent_state(known, NOW)
     assert f"{found.state.value}: {found.summary} ({found.source})" == line
 
 
@@ -121,7 +121,7 @@ def test_command_when_it_alone_still_runs_then_it_is_work_for_ten_minutes_and_ho
     found = terminal_status.interpret_terminal_status(
         told("state=working:id=by15vslu7", "state=working:app=claude-code:msg=MSBzaGVsbCBzdGlsbCBydW5uaW5n")
     )
-    assert [derive_verdict(StateEvidence(report=found), NOW + age).state for age in (599, 600)] == [
+    assert [derive_agent_state(StateEvidence(report=found), NOW + age).state for age in (599, 600)] == [
         State.WORKING,
         State.DONE,
     ]
@@ -175,14 +175,14 @@ def test_need_when_no_hook_has_pushed_it_then_the_engine_does(agent, session, re
     entry = facts(host="box", workspace_id="r", done=True, status_at=format_timestamp(NOW - ended_ago))
     row = RowSnapshot("r", "r", "r", "/", agent, "ready", report=reported)
     fleet = Fleet(host="box", agents={"h": entry}, rows={"r": row}, sessions={"row:r": session} if session else {})
-    assert len(list(unhooked_needs.build_need_pushes(fleet, "box", NOW, lambda _: True))) == pushed
+    assert len(list(unhooked_needs.build_attention_pushes(fleet, "box", NOW, lambda _: True))) == pushed
 
 
 @pytest.mark.parametrize(("session", "pushed"), [(HERE, 0), (None, 1), (HERE._replace(elsewhere=True), 1)])
 def test_dialog_when_its_row_runs_a_container_then_the_engine_pushes_it_despite_the_hooks(session, pushed):
     row = RowSnapshot("r", "r", "r", "/", "claude", "ready", report=said("blocked"))
     fleet = Fleet(host="box", rows={"r": row}, sessions={"row:r": session} if session else {})
-    assert len(list(unhooked_needs.build_need_pushes(fleet, "box", NOW, lambda _: True))) == pushed
+    assert len(list(unhooked_needs.build_attention_pushes(fleet, "box", NOW, lambda _: True))) == pushed
 
 
 @pytest.mark.parametrize(
@@ -201,6 +201,6 @@ def test_dialog_when_its_row_runs_a_container_then_the_engine_pushes_it_despite_
 def test_own_file_when_it_has_a_fault_then_one_sentence_names_it_and_nothing_of_it_is_used(tmp_path, text, words):
     (tmp_path / "sot/agents").mkdir(parents=True)
     (tmp_path / "sot/agents/codex.toml").write_text(text)
-    known = custom_agents.load_agents(Disk(), {"XDG_CONFIG_HOME": str(tmp_path)})
+    known = custom_agents.load_agent_definitions(Disk(), {"XDG_CONFIG_HOME": str(tmp_path)})
     assert words in known.errors["codex"]
     assert known.tables == catalog.BUILT_IN

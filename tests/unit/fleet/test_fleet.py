@@ -8,17 +8,17 @@ import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.fleet import overview
-from sot_tui.fleet.explanation import explain_agent
-from sot_tui.fleet.filters import filter_entries, unknown_field_warning
+from sot_tui.fleet.explanation import explain_agent_state
+from sot_tui.fleet.filters import filter_agent_list, unknown_field_warning
 from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.state import (
     FleetCounts,
     Need,
     NeedReason,
-    collect_needs,
-    count_fleet,
+    collect_attention_needs,
+    compute_fleet_counts,
     display_status,
-    get_need,
+    get_attention_need,
     is_live,
     is_snoozed,
     make_snooze,
@@ -148,13 +148,13 @@ def test_line_of_the_operator_when_derived_then_says_you_and_the_mail() -> None:
 )
 def test_need_when_asked_then_is_the_one_predicate(said: object, unread: int, why: NeedReason | None) -> None:
     fleet = fleet_of({"a": said}, {"a": unread})
-    found = get_need(fleet, fleet.agents["a"], NOW)
+    found = get_attention_need(fleet, fleet.agents["a"], NOW)
     assert (found.why if found else None) is why
 
 
 def test_need_of_the_operator_when_mail_is_there_then_is_mail() -> None:
     fleet = fleet_of({"me": entry(at=None)}, {"me": 1})
-    assert get_need(fleet, fleet.agents["me"], NOW) == Need("me", NeedReason.MAIL, NOW - 60)
+    assert get_attention_need(fleet, fleet.agents["me"], NOW) == Need("me", NeedReason.MAIL, NOW - 60)
 
 
 def test_needs_when_listed_then_the_lock_comes_first_and_then_the_oldest() -> None:
@@ -166,7 +166,7 @@ def test_needs_when_listed_then_the_lock_comes_first_and_then_the_oldest() -> No
         "fine": WORKING,
     }
     fleet = fleet_of(entries, lock=lock)
-    assert [(wanted.handle, wanted.why) for wanted in collect_needs(fleet, NOW)] == [
+    assert [(wanted.handle, wanted.why) for wanted in collect_attention_needs(fleet, NOW)] == [
         ("", NeedReason.WEDGED),
         ("ageless", NeedReason.BLOCKED),
         ("old", NeedReason.DONE),
@@ -187,7 +187,7 @@ def test_order_when_nothing_is_needed_then_goes_by_state_and_name() -> None:
 
 def test_counts_when_taken_then_name_every_state_and_the_operators_mail() -> None:
     fleet = fleet_of({"a": BLOCKED, "b": WORKING, "c": WORKING, "me": entry()}, {"me": 3})
-    found = count_fleet(fleet, NOW)
+    found = compute_fleet_counts(fleet, NOW)
     assert isinstance(found, FleetCounts)
     assert (found.needs, found.mail, found.by_state[State.WORKING], found.by_state[State.IDLE]) == (2, 3, 2, 0)
     assert set(found.by_state) == set(State)
@@ -220,18 +220,18 @@ def test_lock_when_held_past_two_seconds_then_is_wedged(lock: LockState, wedged:
 )
 def test_explanation_when_another_boxs_clock_is_ahead_then_says_so(ahead: int, told: str) -> None:
     fleet = fleet_of({"far": DONE | {"host": "far", "last_seen": format_timestamp(NOW + ahead)}})
-    assert dict(explain_agent(fleet, fleet.agents["far"], NOW))["live"] == told
+    assert dict(explain_agent_state(fleet, fleet.agents["far"], NOW))["live"] == told
 
 
 def test_explanation_when_asked_then_says_which_fact_and_since_when() -> None:
     fleet = fleet_of({"a": BLOCKED, "far": DONE | {"host": "far"}}, {"a": 2})
-    told = dict(explain_agent(fleet, fleet.agents["a"], NOW))
+    told = dict(explain_agent_state(fleet, fleet.agents["a"], NOW))
     assert told["why"].startswith("its agent shows a dialog, 8s ago (registry, ")
     assert told["needs you"] == "it is waiting for your answer"
     assert told["live"] == "yes, seen 8s ago"
     assert told["mail"] == "2 unread"
-    assert dict(explain_agent(fleet, fleet.agents["far"], NOW))["why"].endswith("; done, its machine clears it")
-    assert "needs you" not in dict(explain_agent(fleet, fleet.agents["far"], NOW))
+    assert dict(explain_agent_state(fleet, fleet.agents["far"], NOW))["why"].endswith("; done, its machine clears it")
+    assert "needs you" not in dict(explain_agent_state(fleet, fleet.agents["far"], NOW))
 
 
 @pytest.mark.parametrize(
@@ -251,7 +251,7 @@ def test_explanation_when_asked_then_says_which_fact_and_since_when() -> None:
 )
 def test_why_when_told_then_names_the_evidence(said: object, words: str) -> None:
     fleet = fleet_of({"a": said})
-    assert words in dict(explain_agent(fleet, fleet.agents["a"], NOW))["why"]
+    assert words in dict(explain_agent_state(fleet, fleet.agents["a"], NOW))["why"]
 
 
 def test_entry_when_its_fields_have_wrong_types_then_they_count_as_not_said() -> None:
@@ -278,7 +278,7 @@ def test_mail_that_could_not_be_counted_when_explained_then_is_not_zero() -> Non
     fleet = fleet_of({"a": IDLE})._replace(
         mail=MappingProxyType({"a": Mail(MailCountStatus.FAULT, words="Permission denied")})
     )
-    assert dict(explain_agent(fleet, fleet.agents["a"], NOW))["mail"] == "could not be counted: Permission denied"
+    assert dict(explain_agent_state(fleet, fleet.agents["a"], NOW))["mail"] == "could not be counted: Permission denied"
 
 
 def aside(fleet: Fleet, *handles: str) -> Fleet:
@@ -287,10 +287,10 @@ def aside(fleet: Fleet, *handles: str) -> Fleet:
 
 def test_need_when_set_aside_then_is_none_anywhere_and_the_detail_says_so() -> None:
     fleet = aside(fleet_of({"a": BLOCKED, "b": WORKING, "z": DONE}, {"me": 0}), "a")
-    assert [wanted.handle for wanted in collect_needs(fleet, NOW)] == ["z"]
-    assert count_fleet(fleet, NOW).needs == 1
+    assert [wanted.handle for wanted in collect_attention_needs(fleet, NOW)] == ["z"]
+    assert compute_fleet_counts(fleet, NOW).needs == 1
     assert sorted_agent_keys(fleet, NOW) == ("z", "a", "b")
-    told = dict(explain_agent(fleet, fleet.agents["a"], NOW))
+    told = dict(explain_agent_state(fleet, fleet.agents["a"], NOW))
     assert told["set aside"] == "by you, until something changes: it is waiting for your answer"
     assert "needs you" not in told
     assert is_snoozed(fleet, fleet.agents["a"])
@@ -312,14 +312,14 @@ def test_need_that_was_set_aside_when_something_changes_then_needs_the_person_ag
 ) -> None:
     before = aside(fleet_of({"a": BLOCKED}, {"a": 1}), "a")
     after = fleet_of({"a": said}, {"a": unread})._replace(aside=before.aside)
-    assert (get_need(after, after.agents["a"], NOW) is not None) is again
+    assert (get_attention_need(after, after.agents["a"], NOW) is not None) is again
 
 
 def test_mail_that_was_set_aside_when_as_much_new_mail_came_then_needs_the_person_again() -> None:
     before = aside(fleet_of({"me": entry(at=None)}, {"me": 2}), "me")
-    assert collect_needs(before, NOW) == ()
+    assert collect_attention_needs(before, NOW) == ()
     newer = MappingProxyType({"me": Mail(MailCountStatus.COUNTED, 2, format_timestamp(NOW - 1))})
-    assert len(collect_needs(before._replace(mail=newer), NOW)) == 1
+    assert len(collect_attention_needs(before._replace(mail=newer), NOW)) == 1
 
 
 ALL: dict[str, object] = {
@@ -362,7 +362,7 @@ ALL: dict[str, object] = {
 def test_filter_when_given_then_every_word_must_fit(text: str, names: list[str]) -> None:
     fleet = fleet_of(ALL)
     lines = overview.build_overview(fleet, UserMarks(), NOW).entries
-    assert [line.agent.handle for line in filter_entries(fleet, map(lines.get, ALL), text, NOW)] == names
+    assert [line.agent.handle for line in filter_agent_list(fleet, map(lines.get, ALL), text, NOW)] == names
 
 
 @pytest.mark.parametrize(
@@ -387,10 +387,10 @@ def test_title_when_made_then_holds_the_headers_counts(fleet: Fleet, words: str)
 def test_explain_when_the_row_is_of_this_box_then_says_where_its_run_stands() -> None:
     row = RowSnapshot("ws-a-1", "a", "a", "/a", "none", "ended_no_respawn", "a", ended="exit 3")
     fleet = fleet_of({"a": entry(workspace_id="ws-a-1")}, rows=MappingProxyType({row.id: row}))
-    said = dict(explain_agent(fleet, fleet.agents["a"], NOW))
+    said = dict(explain_agent_state(fleet, fleet.agents["a"], NOW))
     assert said["row"] == "ws-a-1 · 'a' · shell"
     elsewhere = fleet_of({"a": entry(workspace_id="ws-a-1", host="mac")}, rows=MappingProxyType({row.id: row}))
-    assert dict(explain_agent(elsewhere, elsewhere.agents["a"], NOW))["row"] == "ws-a-1"
+    assert dict(explain_agent_state(elsewhere, elsewhere.agents["a"], NOW))["row"] == "ws-a-1"
 
 
 @pytest.mark.parametrize(
@@ -404,9 +404,9 @@ def test_kind_when_something_runs_in_a_row_then_is_an_agent_a_shell_or_a_command
 def test_explain_when_nobody_woke_it_then_says_why_and_since_when_and_always_its_root() -> None:
     fleet = fleet_of({"a": IDLE | {"root": "/src/a"}, "b": IDLE})
     fleet = fleet._replace(unwoken=MappingProxyType({"a": WakeFailure("it types", NOW - 120)}))
-    told = {reason.label: reason.text for reason in explain_agent(fleet, fleet.agents["a"], NOW)}
+    told = {reason.label: reason.text for reason in explain_agent_state(fleet, fleet.agents["a"], NOW)}
     assert (told["wake"], told["root"]) == ("not woken: it types, for 2m", "/src/a")
-    told = {reason.label: reason.text for reason in explain_agent(fleet, fleet.agents["b"], NOW)}
+    told = {reason.label: reason.text for reason in explain_agent_state(fleet, fleet.agents["b"], NOW)}
     assert ("wake" in told, told["root"]) == (False, "unknown")
 
 

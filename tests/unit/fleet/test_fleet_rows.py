@@ -9,13 +9,13 @@ import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.fleet import as_json, overview
-from sot_tui.fleet.explanation import explain_agent
-from sot_tui.fleet.filters import filter_entries
+from sot_tui.fleet.explanation import explain_agent_state
+from sot_tui.fleet.filters import filter_agent_list
 from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.state import (
-    collect_needs,
-    count_fleet,
-    describe_row_end,
+    collect_attention_needs,
+    compute_fleet_counts,
+    describe_how_row_ended,
     display_status,
     find_agent,
     find_row,
@@ -68,7 +68,7 @@ def test_row_when_an_entry_stands_for_it_then_has_no_line_of_its_own(
     assert one is not None
     assert (one.handle == row_key(row.id), find_row(fleet, one)) == (alone, row)
     assert sorted(sorted_agent_keys(fleet, NOW)) == sorted(keys)
-    assert sum(count_fleet(fleet, NOW).by_state.values()) == len(keys)
+    assert sum(compute_fleet_counts(fleet, NOW).by_state.values()) == len(keys)
 
 
 @pytest.mark.parametrize(
@@ -90,8 +90,8 @@ def test_line_when_no_session_has_joined_then_is_never_idle(row: RowSnapshot, st
     assert one is not None
     shown = display_status(fleet, one, NOW)
     assert (label_or_handle(one), shown.state, shown.summary, shown.doubtful) == ("Api", state, summary, True)
-    assert collect_needs(fleet, NOW) == ()
-    said = dict(explain_agent(fleet, one, NOW))
+    assert collect_attention_needs(fleet, NOW) == ()
+    said = dict(explain_agent_state(fleet, one, NOW))
     assert said["why"].startswith("its process is gone" if state is State.ENDED else "no status has come")
     assert said["row"].startswith("ws-api-1 · 'Api' · shell")
     assert "live" not in said
@@ -103,14 +103,14 @@ def test_line_when_its_rows_run_is_over_then_it_has_ended_whatever_it_said() -> 
     assert (shown.state, shown.summary, shown.doubtful) == (State.ENDED, "its run has ended: exit 3", True)
     old = fleet_of(OVER, web_box=entry(7200, workspace_id=OVER.id, state="idle", summary=""))
     assert display_status(old, old.agents["web-box"], NOW).summary == "its run has ended: exit 3"
-    assert [need.handle for need in collect_needs(old, NOW)] == []
+    assert [need.handle for need in collect_attention_needs(old, NOW)] == []
 
 
 def test_need_when_a_blocked_ones_run_is_over_then_nobody_is_asked_any_more() -> None:
     blocked = entry(workspace_id=OVER.id, state="blocked", summary="which?", question="which?")
-    assert collect_needs(fleet_of(OVER, web_box=blocked), NOW) == ()
+    assert collect_attention_needs(fleet_of(OVER, web_box=blocked), NOW) == ()
     going = OVER._replace(phase="ready", ended="")
-    assert [need.handle for need in collect_needs(fleet_of(going, web_box=blocked), NOW)] == ["web-box"]
+    assert [need.handle for need in collect_attention_needs(fleet_of(going, web_box=blocked), NOW)] == ["web-box"]
 
 
 def test_order_when_rows_have_no_entry_then_they_stand_among_the_others_by_state_and_name() -> None:
@@ -132,7 +132,7 @@ def test_order_when_rows_have_no_entry_then_they_stand_among_the_others_by_state
 def test_filter_when_rows_have_no_entry_then_finds_them_by_the_same_words(text: str, found: list[str]) -> None:
     fleet = fleet_of(API, OVER._replace(handle=""), anna=entry(state="idle"))
     every = overview.build_overview(fleet, UserMarks(), NOW).entries.values()
-    assert [line.agent.handle for line in filter_entries(fleet, every, text, NOW)] == found
+    assert [line.agent.handle for line in filter_agent_list(fleet, every, text, NOW)] == found
 
 
 @pytest.mark.parametrize(
@@ -158,7 +158,7 @@ def test_row_of_when_asked_of_an_entry_then_is_the_row_of_this_box_alone() -> No
     fleet = fleet_of(API, OVER, a=bound, b=entry(host="mac", workspace_id="ws-api-1"), c=entry(), web_box=entry())
     assert [find_row(fleet, fleet.agents[handle]) for handle in ("a", "b", "c", "web-box")] == [API, None, None, OVER]
     assert [program_name(row) for row in (API, OVER, None)] == ["shell", "claude", ""]
-    assert [describe_row_end(row) for row in (API, None)] == ["", ""]
+    assert [describe_how_row_ended(row) for row in (API, None)] == ["", ""]
 
 
 def test_json_when_a_row_has_no_entry_then_is_a_line_without_a_handle() -> None:

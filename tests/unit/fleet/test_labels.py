@@ -112,6 +112,6 @@ def test_json_and_filter_when_a_line_has_a_title_then_they_have_it_too():
     assert [described[key] for key in ("listed_as", "title", "place")] == ["shop", "Rate limiter", "tmux 2:api"]
     lines = overview.build_overview(fleet, UserMarks(), 0).entries.values()
     for text in ("limiter", "codex", "tmux"):
-        assert [line.label.kind_and_location for line in filters.filter_entries(fleet, lines, text, 0)] == [
+        assert [line.label.kind_and_location for line in filters.filter_agent_list(fleet, lines, text, 0)] == [
             "Codex in tmux 2:api"
         ]

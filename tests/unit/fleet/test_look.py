@@ -52,22 +52,22 @@ def test_agents_when_looked_at_again_and_again_then_are_those_of_a_first_look(
 ) -> None:
     named = from_registry.ParsedAgents()
     for entries, indent in looks:
-        named = from_registry.parse_agents(read(entries, indent), named)
-        assert list(named.agents.items()) == list(from_registry.parse_agents(read(entries)).agents.items())
+        named = from_registry.parse_registry_agents(read(entries, indent), named)
+        assert list(named.agents.items()) == list(from_registry.parse_registry_agents(read(entries)).agents.items())
 
 
 def test_agents_when_one_entry_changes_then_the_others_are_the_very_same() -> None:
-    first = from_registry.parse_agents(read({"a": {"summary": "x"}, "b": {"summary": "x"}}))
-    after = from_registry.parse_agents(read({"a": {"summary": "x"}, "b": {"summary": "y"}}), first)
+    first = from_registry.parse_registry_agents(read({"a": {"summary": "x"}, "b": {"summary": "x"}}))
+    after = from_registry.parse_registry_agents(read({"a": {"summary": "x"}, "b": {"summary": "y"}}), first)
     assert after.agents["a"] is first.agents["a"]
     assert after.agents["b"].summary == "y"
 
 
 def test_agents_when_an_entry_was_changed_in_hand_then_its_old_text_says_nothing() -> None:
     book = read({"a": {"summary": "x"}})
-    first = from_registry.parse_agents(read({"a": {"summary": "x"}}))
+    first = from_registry.parse_registry_agents(read({"a": {"summary": "x"}}))
     book.agents["a"]["summary"] = "y"
-    assert from_registry.parse_agents(book, first).agents["a"].summary == "y"
+    assert from_registry.parse_registry_agents(book, first).agents["a"].summary == "y"
 
 
 # -- one look at the whole --------------------------------------------------------------------------------------------

@@ -13,7 +13,7 @@ import pytest
 
 from sot_tui.base import lock_table
 from sot_tui.base.lock_table import KernelLockEntry
-from sot_tui.comm.home import CommHome, ensure_home
+from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.fleet import proc_locks
 from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLocks, LockProcess
 from tests.seams import FRESH_MOUNT, JumpingClock, Machine, MountedDisk
@@ -99,7 +99,7 @@ def lockers() -> Iterator[list[Locker]]:
 @pytest.fixture
 def home(comm_home: Path) -> CommHome:
     home = CommHome(str(comm_home))
-    ensure_home(home)
+    ensure_comm_home(home)
     return home
 
 
@@ -130,8 +130,8 @@ def test_look_when_a_writer_holds_and_another_waits_then_both_are_named(home: Co
     assert [(one.pid, one.writes, one.start, one.gone) for one in hold.holders] == [(holder.pid, True, start, False)]
     assert [(one.pid, one.writes) for one in hold.waiters] == [(waiter.pid, False)]
     assert hold.holders[0].name.startswith("python")
-    assert proc_locks.describe_holders(hold).startswith("alive: ")
-    assert f"kill {holder.pid}" in proc_locks.suggest_next_step(hold)
+    assert proc_locks.describe_lock_holders(hold).startswith("alive: ")
+    assert f"kill {holder.pid}" in proc_locks.suggest_fix_for_stuck_lock(hold)
 
 
 def test_look_when_readers_share_a_lock_then_each_is_named(home: CommHome, lockers: list[Locker]) -> None:
@@ -154,10 +154,10 @@ def test_look_when_the_taker_has_ended_then_its_child_is_said_to_hold_on(home: C
         (hold,) = proc_locks.scan_inbox_locks(home).held
         assert [(one.pid, one.gone) for one in hold.holders] == [(taker.pid, True)]
         assert (
-            proc_locks.describe_holders(hold)
+            proc_locks.describe_lock_holders(hold)
             == f"pid {taker.pid} has ended; a process that it started holds the lock on"
         )
-        assert "kill" not in proc_locks.suggest_next_step(hold)
+        assert "kill" not in proc_locks.suggest_fix_for_stuck_lock(hold)
     finally:
         os.kill(child, 9)
 
@@ -281,7 +281,7 @@ def test_process_when_the_kernel_does_not_name_it_then_is_said_so() -> None:
     assert proc_locks.describe_process(LockProcess(7, writes=True, name="vi")) == "pid 7 vi"
     assert proc_locks.describe_process(LockProcess(7, writes=True)) == "pid 7"
     hold = InboxLockHolders("a", (), (LockProcess(7, writes=True),))
-    assert proc_locks.describe_holders(hold) == "its holder is not shown; somebody waits for it"
+    assert proc_locks.describe_lock_holders(hold) == "its holder is not shown; somebody waits for it"
 
 
 def test_look_when_the_kernel_names_no_pid_then_no_process_is_asked_about_and_nothing_is_to_be_killed(
@@ -299,4 +299,4 @@ def test_look_when_the_kernel_names_no_pid_then_no_process_is_asked_about_and_no
         listing = f"1: FLOCK  ADVISORY  WRITE {pid} {place} 0 EOF\n".encode()
         (hold,) = proc_locks.scan_inbox_locks(home._replace(disk=Told(listing), procs=machine.start())).held
         assert hold.holders[0]._replace(name="") == known
-        assert ("kill" in proc_locks.suggest_next_step(hold)) is (pid > 0)
+        assert ("kill" in proc_locks.suggest_fix_for_stuck_lock(hold)) is (pid > 0)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import sot_tui
-from sot_tui.cli import VERBS, verb_module_name
+from sot_tui.cli import VERBS, subcommand_module_name
 from sot_tui.comm.facts import StatusVerb
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks import skills, turn_report
@@ -26,7 +26,7 @@ def test_skill_when_read_then_it_tells_how_to_send_poll_declare_and_join() -> No
 @pytest.mark.parametrize(("verb", "words"), COMMANDS)
 def test_skill_when_it_names_a_command_then_the_verb_and_its_options_are_there(verb: str, words: str) -> None:
     assert verb in VERBS
-    usage = __import__(verb_module_name(verb), fromlist=["USAGE"]).USAGE
+    usage = __import__(subcommand_module_name(verb), fromlist=["USAGE"]).USAGE
     assert all(option in usage for option in re.findall(r"--[a-z]+", words))
     if verb == "status":
         assert words.split(maxsplit=1)[0] in {one.value for one in StatusVerb}
@@ -38,7 +38,7 @@ def test_skill_when_it_names_a_script_then_an_install_puts_it_there() -> None:
 
 def test_skill_when_it_shows_the_report_markers_then_each_is_read_as_it_says() -> None:
     shown = [line.strip() for line in TEXT.splitlines() if line.strip().startswith("SITREP")]
-    found = [marker.verb for line in shown if (marker := turn_report.find_last_marker(line)) is not None]
+    found = [marker.verb for line in shown if (marker := turn_report.find_last_sitrep_marker(line)) is not None]
     assert found == [StatusVerb.DONE, StatusVerb.BLOCKED, StatusVerb.WAITING]
 
 
@@ -68,9 +68,9 @@ def test_skill_when_an_older_one_of_ours_lies_there_then_is_brought_up_to_date(
 ) -> None:
     home, path = place
     with monkeypatch.context() as older:
-        older.setattr(skills, "render_file", lambda _name: skills._add_seal(b"of an older release\n"))
+        older.setattr(skills, "render_file", lambda _name: skills._add_content_hash_seal(b"of an older release\n"))
         skills.install(home, str(path), "sot-comm")
-    assert skills.check_file_state(home, str(path), "sot-comm") is SkillFileState.OTHER
+    assert skills.check_skill_file_state(home, str(path), "sot-comm") is SkillFileState.OTHER
     assert skills.install(home, str(path), "sot-comm") is SkillFileState.OTHER
     assert path.read_text().startswith(TEXT)
 

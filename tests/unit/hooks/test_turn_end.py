@@ -84,8 +84,8 @@ def test_turn_when_the_agent_knows_no_bound_then_every_new_batch_holds_it(sessio
     ("said", "cap"), [("", 8), ("3", 3), ("0", 0), ("-1", -1), ("x", 8), ("9" * 5000, 8), (" 4 ", 4)]
 )
 def test_cap_when_said_then_it_is_read_as_the_agent_reads_it(said: str, cap: int) -> None:
-    assert turn_end.read_hold_limit({turn_end.HOLD_LIMIT_VARIABLE: said}) == cap
-    assert turn_end.read_hold_limit({}) == 8
+    assert turn_end.read_turn_extension_limit({turn_end.HOLD_LIMIT_VARIABLE: said}) == cap
+    assert turn_end.read_turn_extension_limit({}) == 8
 
 
 def test_count_of_holds_when_an_earlier_turn_was_broken_off_then_it_starts_anew(session: JoinedSession) -> None:
@@ -166,7 +166,7 @@ def test_hold_when_it_could_not_be_told_then_nothing_is_remembered_of_it(session
     hold = session.check(turn)
     assert isinstance(hold, turn_end.TurnHeld)
     assert session.scratch(f"mail-{KEY}.tick") is None
-    turn_end.discard_hold(session.home, hold)
+    turn_end.discard_turn_extension(session.home, hold)
     assert list(Path(session.home.state_folder).iterdir()) == []
     assert session.held() == MAIL
 

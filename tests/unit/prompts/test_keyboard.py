@@ -201,13 +201,13 @@ async def test_unknown_agent_fails_with_a_reason(terminal):
 
 async def test_limit_dialog_is_closed_with_one_esc(terminal):
     await terminal.start_puppet(LIMIT, BOX)
-    await keyboard.close_limit_dialog(terminal.rows, terminal.id)
+    await keyboard.close_usage_limit_dialog(terminal.rows, terminal.id)
     assert terminal.logged("got") == ["\x1b"]
 
 
 async def test_other_dialog_is_not_closed(terminal):
     await terminal.start_puppet(LIMIT.replace("Stop and wait for limit to reset", "Yes"), BOX)
-    await keyboard.close_limit_dialog(terminal.rows, terminal.id)
+    await keyboard.close_usage_limit_dialog(terminal.rows, terminal.id)
     await terminal.press(b"x")
     await terminal.shows("❯\u00a0")
     assert terminal.logged("got") == ["x"]

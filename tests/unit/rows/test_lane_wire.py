@@ -67,17 +67,17 @@ def test_screen_when_a_program_drew_it_then_it_comes_out_equal_cell_for_cell() -
 
 
 def test_wrapped_when_it_crosses_then_it_comes_out_as_it_went_in_and_absent_is_none() -> None:
-    said = capsule_protocol.encode_wrapped(enumerate((0, 40, 39, 0)))
+    said = capsule_protocol.encode_line_wraps(enumerate((0, 40, 39, 0)))
     assert capsule_protocol.decode_line(capsule_protocol.encode_line(said)[:-1]) == {"wrapped": {"1": 40, "2": 39}}
-    assert capsule_protocol.decode_wrapped(said, range(4), 40) == (0, 40, 39, 0)
-    assert capsule_protocol.encode_wrapped(enumerate((0, 0))) == {}
-    assert capsule_protocol.decode_wrapped({}, range(2), 40) == (0, 0)  # an older capsule
+    assert capsule_protocol.decode_line_wraps(said, range(4), 40) == (0, 40, 39, 0)
+    assert capsule_protocol.encode_line_wraps(enumerate((0, 0))) == {}
+    assert capsule_protocol.decode_line_wraps({}, range(2), 40) == (0, 0)  # an older capsule
 
 
 @pytest.mark.parametrize("said", [[1], "1", {"1": 41}, {"1": -1}, {"1": True}, {"1": "4"}])
 def test_wrapped_when_it_is_none_then_it_is_malformed(said: object) -> None:
     with pytest.raises(capsule_protocol.MalformedCapsuleMessage):
-        capsule_protocol.decode_wrapped({"wrapped": said}, range(4), 40)
+        capsule_protocol.decode_line_wraps({"wrapped": said}, range(4), 40)
 
 
 def test_rows_when_every_cell_looks_different_then_no_line_is_too_long() -> None:

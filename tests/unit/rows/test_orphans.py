@@ -11,7 +11,7 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.engine.rows import orphans, run_folder
-from sot_tui.engine.rows.orphans import stop_orphan, stop_orphan_and_record_exit
+from sot_tui.engine.rows.orphans import stop_orphan_and_record_exit, stop_orphaned_agent
 from sot_tui.engine.rows.run_folder import RunRecord, RunWriter
 from tests.seams import JumpingClock
 
@@ -69,19 +69,19 @@ def test_process_when_it_may_be_another_then_it_is_left_alone(
     """As in LCK-04, an unreadable value matches nothing, not even itself."""
     said_boot, said_start = ("-" if boot == "-" else "b1"), ("-" if start == "-" else "7")
     row = recorded(tmp_path, process.pid, said_boot, said_start)
-    assert stop_orphan(Disk(), JumpingClock(), Told(boot, start), row) == ""
+    assert stop_orphaned_agent(Disk(), JumpingClock(), Told(boot, start), row) == ""
     assert process.poll() is None
 
 
 @pytest.mark.parametrize("pid", [0, 1, -1])
 def test_record_when_it_names_no_agent_then_no_group_is_signalled(tmp_path: Path, pid: int) -> None:
     row = recorded(tmp_path, pid, "b1", "7")
-    assert stop_orphan(Disk(), JumpingClock(), Told("b1", "7"), row) == ""
+    assert stop_orphaned_agent(Disk(), JumpingClock(), Told("b1", "7"), row) == ""
 
 
 def test_agent_when_it_is_the_very_process_then_it_is_ended(tmp_path: Path, process: subprocess.Popen[bytes]) -> None:
     row = recorded(tmp_path, process.pid, "b1", "7")
-    assert stop_orphan(Disk(), RealTime(), Told("b1", "7"), row) == ""
+    assert stop_orphaned_agent(Disk(), RealTime(), Told("b1", "7"), row) == ""
     assert process.wait() < 0
 
 
@@ -100,15 +100,16 @@ def test_agent_when_it_does_not_end_then_the_start_is_told_why_and_not_for_ever(
     clock = JumpingClock()
     began = clock.monotonic()
     assert (
-        stop_orphan(Disk(), clock, Told("b1", "7"), row) == f"the agent of its last run (pid {2**22 + 5}) does not end"
+        stop_orphaned_agent(Disk(), clock, Told("b1", "7"), row)
+        == f"the agent of its last run (pid {2**22 + 5}) does not end"
     )
     assert clock.monotonic() - began <= 2 * orphans.SIGNAL_WAIT_SECS + 0.1
 
 
 def test_row_when_it_has_never_run_or_cannot_be_read_then_there_is_no_orphan(tmp_path: Path) -> None:
-    assert stop_orphan(Disk(), JumpingClock(), SystemProcessInfo(), str(tmp_path)) == ""
+    assert stop_orphaned_agent(Disk(), JumpingClock(), SystemProcessInfo(), str(tmp_path)) == ""
     (tmp_path / "drawer.voyage").write_text("nonsense")
-    assert stop_orphan(Disk(), JumpingClock(), SystemProcessInfo(), str(tmp_path)) == ""
+    assert stop_orphaned_agent(Disk(), JumpingClock(), SystemProcessInfo(), str(tmp_path)) == ""
 
 
 @pytest.mark.parametrize(

@@ -91,7 +91,9 @@ def test_codex_when_started_then_joins_by_name_first(programs: dict[str, str]) -
     words = argv(row, programs, resumes=True)
     assert words[:2] == ("/bin/sh", "-c")
     path = launch.build_environment(row, catalog.DEFAULT, programs, HERE)["PATH"]
-    server = own_server.launcher_prefix("codex", paths.answer_socket_path(paths.row_folder(programs, row.id)))
+    server = own_server.private_server_command_prefix(
+        "codex", paths.answer_socket_path(paths.row_folder(programs, row.id))
+    )
     codex = (*server, f"{programs['PATH'][9:]}/codex", "-c", f"shell_environment_policy.set.PATH={path}")
     assert words[4:] == ("/opt/sot/bin/sot-tui", "My-Repo-cx-box", *codex)
     named = argv(replace(row, agent_name="mine"), programs, resumes=False)

@@ -68,7 +68,7 @@ def resumed(environ, agent, words, *, recorded="", shown="", shown_later=False):
         at = time.time() + (-100 if shown_later else 100)
         write(Path(environ["HOME"], TRANSCRIPTS[agent]), "\n".join(map(json.dumps, records)), at)
     if shown:
-        permission_modes.store_mode(HOME.disk, folder, catalog.BUILT_IN[agent], shown)
+        permission_modes.store_permission_mode(HOME.disk, folder, catalog.BUILT_IN[agent], shown)
     return line(launch.plan_launch(HOME, row, environ, HERE, resumes=True))
 
 
@@ -211,8 +211,8 @@ def test_arguments_when_the_conversation_is_cleared_then_the_new_one_has_them_in
     conversations.record_reported_conversation(HOME, folder, "claude", ID)
     launch.prepare_launch(HOME, row_of("claude"), environ, HERE, resumes=False)
     conversations.record_reported_conversation(HOME, folder, "claude", OTHER)
-    assert conversations.read_last_arguments(HOME, os.path.dirname(folder), "claude", ID) == ("--model", "opus")
-    assert conversations.read_last_arguments(HOME, os.path.dirname(folder), "claude", OTHER) == ()
+    assert conversations.read_last_extra_arguments(HOME, os.path.dirname(folder), "claude", ID) == ("--model", "opus")
+    assert conversations.read_last_extra_arguments(HOME, os.path.dirname(folder), "claude", OTHER) == ()
 
 
 def test_defaults_when_a_worktree_is_asked_then_they_are_its_projects_and_a_damaged_file_is_kept(environ, tmp_path):

@@ -31,21 +31,21 @@ def names(found: tuple[Need, ...]) -> list[str]:
 
 
 def test_needs_when_they_stood_there_at_the_first_look_then_none_is_new() -> None:
-    needs = alerts.NewNeedDetector()
+    needs = alerts.WaitingAgentDetector()
     assert needs.take_new_needs(of(a="blocked"), NOW) == ()
     assert names(needs.take_new_needs(of(a="blocked", b="blocked"), NOW)) == ["b"]
     assert needs.take_new_needs(of(a="blocked", b="blocked"), NOW) == ()
 
 
 def test_needs_when_one_goes_and_comes_again_then_it_is_new_again() -> None:
-    needs = alerts.NewNeedDetector()
+    needs = alerts.WaitingAgentDetector()
     needs.take_new_needs(of(a="blocked"), NOW)
     assert needs.take_new_needs(of(a="working"), NOW) == ()
     assert names(needs.take_new_needs(of(a="blocked"), NOW)) == ["a"]
 
 
 def test_needs_when_the_registry_cannot_be_read_meanwhile_then_what_stood_there_is_not_new() -> None:
-    needs = alerts.NewNeedDetector()
+    needs = alerts.WaitingAgentDetector()
     whole = of(a="blocked")
     needs.take_new_needs(whole, NOW)
     state = whole.registry._replace(reading=RegistryReadStatus.UNREADABLE)
@@ -54,7 +54,7 @@ def test_needs_when_the_registry_cannot_be_read_meanwhile_then_what_stood_there_
 
 
 def test_needs_when_there_was_no_registry_at_first_then_the_first_one_is_new_and_told_once() -> None:
-    needs, there = alerts.NewNeedDetector(), of(a="blocked")
+    needs, there = alerts.WaitingAgentDetector(), of(a="blocked")
     absent = there.registry._replace(reading=RegistryReadStatus.UNREADABLE, missing=True)
     none = there._replace(registry=absent, agents=MappingProxyType({}), mail=MappingProxyType({}))
     assert needs.take_new_needs(none, NOW) == ()
@@ -64,7 +64,7 @@ def test_needs_when_there_was_no_registry_at_first_then_the_first_one_is_new_and
 
 
 def test_needs_when_the_mail_is_not_counted_yet_then_no_look_counts() -> None:
-    needs = alerts.NewNeedDetector()
+    needs = alerts.WaitingAgentDetector()
     whole = of(a="blocked")
     assert needs.take_new_needs(whole._replace(mail=MappingProxyType({})), NOW) == ()
     assert needs.take_new_needs(whole, NOW) == ()
@@ -98,7 +98,7 @@ def line(
 
 
 def test_toasts_when_pushes_are_few_then_each_is_one() -> None:
-    assert alerts.format_toasts([line("a"), line("c\x1b", good=False)]) == [("a", True), ("c␛", False)]
+    assert alerts.format_push_toasts([line("a"), line("c\x1b", good=False)]) == [("a", True), ("c␛", False)]
 
 
 def test_pushes_when_lines_are_none_or_were_decided_before_the_window_opened_then_are_not_shown() -> None:
@@ -162,4 +162,4 @@ async def test_log_when_it_is_another_engines_then_all_of_it_and_no_push_is_show
 
 def test_toasts_when_pushes_are_many_then_they_are_one() -> None:
     lines = [*(line(str(number)) for number in range(5)), line("x", good=False)]
-    assert alerts.format_toasts(lines) == [("6 pushes, 1 of them failed; e shows them", False)]
+    assert alerts.format_push_toasts(lines) == [("6 pushes, 1 of them failed; e shows them", False)]

@@ -85,7 +85,7 @@ def test_text_when_made_content_then_no_markup_is_read(text: str) -> None:
     for content in (
         show.safe_content(text),
         show.safe_content(text, "b $error"),
-        show.fill_markup("[b]$x[/] is", x=text),
+        show.fill_markup_template("[b]$x[/] is", x=text),
     ):
         assert "@click" not in str(content.spans)
     assert str(show.safe_content(text)) == show.sanitize(text)

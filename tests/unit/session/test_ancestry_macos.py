@@ -235,7 +235,7 @@ def test_parent_when_the_listing_names_a_daemon_then_it_may_send_a_rows_event(co
 
 def test_lineage_when_a_process_is_listed_twice_or_not_at_all_then_it_is_not_whole(comm_home: Path) -> None:
     home = on_mac(comm_home.parent, 732).home
-    walk = ancestry.read_full_lineage(home, 732)
+    walk = ancestry.read_process_and_ancestors(home, 732)
     assert (walk.chain[0].args[0], walk.complete) == ("/bin/sh", True)
 
     class Forged(Mac):
@@ -243,7 +243,7 @@ def test_lineage_when_a_process_is_listed_twice_or_not_at_all_then_it_is_not_who
             return f"{LISTING}  732     1 zsh\n"
 
     for listed, pid in ((Forged(732), 732), (Mac(732), 4711)):
-        assert not ancestry.read_full_lineage(home._replace(procs=listed), pid).complete
+        assert not ancestry.read_process_and_ancestors(home._replace(procs=listed), pid).complete
 
 
 @pytest.mark.parametrize(("digits", "known"), [(10, True), (11, False)])

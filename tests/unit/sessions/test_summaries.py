@@ -14,7 +14,7 @@ from sot_tui.agents.sessions.inferred_sessions import (
     InferredSessionReader,
     InteractiveAgentProcess,
     StoredConversation,
-    match_conversations,
+    match_conversations_to_processes,
 )
 from sot_tui.agents.sessions.session import READ_BYTES, CachedFileReader
 from sot_tui.agents.transcripts.summaries import claude_log, codex_log, copilot_log, gemini_log, pi_log, wording
@@ -221,7 +221,7 @@ FIRST, SECOND = (
     ],
 )
 def test_conversations_when_processes_share_a_folder_then_only_certain_owners_count(running, stored, owned):
-    found = match_conversations(running, [StoredConversation(*fields) for fields in stored])
+    found = match_conversations_to_processes(running, [StoredConversation(*fields) for fields in stored])
     assert {process.pid: conversation.id for process, conversation in found.items()} == owned
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.process_proof import ProcessRecord
-from sot_tui.comm.home import CommHome, ensure_home, find_exposed_entries
+from sot_tui.comm.home import CommHome, ensure_comm_home, find_non_private_paths
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import LockSnapshot
 from sot_tui.comm.mounts import LockManagerRecord, Mount
@@ -123,8 +123,8 @@ def test_modes_when_entries_are_open_then_the_folders_they_are_in_are_closed() -
 
 def test_modes_when_looked_at_then_what_the_contract_wants_closed_counts_and_nothing_else(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
-    ensure_home(home)
-    assert find_exposed_entries(home) == []
+    ensure_comm_home(home)
+    assert find_non_private_paths(home) == []
     for name, mode in (("inbox/group.jsonl", 0o640), ("inbox/world.jsonl", 0o604), ("inbox/own.jsonl", 0o600)):
         (comm_home / name).touch()
         (comm_home / name).chmod(mode)
@@ -136,7 +136,7 @@ def test_modes_when_looked_at_then_what_the_contract_wants_closed_counts_and_not
     (comm_home / "read").chmod(0o710)
     (comm_home / ".registry.lock.tmp.x").touch(0o644)
     (comm_home / ".registry.lock.tmp.x").chmod(0o644)
-    assert find_exposed_entries(home) == [".registry.lock.tmp.x", "inbox/group.jsonl", "inbox/world.jsonl", "read"]
+    assert find_non_private_paths(home) == [".registry.lock.tmp.x", "inbox/group.jsonl", "inbox/world.jsonl", "read"]
 
 
 @pytest.mark.parametrize(
@@ -150,7 +150,7 @@ def test_modes_when_looked_at_then_what_the_contract_wants_closed_counts_and_not
     ],
 )
 def test_mount_when_it_is_so_then_this(mount: Mount | None, linux: bool, level: FindingLevel) -> None:
-    assert home_checks.assess_mount("/c", mount, linux=linux).level is level
+    assert home_checks.assess_home_file_system("/c", mount, linux=linux).level is level
 
 
 @pytest.mark.parametrize(
@@ -167,7 +167,7 @@ def test_mount_when_its_locks_are_this_machines_own_then_says_so_and_what_follow
     kind: str, options: str, why: str
 ) -> None:
     mount = EXT4._replace(fs_type=kind, source="nas:/home", point="/c", options=frozenset(options.split()))
-    found = home_checks.assess_mount("/c", mount, linux=True)
+    found = home_checks.assess_home_file_system("/c", mount, linux=True)
     told = f"{kind}, nas:/home mounted on /c"
     if why:
         told += f": its locks do not work across machines ({why}), so other machines send through the hub"
@@ -191,13 +191,13 @@ def test_mount_when_its_locks_are_this_machines_own_then_says_so_and_what_follow
 def test_proof_when_a_field_is_missing_then_warns_with_the_way_to_it(
     me: ProcessRecord, fresh: bool, expected: tuple[FindingLevel, str]
 ) -> None:
-    assert of(home_checks.assess_dead_holder_detection(me, OVERLAY, fresh=fresh)) == expected
+    assert of(home_checks.assess_stale_lock_detection(me, OVERLAY, fresh=fresh)) == expected
 
 
 def test_proof_when_reads_are_not_known_to_be_fresh_then_names_the_mount_if_there_is_one() -> None:
     me = ProcessRecord("box", "-", "-", "-", "10", "-")
     for mount, named in ((OVERLAY, "overlay"), (None, "this file system")):
-        found = home_checks.assess_dead_holder_detection(me, mount, fresh=False)
+        found = home_checks.assess_stale_lock_detection(me, mount, fresh=False)
         assert found.fact.endswith(f": reads on {named} may be out of date")
 
 
@@ -451,7 +451,7 @@ def test_links_when_they_stand_so_then_so_bad_and_the_next_step(
     concern: ExpectedLinks, standing: LinkStatus | None, fault: str, level: FindingLevel, fact: str, step: str
 ) -> None:
     what = "link" if concern.hub else "links"
-    found = daemon_checks.assess_links(concern, standing, fault, "/s/events.log")
+    found = daemon_checks.assess_machine_links(concern, standing, fault, "/s/events.log")
     assert found == (DoctorFinding(level, what, fact, step),)
 
 

@@ -48,13 +48,13 @@ def screens(*situations, agent=""):
 
 @screens()
 def test_only_the_empty_box_of_an_idle_agent_takes_a_prompt(agent, recorded):
-    assert input_box.why_not_ready(draw(recorded), STYLES[agent]) == OBSTACLES[recorded["situation"]]
+    assert input_box.why_not_ready_for_prompt(draw(recorded), STYLES[agent]) == OBSTACLES[recorded["situation"]]
 
 
 @screens()
 def test_box_holds_a_text_only_where_it_was_pasted(agent, recorded):
     screen, situation = draw(recorded), recorded["situation"]
-    assert input_box.contains_only(screen, STYLES[agent], PASTED.get(situation, "another text")) == (
+    assert input_box.input_box_contains_only(screen, STYLES[agent], PASTED.get(situation, "another text")) == (
         situation in PASTED
     )
 
@@ -63,14 +63,14 @@ def test_box_holds_a_text_only_where_it_was_pasted(agent, recorded):
 def test_box_with_more_or_less_than_the_text_does_not_hold_it(agent, recorded):
     screen, text = draw(recorded), PASTED["pasted"]
     for other in (text.removeprefix("Rename the "), text.removesuffix(" tests"), f"{text} twice"):
-        assert not input_box.contains_only(screen, STYLES[agent], other)
+        assert not input_box.input_box_contains_only(screen, STYLES[agent], other)
 
 
 @screens("pasted", "pasted-long", "finished", "working", "permission", "draft")
 def test_text_has_gone_once_the_box_is_empty_or_covered_or_holds_something_else(agent, recorded):
     situation = recorded["situation"]
     text = PASTED.get(situation, PASTED["pasted"])
-    assert input_box.has_left_box(draw(recorded), STYLES[agent], text) == (situation not in PASTED)
+    assert input_box.is_text_gone_from_input_box(draw(recorded), STYLES[agent], text) == (situation not in PASTED)
 
 
 @screens("fresh", "finished", "finished-after-error", "working", "esc", "refused", "error")
@@ -78,13 +78,13 @@ def test_screen_tells_how_the_last_turn_ended(agent, recorded):
     expected = {"esc": "esc", "refused": "esc", "error": "error"}.get(recorded["situation"], "")
     if (agent, expected) == ("pi", "error"):  # it reports that itself
         expected = ""
-    assert input_box.detect_stop_cause(draw(recorded), agent) == expected
+    assert input_box.detect_why_turn_stopped(draw(recorded), agent) == expected
 
 
 @screens("finished")
 def test_conversation_that_speaks_of_keys_and_modes_is_no_dialog(agent, recorded):
     rows = [row.replace("Rename the parser", "NORMAL esc cancel") for row in recorded["rows"]]
-    assert input_box.why_not_ready(draw({**recorded, "rows": rows}), STYLES[agent]) == ""
+    assert input_box.why_not_ready_for_prompt(draw({**recorded, "rows": rows}), STYLES[agent]) == ""
 
 
 @screens("fresh", agent="opencode")
@@ -94,7 +94,7 @@ def test_box_that_names_no_model_yet_is_still_starting(agent, recorded):
         row[: row.find("┃") + 1] if number > cursor + 1 and "┃" in row else row
         for number, row in enumerate(recorded["rows"])
     ]
-    assert input_box.why_not_ready(draw({**recorded, "rows": rows}), STYLES[agent]) == input_box.STARTING
+    assert input_box.why_not_ready_for_prompt(draw({**recorded, "rows": rows}), STYLES[agent]) == input_box.STARTING
 
 
 @screens("menu")
@@ -118,5 +118,7 @@ def test_older_versions_take_a_prompt_where_their_recording_says_free(entry):
     replay = RecordingPlayer(head["width"], head["height"])
     for event in events:
         replay.feed_event(event)
-    obstacle = input_box.why_not_ready(replay.snapshot_at(events[-1][0]).screen, STYLES[entry["file"].split("-")[0]])
+    obstacle = input_box.why_not_ready_for_prompt(
+        replay.snapshot_at(events[-1][0]).screen, STYLES[entry["file"].split("-")[0]]
+    )
     assert (not obstacle) == (entry["verdict"] == "free"), obstacle

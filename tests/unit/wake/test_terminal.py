@@ -248,12 +248,12 @@ def test_snapshot_when_a_frame_is_not_complete_then_it_is_the_last_complete_one(
     terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"before\x1b[?2026h\x1b[2Jhalf", now=1.0)
     assert rows(terminal.snapshot(now=1.5)) == "before"
-    assert terminal.is_synchronizing(now=1.5)
+    assert terminal.is_in_synchronized_update(now=1.5)
     revision = terminal.revision
     terminal.feed(b" and whole", now=1.6)
     assert terminal.revision == revision
     terminal.feed(b"\x1b[?2026l", now=1.7)
-    assert not terminal.is_synchronizing(now=1.7)
+    assert not terminal.is_in_synchronized_update(now=1.7)
     assert terminal.revision > revision
     assert rows(terminal.snapshot(now=1.7)) == "      half and whole"
 
@@ -264,7 +264,7 @@ def test_snapshot_when_a_frame_never_ends_then_it_is_given_up_after_a_second() -
     terminal.feed(b"\x1b[?2026h", now=1.9)
     assert rows(terminal.snapshot(now=1.99)) == "before"
     assert rows(terminal.snapshot(now=2.0)) == "after!"
-    assert not terminal.is_synchronizing(now=2.0)
+    assert not terminal.is_in_synchronized_update(now=2.0)
 
 
 def test_snapshot_when_frames_follow_each_other_in_one_read_then_the_last_complete_one_is_shown() -> None:
@@ -682,9 +682,9 @@ def test_snapshot_when_nothing_was_written_yet_then_it_is_a_blank_screen() -> No
 def test_frame_when_a_second_has_passed_then_it_is_waited_for_no_more_and_the_next_one_is_a_frame_of_its_own() -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"\x1b[?2026ha", 2.0)
-    assert terminal.is_synchronizing(2.999)
+    assert terminal.is_in_synchronized_update(2.999)
     assert rows(terminal.snapshot(2.999)) == ""
-    assert not terminal.is_synchronizing(3.0)
+    assert not terminal.is_in_synchronized_update(3.0)
     assert rows(terminal.snapshot(3.0)) == "a"
     terminal.feed(b"\x1b[?2026hb", 4.0)
     terminal.feed(b"\x1b[?2026hc", 6.0)

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.wake import policy, prompt, replay
-from sot_tui.wake.attempt import PressEnterStep, StopStep, TypeLineStep, WaitStep, WakeAttempt, WakeGoal
+from sot_tui.wake.attempt import PressEnterStep, StopStep, TypeWakeLineStep, WaitStep, WakeAttempt, WakeGoal
 from sot_tui.wake.policy import (
     DueWakeAction,
     LastWake,
-    RowWakeContext,
-    StillnessTracker,
+    ScreenStillnessTracker,
     TerminalObservation,
+    TerminalWakeContext,
     WakeAction,
 )
 from sot_tui.wake.prompt import WAKE_LINE, PromptVerdict
@@ -127,9 +127,9 @@ STILL = policy.STILL_SECS
 
 
 def judged(
-    shown: ScreenSnapshot, *, row: RowWakeContext | None = None, still_s: float = STILL, **sight: Any
+    shown: ScreenSnapshot, *, row: TerminalWakeContext | None = None, still_s: float = STILL, **sight: Any
 ) -> tuple[WakeAction, str]:
-    found = policy.decide_wake(TerminalObservation(shown, **sight), row or RowWakeContext(), still_s)
+    found = policy.decide_wake(TerminalObservation(shown, **sight), row or TerminalWakeContext(), still_s)
     return found.action, found.reason
 
 
@@ -146,12 +146,12 @@ def test_judge_when_not_still_for_a_second_and_a_half_then_no(shown: ScreenSnaps
 
 
 ROWS = {
-    "codex": (RowWakeContext("codex"), "codex: never typed into"),
-    "a shell": (RowWakeContext("shell"), "shell: never typed into"),
-    "vim": (RowWakeContext(vim=True), policy.VIM),
-    "stop hook": (RowWakeContext(stop_age=59.9), policy.STOP_HOOK),
-    "stop hook just ahead of our clock": (RowWakeContext(stop_age=-1.0), policy.STOP_HOOK),
-    "floor with a heartbeat": (RowWakeContext(floor_age=19.9), "a turn is at work (fresh heartbeat)"),
+    "codex": (TerminalWakeContext("codex"), "codex: never typed into"),
+    "a shell": (TerminalWakeContext("shell"), "shell: never typed into"),
+    "vim": (TerminalWakeContext(vim=True), policy.VIM),
+    "stop hook": (TerminalWakeContext(stop_age=59.9), policy.STOP_HOOK),
+    "stop hook just ahead of our clock": (TerminalWakeContext(stop_age=-1.0), policy.STOP_HOOK),
+    "floor with a heartbeat": (TerminalWakeContext(floor_age=19.9), "a turn is at work (fresh heartbeat)"),
 }
 
 
@@ -162,9 +162,9 @@ def test_judge_when_the_row_forbids_it_then_no_and_why(case: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "row", [RowWakeContext(stop_age=60.0), RowWakeContext(stop_age=-1.1), RowWakeContext(floor_age=20.0)]
+    "row", [TerminalWakeContext(stop_age=60.0), TerminalWakeContext(stop_age=-1.1), TerminalWakeContext(floor_age=20.0)]
 )
-def test_judge_when_a_mark_is_old_or_of_a_wrong_clock_then_it_holds_nothing(row: RowWakeContext) -> None:
+def test_judge_when_a_mark_is_old_or_of_a_wrong_clock_then_it_holds_nothing(row: TerminalWakeContext) -> None:
     """WAK-13: `stop_at` stops blocking the wake after 60 seconds."""
     assert judged(free(), row=row) == (WakeAction.TYPE, "")
 
@@ -242,13 +242,16 @@ def test_judge_when_the_agent_reports_no_work_then_yes(state: str) -> None:
 def test_judge_when_only_seldom_looks_saw_rest_then_nothing_is_typed_yet() -> None:
     """Looks that lie seconds apart may miss a change: they weaken a veto and never make up for the hold."""
     shown, _, until = WORK["title"]
-    assert policy.decide_wake(TerminalObservation(shown), RowWakeContext(), 1.0, until).reason == policy.SCREEN_CHANGING
-    assert policy.decide_wake(TerminalObservation(shown), RowWakeContext(), 1.5, until).action is WakeAction.TYPE
+    assert (
+        policy.decide_wake(TerminalObservation(shown), TerminalWakeContext(), 1.0, until).reason
+        == policy.SCREEN_CHANGING
+    )
+    assert policy.decide_wake(TerminalObservation(shown), TerminalWakeContext(), 1.5, until).action is WakeAction.TYPE
 
 
 def test_stretch_when_the_watched_part_changes_then_it_begins_anew_and_the_footer_is_not_watched() -> None:
     """WAK-03: changes in the footer under the input box are ignored."""
-    stretch = StillnessTracker().observe(free(below=AGENTS), 1.0)
+    stretch = ScreenStillnessTracker().observe(free(below=AGENTS), 1.0)
     assert stretch.observe(free(below=("  x", "  ● main", "  ◯ general-purpose 4s")), 2.0).since == 1.0
     assert stretch.observe(free(above="─" * 70 + " label " + "─" * 3, below=AGENTS), 3.0).since == 3.0
     assert stretch.observe(free(at=(0, 1), below=AGENTS), 4.0).since == 4.0
@@ -279,16 +282,16 @@ def test_due_when_mail_and_memory_are_so_then_that_is_due(
     unread: int, newest: int, rung: LastWake | None, now: float, due: DueWakeAction
 ) -> None:
     """WAK-08, WAK-09: each batch gets one notice and a reminder after ten minutes; a pending Enter comes first."""
-    assert policy.due_action(unread, newest, rung, now) is due
+    assert policy.next_wake_action(unread, newest, rung, now) is due
 
 
 # -- one attempt ----------------------------------------------------------------------------------------------------
 
 
 def _typed(goal: WakeGoal = WakeGoal.WAKE) -> WakeAttempt:
-    typist = WakeAttempt(goal, RowWakeContext(), 0.0)
+    typist = WakeAttempt(goal, TerminalWakeContext(), 0.0)
     assert typist.next_step(TerminalObservation(free()), 0.0) == WaitStep(policy.SCREEN_CHANGING)
-    assert isinstance(typist.next_step(TerminalObservation(free()), 1.5), TypeLineStep)
+    assert isinstance(typist.next_step(TerminalObservation(free()), 1.5), TypeWakeLineStep)
     return typist
 
 
@@ -326,7 +329,7 @@ def test_typist_when_the_screen_had_changed_at_the_key_then_nothing_was_typed_an
     assert not typist.enter_pending
     moved = free(above="─" * 70 + " label " + "─" * 3)
     assert typist.next_step(TerminalObservation(moved), 1.6) == WaitStep(policy.SCREEN_CHANGING)
-    assert isinstance(typist.next_step(TerminalObservation(moved), 3.1), TypeLineStep)
+    assert isinstance(typist.next_step(TerminalObservation(moved), 3.1), TypeWakeLineStep)
 
 
 def test_typist_when_enter_was_missed_then_it_is_owed_until_it_is_sent() -> None:
@@ -346,17 +349,17 @@ def test_typist_when_enter_leaves_the_line_there_then_it_is_owed_again() -> None
 
 
 def test_typist_when_only_enter_is_due_then_a_free_box_gets_nothing() -> None:
-    typist = WakeAttempt(WakeGoal.COMPLETE, RowWakeContext(), 0.0)
+    typist = WakeAttempt(WakeGoal.COMPLETE, TerminalWakeContext(), 0.0)
     typist.next_step(TerminalObservation(free()), 0.0)
     assert isinstance(typist.next_step(TerminalObservation(free()), 1.5), StopStep)
     assert typist.found_free
-    held = WakeAttempt(WakeGoal.COMPLETE, RowWakeContext(), 0.0)
+    held = WakeAttempt(WakeGoal.COMPLETE, TerminalWakeContext(), 0.0)
     held.next_step(TerminalObservation(holding()), 0.0)
     assert isinstance(held.next_step(TerminalObservation(holding()), 1.5), PressEnterStep)
 
 
 def test_typist_when_the_screen_never_rests_then_it_is_left_to_the_next_tick() -> None:
-    typist = WakeAttempt(WakeGoal.WAKE, RowWakeContext(), 0.0)
+    typist = WakeAttempt(WakeGoal.WAKE, TerminalWakeContext(), 0.0)
     steps = [
         typist.next_step(TerminalObservation(free(above="─" * (40 + at) + " a " + "─" * (37 - at))), at * 0.5)
         for at in range(10)
@@ -377,8 +380,8 @@ def test_work_when_the_title_begins_with_a_sign_of_the_turning_dots_then_a_turn_
     sign: str, works: bool
 ) -> None:
     shown = free(osc=f"\x1b]0;{sign} words\x07")
-    found = policy.find_work_evidence(
-        TerminalObservation(shown), RowWakeContext(), prompt.read_claude_prompt(shown), 0.0
+    found = policy.find_sign_of_running_turn(
+        TerminalObservation(shown), TerminalWakeContext(), prompt.read_claude_prompt(shown), 0.0
     )
     assert found == ("title" if works else "")
 
@@ -392,17 +395,17 @@ def drawn(*lines: str) -> ScreenSnapshot:
 @pytest.mark.parametrize(
     ("lines", "row", "reason"),
     [
-        (("$ ls",), RowWakeContext(), prompt.NO_BOX),
-        (("$ ls",), RowWakeContext(dialog=True), policy.DIALOG_OPEN),
+        (("$ ls",), TerminalWakeContext(), prompt.NO_BOX),
+        (("$ ls",), TerminalWakeContext(dialog=True), policy.DIALOG_OPEN),
         (
             (RULE, " Bash command", "", " Do you want to proceed?", " ❯ 1. Yes", "   2. No", "   Esc to cancel"),
-            RowWakeContext(),
+            TerminalWakeContext(),
             policy.DIALOG_OPEN,
         ),
     ],
 )
 def test_judge_when_there_is_no_box_then_a_dialog_is_said_only_where_one_waits(
-    lines: tuple[str, ...], row: RowWakeContext, reason: str
+    lines: tuple[str, ...], row: TerminalWakeContext, reason: str
 ) -> None:
     judged = policy.decide_wake(TerminalObservation(drawn(*lines)), row, 60.0)
     assert (judged.action, judged.reason) == (WakeAction.NO, reason)
@@ -463,7 +466,7 @@ def test_told_when_a_moment_is_printed_then_why_it_is_refused_or_else_not_typed_
 
 
 def test_typist_when_a_bound_of_time_is_just_reached_then_it_is_over() -> None:
-    moving = WakeAttempt(WakeGoal.WAKE, RowWakeContext(), 0.0)
+    moving = WakeAttempt(WakeGoal.WAKE, TerminalWakeContext(), 0.0)
     # A Wait and a Stop with one reason are equal, as tuples are: the kind is asked for by itself.
     assert isinstance(moving.next_step(TerminalObservation(free(), lag=1), 3.999), WaitStep)
     assert isinstance(moving.next_step(TerminalObservation(free(), lag=1), 4.0), StopStep)

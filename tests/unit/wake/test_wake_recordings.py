@@ -85,7 +85,7 @@ def _ends_as_the_index_says(entry: dict[str, Any]) -> None:
 def test_screen_when_at_a_checkpoint_then_prompt_and_dialog_are_the_index_s(entry: dict[str, Any]) -> None:
     columns, lines, events = screen_verb.read_recording(str(FOLDER / entry["file"]))
     for point in entry.get("checkpoints", []):
-        _hold(screen_verb.replay_until(columns, lines, events, point["at"]), point["verdict"])
+        _hold(screen_verb.replay_recording_until(columns, lines, events, point["at"]), point["verdict"])
 
 
 def _never_acts_in_a_turn(entry: dict[str, Any]) -> None:

@@ -110,17 +110,17 @@ def test_lock_when_its_file_is_gone_or_another_one_then_it_counts_no_more(comm_h
     held = daemon_lock.try_acquire(home, os.environ, "daemon")
     assert isinstance(held, daemon_lock.HeldDaemonLock)
     assert daemon_lock.is_still_valid(home, os.environ, held)
-    said = daemon_lock.read_last_holder(home, os.environ)
+    said = daemon_lock.read_last_lock_holder(home, os.environ)
     assert (said.pid, said.home, said.process_kind) == (str(os.getpid()), home.path, "daemon")
     path = Path(paths.daemon_lock(os.environ))
     path.rename(path.with_name("moved"))
     assert not daemon_lock.is_still_valid(home, os.environ, held)
     path.touch()
     assert not daemon_lock.is_still_valid(home, os.environ, held)
-    assert daemon_lock.read_last_holder(home, os.environ).pid == ""
+    assert daemon_lock.read_last_lock_holder(home, os.environ).pid == ""
     daemon_lock.release(home, held)
     path.unlink()
-    assert daemon_lock.read_last_holder(home, os.environ) == daemon_lock.DaemonLockHolder("", "")
+    assert daemon_lock.read_last_lock_holder(home, os.environ) == daemon_lock.DaemonLockHolder("", "")
 
 
 def test_lock_when_an_earlier_holder_said_more_then_nothing_of_it_stands(home: CommHome) -> None:

@@ -250,13 +250,20 @@ def test_caller_when_in_a_row_then_an_agent(environ: dict[str, str], role: str) 
 
 
 def test_bridge_command_when_made_then_it_is_the_wire_s_own() -> None:
-    command = wire.bridge_command(SshEndpoint("hub", ""), shared=())
+    command = wire.build_ssh_bridge_command(SshEndpoint("hub", ""), shared=())
     options = "ssh -T -o BatchMode=yes -o ServerAliveInterval=15 -o ServerAliveCountMax=3"
     assert " ".join(command[:8]) == options
     assert command[8:10] == ["--", "hub"], "no name of a box is read as an option"
     assert command[10].endswith(" sh sotd stdio-bridge")
-    assert wire.bridge_command(SshEndpoint("hub", "desk"), shared=("-o", "X"))[8:12] == ["-o", "X", "--", "hub"]
-    assert wire.bridge_command(SshEndpoint("hub", "desk"), shared=())[10].endswith(" sh sotd stdio-bridge --host desk")
+    assert wire.build_ssh_bridge_command(SshEndpoint("hub", "desk"), shared=("-o", "X"))[8:12] == [
+        "-o",
+        "X",
+        "--",
+        "hub",
+    ]
+    assert wire.build_ssh_bridge_command(SshEndpoint("hub", "desk"), shared=())[10].endswith(
+        " sh sotd stdio-bridge --host desk"
+    )
 
 
 BRIDGE = f"""#!{sys.executable} -I

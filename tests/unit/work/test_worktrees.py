@@ -17,7 +17,7 @@ from sot_tui.work.worktrees import (
     WorktreeState,
     count_uncommitted,
     find_removal_blocker,
-    is_shortname,
+    is_valid_worktree_name,
     parse_worktree_list,
 )
 
@@ -41,14 +41,14 @@ FREE = WorktreeState(
 
 @pytest.mark.parametrize("name", ["rotation", "a", "v2.1", "A_b-c", "x" * 40])
 def test_shortname_when_of_a_handles_letters_then_taken(name: str) -> None:
-    assert is_shortname(name)
+    assert is_valid_worktree_name(name)
 
 
 @pytest.mark.parametrize(
     "name", ["", ".x", "-x", "_x", "a..b", "a.", "a.lock", "a/b", "a b", "ä", "a\n", "x" * 41, "@{", "a~1", "a:b"]
 )
 def test_shortname_when_it_could_name_no_branch_or_no_file_then_refused(name: str) -> None:
-    assert not is_shortname(name)
+    assert not is_valid_worktree_name(name)
 
 
 def test_worktree_when_named_then_lies_beside_its_repository_on_its_branch() -> None:
@@ -97,12 +97,12 @@ def test_status_when_counted_then_each_path_counts_once_and_an_old_name_never() 
     "text", ["", "base=main\n", "start=1\n", "base=main\nstart=\n", "base=main\nstart=abc", "junk"]
 )
 def test_mark_when_torn_then_it_is_none(text: str) -> None:
-    assert worktrees.parse_origin(text) is None
+    assert worktrees.parse_worktree_origin(text) is None
 
 
 @pytest.mark.parametrize("mark", [WorktreeOrigin("main", "abc"), WorktreeOrigin("", "abc"), WorktreeOrigin("a=b", "1")])
 def test_mark_when_written_then_is_read_as_it_was(mark: WorktreeOrigin) -> None:
-    assert worktrees.parse_origin(worktrees.format_origin(mark)) == mark
+    assert worktrees.parse_worktree_origin(worktrees.format_worktree_origin(mark)) == mark
 
 
 def test_worktree_when_nothing_would_be_lost_then_it_may_go() -> None:
@@ -189,13 +189,13 @@ def test_worktrees_when_one_is_the_base_of_another_then_the_upper_one_can_go_fir
     low, middle, top, other = on("low", "main"), on("middle", "wt/low"), on("top", "wt/middle"), on("other", "main")
     assert worktrees.sort_for_removal([low, middle, other, top]) == [top, middle, low, other]
     every = [low, middle, top, other]
-    assert worktrees.find_dependent_blocker(low, every) == "/w/middle is based on it"
-    assert [worktrees.find_dependent_blocker(one, every) for one in (top, other)] == ["", ""]
+    assert worktrees.reason_to_keep_as_base(low, every) == "/w/middle is based on it"
+    assert [worktrees.reason_to_keep_as_base(one, every) for one in (top, other)] == ["", ""]
 
 
 def test_worktrees_when_two_are_each_others_base_then_each_keeps_the_other() -> None:
     one, two, alone = on("one", "wt/two"), on("two", "wt/one"), on("alone", "wt/alone")
     assert worktrees.sort_for_removal([one, two]) == [one, two]
-    assert worktrees.find_dependent_blocker(one, [one, two]) == "/w/two is based on it"
-    assert worktrees.find_dependent_blocker(two, [one, two]) == "/w/one is based on it"
-    assert worktrees.find_dependent_blocker(alone, [alone]) == ""
+    assert worktrees.reason_to_keep_as_base(one, [one, two]) == "/w/two is based on it"
+    assert worktrees.reason_to_keep_as_base(two, [one, two]) == "/w/one is based on it"
+    assert worktrees.reason_to_keep_as_base(alone, [alone]) == ""

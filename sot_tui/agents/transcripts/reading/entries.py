@@ -86,7 +86,7 @@ class InMemoryTranscript(TranscriptReader):
         return TranscriptPage(self._entries[position:], position, len(self._entries), has_more=False)
 
 
-def finalize_entries(entries: Iterable[TranscriptEntry], position: int, at: float) -> list[TranscriptEntry]:
+def prepare_entries_for_display(entries: Iterable[TranscriptEntry], position: int, at: float) -> list[TranscriptEntry]:
     """Prepare the entries of one log record for display: set key and time, truncate long text, drop empty messages."""
     return [
         entry._replace(
@@ -113,7 +113,7 @@ def tool_call_entry(call_id: str, tool: str, arguments: object) -> TranscriptEnt
     return TranscriptEntry(CALL, f"{tool} {subject}".strip() if verb == USED else subject, id=call_id, verb=verb)
 
 
-def apply_call_outcome(call: TranscriptEntry, result: TranscriptEntry | None) -> TranscriptEntry:
+def mark_tool_call_outcome(call: TranscriptEntry, result: TranscriptEntry | None) -> TranscriptEntry:
     """Change a tool call's verb to "Pending:" if it has no result yet, or to "Tried" if it failed or was refused."""
     if result is None:
         return call._replace(verb=PENDING) if call.id else call

@@ -8,14 +8,14 @@ import stat
 from contextlib import closing, contextmanager
 
 from sot_tui.agents import claude, codex, copilot, gemini, opencode, pi
-from sot_tui.agents.sessions.session import get_nested, parse_json_object, parse_timestamp
+from sot_tui.agents.sessions.session import get_nested_value, parse_json_object, parse_timestamp
 from sot_tui.agents.transcripts.reading import records
 from sot_tui.agents.transcripts.reading.entries import (
     LogReplacedError,
     TranscriptEntry,
     TranscriptPage,
     TranscriptReader,
-    finalize_entries,
+    prepare_entries_for_display,
 )
 from sot_tui.base.light_typing import TYPE_CHECKING
 
@@ -122,7 +122,7 @@ class JsonLinesTranscript(TranscriptReader):
             if line.startswith(b"{"):
                 record = parse_json_object(line if line.isascii() else line.decode("utf-8", "replace").encode())
                 if parsed := list(self._parse(record)):
-                    entries += finalize_entries(parsed, position, parse_timestamp(record.get("timestamp")))
+                    entries += prepare_entries_for_display(parsed, position, parse_timestamp(record.get("timestamp")))
             position += len(line) + 1
         return entries
 
@@ -164,14 +164,14 @@ class OpencodeTranscript(TranscriptReader):
                 values = (RECORD_BYTES, self._conversation, position, PAGE_ROWS)
                 for number, kind, raw in database.execute(f"{self._SELECT}{clause} LIMIT ?", values):
                     data = parse_json_object(raw)
-                    entries += finalize_entries(
+                    entries += prepare_entries_for_display(
                         records.parse_opencode_record(kind, data),
                         number,
-                        parse_timestamp(get_nested(data, "time", "created"), 1000),
+                        parse_timestamp(get_nested_value(data, "time", "created"), 1000),
                     )
                     numbers.append(number)
                     if kind == "assistant":
-                        last_answer = max(last_answer, (number, bool(get_nested(data, "time", "completed"))))
+                        last_answer = max(last_answer, (number, bool(get_nested_value(data, "time", "completed"))))
         except sqlite3.Error as error:
             raise OSError(errno.EIO, str(error)) from error
         end = max(numbers, default=-1) + 1 if last_answer[1] else last_answer[0]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.agents.sessions.session import get_nested, get_text, parse_json_object
+from sot_tui.agents.sessions.session import get_nested_value, get_text, parse_json_object
 from sot_tui.agents.transcripts import claude_records, events
 from sot_tui.agents.transcripts.reading.entries import (
     ANSWER,
@@ -28,8 +28,8 @@ if TYPE_CHECKING:
 _EXIT_CODE = re.compile(r"^(?:Process exited with code|Exit code:) [1-9]", re.MULTILINE)
 
 
-def _join_texts(content: object) -> str:
-    return "\n\n".join(events.extract_texts(content))
+def _join_message_texts(content: object) -> str:
+    return "\n\n".join(events.extract_message_texts(content))
 
 
 def _content_blocks(content: object) -> list[Record]:
@@ -37,24 +37,24 @@ def _content_blocks(content: object) -> list[Record]:
 
 
 def _prompt_entry(content: object, entry_id: str = "") -> TranscriptEntry:
-    return TranscriptEntry(PROMPT, events.prompt_event(events.extract_texts(content))[1], id=entry_id)
+    return TranscriptEntry(PROMPT, events.event_from_prompt(events.extract_message_texts(content))[1], id=entry_id)
 
 
 def _tool_result_entries(call_id: str, output: str, *, failed: bool) -> Iterator[TranscriptEntry]:
     yield TranscriptEntry(RESULT, output, id=call_id, failed=failed)
-    for _, message in events.mail_events(output):
+    for _, message in events.mail_events_from_tool_output(output):
         yield TranscriptEntry(MAIL, message, id=call_id)
 
 
 def parse_claude_record(record: Record) -> Iterator[TranscriptEntry]:
-    kind, content = get_text(record, "type"), get_nested(record, "message", "content")
+    kind, content = get_text(record, "type"), get_nested_value(record, "message", "content")
     if record.get("isSidechain"):
         return
     if record.get("isApiErrorMessage"):
-        yield TranscriptEntry(NOTE, _join_texts(content), failed=True)
+        yield TranscriptEntry(NOTE, _join_message_texts(content), failed=True)
     elif record.get("subtype") == "compact_boundary":
         yield TranscriptEntry(NOTE, COMPACTED)
-    elif kind == "user" and _join_texts(content).startswith("[Request interrupted"):
+    elif kind == "user" and _join_message_texts(content).startswith("[Request interrupted"):
         yield TranscriptEntry(NOTE, INTERRUPTED)
     for event, message in claude_records.FORMAT.events(record):
         if event in {events.USER, events.ASSISTANT}:
@@ -63,7 +63,7 @@ def parse_claude_record(record: Record) -> Iterator[TranscriptEntry]:
         if block.get("type") == "tool_use":
             yield tool_call_entry(get_text(block, "id"), get_text(block, "name"), block.get("input"))
         elif block.get("type") == "tool_result":
-            output = _join_texts(block.get("content"))
+            output = _join_message_texts(block.get("content"))
             yield from _tool_result_entries(get_text(block, "tool_use_id"), output, failed=bool(block.get("is_error")))
 
 
@@ -73,16 +73,18 @@ def parse_codex_record(record: Record) -> Iterator[TranscriptEntry]:
     if record.get("type") == "compacted":
         yield TranscriptEntry(NOTE, COMPACTED)
     elif role == "user":
-        yield _prompt_entry(get_nested(payload, "content"))
+        yield _prompt_entry(get_nested_value(payload, "content"))
     elif role == "assistant":
-        yield TranscriptEntry(ANSWER, _join_texts(get_nested(payload, "content")))
+        yield TranscriptEntry(ANSWER, _join_message_texts(get_nested_value(payload, "content")))
     elif kind in {"function_call", "custom_tool_call"}:
-        arguments = parse_json_object(_join_texts(get_nested(payload, "arguments")).encode("utf-8", "replace"))
-        yield tool_call_entry(call_id, get_text(payload, "name"), arguments or get_nested(payload, "input"))
+        arguments = parse_json_object(
+            _join_message_texts(get_nested_value(payload, "arguments")).encode("utf-8", "replace")
+        )
+        yield tool_call_entry(call_id, get_text(payload, "name"), arguments or get_nested_value(payload, "input"))
     elif kind == "web_search_call":
-        yield tool_call_entry(call_id, "web_search", get_nested(payload, "action"))
+        yield tool_call_entry(call_id, "web_search", get_nested_value(payload, "action"))
     elif kind in {"function_call_output", "custom_tool_call_output"}:
-        header, separator, output = _join_texts(get_nested(payload, "output")).partition("Output:")
+        header, separator, output = _join_message_texts(get_nested_value(payload, "output")).partition("Output:")
         failed = bool(_EXIT_CODE.search(header) if separator else re.search("(?:aborted|rejected) by user", header))
         yield from _tool_result_entries(call_id, output.strip() if separator else header, failed=failed)
     elif kind == "turn_aborted":
@@ -93,17 +95,17 @@ def parse_codex_record(record: Record) -> Iterator[TranscriptEntry]:
 
 def parse_copilot_record(record: Record) -> Iterator[TranscriptEntry]:
     kind, data = record.get("type"), record.get("data")
-    if record.get("agentId") or get_nested(data, "parentToolCallId"):  # a sub-agent's
+    if record.get("agentId") or get_nested_value(data, "parentToolCallId"):  # a sub-agent's
         return
     if kind == "user.message":
-        yield _prompt_entry(get_nested(data, "content"))
+        yield _prompt_entry(get_nested_value(data, "content"))
     elif kind == "assistant.message":
-        yield TranscriptEntry(ANSWER, _join_texts(get_nested(data, "content")))
-        for call in _content_blocks(get_nested(data, "toolRequests")):
+        yield TranscriptEntry(ANSWER, _join_message_texts(get_nested_value(data, "content")))
+        for call in _content_blocks(get_nested_value(data, "toolRequests")):
             yield tool_call_entry(get_text(call, "toolCallId"), get_text(call, "name"), call.get("arguments"))
     elif kind == "tool.execution_complete":
-        output = _join_texts(get_nested(data, "result", "content")) or get_text(data, "error", "message")
-        failed = not get_nested(data, "success") or bool(get_nested(data, "shellExecution", "exitCode"))
+        output = _join_message_texts(get_nested_value(data, "result", "content")) or get_text(data, "error", "message")
+        failed = not get_nested_value(data, "success") or bool(get_nested_value(data, "shellExecution", "exitCode"))
         yield from _tool_result_entries(get_text(data, "toolCallId"), output, failed=failed)
     elif kind == "session.error":
         yield TranscriptEntry(NOTE, get_text(data, "message"), failed=True)
@@ -114,36 +116,40 @@ def parse_copilot_record(record: Record) -> Iterator[TranscriptEntry]:
 def parse_gemini_record(record: Record) -> Iterator[TranscriptEntry]:
     """Parse a Gemini CLI message, which is logged again under the same id whenever it changes."""
     kind, message_id, content = get_text(record, "type"), get_text(record, "id"), record.get("content")
-    if kind == "user" and not _join_texts(content).startswith("<session_context>"):
+    if kind == "user" and not _join_message_texts(content).startswith("<session_context>"):
         yield _prompt_entry(record.get("displayContent") or content, message_id)
     elif kind == "error":
-        yield TranscriptEntry(NOTE, _join_texts(content), id=message_id, failed=True)
+        yield TranscriptEntry(NOTE, _join_message_texts(content), id=message_id, failed=True)
     elif kind == "gemini":
-        yield TranscriptEntry(ANSWER, _join_texts(content), id=message_id)
+        yield TranscriptEntry(ANSWER, _join_message_texts(content), id=message_id)
         for call in _content_blocks(record.get("toolCalls")):
             yield tool_call_entry(get_text(call, "id"), get_text(call, "name"), call.get("args"))
             yield from _tool_result_entries(
-                get_text(call, "id"), _join_texts(call.get("resultDisplay")), failed=call.get("status") == "error"
+                get_text(call, "id"),
+                _join_message_texts(call.get("resultDisplay")),
+                failed=call.get("status") == "error",
             )
 
 
 def parse_pi_record(record: Record) -> Iterator[TranscriptEntry]:
     message = record.get("message")
-    role, content = get_nested(message, "role"), get_nested(message, "content")
+    role, content = get_nested_value(message, "role"), get_nested_value(message, "content")
     if record.get("type") == "compaction":
         yield TranscriptEntry(NOTE, COMPACTED)
     elif role == "user":
         yield _prompt_entry(content)
     elif role == "toolResult":
         yield from _tool_result_entries(
-            get_text(message, "toolCallId"), _join_texts(content), failed=bool(get_nested(message, "isError"))
+            get_text(message, "toolCallId"),
+            _join_message_texts(content),
+            failed=bool(get_nested_value(message, "isError")),
         )
     elif role == "assistant":
-        yield TranscriptEntry(ANSWER, _join_texts(content))
+        yield TranscriptEntry(ANSWER, _join_message_texts(content))
         for block in _content_blocks(content):
             if block.get("type") == "toolCall":
                 yield tool_call_entry(get_text(block, "id"), get_text(block, "name"), block.get("arguments"))
-        if get_nested(message, "stopReason") == "aborted":
+        if get_nested_value(message, "stopReason") == "aborted":
             yield TranscriptEntry(NOTE, INTERRUPTED)
         else:
             yield TranscriptEntry(NOTE, get_text(message, "errorMessage"), failed=True)
@@ -158,11 +164,13 @@ def parse_opencode_record(kind: str, data: Record) -> Iterator[TranscriptEntry]:
     elif kind == "assistant":
         for block in _content_blocks(data.get("content")):
             if block.get("type") == "text":
-                yield TranscriptEntry(ANSWER, _join_texts(block.get("text")))
+                yield TranscriptEntry(ANSWER, _join_message_texts(block.get("text")))
             elif block.get("type") == "tool":
                 state = block.get("state")
-                output = _join_texts(get_nested(state, "content")) or get_text(state, "error", "message")
-                yield tool_call_entry(get_text(block, "id"), get_text(block, "name"), get_nested(state, "input"))
-                failed = get_nested(state, "status") == "error" or bool(get_nested(state, "metadata", "exit"))
+                output = _join_message_texts(get_nested_value(state, "content")) or get_text(state, "error", "message")
+                yield tool_call_entry(get_text(block, "id"), get_text(block, "name"), get_nested_value(state, "input"))
+                failed = get_nested_value(state, "status") == "error" or bool(
+                    get_nested_value(state, "metadata", "exit")
+                )
                 yield from _tool_result_entries(get_text(block, "id"), output, failed=failed)
         yield TranscriptEntry(NOTE, get_text(data, "error", "message"), failed=True)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.agents.doors.request_form import as_list
-from sot_tui.agents.sessions.session import get_nested, get_text, parse_timestamp
+from sot_tui.agents.sessions.session import get_nested_value, get_text, parse_timestamp
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, record_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -15,7 +15,7 @@ _NO_TURN = ("<command-", "<local-command-", "<bash-", "/")
 """Prefixes of slash command and `!` command records. If one starts a turn, the agent's next record shows that."""
 
 
-def _apply_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
+def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
     if record.get("isSidechain") or record.get("isCompactSummary"):
         return summary
     match get_text(record, "type"):
@@ -34,40 +34,44 @@ def _apply_record(summary: ConversationSummary, record: dict[str, Any]) -> Conve
 
 
 def _apply_user_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
-    content, now = get_nested(record, "message", "content"), record_timestamp(record)
+    content, now = get_nested_value(record, "message", "content"), record_timestamp(record)
     results = [
-        get_text(block, "tool_use_id") for block in as_list(content) if get_nested(block, "type") == "tool_result"
+        get_text(block, "tool_use_id") for block in as_list(content) if get_nested_value(block, "type") == "tool_result"
     ]
     for call_id in results:
-        summary = summary.with_result(call_id, now)
-    parts = events.extract_texts(content)
+        summary = summary.with_tool_result(call_id, now)
+    parts = events.extract_message_texts(content)
     if any(part.startswith("[Request interrupted") for part in parts):
         return summary.interrupt_turn(now)
     if results or not parts or record.get("isMeta") or parts[0].startswith(_NO_TURN):
         return summary
-    return summary.begin_turn(now).with_prompt(events.prompt_event(parts)[1])
+    return summary.begin_turn(now).with_prompt(events.event_from_prompt(parts)[1])
 
 
 def _apply_assistant_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
-    content, now = get_nested(record, "message", "content"), record_timestamp(record)
-    message = "\n".join(events.extract_texts(content))
+    content, now = get_nested_value(record, "message", "content"), record_timestamp(record)
+    message = "\n".join(events.extract_message_texts(content))
     if record.get("isApiErrorMessage"):
         return summary.fail_turn(get_text(message), now)._replace(
-            limit_resets=parse_timestamp(get_nested(record, "quotaLimits", "resetsAt"))
+            limit_resets=parse_timestamp(get_nested_value(record, "quotaLimits", "resetsAt"))
         )
-    if get_nested(record, "message", "model") == "<synthetic>":
+    if get_nested_value(record, "message", "model") == "<synthetic>":
         return summary
     summary = summary.with_message(message, now)
     for block in as_list(content):
-        if get_nested(block, "type") == "tool_use":
-            summary = summary.with_call(get_text(block, "id"), get_text(block, "name"), get_nested(block, "input"), now)
+        if get_nested_value(block, "type") == "tool_use":
+            summary = summary.with_tool_call(
+                get_text(block, "id"), get_text(block, "name"), get_nested_value(block, "input"), now
+            )
     return (
-        summary.finish_turn(now) if message and get_nested(record, "message", "stop_reason") == "end_turn" else summary
+        summary.finish_turn(now)
+        if message and get_nested_value(record, "message", "stop_reason") == "end_turn"
+        else summary
     )
 
 
 FORMAT = SummaryFormat(
-    _apply_record,
+    _add_record_to_summary,
     rb'\{"type": ?"(?!user"|assistant"|system"|custom-title"|ai-title")'
     rb'|\{"parentUuid":[^,]*+, ?"isSidechain": ?(?:true|false, ?"attachment")',
     lambda summary: summary.has_outcome,  # Claude Code repeats the title near the end

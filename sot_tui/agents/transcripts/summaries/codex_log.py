@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.agents import codex
-from sot_tui.agents.sessions.session import get_nested, get_text, parse_json_object, parse_timestamp
+from sot_tui.agents.sessions.session import get_nested_value, get_text, parse_json_object, parse_timestamp
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage, to_percent
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from typing import Any
 
 
-def _apply_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
+def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
     payload, now = record.get("payload"), record_timestamp(record)
     kind = get_text(payload, "type")
     if record.get("type") == "turn_context" or kind == "token_count":
@@ -36,14 +36,16 @@ def _apply_turn_end(summary: ConversationSummary, payload: object, now: float) -
 
 def _apply_response_item(summary: ConversationSummary, kind: str, item: object, now: float) -> ConversationSummary:
     if kind.endswith("_call_output"):
-        return summary.with_result(get_text(item, "call_id"), now)
+        return summary.with_tool_result(get_text(item, "call_id"), now)
     if kind in {"function_call", "custom_tool_call"}:
-        arguments = parse_json_object(str(get_nested(item, "arguments")).encode("utf-8", "replace")) or item
-        return summary.with_call(get_text(item, "call_id"), get_text(item, "name"), arguments, now)
-    if get_nested(item, "role") == "user":
-        return summary.with_prompt(events.prompt_event(events.extract_texts(get_nested(item, "content")))[1])
-    if get_nested(item, "role") == "assistant" and not summary.error:
-        return summary.with_message("\n".join(events.extract_texts(get_nested(item, "content"))), now)
+        arguments = parse_json_object(str(get_nested_value(item, "arguments")).encode("utf-8", "replace")) or item
+        return summary.with_tool_call(get_text(item, "call_id"), get_text(item, "name"), arguments, now)
+    if get_nested_value(item, "role") == "user":
+        return summary.with_prompt(
+            events.event_from_prompt(events.extract_message_texts(get_nested_value(item, "content")))[1]
+        )
+    if get_nested_value(item, "role") == "assistant" and not summary.error:
+        return summary.with_message("\n".join(events.extract_message_texts(get_nested_value(item, "content"))), now)
     return summary
 
 
@@ -52,19 +54,21 @@ def _update_usage(usage: SessionUsage, record: dict[str, Any]) -> SessionUsage:
     now, payload = parse_timestamp(record.get("timestamp")), record.get("payload")
     if record.get("type") == "turn_context":
         return usage._replace(model=get_text(payload, "model"), at=now if usage.context is None else usage.at)
-    info, limits = get_nested(payload, "info"), get_nested(payload, "rate_limits")
-    context = to_percent(get_nested(info, "last_token_usage", "total_tokens"), get_nested(info, "model_context_window"))
+    info, limits = get_nested_value(payload, "info"), get_nested_value(payload, "rate_limits")
+    context = to_percent(
+        get_nested_value(info, "last_token_usage", "total_tokens"), get_nested_value(info, "model_context_window")
+    )
     if context is not None:
         usage = usage._replace(context=context, at=now)
     windows = tuple(
         RateLimitWindow(
-            int(parse_timestamp(get_nested(window, "window_minutes"))),
+            int(parse_timestamp(get_nested_value(window, "window_minutes"))),
             used,
-            parse_timestamp(get_nested(window, "resets_at")),
+            parse_timestamp(get_nested_value(window, "resets_at")),
             now,
         )
-        for window in (get_nested(limits, "primary"), get_nested(limits, "secondary"))
-        if (used := to_percent(get_nested(window, "used_percent"))) is not None
+        for window in (get_nested_value(limits, "primary"), get_nested_value(limits, "secondary"))
+        if (used := to_percent(get_nested_value(window, "used_percent"))) is not None
     )
     if windows and get_text(limits, "limit_id") in {"", codex.TABLE.key}:
         return usage._replace(windows=windows, at=usage.at or now)
@@ -72,7 +76,7 @@ def _update_usage(usage: SessionUsage, record: dict[str, Any]) -> SessionUsage:
 
 
 FORMAT = SummaryFormat(
-    _apply_record,
+    _add_record_to_summary,
     rb'\{"timestamp":[^,]*+, ?(?:"ordinal":[^,]*+, ?)?"type": ?"(?:(?!response_item"|event_msg"|turn_context")'
     rb'|event_msg", ?"payload": ?\{"type": ?"item_)',
     lambda summary: summary.has_outcome and bool(summary.usage.model and summary.usage.windows),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.agents.sessions.session import get_nested, get_text
+from sot_tui.agents.sessions.session import get_nested_value, get_text
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.agents.transcripts.summaries.summary import (
     ConversationSummary,
@@ -16,9 +16,11 @@ if TYPE_CHECKING:
     from typing import Any
 
 
-def _apply_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
+def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
     data, now = record.get("data"), record_timestamp(record)
-    if get_nested(data, "parentToolCallId") and get_text(record, "type") != "permission.requested":  # a sub-agent's
+    if (
+        get_nested_value(data, "parentToolCallId") and get_text(record, "type") != "permission.requested"
+    ):  # a sub-agent's
         return summary
     match get_text(record, "type"):
         case "session.start" | "session.resume":
@@ -30,11 +32,11 @@ def _apply_record(summary: ConversationSummary, record: dict[str, Any]) -> Conve
         case "assistant.message":
             summary = summary.with_message(get_text(data, "content"), now)
             # Copilot's "turn" is one model call. Only a message without tool calls ends a turn in our sense.
-            return summary if get_nested(data, "toolRequests") else summary.finish_turn(now)
+            return summary if get_nested_value(data, "toolRequests") else summary.finish_turn(now)
         case "abort":
             return summary.interrupt_turn(now)
         case "permission.completed" if (
-            get_nested(data, "result", "interrupt") is True
+            get_nested_value(data, "result", "interrupt") is True
         ):  # no `abort` follows a hook's refusal
             return summary.interrupt_turn(now)
         case "session.error":
@@ -46,21 +48,21 @@ def _apply_record(summary: ConversationSummary, record: dict[str, Any]) -> Conve
 def _apply_tool_event(summary: ConversationSummary, kind: str, data: object, now: float) -> ConversationSummary:
     call_id = get_text(data, "requestId") or get_text(data, "toolCallId")
     if kind in {"permission.completed", "tool.execution_complete"}:
-        return summary.with_result(call_id, now)
+        return summary.with_tool_result(call_id, now)
     if kind == "permission.requested":
-        request = get_nested(data, "permissionRequest")
+        request = get_nested_value(data, "permissionRequest")
         subject = wording.to_one_line(
             get_text(request, "fullCommandText") or get_text(request, "intention") or "a tool"
         )
-        return summary.with_open_call(OpenToolCall(call_id, "", subject, now, needs_approval=True))
+        return summary.with_pending_tool_call(OpenToolCall(call_id, "", subject, now, needs_approval=True))
     if kind == "tool.execution_start" and get_text(data, "toolName") == "ask_user":
         question = (
             get_text(data, "arguments", "question") or get_text(data, "arguments", "message") or "asks a question"
         )
-        return summary.with_open_call(OpenToolCall(call_id, "", "", now, wording.to_one_line(question)))
+        return summary.with_pending_tool_call(OpenToolCall(call_id, "", "", now, wording.to_one_line(question)))
     if kind == "tool.execution_start":
-        return summary.with_call(call_id, get_text(data, "toolName"), get_nested(data, "arguments"), now)
+        return summary.with_tool_call(call_id, get_text(data, "toolName"), get_nested_value(data, "arguments"), now)
     return summary
 
 
-FORMAT = SummaryFormat(_apply_record, rb'\{"type": ?"(?:system\.|session\.usage)')
+FORMAT = SummaryFormat(_add_record_to_summary, rb'\{"type": ?"(?:system\.|session\.usage)')

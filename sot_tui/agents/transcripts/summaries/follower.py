@@ -59,7 +59,7 @@ class TranscriptFollower:
         inode, size, _ = version
         offset, summary = old.offset, old.summary
         has_grown = inode == old.version[0] and size > old.version[1]
-        if not has_grown or self._read_anchor(descriptor, offset) != old.anchor:
+        if not has_grown or self._read_bytes_before_offset(descriptor, offset) != old.anchor:
             offset, summary = 0, EMPTY
         for length in (_SMALL_BYTES, READ_BYTES):
             if size - offset > length and not summary.first_prompt:
@@ -76,7 +76,7 @@ class TranscriptFollower:
             newer = summarise_records(data, log, summary if start == offset else summary.begin_turn(0.0))
             if start == offset or not lengths or log.is_complete(newer):
                 return _ReadPosition(
-                    version, start + len(data), self._read_anchor(descriptor, start + len(data)), newer
+                    version, start + len(data), self._read_bytes_before_offset(descriptor, start + len(data)), newer
                 )
 
     def _read_complete_lines(self, descriptor: int, start: int, end: int) -> bytes:
@@ -85,7 +85,7 @@ class TranscriptFollower:
         last_line = data.rpartition(b"\n")[2]
         return data if parse_json_object(last_line) else data[: len(data) - len(last_line)]
 
-    def _read_anchor(self, descriptor: int, offset: int) -> bytes:
+    def _read_bytes_before_offset(self, descriptor: int, offset: int) -> bytes:
         return self._disk.read_at(descriptor, min(offset, _ANCHOR_BYTES), max(0, offset - _ANCHOR_BYTES))
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.agents.doors.request_form import as_list
-from sot_tui.agents.sessions.session import get_nested, get_text
+from sot_tui.agents.sessions.session import get_nested_value, get_text
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, record_timestamp
@@ -13,10 +13,10 @@ if TYPE_CHECKING:
     from typing import Any
 
 
-def _apply_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
+def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
     kind, message, now = (
         get_text(record, "type"),
-        "\n".join(events.extract_texts(record.get("content"))),
+        "\n".join(events.extract_message_texts(record.get("content"))),
         record_timestamp(record),
     )
     if kind == "user" and message and not message.startswith(("<session_context>", "/")):
@@ -35,14 +35,14 @@ def _apply_assistant_message(
 ) -> ConversationSummary:
     summary = summary.ensure_turn_started(now).with_message(message, now)
     for call in calls:
-        summary = summary.with_call(
-            get_text(call, "id"), get_text(call, "name"), get_nested(call, "args"), record_timestamp(call) or now
+        summary = summary.with_tool_call(
+            get_text(call, "id"), get_text(call, "name"), get_nested_value(call, "args"), record_timestamp(call) or now
         )
         if get_text(call, "status") in {"success", "error", "cancelled"}:
-            summary = summary.with_result(get_text(call, "id"), now)
+            summary = summary.with_tool_result(get_text(call, "id"), now)
     if calls and all(get_text(call, "status") == "cancelled" for call in calls):
         return summary.interrupt_turn(record_timestamp(calls[-1]) or now)
     return summary if calls else summary.finish_turn(now)
 
 
-FORMAT = SummaryFormat(_apply_record, rb'\{"\$set": ?\{"lastUpdated":"[^"]*"\}')
+FORMAT = SummaryFormat(_add_record_to_summary, rb'\{"\$set": ?\{"lastUpdated":"[^"]*"\}')

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.agents.doors.request_form import as_list
-from sot_tui.agents.sessions.session import READ_BYTES, get_nested, get_text, parse_json_object, parse_timestamp
+from sot_tui.agents.sessions.session import READ_BYTES, get_nested_value, get_text, parse_json_object, parse_timestamp
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries.summary import EMPTY, ConversationSummary
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -34,11 +34,16 @@ def summarise_session(database: Connection, session: str, title: str) -> Convers
 
 
 def _apply_assistant_message(summary: ConversationSummary, content: object, now: float) -> ConversationSummary:
-    texts = events.extract_texts([block for block in as_list(content) if get_nested(block, "type") == "text"])
+    texts = events.extract_message_texts(
+        [block for block in as_list(content) if get_nested_value(block, "type") == "text"]
+    )
     summary = summary.with_message("\n".join(texts), now)
     for block in as_list(content):
-        if get_nested(block, "type") == "tool" and get_text(block, "state", "status") not in {"completed", "error"}:
-            summary = summary.with_call(
-                get_text(block, "id"), get_text(block, "name"), get_nested(block, "state", "input"), now
+        if get_nested_value(block, "type") == "tool" and get_text(block, "state", "status") not in {
+            "completed",
+            "error",
+        }:
+            summary = summary.with_tool_call(
+                get_text(block, "id"), get_text(block, "name"), get_nested_value(block, "state", "input"), now
             )
     return summary

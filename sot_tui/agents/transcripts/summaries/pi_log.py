@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.agents.doors.request_form import as_list
-from sot_tui.agents.sessions.session import get_nested, get_text
+from sot_tui.agents.sessions.session import get_nested_value, get_text
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.agents.transcripts.summaries.summary import ConversationSummary, SummaryFormat, record_timestamp
@@ -13,32 +13,34 @@ if TYPE_CHECKING:
     from typing import Any
 
 
-def _apply_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
+def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
     message, now = record.get("message"), record_timestamp(record)
     match get_text(message, "role"):
         case "user":
-            return summary.begin_turn(now).with_prompt("\n".join(events.extract_texts(get_nested(message, "content"))))
+            return summary.begin_turn(now).with_prompt(
+                "\n".join(events.extract_message_texts(get_nested_value(message, "content")))
+            )
         case "assistant":
             return _apply_assistant_message(summary, message, now)
         case "toolResult":
-            return summary.with_result(get_text(message, "toolCallId"), now)
+            return summary.with_tool_result(get_text(message, "toolCallId"), now)
         case _:
             return summary.with_name(get_text(record, "name")) if record.get("type") == "session_info" else summary
 
 
 def _apply_assistant_message(summary: ConversationSummary, message: object, now: float) -> ConversationSummary:
-    content, stop = get_nested(message, "content"), get_text(message, "stopReason")
+    content, stop = get_nested_value(message, "content"), get_text(message, "stopReason")
     if stop == "error":
         return summary.fail_turn(wording.extract_error_message(get_text(message, "errorMessage")), now)
     if stop == "aborted":
         return summary.interrupt_turn(now)
-    summary = summary.ensure_turn_started(now).with_message("\n".join(events.extract_texts(content)), now)
+    summary = summary.ensure_turn_started(now).with_message("\n".join(events.extract_message_texts(content)), now)
     for block in as_list(content):
-        if get_nested(block, "type") == "toolCall":
-            summary = summary.with_call(
-                get_text(block, "id"), get_text(block, "name"), get_nested(block, "arguments"), now
+        if get_nested_value(block, "type") == "toolCall":
+            summary = summary.with_tool_call(
+                get_text(block, "id"), get_text(block, "name"), get_nested_value(block, "arguments"), now
             )
     return summary if stop == "toolUse" else summary.finish_turn(now)
 
 
-FORMAT = SummaryFormat(_apply_record)
+FORMAT = SummaryFormat(_add_record_to_summary)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, FILE, IDLE, WORKING, StatusReport
-from sot_tui.agents.sessions.session import INTERRUPTED, get_nested, parse_timestamp
+from sot_tui.agents.sessions.session import INTERRUPTED, get_nested_value, parse_timestamp
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -98,18 +98,20 @@ class ConversationSummary(NamedTuple):
         message = wording.markdown_to_one_line(markdown)
         return self.ensure_turn_started(now)._replace(answer=message, last_step=message) if message else self
 
-    def with_call(self, call_id: str, tool: str, arguments: object, now: float) -> ConversationSummary:
+    def with_tool_call(self, call_id: str, tool: str, arguments: object, now: float) -> ConversationSummary:
         """Record that the agent has called a tool."""
         activity = wording.describe_tool_call(tool, arguments)
         subject = wording.to_one_line(wording.extract_command(arguments) or activity.removeprefix("Using "))
-        return self.with_open_call(OpenToolCall(call_id, activity, subject, now, wording.extract_question(arguments)))
+        return self.with_pending_tool_call(
+            OpenToolCall(call_id, activity, subject, now, wording.extract_question(arguments))
+        )
 
-    def with_open_call(self, call: OpenToolCall) -> ConversationSummary:
+    def with_pending_tool_call(self, call: OpenToolCall) -> ConversationSummary:
         """Add a tool call that has no result yet, replacing any call with the same id."""
-        summary = self.ensure_turn_started(call.since).with_result(call.id, call.since)
+        summary = self.ensure_turn_started(call.since).with_tool_result(call.id, call.since)
         return summary._replace(calls=(*summary.calls, call)[-_MAX_CALLS:], last_step="")
 
-    def with_result(self, call_id: str, now: float) -> ConversationSummary:
+    def with_tool_result(self, call_id: str, now: float) -> ConversationSummary:
         """Remove a finished tool call. A result that arrives after its turn has ended does not start a new turn."""
         summary = self if self.turn else self.begin_turn(now)
         return summary._replace(calls=tuple(call for call in summary.calls if call.id != call_id))
@@ -154,7 +156,7 @@ class SummaryFormat(NamedTuple):
 
 def record_timestamp(record: object) -> float:
     """Return a record's timestamp including milliseconds, which are needed to distinguish two quick turns."""
-    timestamp = get_nested(record, "timestamp")
+    timestamp = get_nested_value(record, "timestamp")
     if not isinstance(timestamp, str):
         return parse_timestamp(timestamp, 1000)
     seconds, fraction = parse_timestamp(timestamp), timestamp[20:23]

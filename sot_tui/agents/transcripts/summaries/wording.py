@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.agents.sessions.session import get_nested, get_text, parse_json_object
+from sot_tui.agents.sessions.session import get_nested_value, get_text, parse_json_object
 
 LINE_CHARS, TITLE_CHARS = 300, 80
 
@@ -80,7 +80,7 @@ def describe_tool_call(tool: str, arguments: object) -> str:
 
 def extract_command(arguments: object) -> str:
     """Return the shell command in a tool's arguments, if there is one."""
-    argv = get_nested(arguments, "command")
+    argv = get_nested_value(arguments, "command")
     if isinstance(argv, list):
         import shlex  # noqa: PLC0415  (as above)
 
@@ -90,5 +90,5 @@ def extract_command(arguments: object) -> str:
 
 def extract_question(arguments: object) -> str:
     """Return the first question in the arguments of a tool that asks the user."""
-    questions = get_nested(arguments, "questions")
+    questions = get_nested_value(arguments, "questions")
     return to_one_line(get_text(questions[0], "question")) if isinstance(questions, list) and questions else ""

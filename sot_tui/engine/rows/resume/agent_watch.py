@@ -65,7 +65,7 @@ class PermissionModeRecorder:
 
     def record_from_screen(self, program: str, screen: Callable[[], ScreenSnapshot]) -> None:
         """Read the permission mode from the screen's footer, if `program` is an agent that shows one."""
-        table = catalog.find_by_program(program)
+        table = catalog.find_agent_by_program(program)
         if table is None or not table.modes or (shown := screen()).revision == self._revision:
             return
         lines: list[str] = []
@@ -77,6 +77,6 @@ class PermissionModeRecorder:
         mode = permission_modes.read_mode_from_screen(table, lines)
         with suppress(OSError):  # retried at the next poll
             if mode and (table.key, mode) != self._stored:
-                permission_modes.store_mode(self._disk, self._row_folder, table, mode)
+                permission_modes.store_permission_mode(self._disk, self._row_folder, table, mode)
                 self._stored = (table.key, mode)
             self._revision = shown.revision

@@ -34,9 +34,9 @@ def find_row_conversation(
         return newest if table.resume else ""
     if stored_id is None:
         return conversations.find_legacy_conversation(table, folder, row.root, row.created)
-    if conversations.can_resume(table, folder, stored_id):
+    if conversations.can_resume_conversation(table, folder, stored_id):
         return stored_id
-    if not conversations.can_resume(table, moved_folder, stored_id):
+    if not conversations.can_resume_conversation(table, moved_folder, stored_id):
         return ""
     conversations.set_config_folder(table, agent_env, moved_folder)
     return stored_id
@@ -49,7 +49,7 @@ def last_permission_mode(
     if not table.modes:
         return None
     transcripts = conversations.find_transcript_files(table, table.config_folder(agent_env), conversation)
-    return permission_modes.find_last_mode(home.disk, table, transcripts, row_folder)
+    return permission_modes.find_last_permission_mode(home.disk, table, transcripts, row_folder)
 
 
 def _conversation_of_last_run(
@@ -65,5 +65,7 @@ def _conversation_of_last_run(
     lines = ["".join(cell.data for cell in cells) for cells in screen.rows] if screen else []
     ended = record.ended or home.clock.now()
     with suppress(OSError):
-        ended = min(ended, home.disk.stat(run_folder.cast_file(row_folder, record.run)).st_mtime + _UNFLUSHED_SECS)
+        ended = min(
+            ended, home.disk.stat(run_folder.recording_file_path(row_folder, record.run)).st_mtime + _UNFLUSHED_SECS
+        )
     return unreported_conversations.find_last_conversation(table, agent_env, row.cwd, (record.began, ended), lines)
