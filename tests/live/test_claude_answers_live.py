@@ -345,6 +345,8 @@ def test_background_subagents_and_teammates_are_one_need_each_until_settled(star
         jobs, key=lambda job: job[1] not in claude.terminal.text()
     )
     claude.press("3")
+    claude.terminal.shows(second)
+    until(lambda: listed(second)[0]["door"] != "hook", claude.needs)  # its hook ends as its dialog opens
     (need,) = listed(second)
     if need["answers"]:
         assert claude.answer(need, "1").returncode == 0
