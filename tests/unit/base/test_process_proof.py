@@ -311,7 +311,7 @@ def test_system_when_proc_shows_another_namespace_then_nothing_is_proved() -> No
     code = (
         "import os; from sot_tui.base.process_proof import *; procs = SystemProcessInfo(); "
         "record = current_process_record(procs, fresh_reads=True); "
-        "print(record.namespace, record.start, procs.start_of(4000000), procs.start_of(1))"
+        "print(record.namespace, record.start, procs.start_time(4000000), procs.start_time(1))"
     )
     ran = subprocess.run(["unshare", "-Urpf", sys.executable, "-c", code], capture_output=True, text=True, check=False)
     if ran.returncode:

@@ -307,7 +307,7 @@ def test_doctor_when_no_row_would_outlive_the_daemon_then_a_fault_with_the_very_
         "loginctl enable-linger",
     )
     assert said(lingers=True)[1][0] is FindingLevel.OK
-    assert said(fault="it could not be read")[0][0] is FindingLevel.WARN
+    assert said(error="it could not be read")[0][0] is FindingLevel.WARN
 
 
 def test_commands_when_said_for_each_manager_then_they_are_its_own() -> None:
