@@ -140,7 +140,7 @@ def test_pull_request_when_asked_for_then_only_the_branch_is_pushed_and_never_by
 def test_merge_when_refused_or_not_agreed_to_then_one_sentence(project):
     tree, before = project.agent("a"), project.picture()
     assert "choose one of" in project.merge("a", "--squash", "--pr", code=2)
-    assert "no @b" in project.merge("b", code=1)
+    assert "no agent is called @b" in project.merge("b", code=1)
     assert "no branch main~0" in project.merge("a", "--into", "main~0", code=1)
     ours, theirs = pty.openpty()
     os.write(ours, b"\n")

@@ -171,7 +171,7 @@ def test_command_reads_a_file_as_windows_saves_it_and_refuses_bad_input(machine,
     assert [prompt["text"] for prompt in queue["prompts"]] == ["one\ntwo"]
     assert command(busy.id)[0] == 2
     for words, given, why in (
-        (("@nobody", "hello"), b"", "no @nobody"),
+        (("@nobody", "hello"), b"", "no agent is called @nobody"),
         ((busy.id, "--file", "missing"), b"", "could not be read"),
         ((busy.id, "--file", "-"), b" \n", "empty"),
         ((busy.id, "--file", "-"), b"x" * (PROMPT_CHARS + 1), "up to 100,000"),
