@@ -47,6 +47,8 @@ class Fleet(App):
         table.add_columns("row", "state", "words")
         table.add_rows([(f"r{n}", "working", "é ❯ ─" * 3) for n in range(40)])
         table.focus()
+    def on_descendant_focus(self, event):
+        self.sub_title = type(event.widget).__name__
 
 Fleet().run()
 """
@@ -119,9 +121,9 @@ _CASES = {
     "textual": _Case(
         [sys.executable, "-c", _TEXTUAL],
         [
-            ("", "placeholder"),
+            ("", "DataTable"),
             ("\x1b[B\x1b[B\x1b[B", "r3"),
-            ("\t", "Send"),
+            ("\t", "Input"),
             ("draft 日本", "draft 日本"),
             ("\t\x11", "gone"),
         ],
