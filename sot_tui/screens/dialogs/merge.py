@@ -146,7 +146,7 @@ class MergeDialog(Dialog[None]):
 
     def action_merge(self) -> None:
         """Cycle to the next merge method."""
-        methods = [method for method in plans.METHODS if method != PULL_REQUEST or (self._plan and self._plan.remote)]
+        methods = [method for method in plans.METHODS if method != PULL_REQUEST]
         self._handle_merge_option_change(dict(pairwise(methods)).get(self._choices.method, MERGE))
 
     def _focus_next_control(self) -> None:
@@ -227,7 +227,7 @@ class MergeDialog(Dialog[None]):
         self.get_cached_child("merge-then-line", Horizontal).display = bool(
             plan and merges and wording.will_remove_worktree(plan, MergeOptions(choices.method))
         )
-        if plan and (plan.remote or choices.method == PULL_REQUEST):
+        if plan and choices.method == PULL_REQUEST:
             self.get_cached_child("merge-how", RadioGroup).add_options([RadioOption(PULL_REQUEST, "pull request")])
         self.get_cached_child("merge-how", RadioGroup).set_selected(choices.method)
         self.get_cached_child("merge-then", RadioGroup).set_selected("clean" if choices.clean else "keep")

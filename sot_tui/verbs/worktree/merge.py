@@ -20,6 +20,7 @@ from sot_tui.verbs import send
 from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder
 from sot_tui.verbs.shared.console import identify_caller, print_result, report_failure, report_usage_error, write_stdout
+from sot_tui.verbs.worktree import pull_request
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.work.merge import plan as plans, steps, wording
 
@@ -85,7 +86,17 @@ def _plan_and_merge(home: CommHome, caller: SessionIdentity, args: options.Parse
 
     fleet = _read_agents_or_raise(home)
     agent = agent_lookup.resolve_agent(home, fleet, args.positionals[0])
-    plan = plans.plan_merge(home, agent_lookup.local_folder(fleet, agent), everybody(), args.values.get("--into", ""))
+    folder = agent_lookup.local_folder(fleet, agent)
+
+    def ask_agent(task: str) -> None:
+        if not (accepts_prompts(fleet, agent) and _send_task_as_prompt(home, agent.handle, task)):
+            _send_task_as_message(home, caller, agent.handle, task)
+
+    with CommandOutputForwarder() as relay:
+        context = steps.MergeContext(home, everybody, end, relay.feed)
+        if (code := pull_request.run_if_pull_request(context, folder, args, ask_agent)) is not None:
+            return code
+    plan = plans.plan_merge(home, folder, everybody(), args.values.get("--into", ""))
     if any(occupant.row == caller.row for occupant in plan.rows):
         plan = plan._replace(keep_reason="this command runs in its terminal")
     method, message = method or plan.default_method, args.values.get("--message", "").strip()
@@ -110,12 +121,8 @@ def _plan_and_merge(home: CommHome, caller: SessionIdentity, args: options.Parse
         return ExitCode.OK
     hint = "; --ask-agent asks the agent to deal with that" if result.fix_prompt and not args.has("--ask-agent") else ""
     code = report_failure(f"{_PREFIX} {result.message}{hint}")
-    if (
-        result.fix_prompt
-        and not hint
-        and not (accepts_prompts(fleet, agent) and _send_task_as_prompt(home, agent.handle, result.fix_prompt))
-    ):
-        _send_task_as_message(home, caller, agent.handle, result.fix_prompt)
+    if result.fix_prompt and not hint:
+        ask_agent(result.fix_prompt)
     return code
 
 

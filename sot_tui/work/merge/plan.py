@@ -12,7 +12,7 @@ from functools import partial
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import registry
-from sot_tui.work import checkout, gh, git, project, remove_worktree, worktrees
+from sot_tui.work import checkout, git, project, remove_worktree, worktrees
 from sot_tui.work.merge import dry_run, fast_forward
 
 if TYPE_CHECKING:
@@ -62,10 +62,6 @@ class MergePlan(NamedTuple):
     """The rows that will be ended when the worktree is removed."""
     keep_reason: str
     """Why the worktree would be kept after the merge, or ""."""
-    remote: str
-    """The remote to push a pull request to. Empty if none can be opened."""
-    unpushed: int
-    """Number of the target's commits that a pull request would also publish."""
 
     @property
     def default_method(self) -> str:
@@ -127,18 +123,13 @@ def _build_plan(home: CommHome, work_tree: checkout.Checkout, all_occupants: Seq
     keep_reason = (
         f"{busy.name} {'is still working' if busy.in_turn else 'may still be busy; end it first'}" if busy else ""
     )
-    remote = _find_push_remote(top, work_tree.branch) if gh.is_installed() else ""
-    unpushed = remote and git.output_or_empty(
-        top, "rev-list", "--count", f"refs/remotes/{remote}/{target}..{fork}", "--"
-    )
     return MergePlan(
         repo, source, target, onto, settings, subjects, bool(earlier),
         behind=int(git.output(top, "rev-list", "--count", f"{tip}..{onto}", "--")),
         result=result, shortstat=size, uncommitted=_count_uncommitted_files(top), target_folder=target_folder,
         target_blocker=target_blocker,
         interrupted=bool(target_folder and fast_forward.find_interrupted_fast_forward(target_folder)), rows=rows,
-        keep_reason=keep_reason or reason_to_keep_worktree(home, repo, source, target, rows), remote=remote,
-        unpushed=int(unpushed or 0),
+        keep_reason=keep_reason or reason_to_keep_worktree(home, repo, source, target, rows),
     )  # fmt: skip
 
 
@@ -239,10 +230,3 @@ def _branch_before_detach(tree: Worktree) -> str:
         with suppress(FileNotFoundError), open(f"{git_folder}/{name}", "rb") as file:
             return os.fsdecode(file.read()).strip().removeprefix("refs/heads/")
     return ""
-
-
-def _find_push_remote(top: str, branch: str) -> str:
-    remotes = git.output_or_empty(top, "remote").split()
-    keys = (f"branch.{branch}.pushRemote", "remote.pushDefault", f"branch.{branch}.remote") if remotes[1:] else ()
-    candidates = (*(git.output_or_empty(top, "config", key) for key in keys), "origin") if keys else remotes
-    return next((name for name in candidates if name in remotes), "")

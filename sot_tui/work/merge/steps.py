@@ -1,7 +1,7 @@
-"""Executes a merge plan: the check command, then the merge, squash or pull request, then the clean-up.
+"""Executes a merge plan: the check command, then the merge or squash, then the clean-up.
 
 Only the commit that the user was shown is merged, and only what they were shown is removed. The result is complete
-before the target branch moves. Nothing is forced or reset, and only a pull request pushes.
+before the target branch moves. Nothing is forced, reset or pushed.
 """
 
 from __future__ import annotations
@@ -11,9 +11,9 @@ from functools import partial
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import gh, git, project, remove_worktree
+from sot_tui.work import git, project, remove_worktree
 from sot_tui.work.merge import dry_run, fast_forward, plan as plans, wording
-from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, SQUASH
+from sot_tui.work.merge.plan import MERGE, SQUASH
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -25,7 +25,6 @@ if TYPE_CHECKING:
 _TAIL_BYTES, _TAIL_LINES = 8000, 40
 _EXIT_POLLS, _EXIT_POLL_SECS = 50, 0.1
 """How long to wait for an ended agent's processes to leave its folder."""
-_MAX_BODY_CHARS = 30_000
 
 
 class MergeContext(NamedTuple):
@@ -57,15 +56,13 @@ def execute_plan(context: MergeContext, shown: MergePlan, options: MergeOptions)
             return failure
         context.before_merge()
         plan = plans.plan_merge(context.home, shown.source.path, context.list_occupants(), shown.target)
-        if plan.interrupted and not plan.target_blocker and options.method != PULL_REQUEST:
+        if plan.interrupted and not plan.target_blocker:
             fast_forward.undo_interrupted_fast_forward(plan.target_folder)
             plan = plans.plan_merge(context.home, shown.source.path, context.list_occupants(), shown.target)
         if plan.source != shown.source or len(plan.subjects) > len(shown.subjects):
             return MergeResult(ok=False, message=f"{shown.source.branch} has changed since you looked. Look again")
         if failure := _refuse_if_merge_blocked(plan, options):
             return failure
-        if options.method == PULL_REQUEST:
-            return MergeResult(ok=True, message=_open_pull_request(plan, options))
         summary = _merge_into_target(plan, options) if plan.subjects else wording.format_title(plan, options)
     except (SotError, OSError) as error:
         return MergeResult(ok=False, message=describe_error(error))
@@ -161,29 +158,6 @@ def _commit_message(plan: MergePlan, options: MergeOptions) -> str:
         top, "log", "-z", "--no-show-signature", "--no-merges", "--reverse", "--format=%B", *commits
     )
     return options.message or "\n\n* ".join(map(str.strip, messages)) or plan.source.branch
-
-
-def _open_pull_request(plan: MergePlan, options: MergeOptions) -> str:
-    top, branch, remote = plan.source.path, plan.source.branch, plan.remote
-    default = git.output_or_empty(top, "symbolic-ref", "-q", f"refs/remotes/{remote}/HEAD")
-    if branch in {"main", "master", default.removeprefix(f"refs/remotes/{remote}/")}:
-        raise RefusedError(f"{branch} is a shared branch, so push it yourself")
-    if not (probe := gh.run(top, "pr", "list", f"--head={branch}", "--json", "url")).ok:
-        raise RefusedError(f"{probe.error}. Nothing was pushed")
-    args = ("--no-follow-tags", "--recurse-submodules=check", "--", remote, f"{plan.source.head}:refs/heads/{branch}")
-    pushed = git.run(top, "push", "--porcelain", *args, timeout=git.WRITE_TIMEOUT_S, detached=True)
-    if not pushed.ok:
-        rejected = b"[rejected]" in pushed.out
-        raise RefusedError(f"{remote} has other commits on {branch}. Pull them first" if rejected else pushed.error)
-    title, _, body = _commit_message(plan, options)[:_MAX_BODY_CHARS].partition("\n")
-    created = gh.run(
-        top, "pr", "create", "--base", plan.target, "--head", branch, "--title", title, "--body", body.strip()
-    )
-    if created.ok:
-        return f"Opened a pull request: {created.out.decode('utf-8', 'replace').strip()}"
-    if "already exists" in created.error:
-        return f"Pushed {branch} to its open pull request"
-    raise RefusedError(f"Pushed {branch} to {remote}, but could not open a pull request: {created.error}")
 
 
 def _clean_up_worktree(context: MergeContext, shown: MergePlan, plan: MergePlan) -> str:

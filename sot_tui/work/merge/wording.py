@@ -23,22 +23,21 @@ def format_title(plan: MergePlan, options: MergeOptions) -> str:
     """Return a merge plan's heading, such as `Merge wt/fix into main`."""
     if not plan.subjects:
         return f"{plan.source.branch} has no commits to merge into {plan.target}"
-    verb = {SQUASH: "Squash", PULL_REQUEST: "Pull request from"}.get(options.method, "Merge")
+    verb = "Squash" if options.method == SQUASH else "Merge"
     return f"{verb} {plan.source.branch} into {plan.target}"
 
 
 def merge_blocked_reason(plan: MergePlan, options: MergeOptions) -> str:
     """Return why the merge cannot go ahead with these options and what to do about it, or "" if it can."""
+    if options.method == PULL_REQUEST:
+        return "A pull request is not a local merge. Use sot-tui merge --pr"
     if not plan.subjects:
         if _count_uncommitted_files(plan):
             return f"There is nothing to merge until the work in {plan.source.branch} is committed"
-        return "There is nothing to open a pull request for" if options.method == PULL_REQUEST else ""
-    if options.method == PULL_REQUEST:
-        if not plan.remote:
-            return "A pull request needs GitHub's gh and a remote to push to"
-    elif not plan.result.tree:
+        return ""
+    if not plan.result.tree:
         return f"{plan.source.branch} conflicts with {plan.target}"
-    elif plan.target_blocker:
+    if plan.target_blocker:
         return plan.target_blocker
     if options.check and plan.settings.check and plan.uncommitted.changed:
         return "The check would test changes that are not committed. Commit or stash them first"
@@ -47,7 +46,7 @@ def merge_blocked_reason(plan: MergePlan, options: MergeOptions) -> str:
 
 def will_remove_worktree(plan: MergePlan, options: MergeOptions) -> bool:
     """Return whether the worktree will be removed after the merge."""
-    return options.clean and options.method != PULL_REQUEST and not plan.keep_reason
+    return options.clean and not plan.keep_reason
 
 
 def describe_plan(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
@@ -61,7 +60,7 @@ def describe_plan(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str
     else:
         details += [
             ("Keeps", branch_and_folder),
-            ("Reason", plan.keep_reason if options.clean and options.method != PULL_REQUEST else ""),
+            ("Reason", plan.keep_reason if options.clean else ""),
         ]
     if plan.was_squashed or (options.method == SQUASH and plan.subjects):
         details.append(("Saves", f"Its commits, under {SQUASHED_REFS}/{source.branch}"))
@@ -79,11 +78,6 @@ def _describe_merge(plan: MergePlan, options: MergeOptions) -> list[tuple[str, s
         ("", join_truncated([subject.removesuffix(".") for subject in plan.subjects], 3, "; ")),
         ("Conflicts", "None" if plan.result.tree else join_truncated(plan.result.conflicts) or "In renamed folders"),
     ]
-    if options.method == PULL_REQUEST:
-        unpushed_note = (
-            f", with {_pluralize(plan.unpushed, 'unpushed commit')} of {plan.target}" if plan.unpushed else ""
-        )
-        return [*details, ("Pushes", plan.remote and f"{plan.source.branch} to {plan.remote}{unpushed_note}")]
     return [*details, ("Updates", plan.target_folder + ", after undoing an interrupted merge" * plan.interrupted)]
 
 
