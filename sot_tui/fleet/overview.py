@@ -10,6 +10,7 @@ from enum import IntEnum
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import labels, state as rules
+from sot_tui.fleet.machine_keys import qualify_key
 from sot_tui.fleet.state import NeedReason
 from sot_tui.fleet.values import RegistryReadStatus, State
 
@@ -73,6 +74,15 @@ class AgentListEntry(NamedTuple):
     """Why the agent needs the user, if it does."""
     mark: AgentMarks
     sort_key: SortKey
+    machine: str = ""
+    """The name under which the user added the agent's machine; empty for the dashboard's own."""
+    identity: str = ""
+    """Like `key`, but it stays the same when a session joins or leaves in the agent's terminal."""
+
+    @property
+    def key(self) -> str:
+        """The agent's key in the combined list of all machines."""
+        return qualify_key(self.machine, self.agent.handle)
 
     @property
     def name(self) -> str:
@@ -91,10 +101,12 @@ class Overview(NamedTuple):
 identity = labels.stable_agent_key
 
 
-def build_overview(fleet: Fleet, marks: UserMarks, now: float) -> Overview:
+def build_overview(fleet: Fleet, marks: UserMarks, now: float, machine: str = "") -> Overview:
+    """Build one machine's sorted list, by that machine's own keys. Another machine's agents are named `shop@atlas`."""
     entries = []
     for agent in rules.list_agents(fleet):
-        mark = marks.for_agent(identity(fleet, agent))
+        stable_key = qualify_key(machine, identity(fleet, agent))
+        mark = marks.for_agent(stable_key)
         state, need = rules.get_state(fleet, agent, now), rules.get_attention_need(fleet, agent, now)
         why = need.why if need else None
         if mark.unseen and why is None and state not in _BUSY and not rules.is_snoozed(fleet, agent):
@@ -106,9 +118,34 @@ def build_overview(fleet: Fleet, marks: UserMarks, now: float) -> Overview:
         else:
             rank = 2 if state is State.YOU else -1 if state is State.LIMITED else int(not mark.pinned)
             sort_key = (ListSection.WORKING if state in _BUSY else ListSection.QUIET, rank, 0.0, project, agent.handle)
-        entries.append(AgentListEntry(agent, labels.build_label(fleet, agent, marks), state, why, mark, sort_key))
+        label = labels.build_label(fleet, agent)
+        label = label._replace(
+            name=f"{label.name}@{machine}" if machine else label.name, title=mark.name or label.title
+        )
+        entries.append(AgentListEntry(agent, label, state, why, mark, sort_key, machine, stable_key))
     entries.sort(key=lambda entry: entry.sort_key)
     return Overview({entry.agent.handle: entry for entry in entries}, count_agents_needing_user(entries))
+
+
+def combine_overviews(local: Overview, remote: Iterable[tuple[Fleet, Overview, float]]) -> Overview:
+    """Merge several machines' lists into one order. Each remote one comes with how far its clock is behind ours.
+
+    A machine speaks only for its own agents. With a shared address book, its entry replaces ours for the same agent.
+    The user's own entry on another machine is listed only while it has new messages.
+    """
+    entries = {entry.key: entry for entry in local.entries.values()}
+    for fleet, listed, clock_offset in remote:
+        for handle, entry in listed.entries.items():
+            if not rules.is_local(fleet, entry.agent) or (entry.state is State.YOU and not entry.why):
+                continue
+            shared = local.entries.get(handle)
+            if shared and shared.label.machine and rules.is_local(fleet, shared.agent):
+                entries.pop(handle, None)
+            section, rank, since, project, _ = entry.sort_key
+            sort_key = (section, rank, since and since + clock_offset, project, entry.key)
+            entries[entry.key] = entry._replace(sort_key=sort_key)
+    ordered = sorted(entries.values(), key=lambda entry: entry.sort_key)
+    return Overview({entry.key: entry for entry in ordered}, count_agents_needing_user(ordered))
 
 
 def count_agents_needing_user(entries: Iterable[AgentListEntry]) -> int:

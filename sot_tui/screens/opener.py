@@ -43,6 +43,10 @@ class ScreenOpener:
     def __init__(self, app: App[None], window_state: WindowState) -> None:
         self._app, self._window_state = app, window_state
 
+    def for_machine(self, window_state: WindowState) -> ScreenOpener:
+        """Return an opener whose screens are about another machine."""
+        return ScreenOpener(self._app, window_state)
+
     def open_lock_recovery(self) -> AwaitMount:
         """Open the dialog that clears the registry lock."""
         from sot_tui.screens.dialogs.recover import LockRecoveryDialog

@@ -2,30 +2,36 @@
 
 It outlives any screen: a draft stays here until its message is in the recipient's inbox, and a command's result is
 shown even if its screen has closed.
+
+There is one `WindowState` for each machine in the list. A screen about one agent is given the state of that agent's
+machine, and so works the same for a local agent and a remote one.
 """
 
 from __future__ import annotations
 
 import asyncio
+import operator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet import overview, state as rules
+from sot_tui.fleet.machine_keys import qualify_key, split_key
+from sot_tui.fleet.overview import Overview
 from sot_tui.fleet.user_marks import MarksFile, UserMarks
 from sot_tui.fleet.values import EngineRole, State
+from sot_tui.screens.list.overview_cache import OverviewCache
 from sot_tui.screens.messages.drafts import DraftStore
 from sot_tui.screens.prompts.sending import PromptSender
 from sot_tui.screens.requests.ticks import TickedOptions
 from sot_tui.screens.terminal.reserved_keys import ReservedKeys
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Sequence
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import EngineClient
-    from sot_tui.fleet.overview import AgentListEntry, Overview
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.changes.git_watch import GitStatusWatcher
     from sot_tui.screens.dialogs.spawn_form import StartAgentForm
@@ -50,29 +56,23 @@ _SERVICE_ADVICE = {
 """For each background service, what its failure means for the user or how to fix it."""
 
 
-AHEAD_SECS = 20
-"""How far ahead the overview is computed. Time alone must not change an entry and change it back within this period."""
+class _PerMachineState:
+    """The attributes that each machine has for itself. All others are in one `__dict__`, which the machines share."""
+
+    __slots__ = ("__dict__", "_overview_cache", "answered", "client", "form", "machine", "open")
+
+    def _bind_to_machine(self, machine: str, client: EngineClient) -> None:
+        self.machine, self.client = machine, client
+        self.answered: dict[str, tuple[object, float]] = {}
+        """For each blocked handle that the user has answered: its verdict at that time, and the time."""
+        self.form: StartAgentForm | None = None
+        """The new-agent form as the user left it. After a start, an empty form for the same kind of agent."""
+        self._overview_cache = OverviewCache(machine)
 
 
-class _CachedOverview(NamedTuple):
-    """A cached overview of the agents, with its inputs and the seconds for which it is valid."""
-
-    fleet: Fleet
-    marks: UserMarks
-    seconds: range
-    overview: Overview
-    ahead_from: int
-    """The earliest second at which computing ahead is worth trying."""
-
-
-def _without_poll_times(fleet: Fleet) -> Fleet:
-    """Return a copy of the agents' snapshot without the poll timestamps, which change on every tick."""
-    return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=fleet.lock._replace(looked_at=0.0))
-
-
-@dataclass(slots=True)
-class WindowState:
-    """The state that all screens of one dashboard window share."""
+@dataclass(eq=False)
+class WindowState(_PerMachineState):
+    """The state that all screens of one dashboard window share, with the engine of one machine."""
 
     client: EngineClient
     editor: str = "vi"
@@ -83,13 +83,11 @@ class WindowState:
     open: ScreenOpener = field(init=False)
     drafts: DraftStore = field(init=False)
     prompts: PromptSender = field(init=False)
-    answered: dict[str, tuple[object, float]] = field(default_factory=dict)
-    """For each blocked handle that the user has answered: its verdict at that time, and the time."""
+    machines: dict[str, WindowState] = field(init=False)
+    """The state of each machine by its name. The dashboard's own is first, and its name is empty."""
     unsent_answers: dict[str, str] = field(default_factory=dict)
     """Answer text that was typed but not sent, by request id."""
     ticks: TickedOptions = field(default_factory=TickedOptions)
-    form: StartAgentForm | None = None
-    """The new-agent form as the user left it. After a start, an empty form for the same kind of agent."""
     keys: ReservedKeys = field(default_factory=ReservedKeys)
     typed_at: float = 0.0
     """Monotonic time of the key press or click that is being handled."""
@@ -116,11 +114,44 @@ class WindowState:
     """Goes back to the list, and opens the prompt box on a draft."""
     _saving: asyncio.Task[None] | None = None
     _unsaved: list[tuple[str, dict[str, object]]] = field(default_factory=list)
-    _cached_overview: _CachedOverview | None = None
+    _combined: tuple[Sequence[Overview], Overview] = ((), Overview({}, 0))
 
     def __post_init__(self) -> None:
+        self._bind_to_machine("", self.client)
+        self.machines = {"": self}
         self.drafts = DraftStore(self.client, self.show_outcome, self.record_answer)
         self.prompts = PromptSender(self)
+
+    def add_machine(self, name: str, client: EngineClient) -> WindowState:
+        """Put another machine's agents in the list, and return the state for screens about them."""
+        state = self.machines[name] = object.__new__(WindowState)
+        state.__dict__ = self.__dict__
+        state._bind_to_machine(name, client)
+        state.open = self.open.for_machine(state)
+        return state
+
+    @property
+    def local(self) -> WindowState:
+        """The state of the dashboard's own machine."""
+        return self.machines[""]
+
+    def for_entry(self, entry: AgentListEntry | None) -> WindowState:
+        """Return the state of the machine that a listed agent runs on, or this one if there is no agent."""
+        return self.machines[entry.machine] if entry else self
+
+    def resolve_key(self, key: str) -> tuple[WindowState | None, str]:
+        """Return the machine that a key refers to, or None if it was removed, and that machine's own key.
+
+        On another machine's state, every key refers to that machine: keys may come from it, and it is not trusted.
+        """
+        machine, own_key = split_key(key)
+        if self.machine:
+            return self, own_key if machine == self.machine else key
+        return self.machines.get(machine), own_key
+
+    def qualify_key(self, key: str) -> str:
+        """Return the combined list's key for one of this machine's keys. A key that is already one stays as it is."""
+        return qualify_key(self.machine, self.resolve_key(key)[1]) if self.machine else key
 
     @property
     def fleet(self) -> Fleet:
@@ -137,34 +168,26 @@ class WindowState:
 
     @property
     def overview(self) -> Overview:
-        """The sorted overview of all agents. It is cached for as long as the passing of time will not change it."""
-        fleet, now, last = self.fleet, self.now(), self._cached_overview
-        second = int(now)
-        if last and last.fleet is not fleet and _without_poll_times(last.fleet) == _without_poll_times(fleet):
-            last = self._cached_overview = last._replace(fleet=fleet)
-        if last is None or last.fleet is not fleet or last.marks is not self.marks or second < last.seconds.start:
-            ahead_from = second + 2  # a busy fleet has changed again by then
-        elif second in last.seconds:
-            return last.overview
-        elif second < last.ahead_from:
-            ahead_from = last.ahead_from
-        elif (
-            second == last.seconds.stop
-            and overview.build_overview(fleet, self.marks, second + AHEAD_SECS) == last.overview
-        ):
-            self._cached_overview = last._replace(seconds=range(second, second + AHEAD_SECS))
-            return last.overview
-        else:
-            ahead_from = second + AHEAD_SECS
-        self._cached_overview = _CachedOverview(
-            fleet, self.marks, range(second, second + 1), overview.build_overview(fleet, self.marks, now), ahead_from
-        )
-        return self._cached_overview.overview
+        """This machine's agents in list order, by its own keys."""
+        return self._overview_cache.get(self.fleet, self.marks, self.now())
+
+    @property
+    def all_agents(self) -> Overview:
+        """The agents of all machines in list order, by `AgentListEntry.key`."""
+        local, *remote = self.machines.values()
+        if not remote:
+            return local.overview
+        parts = [state.overview for state in self.machines.values()]
+        previous, combined = self._combined
+        if len(previous) != len(parts) or any(map(operator.is_not, previous, parts)):
+            others = ((state.fleet, state.overview, round(local.now() - state.client.now())) for state in remote)
+            self._combined = _, combined = parts, overview.combine_overviews(parts[0], others)
+        return combined
 
     @property
     def has_no_agents(self) -> bool:
         """Whether the list has no entry other than the user's own."""
-        return all(key == self.fleet.operator and not entry.why for key, entry in self.overview.entries.items())
+        return all(key == self.fleet.operator and not entry.why for key, entry in self.all_agents.entries.items())
 
     @property
     def setup_hint_text(self) -> str:
@@ -177,11 +200,13 @@ class WindowState:
 
     def find_entry(self, key: str | None) -> AgentListEntry | None:
         """Return the list entry with this key or identity, or None if it is gone."""
-        agent = rules.find_agent(self.fleet, key) if key else None
-        return agent and self.overview.entries.get(agent.handle)
+        state, own_key = self.resolve_key(key or "")
+        agent = rules.find_agent(state.fleet, own_key) if state and own_key else None
+        return state.overview.entries.get(agent.handle) if state and agent else None
 
     def update_marks(self, key: str, **values: object) -> None:
         """Change the user's marks on an agent, such as its pin, and save them unless this window is read-only."""
+        key = self.qualify_key(key)
         self.marks = self.marks.with_values(key, values)
         self._unsaved.append((key, values))
         self.on_marks()
@@ -195,7 +220,7 @@ class WindowState:
     async def _save_and_load_marks(self, file: MarksFile) -> None:
         while True:
             while self._unsaved:
-                if self.fleet.stance is EngineRole.READ_ONLY:
+                if self.local.fleet.stance is EngineRole.READ_ONLY:
                     return
                 if error := await asyncio.to_thread(file.update, *self._unsaved[0]):
                     if error != self.marks.error:
@@ -222,7 +247,7 @@ class WindowState:
         agent = self.fleet.agents.get(handle)
         if agent is not None and rules.get_state_with_source(self.fleet, agent, self.now()).state is State.BLOCKED:
             self.answered[handle] = (rules.get_state_with_source(self.fleet, agent, self.now()), self.now())
-            self.on_answered(handle)
+            self.on_answered(self.qualify_key(handle))
 
     def answered_at(self, handle: str) -> float | None:
         """Return when the user answered an agent, or None if they have not or the agent's status has changed since."""
@@ -238,7 +263,7 @@ class WindowState:
     def show_outcome(self, outcome: CommandOutcome) -> None:
         """Show a command's result as the status message of the open screen."""
         if outcome.sentence:
-            self.last_outcome, self.last_outcome_at = outcome, self.now()
+            self.last_outcome, self.last_outcome_at = outcome, self.local.now()
             if self.on_outcome is not None:
                 self.on_outcome()
 
@@ -268,7 +293,7 @@ class WindowState:
 
     def current_status_message(self, *, in_list: bool) -> CommandOutcome | None:
         """Return the status message to show: a recent command result, else an engine error, else a setup hint."""
-        if self.last_outcome is not None and 0 <= self.now() - self.last_outcome_at < MESSAGE_SECS:
+        if self.last_outcome is not None and 0 <= self.local.now() - self.last_outcome_at < MESSAGE_SECS:
             return self.last_outcome
         if self.fleet.faults:
             *others, failure = self.fleet.faults

@@ -491,12 +491,12 @@ class NavScreen(BaseScreen[None]):
 
         line = self.selection.require_entry()
         self._seen.mark_seen(line, explicit=False)
-        self.app.push_screen(ChangesScreen(self.window_state, self.selection.identity, line.name, line.agent.root))
+        self.app.push_screen(ChangesScreen(self.selection.machine, self.selection.identity, line.name, line.agent.root))
 
     def action_merge(self) -> None:
         from sot_tui.screens.dialogs.merge import MergeDialog
 
-        self.app.push_screen(MergeDialog(self.window_state, self.selection.identity))
+        self.app.push_screen(MergeDialog(self.selection.machine, self.selection.identity))
 
     def action_details(self) -> None:
         from sot_tui.screens.dialogs.details import AgentDetailsDialog

@@ -52,6 +52,11 @@ class AgentSelection:
     def line(self) -> AgentListEntry | None:
         return self._window_state.find_entry(self.key) or self._window_state.find_entry(self.identity)
 
+    @property
+    def machine(self) -> WindowState:
+        """The window state of the selected agent's machine, or of the dashboard's own if nothing is selected."""
+        return self._window_state.for_entry(self.line)
+
     def require_entry(self) -> AgentListEntry:
         """Return the selected entry. Raises LookupError if nothing is selected."""
         if self.line is None:

@@ -2,7 +2,7 @@
 
 A recipient is a prompt queue's key (`fleet.prompts.queue_key`) for an agent that takes prompts, and an address (handle)
 for one that only has an inbox. A queue key belongs to one agent, whereas an address passes on to the next agent in the
-same folder.
+same folder. A recipient on another machine starts with that machine's name (`fleet/machine_keys.py`).
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.comm.names import is_handle
+from sot_tui.fleet.machine_keys import qualify_key, split_key
 from sot_tui.fleet.prompts import queue_key
 
 if TYPE_CHECKING:
@@ -22,23 +23,21 @@ if TYPE_CHECKING:
 
 def recipient_for_agent(fleet: Fleet, line: AgentListEntry) -> str:
     """Return the key of an agent's prompt queue, else its mail address. Empty if it can receive neither."""
-    return queue_key(fleet, line.agent) or ("" if line.agent.label else line.agent.handle)
+    return qualify_key(line.machine, queue_key(fleet, line.agent) or ("" if line.agent.label else line.agent.handle))
 
 
 def is_mail_recipient(recipient: str) -> bool:
     """Return whether a recipient is a mail address (handle). A prompt queue's key always contains a colon."""
-    return is_handle(recipient)
+    return is_handle(split_key(recipient)[1])
 
 
 def find_recipient_entry(window_state: WindowState, recipient: str) -> AgentListEntry | None:
     """Return a recipient's entry in the agent list, or None if it has been removed."""
-    return window_state.find_entry(recipient) or next(
-        (
-            line
-            for line in window_state.overview.entries.values()
-            if queue_key(window_state.fleet, line.agent) == recipient
-        ),
-        None,
+    state, key = window_state.resolve_key(recipient)
+    if state is None:
+        return None
+    return state.find_entry(key) or next(
+        (line for line in state.overview.entries.values() if queue_key(state.fleet, line.agent) == key), None
     )
 
 

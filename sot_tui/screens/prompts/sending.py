@@ -25,16 +25,19 @@ async def send_text(window_state: WindowState, recipient: str, text: str, source
     `source` identifies the text's origin, such as a draft. The same text from the same source reaches an agent only
     once, so it is safe to retry after a lost reply.
     """
+    state, key = window_state.resolve_key(recipient)
+    if state is None:
+        return PromptOutcome(good=False, sentence=AGENT_REMOVED_MESSAGE)
     try:
         if is_mail_recipient(recipient):
-            mailed = await window_state.client.run_command(SendMessage(recipient, text))
+            mailed = await state.client.run_command(SendMessage(key, text))
             return PromptOutcome(mailed.good, mailed.sentence)
         line = find_recipient_entry(window_state, recipient)
         if line is None:
             return PromptOutcome(good=False, sentence=AGENT_REMOVED_MESSAGE)
         prompt_id = hashlib.sha256(ascii((source, recipient, text)).encode()).hexdigest()[:16]
-        key = recipient if window_state.find_entry(recipient) else line.agent.handle
-        outcome = await window_state.client.run_command(SendPrompt(key, text, prompt_id))
+        key = key if state.find_entry(key) else line.agent.handle
+        outcome = await state.client.run_command(SendPrompt(key, text, prompt_id))
     except SotError as error:
         return PromptOutcome(good=False, sentence=error.message)
     if outcome.good:
