@@ -65,7 +65,7 @@ def _matches_all_terms(filter_terms: tuple[FilterTerm, ...], entry: AgentListEnt
 def _matches_term(term: FilterTerm, entry: AgentListEntry, status: DisplayStatus) -> bool:
     agent = entry.agent
     if term.field == "host":
-        return agent.host.casefold().startswith(term.text)
+        return any(name.casefold().startswith(term.text) for name in (agent.host, entry.machine))
     if term.field == "is":
         return entry.sort_key[0].name.lower().startswith(term.text)
     states = (entry.state.value, status.word, STATE_LABELS[entry.state].lower())

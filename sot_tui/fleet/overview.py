@@ -15,7 +15,7 @@ from sot_tui.fleet.state import NeedReason
 from sot_tui.fleet.values import RegistryReadStatus, State
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable, Mapping, Sequence
 
     from sot_tui.fleet.labels import AgentLabel
     from sot_tui.fleet.user_marks import AgentMarks, UserMarks
@@ -161,10 +161,11 @@ def format_need_you_count(count: int) -> str:
     return f"{count} need{'s' if count == 1 else ''} you" if count else "Nobody needs you"
 
 
-def format_window_title(fleet: Fleet, overview: Overview) -> str:
+def format_window_title(fleet: Fleet, overview: Overview, unseen_machines: Sequence[str] = ()) -> str:
     """Return the terminal window's title.
 
     It shows the host and the numbers of agents waiting for the user, of messages, and of working agents.
+    `unseen_machines` describes the machines whose needs are not known.
     """
     name = f"sot {fleet.host}".rstrip()
     if fleet.registry.reading is RegistryReadStatus.NOT_YET:
@@ -174,4 +175,5 @@ def format_window_title(fleet: Fleet, overview: Overview) -> str:
     working = sum(entry.sort_key[0] is ListSection.WORKING for entry in overview.entries.values())
     mail = fleet.get_mail(fleet.operator).unseen_count
     suffix = (f", {mail} message{'s' * (mail > 1)}" if mail else "") + (f", {working} working" if working else "")
-    return f"{name}: {format_need_you_count(overview.needs).lower()}{suffix}"
+    needs = [format_need_you_count(overview.needs).lower()] if overview.needs or not unseen_machines else []
+    return f"{name}: {', '.join([*needs, *unseen_machines])}{suffix}"

@@ -17,14 +17,15 @@ from sot_tui.engine.client import EventTopic
 from sot_tui.fleet import labels, overview, state as rules
 from sot_tui.fleet.state import NeedReason
 from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.screens.event_reader import EventLogReader
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sot_tui.engine.client import EventLogEntry
     from sot_tui.fleet.state import Need
-    from sot_tui.fleet.user_marks import UserMarks
     from sot_tui.fleet.values import Fleet
+    from sot_tui.screens.window_state import WindowState
 
 MAX_TOASTS = 3
 """More pushes than this at once are merged into one toast, so that they do not cover the list."""
@@ -97,7 +98,7 @@ class ShownPushes:
         return new_pushes
 
 
-def format_notification(fleet: Fleet, need: Need, now: float, marks: UserMarks | None = None) -> str:
+def format_notification(fleet: Fleet, need: Need, now: float, heading: str = "") -> str:
     """Return the notification text for an agent that needs the user: its name, the reason and its summary."""
     agent = rules.find_agent(fleet, need.handle)
     summary = (
@@ -105,11 +106,44 @@ def format_notification(fleet: Fleet, need: Need, now: float, marks: UserMarks |
         if agent is not None and need.why not in {NeedReason.MAIL, NeedReason.DEAF}
         else ""
     )
-    prefix = f"{labels.build_label(fleet, agent, marks).heading}: " if agent else ""
+    heading = heading or (labels.build_label(fleet, agent).heading if agent else "")
+    prefix = heading and f"{heading}: "
     return sanitize(
         f"{prefix}{overview.describe_why_user_is_needed(need.why)}{f' · {summary}' if summary else ''}",
         MAX_NOTIFICATION_CHARS,
     )
+
+
+class MachineAlerts:
+    """Finds what is new on one machine: agents that have started to need the user, and pushes."""
+
+    def __init__(self, machine: WindowState) -> None:
+        self.machine = machine
+        self._needs = WaitingAgentDetector()
+        self._pushes = ShownPushes(machine.now())
+        self._event_reader = EventLogReader(machine.client)
+        self._event_count = 0
+
+    def take_need_notifications(self) -> list[str]:
+        machine, texts = self.machine, []
+        for need in self._needs.take_new_needs(machine.fleet, machine.now()):
+            entry = machine.find_entry(need.handle)
+            if entry is None or entry.key in machine.all_agents.entries:
+                heading = entry.label.heading if entry else machine.machine
+                texts.append(format_notification(machine.fleet, need, machine.now(), heading))
+        return texts
+
+    def take_event_log_change(self) -> bool:
+        """Return whether the event log has changed since the last call."""
+        previous, self._event_count = self._event_count, self.machine.fleet.events
+        return previous != self._event_count
+
+    async def read_toasts(self) -> tuple[list[tuple[str, bool]], bool]:
+        """Return the toasts for new pushes, and whether the engine may have turned queued prompts into drafts."""
+        events = (await self._event_reader.read_new_events()).lines
+        prefix = self.machine.machine and f"{self.machine.machine}: "
+        toasts = [(prefix + text, good) for text, good in format_push_toasts(self._pushes.take_new_pushes(events))]
+        return toasts, any(event.what is EventTopic.NOTICE for event in events)
 
 
 def notification_sequence(osc: str, text: str, environ: Mapping[str, str]) -> str:

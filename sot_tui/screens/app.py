@@ -25,17 +25,16 @@ from sot_tui.base import config as settings
 from sot_tui.base.config import SettingSource
 from sot_tui.base.text import is_utf8_locale, sanitize
 from sot_tui.comm.home import current_home
-from sot_tui.engine.client import EventTopic
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.fleet import overview
 from sot_tui.fleet.user_marks import MarksFile
 from sot_tui.screens import alerts, opener, show, themes
 from sot_tui.screens.actions import KeyContext, make_bindings
 from sot_tui.screens.base_screen import BaseScreen, format_worker_error
-from sot_tui.screens.event_reader import EventLogReader
 from sot_tui.screens.glyphs import AsciiFilter
 from sot_tui.screens.key_queue import KeyQueue
 from sot_tui.screens.list.nav import NavScreen
+from sot_tui.screens.list.outage import describe_unseen_machines
 from sot_tui.screens.quiet_terminal import redirect_diagnostics
 from sot_tui.screens.terminal import reserved_keys
 from sot_tui.screens.terminal.cells import UnderlineStyleFilter
@@ -128,11 +127,7 @@ class SotApp(App[None]):
         self._unsubscribe: Callable[[], None] | None = None
         self._window_title = ""
         self._osc, self._bell = osc, bell
-        self._needs = alerts.WaitingAgentDetector()
-        self._pushes = alerts.ShownPushes(self.window_state.now())
-        self._event_reader = EventLogReader(client)
-        self._event_count = 0
-        """The length of the event log at the last check for pushes."""
+        self._alerts = {"": alerts.MachineAlerts(self.window_state)}
         self._ticks, self._awake = 0, _IDLE_TICKS
         self._last_overview: overview.Overview | None = None
         self.shown = asyncio.Event()
@@ -217,9 +212,9 @@ class SotApp(App[None]):
             self._drafts_loaded_as = self.window_state.fleet.stance
             self.run_worker(self._reload_drafts(), group="drafts", exit_on_error=False)
 
-    async def _reload_drafts(self) -> None:
+    async def _reload_drafts(self, machine: str = "") -> None:
         count = len(self.window_state.drafts.list_unsent())
-        await self.window_state.drafts.load()
+        await self.window_state.drafts.load(machine=machine)
         if len(self.window_state.drafts.list_unsent()) != count:
             self._refresh_status_lines()
 
@@ -279,7 +274,7 @@ class SotApp(App[None]):
         """Redraw what depends on time, once a second. State changes show at once; ages can wait (decision 0055)."""
         self._ticks += 1
         self._awake -= 1
-        previous, self._last_overview = self._last_overview, self.window_state.overview
+        previous, self._last_overview = self._last_overview, self.window_state.all_agents
         if due := self._ticks % _IDLE_TICKS == 0:
             self.window_state.sync_marks()
         cleared = self.window_state.fleet.lock_cleared
@@ -296,7 +291,8 @@ class SotApp(App[None]):
 
     def _update_window_title(self) -> None:
         """Put the agent counts in the window title, if they have changed."""
-        title = sanitize(overview.format_window_title(self.window_state.fleet, self.window_state.overview))
+        state = self.window_state
+        title = sanitize(overview.format_window_title(state.fleet, state.all_agents, describe_unseen_machines(state)))
         if title != self._window_title:
             self._window_title = self.title = title
             self._write_to_terminal(f"\x1b]2;{title}\x07")
@@ -305,27 +301,36 @@ class SotApp(App[None]):
         """Send the configured terminal notification or bell when an agent starts to need the user. Not in a browser."""
         if not isinstance(self._driver, TerminalDriver) or (self._osc == alerts.OFF and not self._bell):
             return
-        now = self.window_state.now()
-        new = self._needs.take_new_needs(self.window_state.fleet, now)
-        for need in new:
-            notice = alerts.format_notification(self.window_state.fleet, need, now, self.window_state.marks)
+        notices = [text for source in self._alert_sources() for text in source.take_need_notifications()]
+        for notice in notices:
             self._write_to_terminal(alerts.notification_sequence(self._osc, notice, os.environ))
-        if new and self._bell:
+        if notices and self._bell:
             self._write_to_terminal(alerts.BELL)
 
-    def _check_for_pushes(self) -> None:
-        """Show toasts for new push notifications if the event log has changed."""
-        if self.window_state.fleet.events != self._event_count:
-            self._event_count = self.window_state.fleet.events
-            if self.window_state.drafts.list_unsent():  # another window may have sent one of them
-                self.run_worker(self.window_state.drafts.load(reload=True), group="drafts", exit_on_error=False)
-            self.run_worker(self._show_push_toasts(), group="toasts", exclusive=True, exit_on_error=False)
+    def _alert_sources(self) -> list[alerts.MachineAlerts]:
+        """Return the alerts of each connected machine. A machine's first connection only sets its baseline."""
+        for name, machine in self.window_state.machines.items():
+            if not machine.outage and (name not in self._alerts or self._alerts[name].machine is not machine):
+                self._alerts[name] = alerts.MachineAlerts(machine)
+                self.run_worker(self._reload_drafts(name), group="drafts", exit_on_error=False)
+        return [self._alerts[name] for name, machine in self.window_state.machines.items() if not machine.outage]
 
-    async def _show_push_toasts(self) -> None:
-        events = (await self._event_reader.read_new_events()).lines
-        if any(event.what is EventTopic.NOTICE for event in events):  # the engine may have turned a queue into drafts
-            self.run_worker(self._reload_drafts(), group="drafts", exit_on_error=False)
-        for text, good in alerts.format_push_toasts(self._pushes.take_new_pushes(events)):
+    def _check_for_pushes(self) -> None:
+        """Show toasts for new push notifications if an event log has changed."""
+        for source in self._alert_sources():
+            if source.take_event_log_change():
+                name, drafts = source.machine.machine, self.window_state.drafts
+                if drafts.list_unsent():  # another window may have sent one of them
+                    self.run_worker(drafts.load(reload=True, machine=name), group="drafts", exit_on_error=False)
+                self.run_worker(
+                    self._show_push_toasts(source), group=f"toasts{name}", exclusive=True, exit_on_error=False
+                )
+
+    async def _show_push_toasts(self, source: alerts.MachineAlerts) -> None:
+        toasts, may_have_new_drafts = await source.read_toasts()
+        if may_have_new_drafts:
+            self.run_worker(self._reload_drafts(source.machine.machine), group="drafts", exit_on_error=False)
+        for text, good in toasts:
             if isinstance(self.screen, BaseScreen) and self.screen.show_push_inline(text, good=good):
                 continue
             self.show_toast(text, good=good)

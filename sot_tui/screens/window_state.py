@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.changes.git_watch import GitStatusWatcher
     from sot_tui.screens.dialogs.spawn_form import StartAgentForm
+    from sot_tui.screens.list.outage import Outage
     from sot_tui.screens.messages.drafts import Draft
     from sot_tui.screens.opener import ScreenOpener
 
@@ -59,7 +60,7 @@ _SERVICE_ADVICE = {
 class _PerMachineState:
     """The attributes that each machine has for itself. All others are in one `__dict__`, which the machines share."""
 
-    __slots__ = ("__dict__", "_overview_cache", "answered", "client", "form", "machine", "open")
+    __slots__ = ("__dict__", "_overview_cache", "answered", "client", "form", "machine", "open", "outage")
 
     def _bind_to_machine(self, machine: str, client: EngineClient) -> None:
         self.machine, self.client = machine, client
@@ -67,6 +68,8 @@ class _PerMachineState:
         """For each blocked handle that the user has answered: its verdict at that time, and the time."""
         self.form: StartAgentForm | None = None
         """The new-agent form as the user left it. After a start, an empty form for the same kind of agent."""
+        self.outage: Outage | None = None
+        """Set while there is no connection to this machine."""
         self._overview_cache = OverviewCache(machine)
 
 
@@ -112,6 +115,7 @@ class WindowState(_PerMachineState):
     on_answered: Callable[[str], object] = lambda _: None
     on_open_prompt: Callable[[Draft], object] = lambda _: None
     """Goes back to the list, and opens the prompt box on a draft."""
+    _removed_machines: dict[str, WindowState] = field(default_factory=dict)
     _saving: asyncio.Task[None] | None = None
     _unsaved: list[tuple[str, dict[str, object]]] = field(default_factory=list)
     _combined: tuple[Sequence[Overview], Overview] = ((), Overview({}, 0))
@@ -119,7 +123,7 @@ class WindowState(_PerMachineState):
     def __post_init__(self) -> None:
         self._bind_to_machine("", self.client)
         self.machines = {"": self}
-        self.drafts = DraftStore(self.client, self.show_outcome, self.record_answer)
+        self.drafts = DraftStore(self.client, self.show_outcome, self.record_answer, self._reachable_clients)
         self.prompts = PromptSender(self)
 
     def add_machine(self, name: str, client: EngineClient) -> WindowState:
@@ -130,6 +134,14 @@ class WindowState(_PerMachineState):
         state.open = self.open.for_machine(state)
         return state
 
+    def remove_machine(self, name: str) -> None:
+        """Take a machine's agents off the list. A screen that is still open keeps its state."""
+        self._removed_machines[name] = self.machines.pop(name)
+        self.marked -= {key for key in self.marked if split_key(key)[0] == name}
+
+    def _reachable_clients(self) -> dict[str, EngineClient]:
+        return {name: state.client for name, state in self.machines.items() if not (name and state.outage)}
+
     @property
     def local(self) -> WindowState:
         """The state of the dashboard's own machine."""
@@ -137,7 +149,7 @@ class WindowState(_PerMachineState):
 
     def for_entry(self, entry: AgentListEntry | None) -> WindowState:
         """Return the state of the machine that a listed agent runs on, or this one if there is no agent."""
-        return self.machines[entry.machine] if entry else self
+        return (self.machines.get(entry.machine) or self._removed_machines[entry.machine]) if entry else self
 
     def resolve_key(self, key: str) -> tuple[WindowState | None, str]:
         """Return the machine that a key refers to, or None if it was removed, and that machine's own key.
@@ -163,8 +175,12 @@ class WindowState(_PerMachineState):
         return self.clicked_at == self.typed_at
 
     def now(self) -> float:
-        """Return the current time, from which ages are computed."""
-        return self.client.now()
+        """Return the time on this machine's clock, for its agents' ages. It stands still during an outage."""
+        return self.outage.since_there if self.outage else self.client.now()
+
+    def clock(self) -> float:
+        """Return the dashboard's own time."""
+        return self.local.client.now()
 
     @property
     def overview(self) -> Overview:
@@ -180,7 +196,7 @@ class WindowState(_PerMachineState):
         parts = [state.overview for state in self.machines.values()]
         previous, combined = self._combined
         if len(previous) != len(parts) or any(map(operator.is_not, previous, parts)):
-            others = ((state.fleet, state.overview, round(local.now() - state.client.now())) for state in remote)
+            others = ((state.fleet, state.overview, round(self.clock() - state.client.now())) for state in remote)
             self._combined = _, combined = parts, overview.combine_overviews(parts[0], others)
         return combined
 
@@ -188,6 +204,11 @@ class WindowState(_PerMachineState):
     def has_no_agents(self) -> bool:
         """Whether the list has no entry other than the user's own."""
         return all(key == self.fleet.operator and not entry.why for key, entry in self.all_agents.entries.items())
+
+    @property
+    def unseen_messages(self) -> int:
+        """The number of messages on this machine that the user has not opened."""
+        return self.fleet.get_mail(self.fleet.operator).unseen_count
 
     @property
     def setup_hint_text(self) -> str:
@@ -242,12 +263,19 @@ class WindowState(_PerMachineState):
         if self._saving is not None:
             await self._saving
 
-    def record_answer(self, handle: str) -> None:
+    def open_draft(self, fresh: Draft) -> Draft:
+        """Return the draft of a message on this machine that has the same slot as `fresh`, or else add `fresh`."""
+        fresh.slot = qualify_key(self.machine, fresh.slot or "new") if self.machine else fresh.slot
+        return self.drafts.open(fresh)
+
+    def record_answer(self, key: str) -> None:
         """Record that the user has just answered an agent. Ignored unless the agent is blocked."""
-        agent = self.fleet.agents.get(handle)
-        if agent is not None and rules.get_state_with_source(self.fleet, agent, self.now()).state is State.BLOCKED:
-            self.answered[handle] = (rules.get_state_with_source(self.fleet, agent, self.now()), self.now())
-            self.on_answered(self.qualify_key(handle))
+        state, handle = self.resolve_key(key)
+        if state and (agent := state.fleet.agents.get(handle)):
+            verdict = rules.get_state_with_source(state.fleet, agent, state.now())
+            if verdict.state is State.BLOCKED:
+                state.answered[handle] = (verdict, state.now())
+                self.on_answered(state.qualify_key(handle))
 
     def answered_at(self, handle: str) -> float | None:
         """Return when the user answered an agent, or None if they have not or the agent's status has changed since."""
@@ -263,7 +291,7 @@ class WindowState(_PerMachineState):
     def show_outcome(self, outcome: CommandOutcome) -> None:
         """Show a command's result as the status message of the open screen."""
         if outcome.sentence:
-            self.last_outcome, self.last_outcome_at = outcome, self.local.now()
+            self.last_outcome, self.last_outcome_at = outcome, self.clock()
             if self.on_outcome is not None:
                 self.on_outcome()
 
@@ -293,7 +321,7 @@ class WindowState(_PerMachineState):
 
     def current_status_message(self, *, in_list: bool) -> CommandOutcome | None:
         """Return the status message to show: a recent command result, else an engine error, else a setup hint."""
-        if self.last_outcome is not None and 0 <= self.local.now() - self.last_outcome_at < MESSAGE_SECS:
+        if self.last_outcome is not None and 0 <= self.clock() - self.last_outcome_at < MESSAGE_SECS:
             return self.last_outcome
         if self.fleet.faults:
             *others, failure = self.fleet.faults

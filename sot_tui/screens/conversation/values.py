@@ -41,7 +41,7 @@ class Transcript(NamedTuple):
 
 def transcript_for_agent(fleet: Fleet, line: AgentListEntry | None) -> Transcript | None:
     """Return an agent's conversation, or None if it has no log in a supported format."""
-    session = rules.find_session(fleet, line.agent) if line else None
+    session = rules.find_session(fleet, line.agent) if line and not line.machine else None
     if session is None or not session.transcript or not logs.has_transcript_reader(session.agent):
         return None
     return Transcript(session.agent, session.transcript, session.id)

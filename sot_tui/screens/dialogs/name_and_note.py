@@ -33,7 +33,7 @@ class NameAndNoteDialog(Dialog[None]):
         self._key, self._agent_name = key, agent_name
 
     def compose(self) -> ComposeResult:
-        mark = self.window_state.marks.for_agent(self._key)
+        mark = self.window_state.marks.for_agent(self.window_state.qualify_key(self._key))
         with Vertical(classes="frame"):
             yield show.SafeText(
                 show.fill_markup_template(

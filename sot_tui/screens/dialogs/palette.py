@@ -95,12 +95,13 @@ class ActionAndAgentProvider(Provider):
             )
         if not isinstance(screen, Dialog):
             window_state = screen.window_state
-            for key, line in list(window_state.overview.entries.items())[:max_agents]:
-                name = line.label.heading if line.agent.label else f"{line.label.heading}  @{key}"
+            for key, line in list(window_state.all_agents.entries.items())[:max_agents]:
+                machine = window_state.for_entry(line)
+                name = line.label.heading if line.agent.label else f"{line.label.heading}  @{line.agent.handle}"
                 yield (
                     show.sanitize(name),
                     partial(_go_to_agent, screen, key),
-                    show.sanitize(wording.format_status(window_state.fleet, line, window_state.now())),
+                    show.sanitize(wording.format_status(machine.fleet, line, machine.now())),
                 )
 
     def _make_action_callback(self, action: UserAction) -> Callable[[], None]:

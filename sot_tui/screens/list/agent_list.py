@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from textual import events, on
 from textual.message import Message
 
-from sot_tui.fleet import overview, state as rules, usage
+from sot_tui.fleet import state as rules, usage
 from sot_tui.fleet.overview import ListSection
 from sot_tui.fleet.prompts import get_prompt_queue
 from sot_tui.fleet.values import MailCountStatus, RegistryReadStatus, State
@@ -83,7 +83,7 @@ class AgentList(LineList):
 
     def set_entries(self, lines: Sequence[AgentListEntry], first: str = "") -> None:
         """Show these entries. If the selected one is gone, select `first`."""
-        self._lines = {line.agent.handle: line for line in lines}
+        self._lines = {line.key: line for line in lines}
         previous, self._sort_keys = self._sort_keys, {key: line.sort_key for key, line in self._lines.items()}
         self._sort_keys |= {
             key: previous[key] for key in self._entries_to_keep_in_place(previous) if key in self._sort_keys
@@ -177,7 +177,8 @@ class AgentList(LineList):
             text = show.fit_to_width(f"{'   ' if slot.kind is ListRowKind.FOLD else ' '}{slot.text}", width)
             return None, (LineSpan(text, "blocked" if slot.section is ListSection.NEEDS else "dim"),)
         pieces = self._render_entry_row(row, slot, width - 1)
-        if self._window_state.fleet.registry.reading is RegistryReadStatus.UNREADABLE:  # showing the last good list
+        machine = self._window_state.for_entry(self._lines[slot.key])
+        if machine.outage or machine.fleet.registry.reading is RegistryReadStatus.UNREADABLE:  # the last known state
             pieces = [LineSpan(piece.text, "dim") for piece in pieces]
         return slot.key, tuple(pieces)
 
@@ -211,7 +212,7 @@ class AgentList(LineList):
             location = columns.location_beside_heading(line.label, heading, room, narrow=narrow)
             middle = [*_heading_spans(line, heading, room - show.cell_width(location)), LineSpan(location, "dim")]
         marked = LineSpan(
-            "+" if overview.identity(self._window_state.fleet, line.agent) in self._window_state.marked else " ",
+            "+" if line.identity in self._window_state.marked else " ",
             "count",
         )
         return [bar, LineSpan(*wording.state_symbol(line)), marked, *middle, *tail]
@@ -233,10 +234,9 @@ class AgentList(LineList):
         return [*_heading_spans(line, heading, cells), shown, LineSpan(location, "dim")]
 
     def _summary_text(self, line: AgentListEntry) -> str:
-        answered = self._window_state.answered_at(line.agent.handle) is not None
-        return show.sanitize(
-            wording.format_summary(self._window_state.fleet, line, self._window_state.now(), answered=answered)
-        )
+        machine = self._window_state.for_entry(line)
+        answered = machine.answered_at(line.agent.handle) is not None
+        return show.sanitize(wording.format_summary(machine.fleet, line, machine.now(), answered=answered))
 
     def _render_diff_stat(self, line: AgentListEntry) -> list[LineSpan]:
         """Render the number of lines that an agent has added and removed."""
@@ -249,7 +249,10 @@ class AgentList(LineList):
     def _render_counts_and_age(self, line: AgentListEntry) -> list[LineSpan]:
         """Render the end of an entry: queued prompts, unread messages and age, as far as they fit."""
         narrow = self.size.width < layout.BELOW_FROM
-        fleet, now = self._window_state.fleet, self._window_state.now()
+        machine = self._window_state.for_entry(line)
+        if machine.outage:
+            return [LineSpan(f" {show.format_age(machine.outage.since, machine.clock())} old", "dim")]
+        fleet, now = machine.fleet, machine.now()
         mail, since = fleet.get_mail(line.agent.handle), rules.display_status(fleet, line.agent, now).since
         context = usage.format_context_usage_if_high(rules.find_session(fleet, line.agent), short=narrow)
         tail = [LineSpan(context, "strong")] if context else []

@@ -66,7 +66,8 @@ class QuestionAnswerer:
         line, asked = self._selection.line, self._pane.shown_question
         if (
             line is None
-            or self._window_state.fleet.stance is not EngineRole.HOST
+            or self._selection.machine.outage
+            or self._selection.machine.fleet.stance is not EngineRole.HOST
             or self._explain_missing_question(line)
         ):
             return []
@@ -94,7 +95,8 @@ class QuestionAnswerer:
         return "no, say why" if request.kind == PERMISSION else "own answer"
 
     def _explain_missing_question(self, line: AgentListEntry) -> str:
-        fleet, now, asked = self._window_state.fleet, self._window_state.now(), self._pane.shown_question
+        machine = self._window_state.for_entry(line)
+        fleet, now, asked = machine.fleet, machine.now(), self._pane.shown_question
         if line.state is State.YOU:
             is_asked = rules.mailed_questions(fleet, line.agent)
             return "Press m, then reply to the question" if is_asked else "Select an agent first"
@@ -111,7 +113,7 @@ class QuestionAnswerer:
         """Return why the number keys cannot answer this agent now, or an empty string if they can."""
         if reason := self._explain_missing_question(line):
             return reason
-        if line.agent.handle in self._in_flight:
+        if line.key in self._in_flight:
             return "Your answer is on its way"
         return _JUST_APPEARED if self._pane.view.is_opening else ""
 
@@ -157,7 +159,7 @@ class QuestionAnswerer:
 
     def _start_answer_worker(self, question: AgentQuestion | None, key: str) -> None:
         line = self._selection.require_entry()
-        self._in_flight.add(line.agent.handle)
+        self._in_flight.add(line.key)
         self._screen.run_worker(self._choose_and_send_answer(line, question, key), group="answer", exit_on_error=False)
 
     async def _choose_and_send_answer(self, line: AgentListEntry, question: AgentQuestion | None, key: str) -> None:
@@ -173,15 +175,16 @@ class QuestionAnswerer:
             elif (answer := question.answer_for_key(key)) and await self._send_answer(line, question, answer):
                 self._advance_after_answer(line, question, key)
         finally:
-            self._in_flight.discard(line.agent.handle)
+            self._in_flight.discard(line.key)
             self._screen.update_key_line()
 
     async def _read_dialog(self, line: AgentListEntry, *, whole: bool) -> AgentQuestion | None:
-        row = rules.find_row(self._window_state.fleet, line.agent)
+        machine = self._window_state.for_entry(line)
+        row = rules.find_row(machine.fleet, line.agent)
         if row is None:
             self._window_state.show_outcome(sending.question_closed_outcome(line))
             return None
-        dialog = await self._window_state.client.run_command(ReadWholeDialog(row.id) if whole else ReadDialog(row.id))
+        dialog = await machine.client.run_command(ReadWholeDialog(row.id) if whole else ReadDialog(row.id))
         if dialog.fault:
             self._window_state.show_error(f"{line.name}: {dialog.fault}")
             return None
@@ -190,9 +193,9 @@ class QuestionAnswerer:
     async def _choose_on_full_screen(self, line: AgentListEntry, question: AgentQuestion) -> str:
         from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestion  # noqa: PLC0415  (not in the first frame)
 
-        is_still_here = self._screen.is_active and not self._is_typing() and self._selection.key == line.agent.handle
+        is_still_here = self._screen.is_active and not self._is_typing() and self._selection.key == line.key
         return (
-            await self._screen.push_and_wait(FullScreenQuestion(self._window_state, line, question))
+            await self._screen.push_and_wait(FullScreenQuestion(self._window_state.for_entry(line), line, question))
             if is_still_here
             else ""
         )
@@ -201,7 +204,7 @@ class QuestionAnswerer:
         """Send an answer, after confirmation if needed, and return whether it was accepted."""
         from sot_tui.screens.dialogs.own_words import TextAnswerDialog  # noqa: PLC0415  (not in the first frame)
 
-        window_state = self._window_state
+        window_state = self._window_state.for_entry(line)
         if answer.effect == FREE_TEXT and question.request:
             return await self._screen.push_and_wait(TextAnswerDialog(window_state, line, question, question.request))
         if answer.warning and not await self._confirm_answer(line, question, answer):
@@ -214,7 +217,7 @@ class QuestionAnswerer:
     async def _confirm_answer(self, line: AgentListEntry, question: AgentQuestion, answer: AnswerOption) -> bool:
         from sot_tui.screens.dialogs.confirm import ConfirmDialog  # noqa: PLC0415  (not in the first frame)
 
-        window_state, opened_at = self._window_state, monotonic()
+        window_state, opened_at = self._window_state.for_entry(line), monotonic()
         if answer.effect == CHANGE_MODE:
             title, verb = f"Change the mode of {line.name}?", "Change mode"
             effect = "The mode decides what it may do without asking you."
@@ -238,8 +241,8 @@ class QuestionAnswerer:
 
     def _advance_after_answer(self, line: AgentListEntry, question: AgentQuestion, key: str) -> None:
         """Select the next agent that needs the user, unless this one has more questions."""
-        window_state, request = self._window_state, question.request
-        current = window_state.find_entry(line.agent.handle)
+        window_state, request = self._window_state.for_entry(line), question.request
+        current = window_state.find_entry(line.key)
         if current is None or key in question.unfinished:
             return
         if request is None:
@@ -251,7 +254,7 @@ class QuestionAnswerer:
             for other in rules.answerable_requests(window_state.fleet, current.agent, window_state.now())
         ):
             return
-        self.select_next_waiting_agent(line.agent.handle)
+        self.select_next_waiting_agent(line.key)
 
     def select_next_waiting_agent(self, answered: str) -> None:
         """Select the next agent that needs the user, unless the user has left the answered one meanwhile."""

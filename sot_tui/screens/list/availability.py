@@ -6,11 +6,12 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.comm.names import is_handle
-from sot_tui.fleet import overview, state as rules
+from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import get_prompt_queue
 from sot_tui.fleet.values import State
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.list import jumping, replying, wording
+from sot_tui.screens.list.outage import format_nobody_needs_you
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 
 if TYPE_CHECKING:
@@ -20,13 +21,29 @@ if TYPE_CHECKING:
     from sot_tui.screens.list.seen import SeenMarks
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.terminal.pane import Pane
-    from sot_tui.screens.window_state import WindowState
 
+ON_SELECTED_MACHINE = frozenset(
+    {
+        "new",
+        "compose",
+        "broadcast",
+        "go_on",
+        "account",
+        "conversations",
+        "finished",
+        "locks",
+        "events",
+        "hooks",
+        "pushes",
+    }
+)
+"""Actions that are about a machine rather than an agent. They apply to the selected agent's machine."""
 _READING = frozenset({"look", "to_terminal", "zoom", "switch_view"})
 _NEED_TERMINAL = frozenset({"end", "run_again", "type"}) | _READING
 _NEED_ADDRESS = frozenset({"open_mail", "copy"})
 _NEED_AGENT = _NEED_TERMINAL | {"reply", "queue", "shell", "mark", "rename", "pin", "changes", "merge", "clear_done"}
 _NEED_LINE = _NEED_AGENT | _NEED_ADDRESS | {"open", "aside", "answer", "details"}
+_NEED_CONNECTION = (_NEED_LINE - {"mark", "rename", "pin", "details", "copy"}) | ON_SELECTED_MACHINE
 
 
 class ActionAvailability:
@@ -34,40 +51,39 @@ class ActionAvailability:
 
     def __init__(
         self,
-        window_state: WindowState,
         selection: AgentSelection,
         pane: Pane,
         seen: SeenMarks,
         answerer: QuestionAnswerer,
     ) -> None:
-        self._window_state, self._selection, self._pane, self._seen, self._answerer = (
-            window_state,
-            selection,
-            pane,
-            seen,
-            answerer,
-        )
+        self._selection, self._pane, self._seen, self._answerer = selection, pane, seen, answerer
 
     def refusal_reason(self, name: str) -> str:
         """Return why an action is refused. Empty if it is possible."""
-        window_state, selection, line = self._window_state, self._selection, self._selection.line
+        window_state, selection, line = self._selection.machine, self._selection, self._selection.line
+        if window_state.outage and name in _NEED_CONNECTION and not (name == "reply" and selection.marked):
+            return f"{window_state.outage.explain(window_state.clock())}. Nothing was sent"
         if name in {"go_on", "account"}:
             return self._usage_limit_refusal_reason(name)
         if name == "next_need" and not selection.next_need(shown_only=True):
             hidden = selection.next_need(shown_only=False)
-            return "The filter hides those who need you; esc shows all" if hidden else overview.format_need_you_count(0)
+            return (
+                "The filter hides those who need you; esc shows all"
+                if hidden
+                else format_nobody_needs_you(window_state)
+            )
         if name == "tool_calls" and not self._pane.shows_conversation:
             return "No conversation is shown. Press t to see it"
         if name == "unclear" and not self._seen.can_undo:
             return "There is nothing to undo"
         if name == "reply" and (selection.marked or self._answerer.free_text_label):
             unreachable = [
-                marked.agent.handle
+                marked.key
                 for marked in selection.marked
-                if not recipient_for_agent(window_state.fleet, marked)
+                if not recipient_for_agent(window_state.for_entry(marked).fleet, marked)
             ]
             return (
-                f"{window_state.format_names(unreachable)} cannot get messages yet. Press + to unmark"
+                f"{window_state.local.format_names(unreachable)} cannot get messages yet. Press + to unmark"
                 if unreachable
                 else ""
             )
@@ -82,7 +98,7 @@ class ActionAvailability:
         )
 
     def _usage_limit_refusal_reason(self, name: str) -> str:
-        fleet, now, line = self._window_state.fleet, self._window_state.now(), self._selection.line
+        fleet, now, line = self._selection.machine.fleet, self._selection.machine.now(), self._selection.line
         if name == "go_on":
             stopped = rules.local_limited_agents(fleet, now) or rules.local_interrupted_agents(fleet, now)
             return "" if stopped else "No agent on this machine is interrupted or stopped by a limit"
@@ -94,7 +110,7 @@ class ActionAvailability:
         )
 
     def _agent_refusal_reason(self, name: str, line: AgentListEntry) -> str:
-        fleet, now, agent = self._window_state.fleet, self._window_state.now(), line.agent
+        fleet, now, agent = self._selection.machine.fleet, self._selection.machine.now(), line.agent
         if name == "answer":
             return self._answerer.refusal_reason(line)
         if name == "queue":
@@ -114,7 +130,7 @@ class ActionAvailability:
         return "That is not a valid address" if name == "copy" and not is_handle(agent.handle) else ""
 
     def _terminal_refusal_reason(self, name: str, line: AgentListEntry) -> str:
-        fleet, agent = self._window_state.fleet, line.agent
+        fleet, agent = self._selection.machine.fleet, line.agent
         row = rules.find_row(fleet, agent)
         if name == "switch_view" and not transcript_for_agent(fleet, line):
             return f"{line.name} has no conversation to show"
@@ -122,7 +138,9 @@ class ActionAvailability:
             is_possible = (
                 (name == "type" and self._selection.outside_session)
                 or (name in _READING and transcript_for_agent(fleet, line))
-                or (name == "end" and not agent.label and not rules.is_live(fleet, agent, self._window_state.now()))
+                or (
+                    name == "end" and not agent.label and not rules.is_live(fleet, agent, self._selection.machine.now())
+                )
                 or (name in {"look", "to_terminal"} and rules.is_remote_row(fleet, agent))
             )
             return "" if is_possible else wording.describe_location(fleet, line)
@@ -136,7 +154,7 @@ class ActionAvailability:
 
     def is_suggested(self, name: str) -> bool:  # noqa: PLR0911  (one case for each action)
         """Return whether a possible action is useful enough to get a key hint."""
-        window_state, line, outside = self._window_state, self._selection.line, self._selection.outside_session
+        window_state, line, outside = self._selection.machine, self._selection.line, self._selection.outside_session
         match name:
             case "open" if self._answerer.has_ticked_options:
                 return False
@@ -145,11 +163,10 @@ class ActionAvailability:
             case "open":
                 return self._selection.can_type()
             case "wall":
-                sessions = window_state.fleet.sessions.values()
-                return (
-                    len(window_state.fleet.rows) + sum(bool(other.transcript and not other.row) for other in sessions)
-                    > 1
-                )
+                fleets = [machine.fleet for machine in window_state.machines.values()]
+                sessions = (session for fleet in fleets for session in fleet.sessions.values())
+                readable = sum(bool(session.transcript and not session.row) for session in sessions)
+                return sum(len(fleet.rows) for fleet in fleets) + readable > 1
             case "switch_view":
                 return not outside
             case "unsent":
@@ -176,7 +193,7 @@ class ActionAvailability:
             return "terminal"
         words = self._answerer.free_text_label
         if action.name == "reply" and not replying.prompt_recipients(
-            self._window_state, self._selection, accepts_free_text=bool(words)
+            self._selection.machine.local, self._selection, accepts_free_text=bool(words)
         ):
             return words if words and not self._selection.marked else "write"
         return action.label

@@ -24,14 +24,10 @@ if TYPE_CHECKING:
 
 async def start_agent(screen: BaseScreen[None], selection: AgentSelection, size: tuple[int, int]) -> None:
     """Open the start form in the selected agent's project, and select the agent that it starts."""
-    line = selection.line
-    root = (
-        line.agent.root
-        if line and line.state is not State.YOU and rules.is_local(screen.window_state.fleet, line.agent)
-        else ""
-    )
-    if row := await screen.push_and_wait(StartAgentDialog(screen.window_state, root, size)):
-        selection.select(rules.row_key(row))
+    line, machine = selection.line, selection.machine
+    root = line.agent.root if line and line.state is not State.YOU and rules.is_local(machine.fleet, line.agent) else ""
+    if row := await screen.push_and_wait(StartAgentDialog(machine, root, size)):
+        selection.select(machine.qualify_key(rules.row_key(row)))
 
 
 async def open_shell(
@@ -42,7 +38,7 @@ async def open_shell(
     row = rules.find_row(window_state.fleet, agent)
     outcome = await window_state.client.run_command(OpenShell((row.beside or row.id) if row else agent.root, size))
     if outcome.good and await window_state.wait_until_listed(outcome.row):
-        focus.go_to_entry(rules.row_key(outcome.row))
+        focus.go_to_entry(window_state.qualify_key(rules.row_key(outcome.row)))
         focus.enter_terminal(origin=origin)
     else:
         focus.ignore_keys_until_pause()
@@ -51,7 +47,8 @@ async def open_shell(
 
 async def end_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:
     """End an agent, or remove one that has ended or is offline. Asks first."""
-    window_state, row = screen.window_state, rules.find_row(screen.window_state.fleet, line.agent)
+    window_state = screen.window_state.for_entry(line)
+    row = rules.find_row(window_state.fleet, line.agent)
     verbs = ("End", "End and remove") if row is not None and not rules.describe_how_row_ended(row) else ("Remove",)
     facts = wording.describe_ending_an_agent(window_state.fleet, line, window_state.now())
     if choice := await screen.push_and_wait(
@@ -68,7 +65,7 @@ async def end_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:
 
 async def run_again(screen: BaseScreen[None], line: AgentListEntry, size: Callable[[], tuple[int, int]]) -> None:
     """Restart an agent that has ended, after showing its command. The window may be resized while that is shown."""
-    window_state = screen.window_state
+    window_state = screen.window_state.for_entry(line)
     if row := rules.find_row(window_state.fleet, line.agent):
         command = await window_state.client.run_command(GetResumeCommand(row.id))
         facts = (

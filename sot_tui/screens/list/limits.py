@@ -24,11 +24,13 @@ async def continue_agents(screen: BaseScreen[None], line: AgentListEntry | None,
 
     Asks first if that would start agents that the user has not selected, or if no usage limit has reset.
     """
-    window_state, now = screen.window_state, screen.window_state.now()
+    window_state = screen.window_state.for_entry(line)
+    now = window_state.now()
     limited = rules.local_limited_agents(window_state.fleet, now)
     if line and wording.is_interrupted(window_state.fleet, line, now):
         window_state.report_outcome(
-            await window_state.client.run_command(ContinueStoppedAgents(only=identity)), f"Told {line.name} to continue"
+            await window_state.client.run_command(ContinueStoppedAgents(only=window_state.resolve_key(identity)[1])),
+            f"Told {line.name} to continue",
         )
     elif interrupted := rules.local_interrupted_agents(window_state.fleet, now):
         ready = [agent for agent, limit in limited if limit.until <= now]
@@ -50,7 +52,7 @@ async def continue_agents(screen: BaseScreen[None], line: AgentListEntry | None,
 
 async def change_account(screen: BaseScreen[None], line: AgentListEntry, identity: str) -> None:
     """Move an agent to another account, alone or with all agents stopped by the same usage limit."""
-    accounts = (await screen.window_state.client.run_command(ListFolders(""))).accounts
+    accounts = (await screen.window_state.for_entry(line).client.run_command(ListFolders(""))).accounts
     if len(accounts) > 1:  # use a second worker, because keys wait for this one and a move is slow
         screen.start_worker(lambda: _move_to_account(screen, line, identity, accounts))
     else:
@@ -62,7 +64,7 @@ async def change_account(screen: BaseScreen[None], line: AgentListEntry, identit
 async def _move_to_account(
     screen: BaseScreen[None], line: AgentListEntry, identity: str, accounts: tuple[str, ...]
 ) -> None:
-    window_state = screen.window_state
+    window_state = screen.window_state.for_entry(line)
     if not (account := await screen.push_and_wait(AccountPicker(window_state, line, accounts))):
         return
     line = window_state.find_entry(identity) or line  # a session may have joined in its terminal meanwhile

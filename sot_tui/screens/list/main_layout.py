@@ -40,7 +40,7 @@ class MainLayout:
     @property
     def window_split(self) -> layout.WindowSplit:
         """The current division of the window between list and pane."""
-        glance, line, size = self._window_state.overview, self._selection.line, self._screen.app.size
+        glance, line, size = self._window_state.all_agents, self._selection.line, self._screen.app.size
         needs = 0 if line and line.state is State.BLOCKED else glance.needs  # a question needs the space more
         shape = (
             layout.WindowSplit("whole")

@@ -6,6 +6,7 @@ banner above the last good list, never as an empty list. Other screens are impor
 
 from __future__ import annotations
 
+import asyncio
 from typing import TYPE_CHECKING
 
 from textual import on, work
@@ -16,9 +17,9 @@ from textual.events import DescendantFocus, Key, TextSelected
 from sot_tui.engine.client import CommandOutcome, SetAway, SnoozeNeed
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import queue_key
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, find_action
 from sot_tui.screens.base_screen import OPENING, BaseScreen
 from sot_tui.screens.list import jumping, replying, wording
 from sot_tui.screens.list.agent_list import AgentList
@@ -41,6 +42,7 @@ from sot_tui.screens.widgets.status_lines import GAP, KeyLine, LockBanner, Messa
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
+    from textual.widget import AwaitMount
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.overview import AgentListEntry
@@ -67,7 +69,7 @@ class NavScreen(BaseScreen[None]):
         self.terminal = TerminalFocus(self, self.selection, self._cockpit, self._seen, self._show_pane)
         self.router = KeyRouter(self, self.terminal, self._cockpit)
         self.answerer = QuestionAnswerer(self, self.selection, self.pane, self._is_typing)
-        self._availability = ActionAvailability(window_state, self.selection, self.pane, self._seen, self.answerer)
+        self._availability = ActionAvailability(self.selection, self.pane, self._seen, self.answerer)
         self.select, self.go_to = self.selection.select, self.terminal.go_to_entry
         self.terminal_size = self._cockpit.terminal_size
         window_state.on_answered, window_state.on_open_prompt = (
@@ -155,6 +157,9 @@ class NavScreen(BaseScreen[None]):
     # -- the key line and the help -----------------------------------------------------------------------------------
 
     def refusal_reason(self, name: str) -> str:
+        machine = self.selection.machine
+        if find_action(self.WHERE, name).writes and machine.machine and machine.fleet.stance is not EngineRole.HOST:
+            return f"{machine.machine}: {machine.fleet.stance_why}"
         return super().refusal_reason(name) or self._availability.refusal_reason(name)
 
     def should_show_key(self, name: str) -> bool:
@@ -222,7 +227,9 @@ class NavScreen(BaseScreen[None]):
         """Show what a clicked count refers to: the user's messages, the drafts, or one section of the list."""
         self.go_to("")
         if what == "messages":
-            self._open_mail(self.window_state.fleet.operator)
+            machines = self.window_state.machines.values()
+            machine = next((machine for machine in machines if machine.unseen_messages), self.window_state)
+            self._open_mail(machine, machine.fleet.operator)
         elif what == "unsent":
             self.action_unsent()
         else:
@@ -281,7 +288,7 @@ class NavScreen(BaseScreen[None]):
     def action_open(self, *, types: bool = True) -> None:
         from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen
 
-        fleet, line = self.window_state.fleet, self.selection.require_entry()
+        fleet, line = self.selection.machine.fleet, self.selection.require_entry()
         if rules.is_remote_row(fleet, line.agent):
             self.app.push_screen(RemoteTerminalScreen(self.window_state, line.agent.handle))
         elif rules.find_row(fleet, line.agent) or not types:
@@ -420,23 +427,30 @@ class NavScreen(BaseScreen[None]):
     @work(group=OPENING, exit_on_error=False)
     async def _open_prompt_draft(self, draft: Draft) -> None:
         line = find_recipient_entry(self.window_state, draft.recipients[0])
-        self.go_to(line.agent.handle if line else "")
+        self.go_to(line.key if line else "")
         await self.prompt_bar.open(draft)
 
     @work(group="aside", exit_on_error=False)
     async def action_aside(self) -> None:
         line = self.selection.require_entry()
-        snooze = not rules.is_snoozed(self.window_state.fleet, line.agent)
+        snooze = not rules.is_snoozed(self.selection.machine.fleet, line.agent)
         success = f"Snoozed {line.name} until something changes" if snooze else f"{line.name} needs you again"
         self.window_state.report_outcome(
-            await self.window_state.client.run_command(SnoozeNeed(line.agent.handle, snooze)), success
+            await self.selection.machine.client.run_command(SnoozeNeed(line.agent.handle, snooze)), success
         )
 
     @work(group="away", exit_on_error=False)
     async def action_away(self) -> None:
-        self.window_state.show_outcome(
-            await self.window_state.client.run_command(SetAway(not self.window_state.fleet.away))
-        )
+        """Switch away mode on every machine, because each engine sends its own notifications."""
+        command, (local, *others) = SetAway(not self.window_state.fleet.away), self.window_state.machines.values()
+        self.window_state.show_outcome(await local.client.run_command(command))
+        outcomes = await asyncio.gather(*(machine.client.run_command(command) for machine in others))
+        if failed := [
+            f"{machine.machine}: {outcome.sentence}"
+            for machine, outcome in zip(others, outcomes, strict=True)
+            if not outcome.good
+        ]:
+            self.window_state.show_error(f"Away mode is unchanged on {'; '.join(failed)}")
 
     @work(group="new", exit_on_error=False)
     async def action_new(self) -> None:
@@ -449,7 +463,7 @@ class NavScreen(BaseScreen[None]):
     async def action_shell(self) -> None:
         from sot_tui.screens.list import lifecycle
 
-        await lifecycle.open_shell(self.window_state, self.selection, self.terminal, self.terminal_size())
+        await lifecycle.open_shell(self.selection.machine, self.selection, self.terminal, self.terminal_size())
 
     @work(group="leave", exit_on_error=False)
     async def action_end(self) -> None:
@@ -479,12 +493,18 @@ class NavScreen(BaseScreen[None]):
 
     def action_open_mail(self) -> None:
         self._seen.mark_seen(self.selection.require_entry(), explicit=False)
-        self._open_mail(self.selection.require_entry().agent.handle)
+        self._open_mail(self.selection.machine, self.selection.require_entry().agent.handle)
 
-    def _open_mail(self, handle: str) -> None:
+    def _open_mail(self, machine: WindowState, handle: str) -> None:
         from sot_tui.screens.messages.mail import InboxScreen
 
-        self.app.push_screen(InboxScreen(self.window_state, handle))
+        self.app.push_screen(InboxScreen(machine, handle))
+
+    def action_compose(self) -> AwaitMount:
+        return self.selection.machine.open.open_new_message()
+
+    def action_broadcast(self) -> AwaitMount:
+        return self.selection.machine.open.open_new_message(to_all=True)
 
     def action_changes(self) -> None:
         from sot_tui.screens.changes.screen import ChangesScreen
@@ -501,7 +521,7 @@ class NavScreen(BaseScreen[None]):
     def action_details(self) -> None:
         from sot_tui.screens.dialogs.details import AgentDetailsDialog
 
-        self.app.push_screen(AgentDetailsDialog(self.window_state, self.selection.identity))
+        self.app.push_screen(AgentDetailsDialog(self.selection.machine, self.selection.identity))
 
     def action_rename(self) -> None:
         from sot_tui.screens.dialogs.name_and_note import NameAndNoteDialog
@@ -514,23 +534,30 @@ class NavScreen(BaseScreen[None]):
         from sot_tui.screens.prompts.queue_dialog import QueueDialog
 
         line = self.selection.require_entry()
-        self.app.push_screen(QueueDialog(self.window_state, queue_key(self.window_state.fleet, line.agent), line.name))
+        machine = self.selection.machine
+        self.app.push_screen(QueueDialog(machine, queue_key(machine.fleet, line.agent), line.name))
 
     def action_locks(self) -> None:
         from sot_tui.screens.locks import LocksScreen
 
-        self.app.push_screen(LocksScreen(self.window_state))
+        self.app.push_screen(LocksScreen(self.selection.machine))
 
     def action_events(self) -> None:
         from sot_tui.screens.events import EventsScreen
 
-        self.app.push_screen(EventsScreen(self.window_state))
+        self.app.push_screen(EventsScreen(self.selection.machine))
 
     def action_conversations(self) -> None:
-        self.window_state.open.open_history(self.terminal_size(), self.go_to, finished=False)
+        self._open_history(finished=False)
 
     def action_finished(self) -> None:
-        self.window_state.open.open_history(self.terminal_size(), self.go_to, finished=True)
+        self._open_history(finished=True)
+
+    def _open_history(self, *, finished: bool) -> None:
+        machine = self.selection.machine
+        machine.open.open_history(
+            self.terminal_size(), lambda key: self.go_to(machine.qualify_key(key)), finished=finished
+        )
 
     def action_hooks(self) -> None:
         self._open_hook_or_push_setup(hooks=True)

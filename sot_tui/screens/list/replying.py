@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.prompts import accepts_prompts, queue_key
+from sot_tui.fleet.prompts import accepts_prompts
 from sot_tui.screens.prompts.recipients import is_mail_recipient, recipient_for_agent
 
 if TYPE_CHECKING:
@@ -20,21 +20,22 @@ def prompt_recipients(
 ) -> tuple[str, ...]:
     """Return the recipients of a prompt. There are none if `r` writes a message or an answer instead."""
     if marked := selection.marked:
-        recipients = tuple(sorted(recipient_for_agent(window_state.fleet, line) for line in marked))
+        recipients = tuple(sorted(recipient_for_agent(window_state.for_entry(line).fleet, line) for line in marked))
         return () if all(map(is_mail_recipient, recipients)) else recipients
     line = selection.line
-    if line is None or accepts_free_text or _question_answerable_by_mail(window_state, line):
+    if line is None or accepts_free_text or _question_answerable_by_mail(selection.machine, line):
         return ()
-    return (target,) if (target := queue_key(window_state.fleet, line.agent)) else ()
+    fleet = selection.machine.fleet
+    return (recipient_for_agent(fleet, line),) if accepts_prompts(fleet, line.agent) else ()
 
 
 def make_message_dialog(window_state: WindowState, selection: AgentSelection) -> ComposeScreen:
     """Return the dialog for writing to agents that get a message instead of a prompt."""
     from sot_tui.screens.messages import compose  # noqa: PLC0415  (not in the first frame)
 
-    if handles := tuple(sorted(line.agent.handle for line in selection.marked)):
+    if handles := tuple(sorted(line.key for line in selection.marked)):
         return compose.compose_to_many_recipients(window_state, handles, "They take no prompts, so this is a message")
-    line = selection.require_entry()
+    line, window_state = selection.require_entry(), selection.machine
     if question := _question_answerable_by_mail(window_state, line):
         return compose.compose_answer(window_state, line.agent.handle, question)
     return compose.compose_to_handle(window_state, line.agent.handle, "It takes no prompts, so this is a message")

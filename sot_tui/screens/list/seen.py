@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import MarkTurnSeen
-from sot_tui.fleet import overview, state as rules
+from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import EngineRole
 
 if TYPE_CHECKING:
@@ -23,9 +23,8 @@ class SeenMarks:
 
     def has_unseen_work(self, line: AgentListEntry) -> bool:
         """Return whether an agent has finished work that the user has not seen."""
-        return line.mark.unseen or rules.has_unseen_result(
-            self._window_state.fleet, line.agent, self._window_state.now()
-        )
+        machine = self._window_state.for_entry(line)
+        return line.mark.unseen or rules.has_unseen_result(machine.fleet, line.agent, machine.now())
 
     @property
     def can_undo(self) -> bool:
@@ -39,16 +38,18 @@ class SeenMarks:
 
     def mark_seen(self, line: AgentListEntry | None, *, explicit: bool = True) -> None:
         """Mark an agent's work as seen. Unless `explicit`, skip agents that this window cannot mark."""
-        fleet = self._window_state.fleet
+        machine = self._window_state.for_entry(line)
+        fleet = machine.fleet
         if (
             line
+            and not machine.outage
             and self.has_unseen_work(line)
             and (explicit or (fleet.stance is EngineRole.HOST and rules.is_local(fleet, line.agent)))
         ):
             self._screen.start_worker(lambda: self._apply_seen_mark(line, explicit=explicit))
 
     async def _apply_seen_mark(self, line: AgentListEntry, *, explicit: bool) -> None:
-        window_state, identity = self._window_state, overview.identity(self._window_state.fleet, line.agent)
+        window_state, identity = self._window_state.for_entry(line), line.identity
         self._history = [*(other for other in self._history if other != identity), identity]
         if line.mark.unseen:
             window_state.update_marks(identity, unseen=False)

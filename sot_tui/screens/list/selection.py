@@ -13,7 +13,7 @@ from sot_tui.screens.list.agent_list import AgentList
 from sot_tui.screens.widgets.filter import FilterLine
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Collection
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.overview import AgentListEntry
@@ -66,16 +66,17 @@ class AgentSelection:
     @property
     def outside_session(self) -> Session | None:
         """The selected agent's session, if it runs in a terminal outside the dashboard."""
-        fleet, line = self._window_state.fleet, self.line
+        fleet, line = self.machine.fleet, self.line
         return rules.find_session(fleet, line.agent) if line and not rules.find_row(fleet, line.agent) else None
 
     def can_type(self) -> bool:
         """Return whether the selected agent has a terminal that this window may type into."""
-        row = self.line and rules.find_row(self._window_state.fleet, self.line.agent)
+        row = self.line and rules.find_row(self.machine.fleet, self.line.agent)
         return (
             row is not None
+            and not self.machine.outage
             and not rules.describe_how_row_ended(row)
-            and self._window_state.fleet.stance is EngineRole.HOST
+            and self.machine.fleet.stance is EngineRole.HOST
         )
 
     @property
@@ -101,7 +102,7 @@ class AgentSelection:
     def sync_with_cursor(self) -> AgentListEntry | None:
         """Update `identity` from the entry under the cursor, and return that entry."""
         line = self._window_state.find_entry(self.key)
-        self.identity = overview.identity(self._window_state.fleet, line.agent) if line else ""
+        self.identity = line.identity if line else ""
         return line
 
     def stop_selecting_top_entry(self) -> None:
@@ -110,26 +111,37 @@ class AgentSelection:
 
     def refresh(self) -> None:
         """Fill the list with the entries that match the filter."""
-        fleet, everyone, in_use = self._window_state.fleet, self._window_state.overview.entries, self._in_use()
+        fleet, everyone, in_use = self._window_state.fleet, self._window_state.all_agents.entries, self._in_use()
         previous = in_use or self.line
-        shown = filters.filter_agent_list(fleet, everyone.values(), self.filter.text, self._window_state.now())
-        if in_use is not None and in_use not in shown:
+        shown = self._apply_filter(everyone.values())
+        if in_use is not None and all(line.key != in_use.key for line in shown):
             shown.append(in_use)
-        self.lines.set_entries(shown, previous.agent.handle if previous else "")
+        self.lines.set_entries(shown, previous.key if previous else "")
         if self._followed_key == fleet.operator:
             self._follows_top_until = float("inf")  # the user's own entry looks like an agent until they have joined
         if shown and monotonic() < self._follows_top_until:
-            self._followed_key = shown[0].agent.handle
+            self._followed_key = shown[0].key
             self.lines.select(self._followed_key)
-            if shown[0].agent.handle != fleet.operator:
+            if shown[0].key != fleet.operator:
                 self._follows_top_until = min(self._follows_top_until, monotonic() + _FOLLOW_TOP_SECS)
-        if previous is None or previous.agent.handle != self.key:
+        if previous is None or previous.key != self.key:
             self.by_user = False
         if self.filter.display:
             self._show_match_count(shown, len(everyone))
 
+    def _apply_filter(self, lines: Collection[AgentListEntry]) -> list[AgentListEntry]:
+        if not self.filter.text:
+            return list(lines)
+        matching: set[str] = set()
+        for name, machine in self._window_state.machines.items():
+            own = (line for line in lines if line.machine == name)
+            matching.update(
+                line.key for line in filters.filter_agent_list(machine.fleet, own, self.filter.text, machine.now())
+            )
+        return [line for line in lines if line.key in matching]
+
     def _show_match_count(self, shown: list[AgentListEntry], total: int) -> None:
-        hidden = self._window_state.overview.needs - overview.count_agents_needing_user(shown)
+        hidden = self._window_state.all_agents.needs - overview.count_agents_needing_user(shown)
         text = f"{len(shown)} of {total}" + (f" · {show.pluralize(hidden, 'need')} hidden" if hidden else "")
         error = filters.unknown_field_warning(self.filter.text)
         if self.lines.screen.size.width >= layout.BELOW_FROM:
@@ -141,7 +153,7 @@ class AgentSelection:
     def cursor_moved(self) -> None:
         """Update the selection after the list's cursor has moved."""
         line = self._window_state.find_entry(self.key)
-        if line is not None and overview.identity(self._window_state.fleet, line.agent) != self.identity:
+        if line is not None and line.identity != self.identity:
             if self.key != self._followed_key:
                 self.by_user = True
                 self.stop_selecting_top_entry()
@@ -154,21 +166,21 @@ class AgentSelection:
         if line := self._window_state.find_entry(key):
             self.stop_selecting_top_entry()
             self.refresh()
-            if line.agent.handle not in self.lines.keys:
+            if line.key not in self.lines.keys:
                 self.filter.clear()
                 self.refresh()
-            self.lines.select(line.agent.handle)
+            self.lines.select(line.key)
             self.cursor_moved()
 
     def select_exact_match(self) -> None:
         """Select the entry whose full name equals the filter text, if there is one."""
-        lines = self._window_state.overview.entries
+        lines = self._window_state.all_agents.entries
         if named := [key for key in self.lines.keys if key in lines and lines[key].name == self.filter.text]:
             self.select(named[0])
 
     def next_need(self, *, shown_only: bool, after_this: bool = True) -> str:
         """Return the key of the next agent that needs the user, wrapping around. Empty if there is none."""
-        lines = self._window_state.overview.entries
+        lines = self._window_state.all_agents.entries
         keys = [key for key in (self.lines.keys if shown_only else lines) if key in lines]
         start = keys.index(self.key) + 1 if after_this and self.key in keys else 0
         return next((key for key in keys[start:] + keys[:start] if lines[key].why), "")

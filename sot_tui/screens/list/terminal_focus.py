@@ -7,9 +7,9 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet import overview
 from sot_tui.fleet.values import State
 from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.list.outage import format_nobody_needs_you
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -119,7 +119,7 @@ class TerminalFocus:
         if key := self._selection.next_need(shown_only=False, after_this=self._screen.is_active):
             self.go_to_entry(key)
         else:
-            self._window_state.show_success(overview.format_need_you_count(0))
+            self._window_state.show_success(format_nobody_needs_you(self._window_state))
 
     def open_wall(self, previous: tuple[str, ...] = ()) -> None:
         """Show several terminals side by side, and enter the one that the user picks."""
@@ -145,8 +145,11 @@ class TerminalFocus:
             if view.typing and not (has_moved and selection.by_user):
                 self.ignore_keys_until_pause()
                 is_silent = not has_moved and selection.can_type()
+                outage = selection.machine.outage
                 self._window_state.show_success(
-                    "That terminal does not answer. Press enter to try again"
+                    outage.explain(self._window_state.clock())
+                    if outage
+                    else "That terminal does not answer. Press enter to try again"
                     if is_silent
                     else "That terminal has closed"
                 )

@@ -125,7 +125,7 @@ def format_pane_header(
     """Return the header line above the terminal. `view_status` is shown at its right end."""
     agent, row, session = line.agent, rules.find_row(fleet, line.agent), rules.find_session(fleet, line.agent)
     folder = (row and (row.folder or row.root)) or (session and session.folder) or agent.root
-    home = os.path.expanduser("~")
+    home = "~" if line.machine else os.path.expanduser("~")
     state_name = STATE_LABELS[line.state] + "?" * rules.display_status(fleet, agent, now).word.endswith("?")
     program = session.agent if session else rules.program_name(row)
     is_outside = bool(line.label.place)
@@ -216,6 +216,17 @@ def format_terminal_placeholder(fleet: Fleet, line: AgentListEntry, now: float, 
         format_summary(fleet, line, now), "$state-blocked" if line.why is NeedReason.BLOCKED else ""
     )
     return _LINES.join([headline, show.safe_content(advice, "$second"), Content("")])
+
+
+def format_last_known_state(fleet: Fleet, line: AgentListEntry, now: float, outage: str) -> Content:
+    """Return the text shown instead of the terminal of an agent whose machine cannot be reached."""
+    return _LINES.join(
+        [
+            show.safe_content(outage, "b $error"),
+            show.safe_content(f"Last known: {format_status(fleet, line, now)}", "$second"),
+            show.safe_content("It reconnects by itself. Until then this agent takes no input", "$second"),
+        ]
+    )
 
 
 def format_recent_messages(recent: Sequence[InboxMessage], now: float, width: int) -> Content:

@@ -30,6 +30,7 @@ from sot_tui.screens.messages.drafts import (
     draft_slot_for_handle,
     draft_slot_for_handles,
     draft_slot_for_reply,
+    format_address,
 )
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, LineSpan
@@ -60,7 +61,7 @@ _HANDLE_CELLS = 30
 
 
 def compose_to_handle(window_state: WindowState, handle: str, note: str = "") -> ComposeScreen:
-    return ComposeScreen(window_state, window_state.drafts.open(Draft(draft_slot_for_handle(handle), handle)), note)
+    return ComposeScreen(window_state, window_state.open_draft(Draft(draft_slot_for_handle(handle), handle)), note)
 
 
 def compose_answer(window_state: WindowState, handle: str, question: str) -> ComposeScreen:
@@ -68,12 +69,12 @@ def compose_answer(window_state: WindowState, handle: str, question: str) -> Com
     quote = "\n".join(f"> {show.sanitize_long_line(line)}".rstrip() for line in question.split("\n"))
     text = f"@{handle} asks:\n{quote}\n\n"
     draft = Draft(draft_slot_for_handle(handle), handle, text, question.split("\n", 1)[0][:ABOUT_CHARS], prefill=text)
-    return ComposeScreen(window_state, window_state.drafts.open(draft))
+    return ComposeScreen(window_state, window_state.open_draft(draft))
 
 
 def compose_new_message(window_state: WindowState) -> ComposeScreen:
     """Return a compose dialog with no recipient filled in."""
-    return ComposeScreen(window_state, window_state.drafts.open(Draft(draft_slot_for_handle(""))))
+    return ComposeScreen(window_state, window_state.open_draft(Draft(draft_slot_for_handle(""))))
 
 
 def compose_reply(window_state: WindowState, message: InboxMessage) -> ComposeScreen:
@@ -81,11 +82,11 @@ def compose_reply(window_state: WindowState, message: InboxMessage) -> ComposeSc
     text = quote_message(message)
     about = message.text.lstrip("\n").split("\n", 1)[0][:ABOUT_CHARS]
     draft = Draft(draft_slot_for_reply(message), message.sender, text, about, prefill=text)
-    return ComposeScreen(window_state, window_state.drafts.open(draft))
+    return ComposeScreen(window_state, window_state.open_draft(draft))
 
 
 def compose_broadcast(window_state: WindowState) -> ComposeScreen:
-    return ComposeScreen(window_state, window_state.drafts.open(Draft(BROADCAST_SLOT, to_all=True)))
+    return ComposeScreen(window_state, window_state.open_draft(Draft(BROADCAST_SLOT, to_all=True)))
 
 
 def compose_to_many_recipients(window_state: WindowState, handles: tuple[str, ...], note: str = "") -> ComposeScreen:
@@ -192,14 +193,11 @@ class ComposeScreen(Dialog[None]):
         draft = self._draft
         if draft.to_several:
             return Content.styled(f"Write to {show.pluralize(len(draft.recipients), 'agent')}", "b")
+        where = f" on {draft.machine or 'this machine'}" if len(self.window_state.machines) > 1 else ""
         if draft.to_all:
-            return Content.styled("Write to all agents", "b")
+            return show.safe_content(f"Write to all agents{where}", "b")
         prefix = "Reply to" if draft.about else "Write to"
-        return (
-            show.fill_markup_template("[b]$what @$to[/]", what=prefix, to=draft.to)
-            if draft.to
-            else Content.styled("New message", "b")
-        )
+        return show.safe_content(f"{prefix} @{draft.to}{where}" if draft.to else f"New message{where}", "b")
 
     def on_unmount(self) -> None:
         """Save the draft, however the dialog was closed."""
@@ -221,7 +219,7 @@ class ComposeScreen(Dialog[None]):
     def _format_recipient_status(self) -> Content:
         fleet, now = self.window_state.fleet, self.window_state.now()
         if self._draft.to_several:
-            return show.safe_content(", ".join(f"@{handle}" for handle in self._draft.recipients), "$second")
+            return show.safe_content(", ".join(map(format_address, self._draft.recipients)), "$second")
         if self._draft.to_all:
             return _format_broadcast_status(
                 fleet, broadcast_recipients(fleet, self._draft), now, again=bool(self._draft.recipients)

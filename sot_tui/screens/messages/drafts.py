@@ -4,6 +4,8 @@ The engine stores each draft on disk until its message is in the recipient's inb
 quitting never loses text. There is one draft per slot (a recipient, or a message being replied to), and writing to that
 slot again resumes it. Dashboard windows share drafts. Each stores its edits under its own name, so none overwrites
 another's, and a draft sent from one window disappears from the others.
+
+Drafts for agents on other machines are stored on this one, so that losing the connection loses no text.
 """
 
 from __future__ import annotations
@@ -11,8 +13,9 @@ from __future__ import annotations
 import asyncio
 import os
 import zlib
+from contextlib import nullcontext
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.names import is_handle
@@ -27,12 +30,15 @@ from sot_tui.engine.client import (
     SendBroadcast,
     SendMessage,
 )
+from sot_tui.fleet.machine_keys import qualify_key, split_key
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
-    from sot_tui.engine.client import EngineClient, InboxMessage
+    from sot_tui.engine.client import Command, EngineClient, InboxMessage
+
+T = TypeVar("T")
 
 BROADCAST_SLOT = "all"
 """The draft slot for a broadcast."""
@@ -41,6 +47,12 @@ BROADCAST_SLOT = "all"
 def draft_slot_for_handle(handle: str) -> str:
     """Return the key (slot) of the draft to an address. The empty key is for a draft with no recipient yet."""
     return f"to:{handle}" if handle else ""
+
+
+def format_address(key: str) -> str:
+    """Format an address as "@api", or as "@api on atlas" if its key names another machine."""
+    machine, handle = split_key(key)
+    return f"@{handle} on {machine}" if machine else f"@{handle}"
 
 
 def draft_slot_for_reply(message: InboxMessage) -> str:
@@ -84,6 +96,13 @@ class Draft:
     """The version on disk, or None if the draft has not been saved."""
     name: str = ""
     """The name under which the draft is stored."""
+    stored_on: str = ""
+    """The other machine that holds it, for a prompt that its engine could not deliver."""
+
+    @property
+    def machine(self) -> str:
+        """The machine through which a message is sent; empty for this one."""
+        return split_key(self.slot)[0]
 
     @property
     def is_empty(self) -> bool:
@@ -119,15 +138,23 @@ class DraftStore:
         client: EngineClient,
         report: Callable[[CommandOutcome], None],
         on_filed: Callable[[str], None] = lambda _: None,
+        reachable: Callable[[], Mapping[str, EngineClient]] = dict,
     ) -> None:
-        """`report` shows an outcome to the user. `on_filed` is called with the recipient of each delivered message."""
-        self._client = client
+        """`report` shows an outcome to the user. `on_filed` is called with the recipient of each delivered message.
+
+        `reachable` returns the clients of the connected machines by name.
+        """
+        self._client, self._reachable = client, reachable
         self._report, self._filed_callback = report, on_filed
         self._by_slot: dict[str, Draft] = {}
         self._window_id = os.urandom(4).hex()
         self._storage_lock = asyncio.Lock()
         """Serializes saving, deleting and checking drafts, because commands on the socket can overtake each other."""
         self._deleting: set[str] = set()
+
+    async def _run_on(self, machine: str, command: Command[T]) -> T:
+        client = self._reachable().get(machine) if machine else self._client
+        return await client.run_command(command) if client else command.refused(f"{machine} is not connected")
 
     def get(self, slot: str) -> Draft | None:
         return self._by_slot.get(slot)
@@ -174,31 +201,29 @@ class DraftStore:
 
     # -- storage -------------------------------------------------------------------------------------------------------
 
-    async def load(self, *, reload: bool = False) -> None:
-        """Load the drafts that any window has stored. With `reload`, also drop those sent or deleted elsewhere."""
-        idle = {draft.name: draft.stored for draft in self._by_slot.values() if not (draft.is_editing or draft.sending)}
+    async def load(self, *, reload: bool = False, machine: str = "") -> None:
+        """Load the drafts that any window has stored. With `reload`, also drop those sent or deleted elsewhere.
+
+        From another machine, only the prompts that its engine could not deliver are loaded.
+        """
+
+        def held_there() -> list[Draft]:
+            return [draft for draft in self._by_slot.values() if draft.stored_on == machine]
+
+        idle = {draft.name: draft.stored for draft in held_there() if not (draft.is_editing or draft.sending)}
         # A draft that is sent during the request may still be in the response, and must not reappear.
-        names = self._deleting | {draft.name for draft in self._by_slot.values()}
-        loaded = await self._client.run_command(LoadDrafts())
-        names |= {draft.name for draft in self._by_slot.values()}
+        names = self._deleting | {draft.name for draft in held_there()}
+        loaded = await self._run_on(machine, LoadDrafts())
+        names |= {draft.name for draft in held_there()}
         for stored in loaded.drafts:
-            if stored.slot not in names:
-                slot = stored.slot.partition(_WINDOW_SEPARATOR)[0]
-                while slot in self._by_slot:  # another draft already has this slot
-                    slot += _WINDOW_SEPARATOR
-                to = stored.to if is_handle(stored.to) else ""
-                text = show.sanitize_for_editing(stored.text)
-                draft = Draft(
-                    slot, to, text, stored.about, stored.refused, stored.to_all, stored.left, name=stored.slot
-                )
-                draft.saved_at, draft.stored = stored.at, replace(stored, at="")
-                self._by_slot[slot] = draft
+            if stored.slot not in names and (not machine or stored.slot.startswith(UNSENT_PROMPT)):
+                self._add_stored_draft(stored, machine)
         if not reload:
             for error in loaded.faults:
                 self._report(CommandOutcome(good=False, sentence=error))
         elif not loaded.faults:
             stored_names = {stored.slot for stored in loaded.drafts}
-            for draft in list(self._by_slot.values()):
+            for draft in held_there():
                 is_unchanged = (
                     draft.stored is not None
                     and draft.stored is idle.get(draft.name)
@@ -206,6 +231,17 @@ class DraftStore:
                 )
                 if is_unchanged and draft.name not in stored_names:
                     del self._by_slot[draft.slot]
+
+    def _add_stored_draft(self, stored: SavedDraft, machine: str) -> None:
+        slot = stored.slot.partition(_WINDOW_SEPARATOR)[0]
+        while slot in self._by_slot:  # another draft already has this slot
+            slot += _WINDOW_SEPARATOR
+        to = stored.to if is_handle(stored.to) else ""
+        text = show.sanitize_for_editing(stored.text)
+        recipients = tuple(qualify_key(machine, key) for key in stored.left)
+        draft = Draft(slot, to, text, stored.about, stored.refused, stored.to_all, recipients, name=stored.slot)
+        draft.saved_at, draft.stored, draft.stored_on = stored.at, replace(stored, at="", left=recipients), machine
+        self._by_slot[slot] = draft
 
     async def save(self, draft: Draft) -> None:
         """Save a draft, unless it is unchanged, empty or already sent."""
@@ -215,6 +251,7 @@ class DraftStore:
         previous_name = (
             "" if draft.stored is None or draft.name.endswith(f"{_WINDOW_SEPARATOR}{self._window_id}") else draft.name
         )
+        previous_machine, draft.stored_on = draft.stored_on, ""
         if previous_name:  # another window's draft was edited here: store it under this window's name
             draft.name = f"{draft.slot}{_WINDOW_SEPARATOR}{self._window_id}"
             record = draft.to_record()
@@ -222,7 +259,7 @@ class DraftStore:
         async with self._storage_lock:
             outcome = await self._client.run_command(SaveDraft(record))
         if outcome.good and previous_name:
-            outcome = await self._delete_stored_draft(previous_name)
+            outcome = await self._delete_stored_draft(previous_name, previous_machine)
         if not outcome.good:
             draft.stored = None
             self._report(outcome)
@@ -232,11 +269,13 @@ class DraftStore:
             del self._by_slot[draft.slot]
         if draft.stored is not None:
             draft.stored = None
-            self._report(await self._delete_stored_draft(draft.name))
+            self._report(await self._delete_stored_draft(draft.name, draft.stored_on))
 
-    async def _delete_stored_draft(self, name: str) -> CommandOutcome:
+    async def _delete_stored_draft(self, name: str, machine: str) -> CommandOutcome:
         self._deleting.add(name)
         try:
+            if machine:  # without the lock: saving must not wait for the network
+                return await self._run_on(machine, DeleteDraft(name))
             async with self._storage_lock:
                 return await self._client.run_command(DeleteDraft(name))
         finally:
@@ -284,25 +323,25 @@ class DraftStore:
         """
         if draft.stored is None:
             return False
-        async with self._storage_lock:
-            loaded = await self._client.run_command(LoadDrafts())
+        async with nullcontext() if draft.stored_on else self._storage_lock:
+            loaded = await self._run_on(draft.stored_on, LoadDrafts())
         if loaded.faults or draft.name in {stored.slot for stored in loaded.drafts}:
             return False
         draft.stored, draft.send_error = None, _SENT_ELSEWHERE
         return True
 
     async def _send_to_one_recipient(self, draft: Draft) -> tuple[bool, str, list[str]]:
-        outcome = await self._client.run_command(SendMessage(draft.to, draft.text))
+        outcome = await self._run_on(draft.machine, SendMessage(draft.to, draft.text))
         if outcome.good:
-            self._filed_callback(draft.to)
-            return True, f"Delivered to @{draft.to}", []
+            self._filed_callback(qualify_key(draft.machine, draft.to))
+            return True, f"Delivered to {format_address(qualify_key(draft.machine, draft.to))}", []
         return False, outcome.sentence, [outcome.sentence]
 
     async def _send_as_broadcast(self, draft: Draft) -> tuple[bool, str, list[str]]:
         result = await (
             self._send_to_each_recipient(draft)
             if draft.to_several
-            else self._client.run_command(SendBroadcast(draft.text, draft.recipients))
+            else self._run_on(draft.machine, SendBroadcast(draft.text, draft.recipients))
         )
         draft.recipients, draft.reached = result.left, result.reached
         tried = result.reached + len(result.failed)
@@ -311,9 +350,10 @@ class DraftStore:
 
     async def _send_to_each_recipient(self, draft: Draft) -> BroadcastResult:
         text, recipients, failed = draft.text, draft.recipients, {}
-        for handle in recipients:
-            outcome = await self._client.run_command(SendMessage(handle, text))
+        for recipient in recipients:
+            machine, handle = split_key(recipient)
+            outcome = await self._run_on(machine, SendMessage(handle, text))
             if not outcome.good:
-                failed[handle] = outcome.sentence
+                failed[recipient] = outcome.sentence
         reached = len(recipients) - len(failed)
         return BroadcastResult(not failed, "", tuple(failed.values()), tuple(failed) or recipients, reached)

@@ -11,12 +11,14 @@ from textual import on, work
 from textual.content import Content
 
 from sot_tui.base.clock import parse_timestamp
+from sot_tui.fleet.machine_keys import qualify_key
 from sot_tui.fleet.prompts import accepts_prompts
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, BaseScreen
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.messages import compose, message_list
+from sot_tui.screens.messages.drafts import format_address
 from sot_tui.screens.prompts.agent_picker import AgentPicker
 from sot_tui.screens.prompts.recipients import format_recipient_names
 from sot_tui.screens.widgets.lines import LineList, LineSpan
@@ -41,7 +43,7 @@ class DraftsScreen(BaseScreen[None]):
     AUTO_FOCUS = "#index"
 
     def __init__(self, window_state: WindowState) -> None:
-        super().__init__(window_state)
+        super().__init__(window_state.local)
         self._drafts: dict[str, Draft] = {}
 
     def compose(self) -> ComposeResult:
@@ -171,8 +173,8 @@ class DraftsScreen(BaseScreen[None]):
             return "There are no drafts"
         if name == "reply" or (name == "open_draft" and self._is_orphaned_prompt(draft)):
             if not any(
-                accepts_prompts(self.window_state.fleet, line.agent)
-                for line in self.window_state.overview.entries.values()
+                accepts_prompts(self.window_state.for_entry(line).fleet, line.agent)
+                for line in self.window_state.all_agents.entries.values()
             ):
                 return "No agent in the list takes prompts. Start one, or press y to copy the text"
         elif name == "send" and self._is_orphaned_prompt(draft):
@@ -190,7 +192,8 @@ class DraftsScreen(BaseScreen[None]):
         elif draft.is_prompt:
             self._open_prompt(draft)
         else:
-            self.app.push_screen(compose.ComposeScreen(self.window_state, draft))
+            machine = self.window_state.machines.get(draft.machine, self.window_state)
+            self.app.push_screen(compose.ComposeScreen(machine, draft))
 
     def action_reply(self) -> None:
         """Turn the selected draft into a prompt for an agent that the user picks."""
@@ -255,4 +258,4 @@ def describe_recipients(draft: Draft) -> str:
     """Describe a message draft's recipients: "@handle", "3 agents", "all" or "nobody yet"."""
     if draft.to_all:
         return show.pluralize(len(draft.recipients), "agent") if draft.recipients else "all"
-    return f"@{draft.to}" if draft.to else "nobody yet"
+    return format_address(qualify_key(draft.machine, draft.to)) if draft.to else "nobody yet"

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from textual import on
 from textual.containers import Vertical
 
+from sot_tui.fleet.machine_keys import qualify_key
 from sot_tui.fleet.prompts import queue_key
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
@@ -32,8 +33,12 @@ class AgentPicker(Dialog[str]):
 
     def __init__(self, window_state: WindowState) -> None:
         super().__init__(window_state)
-        lines = sorted(window_state.overview.entries.values(), key=lambda line: line.name)
-        self._lines = {target: line for line in lines if (target := queue_key(window_state.fleet, line.agent))}
+        lines = sorted(window_state.all_agents.entries.values(), key=lambda line: line.name)
+        self._lines = {
+            qualify_key(line.machine, target): line
+            for line in lines
+            if (target := queue_key(window_state.for_entry(line).fleet, line.agent))
+        }
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
@@ -46,7 +51,8 @@ class AgentPicker(Dialog[str]):
 
     def _paint_entry(self, target: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
         line, cells = self._lines[target], width // 2
-        status = show.sanitize(wording.format_status(self.window_state.fleet, line, self.window_state.now()))
+        machine = self.window_state.for_entry(line)
+        status = show.sanitize(wording.format_status(machine.fleet, line, machine.now()))
         return (
             LineSpan("▌ " if selected else "  ", "bar"),
             LineSpan(show.fit_to_width(show.sanitize(line.label.heading), cells)),

@@ -81,7 +81,7 @@ class PromptBar(Vertical):
 
     def show(self, line: AgentListEntry | None) -> None:
         """Show an agent's queue summary, and update the prompt box's labels."""
-        queue = get_prompt_queue(self._window_state.fleet, line.agent) if line else NO_QUEUE
+        queue = get_prompt_queue(self._window_state.for_entry(line).fleet, line.agent) if line else NO_QUEUE
         self._queue_line.display = bool(queue.prompts)
         if queue.prompts:
             parts = (

@@ -160,7 +160,9 @@ class QueueDialog(Dialog[None]):
     def action_edit(self) -> None:
         """Edit the selected prompt. The edit is a draft until the engine has accepted it."""
         prompt = self._selected_prompt()
-        draft = self.window_state.drafts.open_edit(prompt.id, self._target, show.sanitize_for_editing(prompt.text))
+        draft = self.window_state.drafts.open_edit(
+            prompt.id, self.window_state.qualify_key(self._target), show.sanitize_for_editing(prompt.text)
+        )
         draft.about = f"Prompt for {self._agent_name}"
         self._box.open(draft)
         self._edited_id = prompt.id

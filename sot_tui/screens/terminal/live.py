@@ -58,10 +58,11 @@ class LiveTerminal(TerminalDisplay):
         if viewer is self._viewer and self.typing and self.app.app_focus and self.app.focused is self:
             self.post_message(self.Copied(text))
 
-    def follow_agent_terminal(self, row: RowSnapshot | None) -> None:
-        """Show this agent terminal (row), connecting if needed. None disconnects."""
+    def follow_agent_terminal(self, row: RowSnapshot | None, client: EngineClient | None = None) -> None:
+        """Show an agent's terminal, connecting if needed. None disconnects. `client` names another machine's engine."""
         previous, self.row = self.row, row
-        if (previous and previous.id) != (row and row.id):
+        is_other_machine, self._client = client not in {None, self._client}, client or self._client
+        if (previous and previous.id) != (row and row.id) or (row and is_other_machine):
             self.workers.cancel_group(self, "open")
             self.not_live, self.is_opening = None, row is not None
             self.show_static_screen(None)

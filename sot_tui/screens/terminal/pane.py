@@ -73,6 +73,7 @@ class Pane(Horizontal):
     def __init__(self, window_state: WindowState) -> None:
         super().__init__(id="pane")
         self._window_state = window_state
+        """The state of the shown agent's machine."""
         self.view = TerminalView(window_state.client, id="terminal")
         self.conversation = ConversationView(id="conversation")
         self.view.can_focus = self.conversation.can_focus = self.conversation.display = False
@@ -120,8 +121,10 @@ class Pane(Horizontal):
     def show_agent(self, line: AgentListEntry | None, placeholder: Content, *, watched: bool) -> None:
         """Show an agent, or `placeholder` if there is none. Its terminal is connected only while `watched` is true."""
         self._line, self._placeholder, self._watched = line, placeholder, watched
+        self._window_state = machine = self._window_state.local.for_entry(line)
+        is_reachable = watched and not machine.outage
         self.view.follow_agent_terminal(
-            rules.find_row(self._window_state.fleet, line.agent) if line and watched else None
+            rules.find_row(machine.fleet, line.agent) if line and is_reachable else None, machine.client
         )
         self._choose_terminal_or_transcript()
         if any(session.transcript and not session.row for session in self._window_state.fleet.sessions.values()):
@@ -156,7 +159,7 @@ class Pane(Horizontal):
     @on(TerminalView.NoScrollback)
     def _scroll_in_conversation(self, event: TerminalView.NoScrollback) -> None:
         if self._line and not self.shows_conversation:
-            self._scrolled_back = self._line.agent.handle
+            self._scrolled_back = self._line.key
             self._choose_terminal_or_transcript()
         self.conversation.step(event.lines)
 
@@ -167,8 +170,8 @@ class Pane(Horizontal):
 
     def _choose_terminal_or_transcript(self) -> None:
         fleet, line = self._window_state.fleet, self._line
-        transcript = transcript_for_agent(fleet, line)
-        if line is None or line.agent.handle != self._scrolled_back or self.view.typing:
+        transcript = None if self._window_state.outage else transcript_for_agent(fleet, line)
+        if line is None or line.key != self._scrolled_back or self.view.typing:
             self._scrolled_back = ""
         if line and transcript and rules.find_row(fleet, line.agent):
             # A dialog that only keys can answer is read on the terminal itself.
@@ -201,7 +204,9 @@ class Pane(Horizontal):
             self.request_view.moved_at = monotonic()
         placeholder = self._placeholder
         has_body = self.shows_conversation or view.screen_shown or view.is_opening or view.is_live
-        if line is not None and not asked.request and not has_body:
+        if line is not None and (outage := self._window_state.outage):
+            placeholder = wording.format_last_known_state(fleet, line, now, outage.explain(self._window_state.clock()))
+        elif line is not None and not asked.request and not has_body:
             reason = view.not_live.sentence if view.not_live else ""
             placeholder = Content("\n").join(
                 [
@@ -334,7 +339,7 @@ class Pane(Horizontal):
 
     def _find_questions(self, line: AgentListEntry | None) -> tuple[AgentQuestion | None, ScreenDialog | None]:
         """Return an agent's first open request, and the dialog on its screen."""
-        if line is None or line.state is not State.BLOCKED:
+        if line is None or line.state is not State.BLOCKED or self._window_state.outage:
             return None, None
         waiting = rules.answerable_requests(self._window_state.fleet, line.agent, self._window_state.now())
         self._further_requests = max(0, len(waiting) - 1)
@@ -398,19 +403,20 @@ class Pane(Horizontal):
 
     def _format_recent_messages(self, line: AgentListEntry, width: int) -> Content:
         """Return an agent's latest messages. They are reloaded when the agent or its mail changes."""
-        handle, mail = line.agent.handle, self._window_state.fleet.get_mail(line.agent.handle)
-        if self.display and not line.agent.label and self._recent_messages_key != (handle, mail):
-            self._recent_messages_key = (handle, mail)
-            self._load_recent_messages(handle)
+        key, mail = line.key, self._window_state.fleet.get_mail(line.agent.handle)
+        if self.display and not line.agent.label and self._recent_messages_key != (key, mail):
+            self._recent_messages_key = (key, mail)
+            self._load_recent_messages(line)
         return wording.format_recent_messages(
-            self._recent_messages[1] if self._recent_messages[0] == handle else (), self._window_state.now(), width
+            self._recent_messages[1] if self._recent_messages[0] == key else (), self._window_state.now(), width
         )
 
     @work(group="letters", exclusive=True, exit_on_error=False)
-    async def _load_recent_messages(self, handle: str) -> None:
+    async def _load_recent_messages(self, line: AgentListEntry) -> None:
+        client = self._window_state.for_entry(line).client
         self._recent_messages = (
-            handle,
-            (await self._window_state.client.run_command(ReadInbox(handle, newest=RECENT_MESSAGES))).letters,
+            line.key,
+            (await client.run_command(ReadInbox(line.agent.handle, newest=RECENT_MESSAGES))).letters,
         )
         self._redraw_pane()
 

@@ -14,7 +14,7 @@ from textual import on
 from textual.containers import Vertical
 from textual.content import Content
 
-from sot_tui.fleet import overview, state as rules
+from sot_tui.fleet import state as rules
 from sot_tui.fleet.overview import ListSection
 from sot_tui.fleet.state import NeedReason
 from sot_tui.fleet.values import State
@@ -24,6 +24,7 @@ from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
+from sot_tui.screens.list.outage import format_nobody_needs_you
 from sot_tui.screens.requests import questions, rows
 from sot_tui.screens.requests.questions import AgentQuestion
 from sot_tui.screens.terminal.live import LiveTerminal
@@ -36,7 +37,6 @@ if TYPE_CHECKING:
     from textual.events import Click
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Fleet
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.window_state import WindowState
 
@@ -47,10 +47,11 @@ _TILE_COLUMNS, _TILE_ROWS, _SIDE = 38, 7, 3
 _HEADING_CELLS = 40
 
 
-def _can_show_on_wall(fleet: Fleet, line: AgentListEntry) -> bool:
+def _can_show_on_wall(machine: WindowState, line: AgentListEntry) -> bool:
     """Return whether an agent has a running terminal in this dashboard, or else an ongoing conversation."""
+    fleet = machine.fleet
     row = rules.find_row(fleet, line.agent)
-    return (
+    return not machine.outage and (
         not rules.describe_how_row_ended(row)
         if row
         else line.state is not State.ENDED and bool(transcript_for_agent(fleet, line))
@@ -59,9 +60,12 @@ def _can_show_on_wall(fleet: Fleet, line: AgentListEntry) -> bool:
 
 def choose_wall_agents(window_state: WindowState, previous: Sequence[str], capacity: int, selected: str) -> list[str]:
     """Return the identities of the agents to show in the terminal grid, in tile order. `selected` keeps its tile."""
-    fleet = window_state.fleet
-    lines = (line for line in window_state.overview.entries.values() if _can_show_on_wall(fleet, line))
-    sections = {overview.identity(fleet, line.agent): line.sort_key[0] for line in lines}
+    lines = (
+        line
+        for line in window_state.all_agents.entries.values()
+        if _can_show_on_wall(window_state.for_entry(line), line)
+    )
+    sections = {line.identity: line.sort_key[0] for line in lines}
     wanted = [key for key in sections if key in window_state.marked]
     if len(wanted) < MIN_TILES:
         ranked = sorted(
@@ -123,7 +127,7 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
 
     def time_passed(self) -> None:
         """Choose the agents to show, and update their tiles."""
-        (width, height), fleet = self.app.size, self.window_state.fleet
+        width, height = self.app.size
         across, down = (max(1, min(_SIDE, fit)) for fit in (width // _TILE_COLUMNS, (height - 3) // _TILE_ROWS))
         shown = self.shown = choose_wall_agents(
             self.window_state, self.shown, max(MIN_TILES, across * down), self.selected
@@ -138,9 +142,11 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
         ):
             line = self.window_state.find_entry(shown[at]) if at < len(shown) else None
             tile.display = line is not None
+            machine = self.window_state.for_entry(line)
+            fleet = machine.fleet
             row = line and rules.find_row(fleet, line.agent)
             view.display, conversation.display = row is not None, row is None
-            view.follow_agent_terminal(row)
+            view.follow_agent_terminal(row, machine.client)
             is_growing = line is not None and line.state is State.WORKING
             conversation.show(None if row else transcript_for_agent(fleet, line), is_growing=is_growing)
             if line is not None:
@@ -152,9 +158,7 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
                 shape, part = wording.state_symbol(line)
                 heading = show.fit_to_width(show.sanitize(line.label.heading), _HEADING_CELLS).rstrip()
                 name = show.safe_content(f"{shape} {heading}  ", f"b $state-{part}")
-                title = name + show.safe_content(
-                    wording.format_summary(fleet, line, self.window_state.now()), "$second"
-                )
+                title = name + show.safe_content(wording.format_summary(fleet, line, machine.now()), "$second")
                 if title != self._titles[at]:
                     self._titles[at] = tile.border_title = title
 
@@ -165,7 +169,8 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
 
         Its terminal may show only the options, and its conversation nothing.
         """
-        fleet, now = self.window_state.fleet, self.window_state.now()
+        machine = self.window_state.for_entry(line)
+        fleet, now = machine.fleet, machine.now()
         if line.state is not State.BLOCKED:
             return Content("")
         waiting = rules.answerable_requests(fleet, line.agent, now)
@@ -187,7 +192,7 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
 
     def refusal_reason(self, name: str) -> str:
         if name == "next_need":
-            return "" if self.window_state.overview.needs else overview.format_need_you_count(0)
+            return "" if self.window_state.all_agents.needs else format_nobody_needs_you(self.window_state)
         return (
             super().refusal_reason(name)
             if self.shown or name in {"back", "recover"}
@@ -199,7 +204,9 @@ class WallScreen(BaseScreen[tuple[str, list[str]]]):
         line = self.window_state.find_entry(self.selected)
         return (
             "read"
-            if action.name == "open" and line and not rules.find_row(self.window_state.fleet, line.agent)
+            if action.name == "open"
+            and line
+            and not rules.find_row(self.window_state.for_entry(line).fleet, line.agent)
             else action.label
         )
 

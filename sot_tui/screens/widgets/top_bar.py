@@ -9,6 +9,7 @@ from textual.content import Content
 from sot_tui.fleet import overview, usage
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus
 from sot_tui.screens import show
+from sot_tui.screens.list import outage
 from sot_tui.screens.terminal import reserved_keys
 
 if TYPE_CHECKING:
@@ -32,23 +33,20 @@ class TopBar(show.Buttons):
     on_resize = on_mount
 
     def update_text(self) -> None:
-        window_state, fleet = self._window_state, self._window_state.fleet
-        needs, mail, unsent = (
-            window_state.overview.needs,
-            fleet.get_mail(fleet.operator).unseen_count,
-            window_state.drafts.list_unsent(),
-        )
-        parts = [
-            (
-                overview.format_need_you_count(needs),
-                "b reverse $state-blocked" if needs else "$faint",
-                "app.show('needs')",
-            )
-        ]
+        window_state = self._window_state.local
+        fleet, needs, unsent = window_state.fleet, window_state.all_agents.needs, window_state.drafts.list_unsent()
+        mail = sum(machine.unseen_messages for machine in window_state.machines.values())
+        headline = overview.format_need_you_count(needs) if needs else outage.format_nobody_needs_you(window_state)
+        parts = [(headline, "b reverse $state-blocked" if needs else "$faint", "app.show('needs')")]
         if fleet.registry.reading is RegistryReadStatus.NOT_YET:
             parts = [("Loading …", "$faint", "")]
         elif fleet.registry.reading is RegistryReadStatus.UNREADABLE:
             parts = [*(parts if needs else []), ("Address book unreadable", "b $error", "")]
+        if problems := outage.describe_unseen_machines(window_state):
+            text = ", ".join(problems)
+            if problems[1:] and show.cell_width(text) > self.size.width // 2:
+                text = f"{problems[0]}, and {len(problems) - 1} more"
+            parts.append((show.sanitize(text), "b $error", "app.machines"))
         if needs and window_state.keys.next_need_key and not self._has_list():
             parts.append(
                 (f"{reserved_keys.format_key(window_state.keys.next_need_key)} next", "$state-blocked", "app.next_need")

@@ -1,0 +1,56 @@
+"""What the dashboard says about a machine whose agents it cannot see or reach at the moment."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.base.clock import format_age
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.fleet import overview
+from sot_tui.fleet.values import EngineRole, RegistryReadStatus
+
+if TYPE_CHECKING:
+    from sot_tui.screens.window_state import WindowState
+
+
+class Outage(NamedTuple):
+    """Why there is no connection to a machine, and since when."""
+
+    name: str
+    state: str
+    """`connecting`, `offline` or `needs an upgrade`."""
+    reason: str
+    since: float
+    """On this machine's clock."""
+    since_there: float
+    """On the other machine's clock. Its agents are shown as they were at that time."""
+
+    def headline(self, now: float) -> str:
+        """Return a few words for the top bar, such as "atlas offline for 4m"."""
+        return f"{self.name} {self.state}" + f" for {format_age(now - self.since)}" * (self.state == OFFLINE)
+
+    def explain(self, now: float) -> str:
+        return ": ".join(filter(None, (self.headline(now), self.reason.rstrip("."))))
+
+
+CONNECTING, OFFLINE, NEEDS_UPGRADE = "connecting", "offline", "needs an upgrade"
+
+
+def describe_unseen_machines(window_state: WindowState) -> list[str]:
+    """Return a few words on each machine where an agent could need the user without the list showing it."""
+    now, problems = window_state.clock(), []
+    for name, state in window_state.machines.items():
+        if state.outage:
+            problems.append(state.outage.headline(now))
+        elif name and state.fleet.registry.reading is RegistryReadStatus.UNREADABLE:
+            problems.append(f"{name}: address book unreadable")
+        elif name and state.fleet.lock.is_stuck:
+            problems.append(f"{name}: locked")
+        elif name and state.fleet.stance is not EngineRole.HOST:
+            problems.append(f"{name}: read-only")
+    return problems
+
+
+def format_nobody_needs_you(window_state: WindowState) -> str:
+    """Say that nobody needs the user, unless that is not known for every machine."""
+    return "No known needs" if describe_unseen_machines(window_state) else overview.format_need_you_count(0)
