@@ -103,6 +103,7 @@ def pool() -> GrowingThreadPool:
 async def client_of(kind: str, home: CommHome, pool: GrowingThreadPool) -> AsyncIterator[At]:
     async with engine_at(home) as engine:
         client = engine if kind == "local" else await served(home, engine, pool)
+        await until(engine.serving.is_set, "the socket")
         await until(lambda: client.fleet.operator in client.fleet.agents, "the join")
         await until(lambda: set(client.fleet.mail) == set(client.fleet.agents), "the counts")
         try:
