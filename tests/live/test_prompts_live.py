@@ -55,7 +55,6 @@ def test_prompts_arrive_in_order_and_wait_for_a_dialog_an_esc_and_an_error(machi
     one.prompt(BADLY)  # an idle agent gets a new prompt ahead of the paused ones
     one.pauses("failed")
     one.kill_engine()
-    one.terminal.becomes("error")  # a resume applies only to a failure that the new engine has seen
     one.pauses("failed")
     assert one.api.heard(BADLY) == 1
     assert one.texts() == ["two lines,\nthe second with ünïcode", "make one", SLOWLY, BADLY]

@@ -55,6 +55,8 @@ class PromptQueueWorker:
         self._not_before = 0.0
         self._left_in_box = ""
         """The id of a typed prompt that may still be in the agent's input box, where the user could submit it."""
+        self._resumed_through: tuple[str, str] | None = None
+        """The route and the stop reason at the user's last resume, until the agent starts another turn."""
         self._blocked_since: float | None = None
         self._recovering_since: float | None = None
 
@@ -75,7 +77,7 @@ class PromptQueueWorker:
         was_busy, self.readiness = self.readiness.busy, await self._check_readiness(agent, prompt_route)
         if was_busy and not self.readiness.busy and queue.acknowledged is not None:
             self._not_before = max(self._not_before, self._clock.monotonic() + TURN_END_SECS)
-        await self._queues.update(self._key, self._apply_pause_rules)
+        await self._queues.update(self._key, lambda queue: self._apply_pause_rules(queue, prompt_route.attempt))
         queue = self._queues.all.get(self._key, queue)
         is_paused = queue.paused and not prompt.skips_pause
         self._publish_waiting_reason("" if is_paused else self.readiness.obstacle, agent)
@@ -110,7 +112,7 @@ class PromptQueueWorker:
         stop = _STOPS.get(verdict.state) or readiness.stop or (route.QUESTION if verdict.state is State.BLOCKED else "")
         return replace(readiness, stop=stop, turn=(readiness.turn or f"{stop} at {verdict.since}") if stop else "")
 
-    def _apply_pause_rules(self, queue: StoredQueue) -> StoredQueue:
+    def _apply_pause_rules(self, queue: StoredQueue, route_id: str) -> StoredQueue:
         """Pause the queue if the agent's turn was cut short, unless the user knew that when queueing or resuming."""
         readiness = self.readiness
         if readiness.busy and not queue.hold and any(prompt.id == self._left_in_box for prompt in queue.prompts):
@@ -118,12 +120,16 @@ class PromptQueueWorker:
             return _pause_for_failed_delivery(
                 queue, DeliveryResult(DeliveryStatus.UNKNOWN, "a turn began while it stood in the input box")
             )
-        if queue.acknowledged is None:
+        # Each route has its own id for a turn, and the route changes when a plugin reconnects after a restart.
+        resumed = self._resumed_through = None if readiness.busy else self._resumed_through
+        is_same_stop = resumed is not None and resumed[0] != route_id and resumed[1] == readiness.stop
+        if queue.acknowledged is None or is_same_stop:
             if readiness.obstacle and not (
                 readiness.busy or readiness.stop
             ):  # the result of the last turn may not be known yet
                 return queue
             queue = queue._replace(acknowledged=readiness.turn)
+            self._resumed_through = (route_id, readiness.stop) if readiness.stop else None
         if queue.hold:
             return queue
         stop = readiness.stop if readiness.turn != queue.acknowledged else ""
@@ -176,6 +182,7 @@ class PromptQueueWorker:
             self.refusals[prompt.id] = delivery.reason or "the agent refused it"
         if status is DeliveryStatus.DELIVERED:
             self._on_delivered()
+            self._resumed_through = None
             self._not_before = self._clock.monotonic() + SETTLE_SECS.get(prompt.attempt.partition(":")[0], 0.0)
         await asyncio.shield(
             self._queues.update(self._key, change, prompt.id if status is DeliveryStatus.DELIVERED else "")

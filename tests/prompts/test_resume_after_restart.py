@@ -1,0 +1,74 @@
+"""A resume counts for a failed turn, whichever source reports that turn to a restarted engine."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.base.clock import SystemClock
+from sot_tui.engine.prompts import route
+from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
+from sot_tui.engine.prompts.route import PromptReadiness
+from sot_tui.engine.prompts.routes import UnavailableRoute
+from sot_tui.engine.prompts.worker import PromptQueueWorker
+from sot_tui.fleet.queue_file import StoredPrompt, StoredQueue
+from sot_tui.fleet.values import Agent, Fleet, State
+
+FAILED = Agent("api", state=State.ERROR, status_at="2026-01-01T00:00:00Z")
+
+
+class Route:
+    def __init__(self, attempt, **readiness):
+        self.attempt, self.readiness, self.delivered = attempt, PromptReadiness(**readiness), []
+
+    async def check_readiness(self):
+        return self.readiness
+
+    async def deliver(self, prompt):
+        self.delivered.append(prompt.text)
+        return DeliveryResult(DeliveryStatus.DELIVERED)
+
+
+class ResumedQueue:
+    def __init__(self):
+        self.all = {"key": StoredQueue(prompts=(StoredPrompt("id", "next", 0.0),), acknowledged=None)}
+        core = SimpleNamespace(home=SimpleNamespace(clock=SystemClock()), fleet=Fleet(), apply_event=lambda _: None)
+        self.worker = PromptQueueWorker(core, self, self, "key", lambda: None)
+
+    async def update(self, key, change, _delivered=""):
+        self.all[key] = change(self.all[key])
+
+    def set_waiting_reason(self, *_, **__):
+        pass
+
+    def choose_route(self, *_):
+        return self.route
+
+    async def step_through(self, *routes):
+        for self.route in routes:
+            await self.worker.step(FAILED)
+        return self.all["key"].paused
+
+
+def plugin(turn):
+    return Route("plugin:1", stop=route.ERROR, turn=turn)
+
+
+@pytest.mark.parametrize(
+    "first",
+    [UnavailableRoute(obstacle="it is not ready yet"), Route("keys", stop=route.ERROR, obstacle="text in its box")],
+    ids=["no route yet", "typing"],
+)
+async def test_resume_when_the_plugin_connects_afterwards_then_the_same_failure_does_not_pause_again(first):
+    connected = plugin("plugin:1:4")
+    assert not await ResumedQueue().step_through(first, connected)
+    assert connected.delivered == ["next"]
+
+
+async def test_resume_when_another_turn_fails_before_the_plugin_connects_then_the_queue_pauses():
+    waiting = Route("keys", stop=route.ERROR, obstacle="text in its box")
+    assert await ResumedQueue().step_through(waiting, Route("keys", busy=True), plugin("plugin:1:5")) == route.ERROR
+
+
+async def test_resume_when_the_same_route_reports_a_later_failure_then_the_queue_pauses():
+    waiting = Route("plugin:1", stop=route.ERROR, turn="plugin:1:4", obstacle="a dialog is open")
+    assert await ResumedQueue().step_through(waiting, plugin("plugin:1:5")) == route.ERROR
