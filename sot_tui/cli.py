@@ -46,6 +46,7 @@ VERBS = {
     "worktree-status": "show each worktree's changes and agent",
     "worktree-sync": "remind agents whose worktree is behind, or merge",
     "install": "install the protocol's scripts (comm-poll.sh, ...)",
+    "machine": "add, list or remove the other machines in the list",
     "service": "run the daemon as a systemd or launchd service",
     "notify": "send a push notification for an agent's event",
     "notifyd": "run the push notifier on its own",
@@ -68,6 +69,7 @@ _SUBPACKAGES = {
     "finished": "history",
     "setup": "installing",
     "install": "installing",
+    "machine": "machines",
 }
 """The subpackage of `verbs` for subcommands whose name does not include it."""
 EXTERNAL_MODULES = {

@@ -35,7 +35,7 @@ Usage: sotd run [--socket PATH] [--while-rows] [--replace]
        sotd restart
        sotd moved OLD [NEW]
        sotd session-socket-path LABEL
-       sotd stdio-bridge [--endpoint unix:PATH | --host MACHINE]
+       sotd stdio-bridge [--endpoint unix:PATH | --host MACHINE | --start]
        sotd topology relay-endpoint
        sotd topology plan --self MACHINE
        sotd comm VERB [ARGS...]
@@ -82,7 +82,9 @@ The default LABEL is sot.
     "stdio-bridge": """\
 Talk to a daemon over stdin and stdout. The default is this machine's daemon.
 
-Usage: sotd stdio-bridge [--endpoint unix:PATH | --host MACHINE]
+Usage: sotd stdio-bridge [--endpoint unix:PATH | --host MACHINE | --start]
+
+  --start    first start this machine's daemon if none is running
 """,
     "topology": """\
 Print how this machine reaches the hub, or how a machine reaches all the others, according to hosts.toml.
@@ -218,8 +220,12 @@ def _run_maintenance_command(args: list[str]) -> int:
 
 def _run_stdio_bridge(extra: list[str], values: dict[str, str]) -> int:
     if extra or len(values) > 1:
-        raise UsageError("stdio-bridge takes one of --endpoint and --host")
+        raise UsageError("stdio-bridge takes one of --endpoint and --host, or --start")
     path = _bridge_socket_path(values)
+    if "--start" in values:
+        from sot_tui.engine.maintenance import restart  # noqa: PLC0415  (slow to import)
+
+        restart.start_if_absent(current_home(), os.environ)
     from sot_tui.wire import bridge  # noqa: PLC0415  (no other command needs it)
 
     error = bridge.run(current_home(), path)

@@ -116,7 +116,8 @@ def _describe_lock_change(before: Fleet, after: Fleet) -> LogMessage | None:
 def describe_command_origin(origin: CommandOrigin) -> str:
     """Return where a command came from, such as "by a command (pid 4242, pts/3)"."""
     process = ", ".join(filter(None, (f"pid {origin.pid}" if origin.pid else "", origin.terminal)))
-    return f"{_ORIGINS[origin.via]} ({process})" if process else _ORIGINS[origin.via]
+    source = f"{_ORIGINS[origin.via]} on {origin.machine}, over ssh" if origin.machine else _ORIGINS[origin.via]
+    return f"{source} ({process})" if process else source
 
 
 def describe_command_result(

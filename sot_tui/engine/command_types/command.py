@@ -127,6 +127,8 @@ class CommandOrigin(NamedTuple):
     """The process at the other end of the socket, as the kernel reports it; 0 if there is none or it is hidden."""
     terminal: str = ""
     """That process's controlling terminal, such as `pts/3`; empty if it has none or that is unknown."""
+    machine: str = ""
+    """The name that the caller's machine gives itself, if the process only relays for it over ssh."""
 
 
 IN_PROCESS = CommandOrigin()

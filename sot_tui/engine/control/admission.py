@@ -52,6 +52,8 @@ class ClientHello:
     """The comm home of a sot-tui client; empty if the client does not send one."""
     lenient: bool = False
     """Whether a dashboard skips the fields that it does not know."""
+    remote: bool = False
+    """Whether the client is on the machine `host`, and the connected process only relays for it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,6 +147,7 @@ def parse_hello(frame: DaemonFrame) -> ClientHello | HandshakeRejection:
             last_seen_revision=_get_integer(payload, "last_seen_revision"),
             comm_home=_get_string(payload, "comm_home"),
             lenient=payload.get("lenient") is True,
+            remote=payload.get("remote") is True,
         )
     except _InvalidHelloField as error:
         return _reject_unauthenticated(f"hello payload: {error}")

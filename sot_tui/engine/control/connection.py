@@ -18,8 +18,9 @@ from sot_tui.fleet.values import Fleet
 from sot_tui.wire import client as wire
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Coroutine, Mapping, Sequence
 
+    from sot_tui.engine.ops.request import OpenTerminalChannel
     from sot_tui.wire.client import DaemonFrame
 
 WRITE_SECS = 10.0
@@ -58,6 +59,8 @@ class PeerConnection:
         self.last_sent_fleet = Fleet()
         self.parts: dict[int, str] = {}
         self.write_pauses = 0
+        self.terminals: dict[int, OpenTerminalChannel] = {}
+        self._tasks: dict[str, asyncio.Task[None]] = {}
         self.pending = asyncio.Semaphore(PENDING_LIMIT)
         self.drop_reason = ""
         self._reader, self._writer = reader, writer
@@ -67,6 +70,19 @@ class PeerConnection:
         self._closed = False
         # A frame counts as delivered once the kernel has all of it.
         writer.transport.set_write_buffer_limits(high=0)
+
+    def start_task(self, name: str, work: Callable[[], Coroutine[None, None, None]]) -> bool:
+        """Run `work` until the connection ends. Return False if it has ended, or a task of this name is running."""
+        if self._closed or name in self._tasks:
+            return False
+        task = self._tasks[name] = asyncio.create_task(work(), name=f"sot-peer-{name}")
+        task.add_done_callback(lambda _: self._finish_task(name))
+        return True
+
+    def _finish_task(self, name: str) -> None:
+        task = self._tasks.pop(name)
+        if not task.cancelled() and (error := task.exception()):
+            self.drop(f"{name} failed: {type(error).__name__}: {error}")
 
     # -- reading -------------------------------------------------------------------------------------------------------
 
@@ -176,8 +192,12 @@ class PeerConnection:
         self._discard_outgoing_queue()
 
     def _discard_outgoing_queue(self) -> None:
-        """Stop sending, and resolve the futures of all queued frames to False."""
+        """Stop sending, end the tasks that send, and resolve the futures of all queued frames to False."""
         self._closed = True
+        for task in self._tasks.values():
+            task.cancel()
+        for terminal in self.terminals.values():
+            terminal.close()
         while self._outgoing:
             out = self._outgoing.popleft()
             if out.sent is not None and not out.sent.done():

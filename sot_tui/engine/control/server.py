@@ -30,13 +30,14 @@ from sot_tui.engine.control.connection import ConnectionDropped, PeerConnection
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import MessageFiler
 from sot_tui.engine.mail.hub import MailHub
-from sot_tui.engine.ops import rows as row_ops
+from sot_tui.engine.ops import rows as row_ops, terminal_relay
 from sot_tui.engine.ops.about import hash_hosts_file
 from sot_tui.engine.ops.request import BadPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.ops.table import build_op_table
 from sot_tui.session import ancestry
 from sot_tui.wire import client as wire, endpoints, links
 from sot_tui.wire.links import LinkStatus
+from sot_tui.wire.machines.handshake import REMOTE_PROTOCOL
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -357,6 +358,9 @@ class ControlServer:
                 await connection.skip_frame_blob(frame.blob_bytes)
             if frame.kind == "res" and hello.role is ClientRole.LINK:
                 self._hub.handle_response(connection, frame)
+            if frame.kind == "evt" and frame.op == "tui.terminal":  # no task, so that keys keep their order
+                with suppress(BadPayload):
+                    terminal_relay.handle_terminal_event(OpRequest(frame.op, frame.payload, connection))
             if frame.kind != "req":
                 continue
             if frame.op == "hello":
@@ -395,6 +399,7 @@ class ControlServer:
             "app_version": self.config.version,
             "proxy": False,
             "comm_home": self._home.path,
+            **({"remote_protocol": REMOTE_PROTOCOL} if first.payload.get("remote") is True else {}),
         }
         return wire.encode(first.number, "res", "hello", payload, self.revision)
 

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base import about, paths, peers, processes, runner
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.comm import names
+from sot_tui.engine.rows import environment_origin
 from sot_tui.fleet import scan
 from sot_tui.session import ancestry, user_check
 from sot_tui.setup import services
@@ -35,6 +36,8 @@ _START_SECS, _QUERY_SECS, _POLL_SECS = 60.0, 2.0, 0.05
 _RECONNECT_SECS = 1.5
 """Hooks and prompt channels look for a new engine at least once a second."""
 _REQUESTS_SECS = 8.0
+_SSH_VARIABLES = frozenset({"SSH_CLIENT", "SSH_CONNECTION", "SSH_ORIGINAL_COMMAND"})
+"""They describe one ssh session, which the daemon outlives."""
 
 
 def start(
@@ -55,6 +58,21 @@ def start(
         )
     finally:
         home.disk.close(log)
+
+
+def start_if_absent(home: CommHome, environ: Mapping[str, str]) -> None:
+    """Start a daemon for a caller on another machine, unless an engine listens. Raises SotError and OSError."""
+    if _socket_listener_pid(home, environ) is not None:
+        return
+    if reason := user_check.user_refusal_reason(home, environ, os.getpid()):
+        raise RefusedError(f"no daemon is running, and this process may not start one: {reason}")
+    if daemon_lock.find_current_lock_holder(home, environ).pid and _wait_until(
+        home, lambda: _socket_listener_pid(home, environ) is not None, _QUERY_SECS
+    ):
+        return  # one was starting
+    login = environment_origin.resolve_environment(home, environ, 0)
+    daemon = start(home, {name: login[name] for name in login.keys() - _SSH_VARIABLES}, _find_daemon_command(), ())
+    _wait_for_new_engine(home, environ, daemon_lock.DaemonLockHolder(""), daemon)
 
 
 def stop(home: CommHome, environ: Mapping[str, str]) -> str:

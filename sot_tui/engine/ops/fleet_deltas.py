@@ -3,6 +3,8 @@
 A fleet of a thousand agents takes half a megabyte, and most changes affect one agent. So a window gets the difference
 from the last fleet that it received, at first from an empty one. `apply_delta(old, compute_delta(old, new)) == new`
 holds, including the order of every mapping. Unknown fields are skipped.
+
+Over ssh, bytes count for more, so a record that has changed is sent as only its changed fields, under `patch`.
 """
 
 from __future__ import annotations
@@ -16,24 +18,53 @@ from sot_tui.engine.ops.json_values import JsonDecodingError
 from sot_tui.fleet.values import Fleet
 
 
-def compute_delta(old: Fleet, newer: Fleet) -> dict[str, Any]:
-    """Return the delta from one fleet to a newer one; empty if they are equal."""
+def compute_delta(old: Fleet, newer: Fleet, *, by_field: bool = False) -> dict[str, Any]:
+    """Return the delta from one fleet to a newer one; empty if they are equal. Only `by_field` uses `patch`."""
     result: dict[str, Any] = {}
     for name, before, after in zip(Fleet._fields, old, newer, strict=True):
         if isinstance(before, Mapping) and isinstance(after, Mapping):
-            if change := _compute_mapping_delta(before, after):
+            if change := _compute_mapping_delta(before, after, by_field=by_field):
                 result[name] = change
-        elif before is not after and before != after:
-            result[name] = json_values.encode_value(after)
+        elif _values_differ(before, after):
+            if by_field and _is_record(before) and _is_record(after):
+                result.setdefault("patch", {})[name] = _compute_record_patch(before, after)
+            else:
+                result[name] = json_values.encode_value(after)
     return result
 
 
-def _compute_mapping_delta(before: Mapping[str, Any], after: Mapping[str, Any]) -> dict[str, Any]:
+def _is_record(value: object) -> bool:
+    return isinstance(value, tuple) and hasattr(value, "_fields")
+
+
+def _compute_record_patch(before: Any, after: Any) -> dict[str, Any]:
+    pairs = zip(after._fields, before, after, strict=True)
+    return {name: json_values.encode_value(new) for name, old, new in pairs if _values_differ(old, new)}
+
+
+def _apply_record_patch(before: Any, patch: Any) -> Any:
+    if not _is_record(before) or not isinstance(patch, dict):
+        raise JsonDecodingError("it is no change of a record")
+    kinds = json_values.get_field_types(type(before))
+    known = patch.keys() & kinds.keys()
+    return before._replace(**{name: json_values.decode_value(kinds[name], patch[name], lenient=True) for name in known})
+
+
+def _get_patches(delta: dict[str, Any]) -> dict[str, Any]:
+    patches = delta.get("patch", {})
+    if not isinstance(patches, dict):
+        raise JsonDecodingError("its patch is no object")
+    return patches
+
+
+def _compute_mapping_delta(before: Mapping[str, Any], after: Mapping[str, Any], *, by_field: bool) -> dict[str, Any]:
     if before is after:
         return {}
     put = {key: value for key, value in after.items() if key not in before or _values_differ(before[key], value)}
     gone = [key for key in before if key not in after]
     delta: dict[str, Any] = {}
+    if by_field and (patched := [key for key, value in put.items() if key in before and _is_record(value)]):
+        delta["patch"] = {key: _compute_record_patch(before[key], put.pop(key)) for key in patched}
     if put:
         delta["put"] = {key: json_values.encode_value(value) for key, value in put.items()}
     if gone:
@@ -62,15 +93,19 @@ def apply_delta(old: Fleet, delta: Any) -> Fleet:
             new[name] = _apply_mapping_delta(field_types[name], before, change)
         else:
             new[name] = json_values.decode_value(field_types[name], change, lenient=True)
+    for name, patch in _get_patches(delta).items():
+        if name in field_types:
+            new[name] = _apply_record_patch(getattr(old, name), patch)
     return old._replace(**new)
 
 
 def _apply_mapping_delta(mapping_type: Any, before: Mapping[str, Any], delta: Any) -> Mapping[str, Any]:
-    if not isinstance(delta, dict) or not delta.keys() <= {"put", "gone", "order"}:
+    if not isinstance(delta, dict) or not delta.keys() <= {"put", "gone", "order", "patch"}:
         raise JsonDecodingError("it is no change of a mapping")
     gone = frozenset(json_values.decode_value(tuple[str, ...], delta.get("gone", [])))
     result = {key: value for key, value in before.items() if key not in gone}
     result.update(json_values.decode_value(mapping_type, delta.get("put", {}), lenient=True))
+    result.update({key: _apply_record_patch(before.get(key), patch) for key, patch in _get_patches(delta).items()})
     if "order" in delta:
         order = json_values.decode_value(tuple[str, ...], delta["order"])
         if result.keys() != set(order) or len(result) != len(order):

@@ -22,6 +22,8 @@ _ANNOTATION_NAMES = {"Mapping": Mapping, "InboxLocks": InboxLocks, "ReclaimMarke
 
 
 _SCALARS = frozenset({str, int, float, bool, type(None)})
+_MAX_TIME = 1 << 35
+"""The largest integer that is accepted for a float. Most floats are times, and formatting a later one fails."""
 
 
 class JsonDecodingError(Exception):
@@ -75,7 +77,7 @@ def decode_value(kind: Any, data: Any, *, lenient: bool = False) -> Any:
 
 
 def _decode_scalar(kind: Any, data: Any) -> Any:
-    if kind is float and isinstance(data, int) and not isinstance(data, bool):
+    if kind is float and isinstance(data, int) and not isinstance(data, bool) and abs(data) <= _MAX_TIME:
         return float(data)
     if isinstance(data, kind) and (kind is bool or not isinstance(data, bool)):
         return data

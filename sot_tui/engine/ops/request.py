@@ -7,11 +7,13 @@ disk I/O on the event loop.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
+from sot_tui.engine.ops.command_receipts import CommandReceipts
+
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import LocalEngine
@@ -100,6 +102,19 @@ class RowOperations(Protocol):
         """Call `changed` with the action and the agent terminal after each change. Return an unsubscribe function."""
 
 
+class OpenTerminalChannel(Protocol):
+    """An agent's terminal that is being relayed to a dashboard on another machine."""
+
+    def forward_input(self, text: str) -> None:
+        """Pass whole request lines on to the terminal."""
+
+    def acknowledge_screens(self, count: int) -> None:
+        """Record that the dashboard has shown this many more screens."""
+
+    def close(self) -> None:
+        """Disconnect from the terminal, which keeps running."""
+
+
 class ConnectedClient(Protocol):
     """The state of one client that has completed the handshake."""
 
@@ -120,6 +135,14 @@ class ConnectedClient(Protocol):
     """The remaining text of multi-part replies, by ticket."""
     write_pauses: int
     """How many lock recovery dialogs the client has open. Each pauses the engine's own registry writes."""
+    terminals: dict[int, OpenTerminalChannel]
+    """The terminals that are relayed to the client, by channel."""
+
+    def send(self, data: bytes) -> Awaitable[bool]:
+        """Queue a frame. The result says, once it is written or the client is gone, whether any of it was sent."""
+
+    def start_task(self, name: str, work: Callable[[], Coroutine[None, None, None]]) -> bool:
+        """Run `work` until the connection ends. Return False if it has ended, or a task of this name is running."""
 
 
 class ConnectionRoster(Protocol):
@@ -171,6 +194,7 @@ class OpContext:
     """Shows a notice in every window, including this daemon's own."""
     log: Callable[[str, bool], None]
     """Logs a line; the second argument is False for a failure."""
+    receipts: CommandReceipts = field(default_factory=CommandReceipts)
 
 
 class OpRequest(NamedTuple):

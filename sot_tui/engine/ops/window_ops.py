@@ -17,8 +17,10 @@ from typing import TYPE_CHECKING, Any, cast
 
 from sot_tui.agents.doors.request_form import as_list
 from sot_tui.base import processes
+from sot_tui.base.text import sanitize
 from sot_tui.engine.client import (
     COMMANDS,
+    Command,
     CommandChannel,
     CommandOrigin,
     CommandOutcome,
@@ -27,6 +29,7 @@ from sot_tui.engine.client import (
     UsesCallerEnvironment,
 )
 from sot_tui.engine.ops import fleet_deltas, json_values
+from sot_tui.engine.ops.command_receipts import CommandFate, CommandReceipt
 from sot_tui.engine.ops.request import BadPayload, OpContext, OpReply, OpRequest, build_error_reply
 from sot_tui.fleet import as_json, state as rules
 from sot_tui.fleet.needs import list_items_needing_user as listed_needs
@@ -43,6 +46,7 @@ PART_CHARS = 1 << 18
 """Characters of text in one reply. Each takes at most two bytes there, and a frame holds one mebibyte."""
 PARTS_LIMIT = 8
 """How many unfinished replies are kept for a connection; the oldest is dropped first."""
+_ID_CHARS = 64
 
 
 async def get_fleet(context: OpContext, request: OpRequest) -> OpReply:
@@ -89,6 +93,7 @@ def get_peer_origin(peer: ConnectedClient) -> CommandOrigin:
         CommandChannel.WINDOW if peer.window else CommandChannel.SOCKET,
         peer.pid,
         processes.controlling_terminal(peer.pid),
+        sanitize(peer.hello.host, _ID_CHARS) if peer.hello.remote else "",
     )
 
 
@@ -129,7 +134,7 @@ async def get_fleet_delta(context: OpContext, request: OpRequest) -> OpReply:
         lambda: json.dumps(fleet_deltas.compute_delta(previous, newest), separators=(",", ":"))
     )
     _subscribe_to_fleet(context, request.peer, newest)
-    return OpReply({"revision": newest.revision, **_split_long_reply(request.peer, text)})
+    return OpReply({"revision": newest.revision, **split_long_reply(request.peer, text)})
 
 
 async def run_command(context: OpContext, request: OpRequest) -> OpReply:
@@ -147,22 +152,59 @@ async def run_command(context: OpContext, request: OpRequest) -> OpReply:
         return build_error_reply("bad_command", f"{name}: {error}")
     origin = get_peer_origin(request.peer)
     denied = await refuse_unless_user(context, request.peer) if command.is_user_only() else None
-    if denied is None and (reason := await _why_not_user(context, request.peer)):
-        denied = build_error_reply("not_a_person", f"{name} is not done for {reason}")
+    denied = denied or await refuse_unless_own_process(context, request.peer, name)
     if denied:
         context.client.log_refusal(name, origin, str(denied.payload["error"]))
         return denied
     if isinstance(command, UsesCallerEnvironment):
         command = cast("Any", replace(command, asker=request.peer.pid))
-    outcome: object
-    if isinstance(command, PauseRegistryWrites):
-        outcome = await _pause_writes(context, request.peer, command)
-    else:
-        outcome = await context.client.run_command(command, origin)
+    if "once" in request.as_dict():
+        return await _run_at_most_once(context, request, command, origin)
+    outcome = await _run_for_peer(context, request.peer, command, origin)
     if not text:
         return OpReply({"ok": True, "outcome": json_values.encode_value(outcome)})
-    encoded = await context.in_thread(lambda: json.dumps(json_values.encode_value(outcome), separators=(",", ":")))
-    return OpReply({"ok": True, **_split_long_reply(request.peer, encoded)})
+    return OpReply({"ok": True, **split_long_reply(request.peer, await _encode_result(context, outcome))})
+
+
+def get_command_id(request: OpRequest) -> str:
+    """Return the id that a caller on another machine has given its command. Raises BadPayload."""
+    command_id = request.get_string("once")
+    if not 0 < len(command_id) <= _ID_CHARS:
+        raise BadPayload(f"`once` is not a text of 1 to {_ID_CHARS} characters")
+    return command_id
+
+
+async def refuse_unless_own_process(context: OpContext, peer: ConnectedClient, action: str) -> OpReply | None:
+    """Return a refusal if the peer runs under an agent or in an agent's terminal."""
+    reason = await _why_not_user(context, peer)
+    return build_error_reply("not_a_person", f"{action} is not done for {reason}") if reason else None
+
+
+async def _run_at_most_once(
+    context: OpContext, request: OpRequest, command: Command[Any], origin: CommandOrigin
+) -> OpReply:
+    pending = context.receipts.claim(get_command_id(request), context.client.now())
+    if pending is None:
+        return build_error_reply("repeated_command", "a command with this id has already run or been cancelled")
+    receipt = CommandReceipt(CommandFate.UNKNOWN)
+    try:
+        outcome = await _run_for_peer(context, request.peer, command, origin)
+        receipt = CommandReceipt(CommandFate.RAN, await _encode_result(context, outcome))
+    finally:
+        pending.set_result(receipt)
+    return OpReply({"ok": True, **split_long_reply(request.peer, receipt.result)})
+
+
+async def _run_for_peer(
+    context: OpContext, peer: ConnectedClient, command: Command[Any], origin: CommandOrigin
+) -> object:
+    if isinstance(command, PauseRegistryWrites):
+        return await _pause_writes(context, peer, command)
+    return await context.client.run_command(command, origin)
+
+
+async def _encode_result(context: OpContext, outcome: object) -> str:
+    return await context.in_thread(lambda: json.dumps(json_values.encode_value(outcome), separators=(",", ":")))
 
 
 async def _pause_writes(context: OpContext, peer: ConnectedClient, command: PauseRegistryWrites) -> CommandOutcome:
@@ -178,7 +220,7 @@ async def get_next_reply_part(_context: OpContext, request: OpRequest) -> OpRepl
     ticket = request.as_dict().get("ticket")
     if not isinstance(ticket, int) or ticket not in request.peer.parts:
         raise BadPayload("there is nothing left of such a ticket")
-    return OpReply(_split_long_reply(request.peer, request.peer.parts.pop(ticket), ticket))
+    return OpReply(split_long_reply(request.peer, request.peer.parts.pop(ticket), ticket))
 
 
 def _parse_command_fields(text: str) -> Any:
@@ -188,7 +230,7 @@ def _parse_command_fields(text: str) -> Any:
         raise json_values.JsonDecodingError(f"its fields are no JSON: {error}") from error
 
 
-def _split_long_reply(peer: ConnectedClient, text: str, ticket: int = 0) -> dict[str, object]:
+def split_long_reply(peer: ConnectedClient, text: str, ticket: int = 0) -> dict[str, object]:
     """Return the first part of a long reply, and store the rest under a ticket that is the same for all parts."""
     if len(text) <= PART_CHARS:
         return {"json": text}

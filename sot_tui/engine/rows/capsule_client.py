@@ -161,7 +161,9 @@ class CapsuleClient:
             raise self._abort_connection(f"a status without {error}") from error
 
     async def snapshot(self) -> TerminalSnapshot:
-        parts = await self._request_or_disconnect("snapshot", since=self._revision)
+        return self._decode_snapshot(await self._request_or_disconnect("snapshot", since=self._revision))
+
+    def _decode_snapshot(self, parts: list[dict[str, Any]]) -> TerminalSnapshot:
         first = parts[0]
         try:
             screen = self._merge_changed_screen_rows(first, parts)

@@ -160,6 +160,8 @@ def _count_characters(cells: object) -> int:
 def decode_rows(message: Mapping[str, Any], columns: int) -> dict[int, CellRow]:
     """Decode the screen rows in one message, keyed by row number. Raises MalformedCapsuleMessage."""
     try:
+        if len(message["rows"]) > max(LINES[1], HISTORY_ROWS) or columns > COLUMNS[1]:
+            raise ValueError("more than a terminal can have")  # noqa: TRY301
         links = message.get("links", {})
         styles = [_decode_style(links.get(str(index), ""), *style) for index, style in enumerate(message["looks"])]
         return {
@@ -226,7 +228,7 @@ def _decode_screen_row(encoded: Iterable[tuple[int, Any]], styles: Sequence[_Sty
     for index, content in encoded:
         style = styles[index]
         if isinstance(content, int):
-            if not 0 <= content <= columns:
+            if not 0 <= content <= columns - len(row):
                 raise ValueError("a run is longer than its row")
             row += [style[" "]] * content
         else:

@@ -1,7 +1,8 @@
 """Chooses a new agent's environment variables, which normally come from the process that requested the agent.
 
 The daemon's own environment may be days old, so it is used only when no local process made the request. Under a service
-manager it is completed from the login shell. Environments hold secrets, so they are never sent, logged or stored.
+manager, or for a request over ssh, it is completed from the login shell. Environments hold secrets, so they are never
+sent, logged or stored.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ _OUTPUT_LIMIT = 1 << 22
 def resolve_environment(home: CommHome, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
     """Return the environment for an agent requested by process `caller_pid`, or by the engine itself if that is 0."""
     resolved = _read_caller_environment(home, engine_env, caller_pid) or dict(engine_env)
-    if _runs_under_service_manager(resolved):
+    if _runs_under_service_manager(resolved) or is_bare_ssh_session(resolved):
         resolved = _read_login_environment(home, resolved)
     if "TMUX" in resolved and "SSH_AUTH_SOCK" in resolved and not os.path.exists(resolved["SSH_AUTH_SOCK"]):
         resolved |= _read_tmux_ssh_socket(resolved)
@@ -91,6 +92,11 @@ def _read_caller_environment(home: CommHome, engine_env: Mapping[str, str], call
 
 def _has_same_home_folder(resolved: Mapping[str, str], engine_env: Mapping[str, str]) -> bool:
     return "HOME" in resolved and os.path.realpath(resolved["HOME"]) == os.path.realpath(paths.home_folder(engine_env))
+
+
+def is_bare_ssh_session(environ: Mapping[str, str]) -> bool:
+    """Return whether this is the environment of `ssh HOST COMMAND`, for which no login profile has run."""
+    return "SSH_CONNECTION" in environ and not {"SSH_TTY", "TMUX", "STY"} & environ.keys()
 
 
 def _runs_under_service_manager(environ: Mapping[str, str]) -> bool:

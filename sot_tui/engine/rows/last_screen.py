@@ -89,18 +89,23 @@ def serialize_screen(screen: ScreenSnapshot) -> str:
     return text + "\n" if len(text) < LIMIT else ""
 
 
+def decode_saved_screen(fields: Mapping[str, Any]) -> ScreenSnapshot:
+    """Build a screen from the parsed contents of `screen.json`. Raises the same errors as `decode_screen`."""
+    capsule_protocol.get_int(fields, "lane", PROTOCOL_VERSION, PROTOCOL_VERSION)
+    columns, _ = decode_size(fields)
+    rows: dict[int, capsule_protocol.CellRow] = {}
+    for part in fields["parts"]:
+        rows |= capsule_protocol.decode_rows(part, columns)
+    return decode_screen(fields, tuple(rows[index] for index in range(len(rows))))
+
+
 def read(disk: Disk, folder: str) -> ScreenSnapshot | None:
     """Return the last screen of the run in `folder`, or None if none was saved. Raises UnreadableError."""
     path = f"{folder}/{FILE}"
     try:
         fields = capsule_protocol.decode_line(disk.read_up_to(path, LIMIT))
         stored_format.check_format_version(fields)
-        capsule_protocol.get_int(fields, "lane", PROTOCOL_VERSION, PROTOCOL_VERSION)
-        columns, _ = decode_size(fields)
-        rows: dict[int, capsule_protocol.CellRow] = {}
-        for part in fields["parts"]:
-            rows |= capsule_protocol.decode_rows(part, columns)
-        return decode_screen(fields, tuple(rows[index] for index in range(len(rows))))
+        return decode_saved_screen(fields)
     except FileNotFoundError:
         return None
     except OSError as error:

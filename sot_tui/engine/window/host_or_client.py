@@ -152,6 +152,6 @@ def _is_read_only_engine(engine: Engine) -> bool:
 
 
 def _has_running_window(engine: Engine) -> bool:
-    """Return whether another window can take over the engine; a stopped process cannot."""
+    """Return whether another window can take over the engine; a stopped or remote one cannot."""
     peers = engine.server.list_clients() if engine.server else ()
-    return any(peer.window and not processes.is_stopped(peer.pid) for peer in peers)
+    return any(peer.window and not peer.hello.remote and not processes.is_stopped(peer.pid) for peer in peers)

@@ -13,7 +13,7 @@ _OTHERS = {
     "More about your agents": "explain finished away web probe",
     "Messages": "send poll ask wait relay",
     "Worktrees": "worktree-status worktree-sync worktree-clean",
-    "Installation": "hooks service install completion man",
+    "Installation": "machine hooks service install completion man",
     "Phone notifications": "notify notifyd session-metadata",
     "Troubleshooting": "info record screen self-audit lock-clear",
     "Run by agents and scripts": "join leave status context session-start hook prompt-channel",

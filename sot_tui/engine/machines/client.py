@@ -1,0 +1,425 @@
+"""The `EngineClient` for one other machine. It connects in the background, and reconnects until it is closed.
+
+The last known state stays available while the machine is lost, but commands are refused and never queued. A command
+that was cut off is never sent again: once the machine is back, its daemon is asked whether it ran. Use a client from
+one event loop only; it blocks that loop for nothing.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import secrets
+from functools import partial
+from types import MappingProxyType
+from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar, cast
+
+from sot_tui.base.errors import SotError
+from sot_tui.base.text import sanitize
+from sot_tui.comm import names
+from sot_tui.engine.client import TerminalUnavailable
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.machines.remote_terminal import OPENING_REQUESTS, RemoteTerminal
+from sot_tui.engine.machines.ssh_connection import RequestNotSent, SshDaemonConnection
+from sot_tui.engine.ops import fleet_deltas, json_values
+from sot_tui.engine.rows import last_screen
+from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_any_event, wait_for_event
+from sot_tui.fleet.values import EngineRole, Fleet
+from sot_tui.session import ancestry, user_check
+from sot_tui.wire import client as wire, versions
+from sot_tui.wire.machines import command_log, handshake, untrusted
+from sot_tui.wire.machines.status import ConnectionState, MachineNeedsUpgrade, MachineStatus, MachineUnreachable
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.client import Command, TerminalViewer
+    from sot_tui.engine.machines.ssh_connection import RemoteReply
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+T = TypeVar("T")
+
+RECONNECT_PAUSES = (0.2, 1.0, 2.0, 4.0, 8.0, 15.0)
+"""The seconds between attempts to reconnect; the last is repeated."""
+SLOW_RECONNECT_SECS = 120.0
+"""The pause after a refused login or a version mismatch. Repeated failed logins get an address banned."""
+STABLE_SECS = 30.0
+"""A connection that lasted this long starts again with the shortest pause."""
+FATE_WAIT_SECS = 5.0
+"""How long a command that was cut off waits for the machine to come back. After that, a notice reports its fate."""
+ENTRIES_LIMIT = 5000
+"""The most agents, terminals, requests and so on that are accepted from one machine, each."""
+_INLINE_CHARS = 2000
+"""Longer JSON is decoded in a thread."""
+
+
+class MachineNotice(NamedTuple):
+    """Tells the user what became of a command that a lost connection had cut off."""
+
+    text: str
+    good: bool
+    command: Command[Any]
+    ran: bool | None
+    """Whether the daemon ran the command; None if that cannot be known."""
+
+
+class _CutOffCommand(NamedTuple):
+    """A command that was sent, but whose reply did not arrive."""
+
+    command: Command[Any]
+    id: str
+    sent_at: float
+    session: str
+
+
+class RemoteEngineClient:
+    """Implements `engine.client.EngineClient` for the engine on another machine. Call `start`, and later `close`."""
+
+    def __init__(
+        self,
+        home: CommHome,
+        environ: Mapping[str, str],
+        machine: RemoteMachine,
+        *,
+        readonly: bool = False,
+        why_not_user: Callable[[CommHome, int], str] | None = None,
+    ) -> None:
+        """Tests pass `why_not_user` to replace the check that this process belongs to the user."""
+        self._home, self._environ, self._readonly, self._why_not_user = home, environ, readonly, why_not_user
+        self.machine = machine
+        self.status = MachineStatus(ConnectionState.CONNECTING, home.clock.now())
+        self.fleet = Fleet(stance=EngineRole.VIEWER, stance_why=self._describe_status())
+        """The last known state. It is read-only while the machine is not connected, and says why."""
+        self._received = Fleet()
+        self._clock_offset = 0.0
+        self._connection: SshDaemonConnection | None = None
+        self._daemon = handshake.RemoteDaemon("", "", "")
+        self._delta_parts: list[str] = []
+        self._has_fleet, self._connected, self._retry_now = asyncio.Event(), asyncio.Event(), asyncio.Event()
+        self._first_attempt_ended = asyncio.Event()
+        self._terminals: dict[int, RemoteTerminal] = {}
+        self._last_channel = 0
+        self._listeners: list[Callable[[], None]] = []
+        self._notice_listeners: list[Callable[[MachineNotice], None]] = []
+        self._pool = GrowingThreadPool("machine", 2)
+        self._tasks: set[asyncio.Task[Any]] = set()
+
+    # -- lifecycle and status ------------------------------------------------------------------------------------------
+
+    def start(self) -> None:
+        """Begin to connect in the background, and return at once."""
+        if not self._tasks:
+            self._tasks.add(asyncio.create_task(self._stay_connected(), name=f"sot-machine-{self.machine.name}"))
+
+    async def wait_ready(self) -> None:
+        """Wait until the first attempt to connect has succeeded or failed."""
+        await self._first_attempt_ended.wait()
+
+    def reconnect_now(self) -> None:
+        """Skip the pause before the next attempt to connect."""
+        self._retry_now.set()
+
+    async def close(self) -> None:
+        """Disconnect. The machine's daemon and agents keep running."""
+        await cancel_and_wait(*self._tasks)
+        self._connected.clear()
+        self._pool.close()
+
+    async def __aenter__(self) -> Self:
+        self.start()
+        await self.wait_ready()
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    def now(self) -> float:
+        """Return the time on the other machine's clock, against which all times in `fleet` are to be measured."""
+        return self._home.clock.now() + self._clock_offset
+
+    def listen(self, changed: Callable[[], None]) -> Callable[[], None]:
+        """Call `changed` after each visible change of `fleet` or `status`. Return a function that unsubscribes."""
+        self._listeners.append(changed)
+        return lambda: self._listeners.remove(changed)
+
+    def listen_for_notices(self, show: Callable[[MachineNotice], None]) -> Callable[[], None]:
+        """Call `show` when the fate of a command that was cut off is known. Return a function that unsubscribes."""
+        self._notice_listeners.append(show)
+        return lambda: self._notice_listeners.remove(show)
+
+    async def _stay_connected(self) -> None:
+        clock, failures = self._home.clock, 0
+        while True:
+            began = clock.monotonic()
+            self._retry_now.clear()
+            error, heard_at = await self._run_one_connection()
+            was_connected = self.status.is_connected
+            state = ConnectionState.NEEDS_UPGRADE if isinstance(error, MachineNeedsUpgrade) else ConnectionState.LOST
+            since = heard_at if was_connected else self.status.since
+            self._set_status(MachineStatus(state, since, error.message, self._daemon.version))
+            failures = 0 if was_connected and clock.monotonic() - began > STABLE_SECS else failures + 1
+            is_hopeless = state is ConnectionState.NEEDS_UPGRADE or "Permission denied" in error.message
+            pause = RECONNECT_PAUSES[min(max(0, failures - 1), len(RECONNECT_PAUSES) - 1)]
+            await wait_for_event(self._retry_now, SLOW_RECONNECT_SECS if is_hopeless and failures > 1 else pause)
+
+    async def _run_one_connection(self) -> tuple[MachineUnreachable, float]:
+        """Connect and follow the machine until the connection ends. Return why, and when it was last heard from."""
+        self._received, self._delta_parts = Fleet(), []
+        self._has_fleet.clear()
+        try:
+            host = await self._pool.run(lambda: names.declared_host(self._environ, self._home.procs))
+            connection = await SshDaemonConnection.open(
+                self._home, self._environ, self.machine, self._handle_event, self._pool.run
+            )
+        except SotError as error:
+            return MachineUnreachable(error.message), self._home.clock.now()
+        try:
+            await self._subscribe(connection, host)
+            self._connection = connection
+            self._set_status(MachineStatus(ConnectionState.CONNECTED, self._home.clock.now(), "", self._daemon.version))
+            await connection.lost.wait()
+        except MachineUnreachable as error:
+            connection.abort(error)
+        finally:
+            self._connection = None
+            self._connected.clear()
+            for terminal in tuple(self._terminals.values()):
+                terminal.disconnect(f"the connection to {self.machine.name} was lost")
+            await connection.close()
+        return connection.error, connection.heard_at
+
+    async def _subscribe(self, connection: SshDaemonConnection, own_host: str) -> None:
+        """Greet the daemon and wait for its state. Raises MachineUnreachable."""
+        is_user = not self._readonly and not await self._pool.run(self._find_write_refusal)
+        welcome = connection.send_request("hello", handshake.build_hello(own_host, is_dashboard=True))
+        if is_user:
+            connection.send_request("tui.window", {})  # the user counts as present there
+        following = connection.send_request("tui.follow", {})
+        self._daemon = handshake.parse_welcome(self.machine, await welcome)
+        if error := wire.DaemonResponse(await following).error:
+            raise MachineUnreachable(sanitize(error, 200))
+        await wait_for_any_event(self._has_fleet, connection.lost)
+        if connection.lost.is_set():
+            raise connection.error
+
+    def _set_status(self, status: MachineStatus) -> None:
+        self._first_attempt_ended.set()
+        if status.is_connected:
+            self._connected.set()
+        if status != self.status:
+            self.status = status
+            self._publish_fleet(notify=True)
+
+    def _describe_status(self) -> str:
+        if self.status.state is ConnectionState.CONNECTING:
+            return f"{self.machine.name} is not connected yet"
+        return f"{self.machine.name} is not connected ({self.status.reason or 'the connection was lost'})"
+
+    # -- the agents' state ---------------------------------------------------------------------------------------------
+
+    async def _handle_event(self, op: str, payload: dict[str, Any]) -> None:
+        if op == "tui.terminal":
+            if terminal := self._terminals.get(payload.get("channel", 0)):
+                terminal.receive(payload)
+        elif op == "tui.delta":
+            await self._apply_delta_part(payload)
+
+    async def _apply_delta_part(self, payload: dict[str, Any]) -> None:
+        text, now = payload.get("json"), untrusted.make_harmless(payload.get("now"))
+        if not isinstance(text, str) or not text:
+            raise ValueError("a change holds no text")
+        self._delta_parts.append(text)
+        if sum(max(len(part), 1 << 16) for part in self._delta_parts) > untrusted.REPLY_CHARS:
+            raise ValueError("a change is too long")
+        if now is None:
+            return
+        self._clock_offset = json_values.decode_value(float, now, lenient=True) - self._home.clock.now()
+        text, self._delta_parts = "".join(self._delta_parts), []
+        before, decode = self._received, partial(_apply_untrusted_delta, self._received, text)
+        self._received = decode() if len(text) < _INLINE_CHARS else await self._pool.run(decode)
+        self._has_fleet.set()
+        if self.status.is_connected:
+            self._publish_fleet(notify=self._received.revision != before.revision)
+
+    def _publish_fleet(self, *, notify: bool) -> None:
+        """Update `fleet`. Its revision is counted here, so that it also rises across restarts of the daemon."""
+        fleet = self._received
+        if not self.status.is_connected:
+            fleet = self.fleet._replace(stance=EngineRole.VIEWER, stance_why=self._describe_status())
+        elif self._readonly:
+            fleet = fleet._replace(stance=EngineRole.READ_ONLY, stance_why=_READ_ONLY)
+        self.fleet = fleet._replace(revision=self.fleet.revision + notify)
+        if notify:
+            for changed in tuple(self._listeners):
+                changed()
+
+    # -- commands ------------------------------------------------------------------------------------------------------
+
+    async def run_command(self, command: Command[T]) -> T:
+        """Run a command on the other machine, at most once, and return its result."""
+        writes = command.needs_write_access()
+        if writes and self._connection is not None:
+            check = partial(self._find_write_refusal, user_only=command.is_user_only())
+            if refusal := _READ_ONLY if self._readonly else await self._pool.run(check):
+                return command.refused(refusal)
+        if (connection := self._connection) is None:
+            return command.refused(self._describe_status())
+        sent = _CutOffCommand(command, secrets.token_hex(12), self.now(), self._daemon.session)
+        fields = json.dumps(json_values.encode_command(command), separators=(",", ":"))
+        request = {"command": command.spec.name, "json": fields, **({"once": sent.id} if writes else {})}
+        try:
+            if command.is_user_only():
+                self._log_command(command, "sent")
+            return await self._decode_result(command, await connection.request("tui.do", request))
+        except RequestNotSent as error:
+            return command.refused(f"{self.machine.name}: {error.message}")
+        except MachineUnreachable:
+            if not writes:
+                return command.failed(f"the connection to {self.machine.name} was lost")
+            return cast("T", await self._wait_briefly_for_fate(sent))
+
+    def _find_write_refusal(self, *, user_only: bool = False) -> str | None:
+        """Return why this process may not change anything on another machine, whose daemon cannot see who we are."""
+        pid = self._home.procs.pid()
+        if self._why_not_user is not None:
+            reason = self._why_not_user(self._home, pid)
+        elif user_only:
+            reason = user_check.user_refusal_reason(self._home, self._environ, pid)
+        else:
+            reason = ancestry.non_user_reason(self._home, pid)
+        return f"this dashboard cannot act on {self.machine.name}: {reason}" if reason else None
+
+    def _log_command(self, command: Command[Any], outcome: str) -> None:
+        write = partial(command_log.log_command, self._home, self._environ, self.machine, command.spec.name, outcome)
+        self._start_task(self._pool.run(write))
+
+    async def _decode_result(self, command: Command[T], reply: RemoteReply) -> T:
+        if reply.response.code in versions.UNKNOWN_COMMAND_CODES:
+            return command.refused(handshake.describe_missing_feature(self.machine, self._daemon))
+        if reply.response.error:
+            return command.failed(f"{self.machine.name}: {sanitize(reply.response.error)}")
+
+        def decode() -> T:
+            data = untrusted.parse_untrusted_json(reply.text)
+            return cast("T", json_values.decode_value(command.spec.result, data, lenient=True))
+
+        try:
+            return decode() if len(reply.text) < _INLINE_CHARS else await self._pool.run(decode)
+        except (json_values.JsonDecodingError, ValueError, TypeError) as error:
+            source = f"{self.machine.name} (sot-tui {self._daemon.version})"
+            return command.failed(f"the reply of {source} is not understood: {sanitize(str(error), 200)}")
+
+    async def _wait_briefly_for_fate(self, sent: _CutOffCommand) -> object:
+        """Return the real result of a command that was cut off if the machine is back soon; else report it later."""
+        asking = self._start_task(self._ask_for_fate(sent))
+        try:
+            await asyncio.wait([asking], timeout=FATE_WAIT_SECS)
+        finally:
+            if not asking.done():
+                asking.add_done_callback(partial(self._announce_fate, sent.command))
+        if asking.done() and not asking.cancelled():
+            return asking.result()[1]
+        return sent.command.failed(
+            f"the connection to {self.machine.name} was lost before it replied; "
+            "once it is back, you will be told whether this arrived"
+        )
+
+    async def _ask_for_fate(self, sent: _CutOffCommand) -> tuple[bool | None, object]:
+        """Wait for the machine, and return whether a command ran there (None if unknown) and its result."""
+        name, command = self.machine.name, sent.command
+        while True:
+            await self._connected.wait()
+            try:
+                if self._connection is not None:
+                    reply = await self._connection.request("tui.fate", {"once": sent.id, "sent_at": sent.sent_at})
+                    break
+            except MachineUnreachable:
+                await asyncio.sleep(RECONNECT_PAUSES[0])
+        fate = reply.response.payload.get("fate") if self._daemon.session == sent.session else None
+        if command.is_user_only():
+            self._log_command(command, f"cut off; {fate if fate in ('ran', 'not_run') else 'unknown'}")
+        if fate == "ran":
+            return True, await self._decode_result(command, reply)
+        if fate == "not_run":
+            return False, command.refused(f"the connection was lost before this reached {name}")
+        return None, command.failed(f"the daemon on {name} has restarted, so check whether this arrived")
+
+    def _announce_fate(self, command: Command[Any], asking: asyncio.Task[tuple[bool | None, object]]) -> None:
+        if asking.cancelled():
+            return
+        ran, result = (None, None) if asking.exception() else asking.result()
+        subject = f"{self.machine.name} is back. Your {command_log.describe_command(command.spec.name)}"
+        if ran:
+            details = getattr(result, "sentence", "") or getattr(result, "fault", "")
+            text = f"{subject} had arrived" + (f": {sanitize(details)}" if details else "")
+        elif ran is None:
+            text = f"{subject} may or may not have arrived, because its daemon has restarted"
+        else:
+            text = f"{subject} did not arrive, and nothing was done"
+        for show in tuple(self._notice_listeners):
+            show(MachineNotice(text, bool(ran and getattr(result, "good", True)), command, ran))
+
+    def _start_task(self, work: Any) -> asyncio.Task[Any]:
+        task = asyncio.create_task(work, name="sot-machine-task")
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    # -- terminals -----------------------------------------------------------------------------------------------------
+
+    async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
+        """Open a live view of an agent's terminal on the other machine."""
+        refusal = _READ_ONLY if self._readonly else await self._pool.run(self._find_write_refusal)
+        if (connection := self._connection) is None:
+            return TerminalUnavailable(self._describe_status())
+        channel = self._last_channel = self._last_channel + 1
+        terminal = self._terminals[channel] = RemoteTerminal(connection, channel, refusal)
+        terminal.on_closed(partial(self._forget_terminal, channel))
+        # Shielded, so that a channel that is opened after the caller has given up can still be closed.
+        request = {"row": row, "channel": channel, "data": OPENING_REQUESTS}
+        opening = self._start_task(connection.request("tui.terminal", request))
+        try:
+            reply = await asyncio.shield(opening)
+        except MachineUnreachable:
+            await terminal.close()
+            return TerminalUnavailable(f"the connection to {self.machine.name} was lost")
+        except asyncio.CancelledError:
+            opening.add_done_callback(lambda done: (done.cancelled() or done.exception(), terminal.disconnect("")))
+            raise
+        if reply.response.payload.get("ok") is True:
+            return terminal
+        await terminal.close()
+        return await self._pool.run(partial(_decode_stopped_terminal, reply))
+
+    def _forget_terminal(self, channel: int) -> None:
+        self._terminals.pop(channel, None)
+
+
+_READ_ONLY = "this dashboard is read-only"
+
+
+def _apply_untrusted_delta(before: Fleet, text: str) -> Fleet:
+    """Apply a change that another machine sent, dropping whatever this machine would act on. Raises ValueError."""
+    try:
+        fleet = fleet_deltas.apply_delta(before, untrusted.parse_untrusted_json(text))
+    except json_values.JsonDecodingError as error:
+        raise ValueError(str(error)) from error
+    if any(len(part) > ENTRIES_LIMIT for part in fleet if isinstance(part, MappingProxyType | tuple)):
+        raise ValueError(f"it lists more than {ENTRIES_LIMIT} entries")
+    if fleet.sessions is before.sessions:
+        return fleet
+    # A tmux pane or an attach command would be opened on this machine.
+    sessions = {key: one._replace(pane="", tmux_socket="", attach="") for key, one in fleet.sessions.items()}
+    return fleet._replace(sessions=MappingProxyType(sessions))
+
+
+def _decode_stopped_terminal(reply: RemoteReply) -> TerminalUnavailable:
+    payload = reply.response.payload
+    reason = sanitize(reply.response.error or str(payload.get("reason")), 300)
+    try:
+        ended = json_values.decode_value(float | None, untrusted.make_harmless(payload.get("ended")), lenient=True)
+        screen = last_screen.decode_saved_screen(untrusted.parse_untrusted_json(reply.text)) if reply.text else None
+    except (json_values.JsonDecodingError, SotError, LookupError, TypeError, ValueError, AttributeError):
+        return TerminalUnavailable(reason)
+    return TerminalUnavailable(reason, screen, ended)

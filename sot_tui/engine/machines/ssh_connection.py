@@ -1,0 +1,238 @@
+"""One ssh session to the daemon on another machine: requests, events, and the detection of a dead connection.
+
+Everything travels in this one session, however many terminals are open, so sshd's MaxSessions is never reached. The
+other machine is untrusted: its requests are ignored, every buffer is bounded, and anything malformed ends the session.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
+
+from sot_tui.base.text import sanitize
+from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.wire import client as wire
+from sot_tui.wire.machines import ssh, untrusted
+from sot_tui.wire.machines.status import MachineUnreachable
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping
+    from subprocess import Popen
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+    EventHandler = Callable[[str, dict[str, Any]], Awaitable[None]]
+
+SILENCE_SECS = 10.0
+"""A connection is dead after this long without a byte. The daemon sends something every four seconds."""
+FIRST_FRAME_SECS = 45.0
+"""How long logging in and starting the daemon may take."""
+PING_SECS = 30.0
+"""How often the daemon is told that this side is still there. It drops a connection after 90 s of silence."""
+_SILENCE_CHECKS = 4
+_CHUNK = 1 << 16
+_EXIT_SECS = 1.0
+
+
+class RequestNotSent(MachineUnreachable):
+    """A request never left this machine, so it certainly did not run."""
+
+
+class RemoteReply(NamedTuple):
+    """A daemon's response, with the JSON text that it may have sent in several parts."""
+
+    response: wire.DaemonResponse
+    text: str
+
+
+class SshDaemonConnection:
+    """A connection to a remote daemon. Create it with `open`; once `lost` is set, every request fails."""
+
+    def __init__(self, home: CommHome, machine: RemoteMachine, process: Popen[bytes], on_event: EventHandler) -> None:
+        self._home, self._machine, self._process, self._on_event = home, machine, process, on_event
+        self.lost = asyncio.Event()
+        self.error = MachineUnreachable("the connection was closed")
+        """Why the connection ended."""
+        self.heard_at = home.clock.now()
+        """When the last byte arrived, on this machine's clock."""
+        self._reader = asyncio.StreamReader()
+        self._input: asyncio.WriteTransport | None = None
+        self._transports: list[asyncio.BaseTransport] = []
+        self._stderr = _StderrTail()
+        self._pending: dict[int, asyncio.Future[dict[str, Any]]] = {}
+        self._last_id = self._silent_checks = self._banner_bytes = 0
+        self._has_answered = False
+        self._tasks: list[asyncio.Task[None]] = []
+
+    @classmethod
+    async def open(
+        cls,
+        home: CommHome,
+        environ: Mapping[str, str],
+        machine: RemoteMachine,
+        on_event: EventHandler,
+        in_thread: ThreadRunner,
+    ) -> Self:
+        """Start ssh. `on_event` gets each event in order, and raises ValueError for a malformed one."""
+        command = ssh.build_remote_command(machine, ssh.SERVE)
+        starting = asyncio.ensure_future(in_thread(lambda: ssh.start_ssh(home, environ, machine, command)))
+        try:
+            connection = cls(home, machine, await asyncio.shield(starting), on_event)
+        except asyncio.CancelledError:
+            with suppress(MachineUnreachable):
+                await cls(home, machine, await starting, on_event).close()
+            raise
+        try:
+            await connection._attach_pipes()
+        except BaseException:
+            await connection.close()
+            raise
+        return connection
+
+    async def _attach_pipes(self) -> None:
+        loop, process = asyncio.get_running_loop(), self._process
+        self._input, _ = await loop.connect_write_pipe(asyncio.Protocol, process.stdin)
+        for protocol, pipe in (
+            (asyncio.StreamReaderProtocol(self._reader), process.stdout),
+            (self._stderr, process.stderr),
+        ):
+            self._transports.append((await loop.connect_read_pipe(lambda made=protocol: made, pipe))[0])  # type: ignore[misc]
+        self._tasks = [
+            asyncio.create_task(self._read_frames(), name="sot-ssh-in"),
+            asyncio.create_task(self._watch_for_silence(), name="sot-ssh-watch"),
+        ]
+
+    def send_request(self, op: str, payload: Mapping[str, Any]) -> asyncio.Future[dict[str, Any]]:
+        """Send a request at once and return the future of its response. Raises RequestNotSent."""
+        self._last_id += 1
+        self._write_frame(self._last_id, "req", op, payload)
+        response = self._pending[self._last_id] = asyncio.get_running_loop().create_future()
+        return response
+
+    def send_event(self, op: str, payload: Mapping[str, Any]) -> None:
+        """Send a frame that gets no response. Raises RequestNotSent."""
+        self._write_frame(0, "evt", op, payload)
+
+    async def request(self, op: str, payload: Mapping[str, Any]) -> RemoteReply:
+        """Send a request and collect all parts of its reply. Raises MachineUnreachable, which may be RequestNotSent.
+
+        There is no timeout, because a merge may take minutes, and a dead connection is noticed by its silence.
+        """
+        first = part = await self.send_request(op, payload)
+        texts: list[str] = []
+        length = 0
+        while isinstance(text := part.get("json"), str):
+            texts.append(text)
+            length += max(len(text), _CHUNK)
+            if length > untrusted.REPLY_CHARS:
+                raise self.abort("it sent a reply that is too long")
+            if not isinstance(part.get("more"), int):
+                break
+            try:
+                part = await self.send_request("tui.more", {"ticket": part["more"]})
+            except RequestNotSent:
+                raise self.error from None  # the request itself was sent
+        return RemoteReply(wire.DaemonResponse(first), "".join(texts))
+
+    def abort(self, reason: str | MachineUnreachable) -> MachineUnreachable:
+        """End the connection, fail every pending request, and return the error that they get."""
+        if not self.lost.is_set():
+            self.error = MachineUnreachable(sanitize(reason, 200)) if isinstance(reason, str) else reason
+            self.lost.set()
+            for response in self._pending.values():
+                if not response.done():
+                    response.set_exception(self.error)
+                    response.exception()  # mark it as retrieved: nobody waits for a ping
+            self._pending.clear()
+        return self.error
+
+    async def close(self) -> None:
+        """End the connection and its ssh process."""
+        self.abort("the connection was closed")
+        self._process.kill()
+        if self._input is not None and not self._input.is_closing():
+            self._input.abort()
+        for transport in self._transports:
+            transport.close()
+        await cancel_and_wait(*self._tasks)
+        await self._wait_for_exit()
+        for pipe in (self._process.stdin, self._process.stdout, self._process.stderr):
+            if pipe is not None:
+                pipe.close()
+
+    async def _wait_for_exit(self) -> int | None:
+        deadline = self._home.clock.monotonic() + _EXIT_SECS
+        while True:
+            await asyncio.sleep(0.005)
+            if self._process.poll() is not None or self._home.clock.monotonic() > deadline:
+                return self._process.returncode
+
+    def _write_frame(self, number: int, kind: str, op: str, payload: Mapping[str, Any]) -> None:
+        if self.lost.is_set() or self._input is None:
+            raise RequestNotSent(self.error.message)
+        data = wire.encode(number, kind, op, payload)
+        if len(data) - 1 > wire.FRAME_LIMIT:
+            raise RequestNotSent(f"the request has {len(data) - 1} bytes, and the limit is {wire.FRAME_LIMIT}")
+        if self._input.get_write_buffer_size() > untrusted.REPLY_CHARS:
+            raise RequestNotSent(self.abort("it does not read what is sent").message)
+        if not self._input.is_closing():  # otherwise ssh has exited, and the reader is about to report why
+            self._input.write(data)
+
+    async def _read_frames(self) -> None:
+        buffer = bytearray()
+        try:
+            while chunk := await self._reader.read(_CHUNK):
+                self.heard_at, self._silent_checks = self._home.clock.now(), 0
+                buffer += chunk
+                *lines, buffer = buffer.split(b"\n") if b"\n" in chunk else [buffer]
+                if len(buffer) > wire.FRAME_LIMIT:
+                    raise ValueError("a line is too long")  # noqa: TRY301
+                for line in lines:
+                    await self._handle_line(bytes(line))
+                    await asyncio.sleep(0)  # a flood of frames must not keep the caller's loop from its other work
+        except (ValueError, OSError) as error:
+            self.abort(f"what it sent is not understood: {error}")
+        except Exception as error:  # noqa: BLE001  (nothing that another machine sends may crash the dashboard)
+            self.abort(f"what it sent is not understood: {type(error).__name__}: {error}")
+        else:
+            code = await self._wait_for_exit()
+            self.abort(ssh.explain_exit(self._machine, code, self._stderr.data))
+
+    async def _handle_line(self, line: bytes) -> None:
+        frame = wire.decode(line)
+        if frame is None or not isinstance(frame.payload, dict):
+            self._banner_bytes += len(line) + 1
+            if self._has_answered or self._banner_bytes > untrusted.BANNER_BYTES:
+                raise ValueError("a line is not a frame")
+        elif frame.kind == "res":
+            self._has_answered = True
+            response = self._pending.pop(frame.number, None)
+            if response is not None and not response.done():
+                response.set_result(frame.payload)
+        elif frame.kind == "evt" and not self.lost.is_set():
+            await self._on_event(frame.op, frame.payload)
+
+    async def _watch_for_silence(self) -> None:
+        """Count checks rather than seconds, so that a pause of this process is not mistaken for a dead connection."""
+        pause, checks = SILENCE_SECS / _SILENCE_CHECKS, 0
+        while not await wait_for_event(self.lost, pause):
+            self._silent_checks, checks = self._silent_checks + 1, checks + 1
+            limit = SILENCE_SECS if self._has_answered else FIRST_FRAME_SECS
+            if self._silent_checks * pause >= limit:
+                self.abort(f"no answer for {limit:g} s")
+            elif checks % round(PING_SECS / pause) == 1:
+                with suppress(RequestNotSent):
+                    self._last_id += 1
+                    self._write_frame(self._last_id, "req", "ping", {})
+
+
+class _StderrTail(asyncio.Protocol):
+    """Keeps the end of ssh's error output."""
+
+    data = b""
+
+    def data_received(self, data: bytes) -> None:
+        self.data = (self.data + data)[-ssh.STDERR_BYTES :]

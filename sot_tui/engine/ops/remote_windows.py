@@ -1,0 +1,70 @@
+"""The requests with which a dashboard on another machine follows this engine (docs/reference/socket.md).
+
+Changes are pushed, so that they take half a round trip. A push also goes out every few seconds when nothing changes:
+it carries this machine's time, and its absence tells the dashboard that the connection is dead.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.ops import fleet_deltas, window_ops
+from sot_tui.engine.ops.command_receipts import CommandFate
+from sot_tui.engine.ops.request import BadPayload, OpReply
+from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.fleet.values import Fleet
+from sot_tui.wire import client as wire
+
+if TYPE_CHECKING:
+    from sot_tui.engine.ops.request import ConnectedClient, OpContext, OpRequest
+
+HEARTBEAT_SECS = 4.0
+"""The longest pause between two pushes."""
+PUSH_PAUSE_SECS = 0.03
+"""The shortest pause between two pushes, so that a burst of changes travels as one."""
+
+
+async def follow_fleet(context: OpContext, request: OpRequest) -> OpReply:
+    """Start pushing the agents' state to the caller: all of it first, then each change."""
+    request.peer.start_task("follow", partial(_push_fleet_changes, context, request.peer))
+    return OpReply({"ok": True})
+
+
+async def get_command_fate(context: OpContext, request: OpRequest) -> OpReply:
+    """Report whether a command whose reply was lost has run, and make sure that it cannot run later."""
+    if refusal := await window_ops.refuse_unless_own_process(context, request.peer, request.op):
+        return refusal
+    sent_at = request.as_dict().get("sent_at")
+    if not isinstance(sent_at, int | float):
+        raise BadPayload("`sent_at` is not a number")
+    receipt = await context.receipts.look_up_or_cancel(
+        window_ops.get_command_id(request), sent_at, context.client.now()
+    )
+    result = window_ops.split_long_reply(request.peer, receipt.result) if receipt.fate is CommandFate.RAN else {}
+    return OpReply({"fate": receipt.fate.value, **result})
+
+
+async def _push_fleet_changes(context: OpContext, peer: ConnectedClient) -> None:
+    changed, sent = asyncio.Event(), Fleet()
+    unsubscribe = context.client.listen(changed.set)
+    try:
+        while True:
+            changed.clear()
+            newest = context.client.fleet
+            text = await context.in_thread(partial(_encode_delta, sent, newest))
+            for start in range(0, len(text), window_ops.PART_CHARS):
+                end = start + window_ops.PART_CHARS
+                last = {"now": round(context.client.now(), 3)} if end >= len(text) else {}
+                await peer.send(wire.encode(0, "evt", "tui.delta", {"json": text[start:end], **last}))
+            sent = newest
+            await asyncio.sleep(PUSH_PAUSE_SECS)
+            await wait_for_event(changed, HEARTBEAT_SECS)
+    finally:
+        unsubscribe()
+
+
+def _encode_delta(sent: Fleet, newest: Fleet) -> str:
+    return json.dumps(fleet_deltas.compute_delta(sent, newest, by_field=True), separators=(",", ":"))

@@ -1,0 +1,1 @@
+"""Subcommands that manage other machines, or act on their agents."""

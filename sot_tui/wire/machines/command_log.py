@@ -1,0 +1,46 @@
+"""Records on this machine which of its processes answered or prompted an agent on another one.
+
+The other machine's event log names this machine as the origin, but cannot see the process. Texts are never logged.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.base import paths, processes
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+_COMMAND_NOUNS = {
+    "answer_need": "answer",
+    "answer_dialog": "answer",
+    "send_prompt": "prompt",
+    "create_row": "new agent",
+}
+
+
+def describe_command(name: str) -> str:
+    """Return the user's word for a command, such as "answer" for `answer_need`."""
+    return _COMMAND_NOUNS.get(name, f"command ({name.replace('_', ' ')})")
+
+
+def log_command(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine, name: str, outcome: str) -> None:
+    """Append a line about a command for another machine to the event log. A log that cannot be written is skipped."""
+    pid = home.procs.pid()
+    origin = ", ".join(filter(None, (f"pid {pid}", processes.controlling_terminal(pid))))
+    line = f"{format_timestamp(home.clock.now())} machine {name} for {machine.name} ({origin}): {sanitize(outcome)}\n"
+    with suppress(OSError):
+        paths.make_tui_state_folder(home.disk, environ)
+        descriptor = home.disk.open(paths.events_log(environ), os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+        try:
+            home.disk.write(descriptor, line.encode())
+        finally:
+            home.disk.close(descriptor)

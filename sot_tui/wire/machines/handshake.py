@@ -1,0 +1,68 @@
+"""The first exchange with the daemon on another machine, shared by the dashboard and the subcommands."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base import about, jsonline
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import sanitize
+from sot_tui.wire import client as wire
+from sot_tui.wire.machines import ssh
+from sot_tui.wire.machines.status import MachineNeedsUpgrade, MachineUnreachable
+
+if TYPE_CHECKING:
+    from typing import Any
+
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+REMOTE_PROTOCOL = 1
+"""The version of the requests for other machines. It rises only if ignoring an unknown field would not be enough."""
+
+
+class RemoteDaemon(NamedTuple):
+    """What the daemon on another machine says about itself."""
+
+    version: str
+    host: str
+    session: str
+    """Changes whenever the daemon restarts."""
+
+
+def build_hello(own_host: str, *, is_dashboard: bool) -> dict[str, object]:
+    """Return the payload of the first frame that this machine sends."""
+    return {
+        "client_id": "sot-tui",
+        "protocol": wire.PROTOCOL,
+        "app_version": about.version(),
+        "lenient": True,
+        "remote": True,
+        "host": own_host,
+        "os_user": f"uid:{os.geteuid()}",
+        "role": "fe" if is_dashboard else "cli",
+        "name": f"{about.dashboard_name(os.getpid())}@{own_host}" if is_dashboard else "",
+    }
+
+
+def parse_welcome(machine: RemoteMachine, payload: dict[str, Any]) -> RemoteDaemon:
+    """Read the daemon's response to the first frame. Raises MachineUnreachable if the two cannot work together."""
+    response, version = wire.DaemonResponse(payload), sanitize(jsonline.get_str(payload, "app_version"), 60)
+    if response.code == "protocol_mismatch":
+        raise MachineNeedsUpgrade(sanitize(response.error, 200))
+    if response.error:
+        raise MachineUnreachable(f"its daemon refused the connection: {sanitize(response.error, 200)}")
+    theirs = payload.get("remote_protocol")
+    if not isinstance(theirs, int) or theirs < REMOTE_PROTOCOL:
+        raise ssh.explain_old_daemon(machine, version)
+    if theirs > REMOTE_PROTOCOL:
+        raise MachineNeedsUpgrade(f"it runs sot-tui {version}; upgrade sot-tui on this machine ({about.version()})")
+    host, session = (sanitize(jsonline.get_str(payload, key), 100) for key in ("host", "session_id"))
+    return RemoteDaemon(version, host, session)
+
+
+def describe_missing_feature(machine: RemoteMachine, daemon: RemoteDaemon) -> str:
+    """Return what to upgrade after a machine's daemon has refused a command that it does not know."""
+    return (
+        f"{machine.name} runs sot-tui {daemon.version}, which cannot do this; "
+        f"`sot-tui machine add {machine.target}` upgrades it"
+    )

@@ -1,0 +1,160 @@
+"""Builds and starts the ssh commands that run sot-tui on another machine, and explains their failures.
+
+The user's own ssh and its config decide how a machine is reached. Every kind of forwarding is turned off whatever that
+config says, so the other machine gets no way back. All commands for one machine share one ssh connection.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+
+from sot_tui.base import paths
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.program import NO_PROGRAMS_VARIABLE
+from sot_tui.base.text import sanitize
+from sot_tui.wire import endpoints
+from sot_tui.wire.machines.status import MachineNeedsUpgrade, MachineUnreachable, NotInstalledThere
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from subprocess import Popen
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+SERVE = ("machine", "serve")
+"""The subcommand that connects its standard input and output to the daemon."""
+STDERR_BYTES = 4096
+"""How much of the end of ssh's error output is kept."""
+SSH_FAILED = 255
+"""The exit code of ssh itself, as opposed to that of the remote command."""
+_NOT_FOUND = 127
+_MAX_REASON_CHARS = 200
+
+_OPTIONS = (
+    "ForwardAgent=no",
+    "ForwardX11=no",
+    "ClearAllForwardings=yes",
+    "Tunnel=no",
+    "RemoteCommand=none",
+    "ConnectTimeout=10",
+    "ServerAliveInterval=5",  # a shared connection that has died must end soon, because reconnecting goes through it
+    "ServerAliveCountMax=2",
+)
+_SHARING_SECS = 600
+_CONTROL_PATH_SUFFIX = 17
+"""ssh first binds its control socket under a name that is this much longer."""
+
+_SAFE_PATH = re.compile(r"/[\w ./@+,=:~-]{1,1000}")
+_FIND_AND_RUN = (
+    'p=$1; shift; [ -x "$p" ] || p=$(PATH="$PATH:$HOME/.local/bin:$HOME/.local/share/sot/bin:$HOME/bin:'
+    '/opt/homebrew/bin:/usr/local/bin"; command -v sot-tui) || '
+    'p=$("${SHELL:-sh}" -l -i -c "echo; which sot-tui || command -v sot-tui" </dev/null 2>/dev/null '
+    '| grep "^/.*/sot-tui$" | tail -n 1); '
+    f'[ -x "$p" ] || exit {_NOT_FOUND}; exec "$p" "$@"'
+)
+"""Runs sot-tui from its known path, else from the usual folders, else from where the user's login shell finds it."""
+
+
+def is_safe_program_path(path: str) -> bool:
+    """Return whether a path that another machine reported can be stored, and sent back to it in a command."""
+    return bool(_SAFE_PATH.fullmatch(path))
+
+
+def quote_for_login_shell(word: str) -> str:
+    """Quote a word so that sh, fish and tcsh all read it unchanged. tcsh cannot take line breaks."""
+    if re.fullmatch(r"[\w./:@+,-]+", word, re.ASCII):
+        return word
+    return "'" + re.sub(r"['\\!]", lambda match: f"'\\{match[0]}'", word) + "'"
+
+
+def build_remote_command(machine: RemoteMachine, args: Sequence[str]) -> str:
+    """Return the shell command that finds sot-tui on a machine and runs it with these arguments."""
+    program = machine.program if is_safe_program_path(machine.program) else "/nonexistent"
+    return " ".join(map(quote_for_login_shell, ("sh", "-c", _FIND_AND_RUN, "sh", program, *args)))
+
+
+def build_ssh_command(
+    home: CommHome, environ: Mapping[str, str], machine: RemoteMachine, command: str, *, may_prompt: bool = False
+) -> list[str]:
+    """Return the arguments that run a shell command on a machine. Only with `may_prompt` can ssh ask the user."""
+    options = [*_OPTIONS, *(() if may_prompt else ("BatchMode=yes",)), *_sharing_options(home, environ, machine)]
+    return ["ssh", "-T", "-k", *(word for option in options for word in ("-o", option)), "--", machine.target, command]
+
+
+def start_ssh(
+    home: CommHome, environ: Mapping[str, str], machine: RemoteMachine, command: str, *, may_prompt: bool = False
+) -> Popen[bytes]:
+    """Run a shell command on a machine, with pipes for all three streams. Raises MachineUnreachable."""
+    import subprocess  # noqa: PLC0415  (slow to import, and most subcommands reach no other machine)
+
+    if environ.get(NO_PROGRAMS_VARIABLE):
+        raise MachineUnreachable("a command that was let out of Codex' sandbox starts no ssh")
+    pipe = subprocess.PIPE
+    try:
+        return subprocess.Popen(
+            build_ssh_command(home, environ, machine, command, may_prompt=may_prompt),
+            # The ssh for a jump host does not inherit BatchMode. Without a terminal or askpass it cannot ask either.
+            env=dict(environ) if may_prompt else {**environ, "SSH_ASKPASS_REQUIRE": "never"},
+            start_new_session=not may_prompt,
+            stdin=pipe, stdout=pipe, stderr=pipe, bufsize=0,
+        )  # fmt: skip
+    except OSError as error:
+        raise MachineUnreachable(f"ssh could not be started: {error.strerror}") from error
+
+
+def close_shared_connection(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> None:
+    """Let the shared ssh connection to a machine end with its last session, instead of ten minutes later."""
+    from sot_tui.base import runner  # noqa: PLC0415  (imports subprocess)
+
+    path = _control_path(home, environ, machine)
+    if path and os.path.exists(path):
+        runner.capture_output(["ssh", "-S", path, "-O", "stop", "--", machine.target], 5.0, env=environ)
+
+
+def explain_exit(machine: RemoteMachine, code: int | None, stderr: bytes) -> MachineUnreachable:
+    """Return the error for an ssh command that ended before the daemon answered. `code` is None if it still runs."""
+    text = stderr.decode("utf-8", "replace")
+    add = f"`sot-tui machine add {machine.target}`"
+    if code == _NOT_FOUND:
+        return NotInstalledThere(f"sot-tui is not installed there; {add} installs it")
+    if code == 2 and "there is no command 'machine'" in text:
+        return NotInstalledThere(f"its sot-tui is too old to show its agents here; {add} upgrades it")
+    lines = [line.strip() for line in text.splitlines() if line.strip()]
+    reason = sanitize(lines[-1].removeprefix("ssh: ").removeprefix("sot-tui: "), _MAX_REASON_CHARS) if lines else ""
+    if code == SSH_FAILED and re.search("Permission denied|Host key verification failed", text):
+        return MachineUnreachable(f"{reason.rstrip('.')}; log in with {add}")
+    return MachineUnreachable(reason or "the connection was closed")
+
+
+def explain_old_daemon(machine: RemoteMachine, version: str) -> MachineNeedsUpgrade:
+    """Return the error for a daemon that answers, but cannot serve a dashboard on another machine."""
+    return NotInstalledThere(
+        f"its daemon ({sanitize(version, 60) or 'unknown version'}) is too old to show its agents here; "
+        f"run `sot-tui machine add {machine.target}`, and close any old dashboard there"
+    )
+
+
+def _sharing_options(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> tuple[str, ...]:
+    """Return the options that share one connection. The user's own is not reused, since it may forward their agent."""
+    path = _control_path(home, environ, machine)
+    if not path:
+        return ("ControlMaster=no", "ControlPath=none")
+    return ("ControlMaster=auto", f"ControlPath={path}", f"ControlPersist={_SHARING_SECS}")
+
+
+def _control_path(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> str:
+    """Return the path of ssh's control socket, beside the daemon's own; empty if there is no private place for it."""
+    import hashlib  # noqa: PLC0415  (slow to import)
+
+    folder = os.path.dirname(endpoints.socket_path_for_label(home, environ, endpoints.DEFAULT_LABEL))
+    key = hashlib.sha256(os.fsencode(f"{paths.state_root(environ)}\0{machine.target}")).hexdigest()[:12]
+    path = f"{folder}/ssh-{key}"
+    if len(os.fsencode(path)) + _CONTROL_PATH_SUFFIX > endpoints.PATH_LIMIT or not re.fullmatch(r"[\w./-]+", path):
+        return ""
+    try:
+        paths.make_folder(home.disk, folder)
+    except OSError:
+        return ""
+    return path if all(endpoints.is_private_dir(home, part) for part in (folder, os.path.dirname(folder))) else ""

@@ -1,0 +1,48 @@
+"""The state of the connection to another machine, and the reasons for which one fails."""
+
+from __future__ import annotations
+
+from enum import Enum
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import NamedTuple
+
+
+class ConnectionState(Enum):
+    """Whether another machine's agents are up to date. The value is the word that is displayed."""
+
+    CONNECTING = "connecting"
+    """The first attempt has not ended yet."""
+    CONNECTED = "connected"
+    LOST = "lost"
+    """The connection broke, or could never be made."""
+    NEEDS_UPGRADE = "needs upgrade"
+    """ssh works, but sot-tui is missing there, or one side is too old."""
+
+
+class MachineStatus(NamedTuple):
+    """The state of the connection to another machine, with the time and reason."""
+
+    state: ConnectionState
+    since: float
+    """When the state began, on this machine's clock. After a loss, this is when the machine was last heard from."""
+    reason: str = ""
+    """One sanitized line, without the machine's name in front; empty while connecting or connected."""
+    version: str = ""
+    """The version of its daemon; empty until it has been connected."""
+
+    @property
+    def is_connected(self) -> bool:
+        return self.state is ConnectionState.CONNECTED
+
+
+class MachineUnreachable(RefusedError):
+    """Another machine's daemon could not be reached, or the connection to it broke."""
+
+
+class MachineNeedsUpgrade(MachineUnreachable):
+    """The versions on the two machines cannot work together. The message says which to upgrade."""
+
+
+class NotInstalledThere(MachineNeedsUpgrade):
+    """The other machine has no sot-tui, or one that predates remote machines. Installing this version fixes it."""

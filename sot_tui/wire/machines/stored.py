@@ -1,0 +1,158 @@
+"""The list of other machines whose agents are shown here: those that the user added, and the hub of `hosts.toml`."""
+
+from __future__ import annotations
+
+import re
+
+from sot_tui.base import paths
+from sot_tui.base.errors import RefusedError, UsageError
+from sot_tui.base.json_file import JsonFile, expect_type
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import sanitize
+from sot_tui.comm import names
+from sot_tui.wire import links, topology
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import Any
+
+    from sot_tui.comm.home import CommHome
+
+MACHINES_LIMIT = 50
+"""The most machines that can be added. Each keeps one ssh process running while a dashboard is open."""
+
+_NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,39}", re.ASCII)
+_SSH_TARGET = re.compile(r"(ssh://)?([\w][\w.+@-]*@)?(?P<host>\w[\w.-]*|\[[\w:.%]+\])(?(1)(:\d{1,5})?)", re.ASCII)
+_TARGET_CHARS = 300
+
+
+class RemoteMachine(NamedTuple):
+    """Another machine that runs agents, and how ssh reaches it."""
+
+    name: str
+    """The label of its agents, and the prefix of their addresses on the command line."""
+    target: str
+    """The destination as ssh takes it: a host, an alias from the ssh config, `user@host` or `ssh://user@host:port`."""
+    program: str = ""
+    """The path of `sot-tui` there; empty if it has to be searched for."""
+    is_hub: bool = False
+    """It is listed because `hosts.toml` links this machine to it, not because the user added it."""
+
+
+class _StoredMachines(NamedTuple):
+    added: tuple[RemoteMachine, ...] = ()
+    hidden_hubs: tuple[str, ...] = ()
+    """Hubs that the user removed from the list. Their mail link is not affected."""
+
+
+def machines_file(environ: Mapping[str, str]) -> str:
+    return f"{paths.tui_state_folder(environ)}/remote-machines.json"
+
+
+def parse_machine(target: str, name: str = "") -> RemoteMachine:
+    """Build a machine from what the user typed. The name defaults to the host's first label. Raises UsageError."""
+    match = _SSH_TARGET.fullmatch(target) if len(target) <= _TARGET_CHARS else None
+    if match is None:
+        raise UsageError(f"'{sanitize(target, 80)}' is not an ssh host; use HOST, USER@HOST or ssh://USER@HOST:PORT")
+    if not name:
+        host = match["host"].lower()
+        is_address = host.startswith("[") or host.replace(".", "").isdigit()
+        name = re.sub(r"[^a-z0-9._-]+", "-", host if is_address else host.partition(".")[0]).strip("-_")[:40]
+    if not _NAME.fullmatch(name.lower()):
+        raise UsageError(f"'{sanitize(name, 80)}' cannot name a machine: use up to 40 letters, digits, '.', '_' or '-'")
+    return RemoteMachine(name.lower(), target)
+
+
+def list_machines(home: CommHome, environ: Mapping[str, str]) -> tuple[RemoteMachine, ...]:
+    """Return the added machines, then the hub that this machine is linked to. Raises UnreadableError."""
+    stored = _open_file(home, environ).load(_parse_file, _StoredMachines())
+    hub = _find_linked_hub(home, environ)
+    if hub is None or hub.name in stored.hidden_hubs or find_machine(stored.added, hub.name):
+        return stored.added
+    return (*stored.added, hub)
+
+
+def list_unshown_machines(home: CommHome, environ: Mapping[str, str]) -> tuple[str, ...]:
+    """Return the machines in `hosts.toml` whose agents are not listed here, and which the user has not removed.
+
+    These exchange mail with this machine, but only `sot-tui machine add` makes their agents appear.
+    """
+    hosts = topology.read(environ, home.disk)
+    if not isinstance(hosts, topology.Topology):
+        return ()
+    own, listed = names.declared_host(environ, home.procs).lower(), list_machines(home, environ)
+    hidden = _open_file(home, environ).load(_parse_file, _StoredMachines()).hidden_hubs
+    is_frontend = own in hosts.machines and hosts.machines[own].frontend and own != hosts.hub
+    return tuple(
+        name
+        for name, config in hosts.machines.items()
+        # Machines that are no frontends share the hub's registry, so they already list each other's agents.
+        if (config.frontend or (is_frontend and config.daemon))
+        and name not in {own, *hidden}
+        and not find_machine(listed, name)
+    )
+
+
+def find_machine(machines: tuple[RemoteMachine, ...], name_or_target: str) -> RemoteMachine | None:
+    """Return the machine with this name, else the one with this ssh destination."""
+    by_name = (machine for machine in machines if machine.name == name_or_target.lower())
+    return next(by_name, None) or next((machine for machine in machines if machine.target == name_or_target), None)
+
+
+def check_can_add(machines: tuple[RemoteMachine, ...], new: RemoteMachine) -> None:
+    """Raise RefusedError if the name belongs to another destination, or the list is full."""
+    others = [machine for machine in machines if machine.target != new.target and not machine.is_hub]
+    if taken := next((machine for machine in others if machine.name == new.name), None):
+        raise RefusedError(f"the name {new.name} already stands for {taken.target}; choose another with --name")
+    if len(others) >= MACHINES_LIMIT:
+        raise RefusedError(f"there are already {MACHINES_LIMIT} machines; remove one first")
+
+
+def save_machine(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> None:
+    """Add a machine to the list, replacing any entry with the same destination. Raises SotError or OSError."""
+    file = _open_file(home, environ)
+    with file.locked():
+        stored = file.load(_parse_file, _StoredMachines())
+        check_can_add(stored.added, machine)
+        added = [other for other in stored.added if other.target != machine.target]
+        hidden = tuple(name for name in stored.hidden_hubs if name != machine.name)
+        _write_file(file, _StoredMachines(tuple(sorted([*added, machine._replace(is_hub=False)])), hidden))
+
+
+def remove_machine(home: CommHome, environ: Mapping[str, str], name: str) -> RemoteMachine:
+    """Take a machine off the list and return it. Nothing changes on that machine. Raises SotError or OSError."""
+    file = _open_file(home, environ)
+    with file.locked():
+        machine = find_machine(list_machines(home, environ), name)
+        if machine is None:
+            raise RefusedError(f"there is no machine '{sanitize(name, 80)}'; `sot-tui machine list` shows them")
+        stored, hub = file.load(_parse_file, _StoredMachines()), _find_linked_hub(home, environ)
+        hidden = (hub.name,) if hub and find_machine((machine,), hub.name) else stored.hidden_hubs
+        _write_file(file, _StoredMachines(tuple(other for other in stored.added if other != machine), hidden))
+    return machine
+
+
+def _find_linked_hub(home: CommHome, environ: Mapping[str, str]) -> RemoteMachine | None:
+    hosts = topology.read(environ, home.disk)
+    link = hosts and links.hub_link_endpoint(hosts, names.declared_host(environ, home.procs))
+    return RemoteMachine(link.target, link.target, is_hub=True) if link else None
+
+
+def _open_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
+    return JsonFile(home.disk, machines_file(environ))
+
+
+def _parse_file(fields: dict[str, Any]) -> _StoredMachines:
+    try:
+        added = tuple(
+            parse_machine(entry["target"], entry["name"])._replace(program=expect_type(str, entry.get("program", "")))
+            for entry in expect_type(list, fields["machines"])
+        )
+    except UsageError as error:
+        raise ValueError(error.message) from error
+    return _StoredMachines(added, tuple(expect_type(str, name) for name in fields.get("hidden_hubs", ())))
+
+
+def _write_file(file: JsonFile, stored: _StoredMachines) -> None:
+    entries = [{"name": one.name, "target": one.target, "program": one.program} for one in stored.added]
+    file.save({"machines": entries, "hidden_hubs": list(stored.hidden_hubs)})

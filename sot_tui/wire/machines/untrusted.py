@@ -1,0 +1,51 @@
+"""Validates and bounds the JSON that another machine sends, before anything else looks at it."""
+
+from __future__ import annotations
+
+import json
+import re
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize
+
+if TYPE_CHECKING:
+    from typing import Any
+
+REPLY_CHARS = 32 << 20
+"""The longest reply, over all its parts, that is accepted from another machine."""
+BANNER_BYTES = 1 << 16
+"""How much a login may print before the daemon's first frame."""
+_MAX_DEPTH = 32
+_MAX_INTEGER = 1 << 63
+_MAX_FLOAT = float(1 << 35)
+"""Most floats are times, and formatting a later one fails."""
+_CONTROL_CHARACTERS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
+
+
+def parse_untrusted_json(text: str) -> Any:
+    """Parse JSON from another machine as `make_harmless` describes. Raises ValueError."""
+    try:
+        return make_harmless(json.loads(text))
+    except RecursionError:
+        raise ValueError("it is nested too deeply") from None
+
+
+def make_harmless(value: Any, depth: int = 0) -> Any:
+    """Return JSON data with its control characters made visible and its numbers within range. Raises ValueError.
+
+    Tabs and line breaks are kept. Whatever displays a string still sanitizes it; this is a second line of defence for
+    fields, such as ids, that are trustworthy when they come from the local engine.
+    """
+    if isinstance(value, str):
+        return _CONTROL_CHARACTERS.sub(lambda match: sanitize(match[0]), value)
+    if isinstance(value, float):
+        return max(-_MAX_FLOAT, min(value, _MAX_FLOAT)) if value == value else 0.0  # noqa: PLR0124  (NaN)
+    if isinstance(value, int) and abs(value) >= _MAX_INTEGER:
+        raise ValueError("a number is too large")
+    if depth > _MAX_DEPTH:
+        raise ValueError("it is nested too deeply")
+    if isinstance(value, list):
+        return [make_harmless(item, depth + 1) for item in value]
+    if isinstance(value, dict):
+        return {make_harmless(key): make_harmless(item, depth + 1) for key, item in value.items()}
+    return value

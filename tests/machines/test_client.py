@@ -1,0 +1,66 @@
+"""A dashboard's client for another machine, against a real daemon."""
+
+import asyncio
+
+from sot_tui.engine.client import CreateRow, EndRow, KeyPress, SetAway, TerminalUnavailable
+from sot_tui.fleet.values import EngineRole
+from sot_tui.wire.machines.status import ConnectionState
+from tests.machine import DEADLINE_SECS
+
+
+async def eventually(fact):
+    async with asyncio.timeout(DEADLINE_SECS):
+        while not fact():  # noqa: ASYNC110
+            await asyncio.sleep(0.02)
+
+
+async def wait_for_text(viewer, text):
+    changed = asyncio.Event()
+    viewer.on_changed(changed.set)
+    async with asyncio.timeout(DEADLINE_SECS):
+        while not any(text in "".join(cell.data for cell in row) for row in (await viewer.snapshot()).screen.rows):
+            await changed.wait()
+            changed.clear()
+
+
+async def test_client_when_no_daemon_runs_there_then_starts_one_and_uses_its_terminals(atlas, other_machines):
+    async with atlas.client() as client:
+        assert client.status.state is ConnectionState.CONNECTED, client.status
+        assert client.fleet.host == "atlas"
+        made = await client.run_command(CreateRow("", str(atlas.project), "none", command=("cat",)))
+        await eventually(lambda: client.fleet.rows.get(made.row) and client.fleet.rows[made.row].phase == "ready")
+        viewers = [await client.open_viewer(made.row) for _ in range(12)]  # more than sshd's MaxSessions
+        for letter in "every key arrives in order, with more screens than are ever unacknowledged":
+            assert not await viewers[0].keys([KeyPress("space" if letter == " " else letter)])
+        for viewer in viewers:
+            await wait_for_text(viewer, "every key arrives in order")
+        assert (await viewers[0].history(0, 10)).total == 0
+        assert (await client.run_command(EndRow(made.row, remove=False))).good
+        await eventually(lambda: all(viewer.close_reason for viewer in viewers))
+        ended = await client.open_viewer(made.row)
+        assert isinstance(ended, TerminalUnavailable)
+        assert "every key" in "".join(cell.data for cell in ended.screen.rows[0])
+    assert len(other_machines.calls()) == 1
+
+
+async def test_client_when_the_link_is_cut_then_keeps_the_agents_refuses_commands_and_reconnects(atlas):
+    row = atlas.row("cat")
+    async with atlas.client() as client:
+        states = []
+        client.listen(lambda: states.append(client.status.state))
+        viewer = await client.open_viewer(row)
+        atlas.cut()
+        await eventually(lambda: "No route to host" in client.status.reason)
+        assert (client.status.state, client.fleet.stance) == (ConnectionState.LOST, EngineRole.VIEWER)
+        assert row in client.fleet.rows
+        assert viewer.close_reason
+        refused = await client.run_command(SetAway(away=True))
+        assert not refused.good
+        assert "atlas is not connected" in refused.sentence
+        atlas.mend()
+        client.reconnect_now()
+        await eventually(lambda: client.status.is_connected)
+        assert not client.fleet.away
+        assert client.fleet.stance is EngineRole.HOST
+        assert ConnectionState.LOST in states
+        assert states[-1] is ConnectionState.CONNECTED

@@ -1,0 +1,165 @@
+"""Other machines for tests, without root: each has its own folders and a real daemon, behind a stand-in for ssh.
+
+The stand-in runs the remote command on this computer with the other machine's environment. `tests/boxes` has the
+real thing. Import the fixture `other_machines`, and call `other_machines.add("atlas")`.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+import signal
+import subprocess
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+
+from sot_tui.base import processes
+from sot_tui.comm.home import current_home
+from sot_tui.engine.machines.client import RemoteEngineClient
+from sot_tui.wire import client
+from sot_tui.wire.machines import stored
+from tests.machine import DEADLINE_SECS, until
+
+BIN = os.path.dirname(sys.executable)
+_SSH = """\
+#!/bin/sh
+echo "$*" >> {folder}/calls
+while [ $# -gt 2 ]; do shift; done
+[ "$1" = -- ] && exit 0
+[ -x {folder}/"$1"/login ] || {{ echo "ssh: Could not resolve hostname $1: Name or service not known" >&2; exit 255; }}
+[ -e {folder}/"$1"/down ] && {{ echo "ssh: connect to host $1 port 22: No route to host" >&2; exit 255; }}
+echo $$ >> {folder}/"$1"/sessions
+exec {folder}/"$1"/login "$2"
+"""
+
+
+class OtherMachine:
+    """One machine. Its daemon is started by the first connection, as on a real server."""
+
+    def __init__(self, folder, name):
+        self.folder, self.name, self.project = folder, name, folder / "home/api"
+        self.machine = stored.RemoteMachine(name, name)
+        for below in ("home/api", "config", "state", "run"):
+            (folder / below).mkdir(mode=0o700, parents=True)
+        self.env = {
+            "HOME": f"{folder}/home",
+            "XDG_CONFIG_HOME": f"{folder}/config",
+            "XDG_STATE_HOME": f"{folder}/state",
+            "XDG_RUNTIME_DIR": f"{folder}/run",
+            "SOT_COMM_HOME": f"{folder}/comm",
+            "SOT_SELF_HOST": name,
+            "SOT_COMM_TEST_HOST": name,
+            "PATH": f"{BIN}:/usr/bin:/bin",
+            "SHELL": "/bin/sh",
+            "LANG": "C.UTF-8",
+        }
+        self.set_login()
+
+    def set_login(self, command='sh -c "$1"', **variables):
+        """Replace what an ssh session runs. `$1` is the command that was asked for."""
+        self.env |= variables
+        assignments = shlex.join(f"{name}={value}" for name, value in self.env.items())
+        draft = self.folder / "login.new"
+        draft.write_text(f"#!/bin/sh\ncd {self.folder}/home\nexec env -i {assignments} {command}\n")
+        draft.chmod(0o700)
+        draft.rename(self.folder / "login")
+
+    def client(self, **options):
+        """Return a dashboard's client for this machine. Use it with `async with`."""
+        options.setdefault("why_not_user", lambda _home, _pid: "")
+        return RemoteEngineClient(current_home(), os.environ, self.machine, **options)
+
+    def run(self, *words):
+        """Run `sot-tui` in its project, and return the output."""
+        done = subprocess.run(
+            [f"{BIN}/sot-tui", *words], cwd=self.project, env=self.env, capture_output=True, text=True, check=False
+        )
+        assert done.returncode == 0, done
+        return done.stdout
+
+    def start(self):
+        """Start its daemon, unless it is running."""
+        subprocess.run([f"{BIN}/sotd", "stdio-bridge", "--start"], env=self.env, stdin=subprocess.DEVNULL, check=True)
+
+    def ask(self, op, **payload):
+        """Send a request straight to its daemon."""
+        endpoint, caller = f"unix:{self.folder}/run/sot/sessions/sot.sock", client.ClientIdentity(self.name, "", "cli")
+        answer = client.send_request(current_home().clock, endpoint, caller, op, payload, DEADLINE_SECS)
+        return getattr(answer, "payload", {})
+
+    def do(self, name, **fields):
+        return self.ask("tui.do", command=name, fields=fields)["outcome"]
+
+    def row(self, *command, label=""):
+        """Start a terminal in its project, and return its id."""
+        self.start()
+        made = self.do("create_row", label=label, root=str(self.project), agent="none", command=command)
+        assert made["good"], made
+        until(lambda: "lines" in self.ask("pty.screen", workspace_id=made["row"]))
+        return made["row"]
+
+    def needs(self):
+        return json.loads(self.run("needs", "--json"))["needs"]
+
+    def events(self):
+        """Return the text of its daemon's event log."""
+        return "\n".join(line["text"] for line in self.do("read_events", after=0)["lines"])
+
+    def cut(self):
+        """End every ssh session to it, and refuse new ones."""
+        (self.folder / "down").touch()
+        self.signal_sessions(signal.SIGKILL)
+
+    def mend(self):
+        (self.folder / "down").unlink()
+
+    def signal_sessions(self, number):
+        """Signal its ssh sessions. SIGSTOP makes a link that passes nothing and tells neither end."""
+        sessions, own = self.folder / "sessions", self.pids()
+        for pid in map(int, sessions.read_text().split() if sessions.exists() else ()):
+            if pid in own:
+                with suppress(ProcessLookupError):
+                    os.killpg(pid, number)
+
+    def pids(self):
+        home = {"HOME": self.env["HOME"]}
+        return [pid for pid in processes.all_pids() if processes.read_env_vars(pid, ["HOME"]) == home]
+
+
+class OtherMachines:
+    """The machines that the stand-in for ssh can reach."""
+
+    def __init__(self, folder):
+        self.folder, self.made = folder, []
+        (folder / "bin").mkdir(parents=True)
+        (folder / "bin/ssh").write_text(_SSH.format(folder=folder))
+        (folder / "bin/ssh").chmod(0o700)
+
+    def add(self, name, *, listed=True):
+        """Make a machine. If `listed`, it is also in this machine's list, as after `sot-tui machine add`."""
+        self.made.append(made := OtherMachine(self.folder / name, name))
+        if listed:
+            stored.save_machine(current_home(), os.environ, made.machine)
+        return made
+
+    def calls(self):
+        """Return the arguments of each ssh call so far."""
+        calls = self.folder / "calls"
+        return calls.read_text().splitlines() if calls.exists() else []
+
+
+@pytest.fixture
+def other_machines(comm_home, monkeypatch):
+    machines = OtherMachines(Path(comm_home).parent / "far")
+    monkeypatch.setenv("PATH", f"{machines.folder}/bin", prepend=":")
+    yield machines
+    for made in machines.made:
+        (made.folder / "down").touch()
+        while pids := made.pids():
+            for pid in pids:
+                with suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
