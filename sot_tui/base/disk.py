@@ -171,7 +171,13 @@ class Disk:
         if sys.platform == "darwin":
             import fcntl  # noqa: PLC0415  (otherwise only the inbox lock needs it)
 
-            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+            try:
+                fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+            except OSError as error:
+                # Network and FUSE file systems lack it. Any other error means that the data may be lost.
+                if error.errno not in {errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOTTY, errno.EINVAL}:
+                    raise
+                os.fsync(descriptor)
         else:
             os.fdatasync(descriptor)
 

@@ -14,7 +14,7 @@ from sot_tui.base import config, paths, text_encoding
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm import names
+from sot_tui.comm import letter_case, names
 from sot_tui.session import self_files
 
 if TYPE_CHECKING:
@@ -39,10 +39,33 @@ class HandleOwners:
         )
         self._self_file_claims = [(claim.handle, claim.root) for claim in claims if claim.root.startswith("/")]
         self._row_claims = list(_read_row_handles(home, environ))
+        self._inbox_names: list[str] = []
+        with suppress(OSError):
+            self._inbox_names = [name.removesuffix(".jsonl") for name in home.disk.listdir(home.inboxes)]
 
     def other_owning_project(self, snapshot: Registry, handle: str) -> str:
         """Return the root of another project that owns `handle`; empty if there is none."""
+        if other := self.find_inbox_sharer(snapshot, handle):
+            return next(iter(self._owner_roots(snapshot, other)), UNKNOWN_PROJECT)
         return next((root for root in self._owner_roots(snapshot, handle) if root != self.project.root), "")
+
+    def find_inbox_sharer(self, snapshot: Registry, handle: str) -> str | None:
+        """Return an address in use that would share its inbox file with a new `handle`, on a disk that ignores case.
+
+        An address is in use if it is registered, or reserved by another project.
+        """
+        if snapshot.entry(handle) is not None:
+            return None
+        reserved = [name for name, _ in (*self._row_claims, *self._self_file_claims)]
+        known = (*snapshot.agents, *reserved, *self._inbox_names)
+        return next(
+            (
+                other
+                for other in letter_case.find_inbox_sharers(self._home, handle, known)
+                if other in snapshot.agents or set(self._owner_roots(snapshot, other)) - {self.project.root}
+            ),
+            None,
+        )
 
     def candidate_handles(self, snapshot: Registry, raw_host: str) -> list[str]:
         """Return the project's default addresses in the order to try. Its previous one is first, to keep its mail."""

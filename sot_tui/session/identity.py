@@ -12,6 +12,7 @@ import os
 import stat
 from enum import Enum
 
+from sot_tui.base import real_paths
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.errors import RefusedError, UnreadableError, UsageError, describe_error
 from sot_tui.base.jsonline import get_str
@@ -218,7 +219,7 @@ def find_project(home: CommHome, environ: Mapping[str, str], cwd: str) -> Projec
     The work tree is found by searching upwards for `.git` within one file system, without running git. Outside a work
     tree the name comes from `$PWD`, so a symlink keeps its own name. The root and handle use the real path.
     """
-    real = os.path.realpath(cwd)
+    real = real_paths.resolve_as_stored(cwd)
     top = _find_work_tree(home, real)
     if top is not None:
         return make_project(top)

@@ -15,7 +15,7 @@ from sot_tui.agents.sessions import handle_links
 from sot_tui.base.clock import format_timestamp, parse_timestamp
 from sot_tui.base.errors import ExitCode, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.comm import facts, names, registry
+from sot_tui.comm import facts, letter_case, names, registry
 from sot_tui.comm.facts import StatusVerb
 from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.comm.registry import Registry, RegistryWriteFailed
@@ -271,6 +271,9 @@ def _choose_handle(state: _HandleChoiceInputs, context: SessionIdentity, request
     """Choose the address to register: the requested one, the session's stored one, or a default one."""
     snapshot, _, clearance, _ = state
     if request.name:
+        if other := state.owners.find_inbox_sharer(snapshot, request.name):
+            reason = letter_case.format_shared_inbox_error(request.name, other)
+            return _HandleChoice("", (f"comm-join.sh: REFUSING to join: {reason}; choose another name",))
         row = _find_row_holding_handle(snapshot, request.name, context, clearance)
         return (
             _HandleChoice("", (_format_held_by_row_error(request.name, row),))
@@ -285,8 +288,10 @@ def _choose_handle(state: _HandleChoiceInputs, context: SessionIdentity, request
         skip = _SkippedHandleNote(
             f"comm: @{previous} (named by this session's self file) is held by a row; {_FROM_OUTSIDE}"
         )
-    elif _belongs_to_other_project(snapshot, previous, context) or (
-        context.taken_by_project and state.owners.other_owning_project(snapshot, previous)
+    elif (
+        _belongs_to_other_project(snapshot, previous, context)
+        or (context.taken_by_project and state.owners.other_owning_project(snapshot, previous))
+        or state.owners.find_inbox_sharer(snapshot, previous)
     ):
         skip = _describe_handle_collision(state, previous)
     else:

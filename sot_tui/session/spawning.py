@@ -12,12 +12,12 @@ from contextlib import suppress
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.agents.sessions import handle_links
-from sot_tui.base import user_input
+from sot_tui.base import real_paths, user_input
 from sot_tui.base.clock import format_timestamp, read_env_seconds
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize
-from sot_tui.comm import names, registry
+from sot_tui.comm import letter_case, names, registry
 from sot_tui.comm.registry_lock import RegistryTimeout
 from sot_tui.session import first_task, identity, rows, self_files, start_defaults, user_check
 from sot_tui.session.handle_owners import HandleOwners, has_mail
@@ -254,10 +254,12 @@ def row_label_error(label: str, repo: str) -> str:
     return f"REFUSING the label '{label}': a row is named after its repository ('{repo}'), never after its task"
 
 
-def handle_reuse_error(snapshot: Registry, handle: str) -> str:
+def handle_reuse_error(snapshot: Registry, owners: HandleOwners, handle: str) -> str:
     """Return why a new agent may not use the address `handle`; empty if it may. A registered one is never reused."""
     if not handle:
         return "REFUSING: every derived handle is held by another project; nothing was spawned"
+    if other := owners.find_inbox_sharer(snapshot, handle):
+        return f"REFUSING: {letter_case.format_shared_inbox_error(handle, other)}; nothing was spawned"
     if snapshot.entry(handle) is None:
         return ""
     return f"REFUSING: @{handle} has a registry row, and its owner may be alive; nothing was spawned"
@@ -281,7 +283,7 @@ class SpawnPlan(NamedTuple):
 
 def subfolder_or_empty(project: Project, folder: str) -> str:
     """Return the real path of `folder`; empty if it is the project's root."""
-    real = os.path.realpath(folder) if folder else ""
+    real = real_paths.resolve_as_stored(folder) if folder else ""
     return "" if real == project.folder else real
 
 
@@ -328,7 +330,7 @@ def _choose_row_handle_and_label(
     handle = request.name or owners.first_free_handle(
         snapshot, raw_host, exclude={context.name, *ended, *(row.handle for row in existing_rows)}
     )
-    if error := handle_reuse_error(snapshot, handle):
+    if error := handle_reuse_error(snapshot, owners, handle):
         hint = f"If it is an orphan: comm-leave.sh --name {handle}" if handle else "Give one with --name"
         return RowCommandFailure(f"comm-spawn.sh: {error}. {hint}")
     if any(row.handle == handle for row in existing_rows):
@@ -390,7 +392,9 @@ def preregister_row(home: CommHome, plan: SpawnPlan, row: str, agent: str) -> tu
     self_files.record_owning_project(home, os.environ, plan.handle, plan.project.root)
 
     def add(snapshot: Registry) -> bool:
-        if snapshot.entry(plan.handle) is not None:
+        if snapshot.entry(plan.handle) is not None or letter_case.find_inbox_sharers(
+            home, plan.handle, snapshot.agents
+        ):
             return False
         snapshot.agents[plan.handle] = {
             "host": plan.host,

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, catalog, custom_agents
 from sot_tui.agents.definition import expand_home
+from sot_tui.base import real_paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry
@@ -74,10 +75,11 @@ def plan_new_row(
             entries, ended.id, ended.agent_name, host
         )  # in memory only: the row will be removed
     ended_handles = spawning.ended_handles(home, environ, entries, project)
-    handle = request.agent_name or HandleOwners(home, environ, project).first_free_handle(
+    owners = HandleOwners(home, environ, project)
+    handle = request.agent_name or owners.first_free_handle(
         entries, names.raw_host_name(environ, home.procs), ended_handles
     )
-    if error := spawning.handle_reuse_error(entries, handle):
+    if error := spawning.handle_reuse_error(entries, owners, handle):
         return RowRefusal("handle_in_use", f"{error}. If it is an orphan: select it and press x")
     return spawning.SpawnPlan(project, host, label, handle, spawning.subfolder_or_empty(project, folder))
 
@@ -89,7 +91,7 @@ def create_worktree(
     folder = expand_home(request.root.strip(), environ)
     if refused := start_checks.check_folder(folder):
         return refused
-    subfolder = os.path.realpath(folder).removeprefix(identity.find_project(home, {}, folder).folder)
+    subfolder = real_paths.resolve_as_stored(folder).removeprefix(identity.find_project(home, {}, folder).folder)
     try:
         added = new_worktree.create_worktree(folder, request.worktree)
     except SotError as error:

@@ -12,7 +12,7 @@ from sot_tui.base.clock import format_age, has_timestamp_format
 from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_proof import UNREADABLE_FIELD, current_process_record
-from sot_tui.comm import cursor, lock_inspection, mounts, names, registry
+from sot_tui.comm import cursor, letter_case, lock_inspection, mounts, names, registry
 from sot_tui.comm.home import PROTOCOL_VERSION, find_non_private_paths, is_unrelated_folder
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.mounts import NFS_TYPES, NO_MANAGER, Mount
@@ -341,8 +341,19 @@ def _check_home_contents(home: CommHome, host: str) -> list[DoctorFinding]:
     findings.append(assess_direct_delivery(home, own, record, hub=hub, linux=linux))
     if isinstance(snapshot, Registry):
         findings.append(assess_inboxes(home, _find_unreadable_inboxes(home, snapshot)))
+        findings += _report_shared_inboxes(home, snapshot)
         findings += report_invalid_cursors(home, _find_invalid_cursors(home, snapshot))
     return [*findings, machine_checks.check_scripts(home), machine_checks.check_clock(home, snapshot)]
+
+
+def _report_shared_inboxes(home: CommHome, snapshot: Registry) -> list[DoctorFinding]:
+    """Report two registered addresses with one inbox file, which an earlier release or another client allowed."""
+    for handle in filter(names.is_file_safe_handle, snapshot.agents):
+        for other in letter_case.find_inbox_sharers(home, handle, snapshot.agents):
+            fact = f"@{handle} and @{other} read each other's messages, because this disk ignores letter case"
+            step = f"sot-tui leave --name {quote_for_shell(other)}"
+            return [DoctorFinding(FindingLevel.FAULT, "letter case", fact, step)]
+    return []
 
 
 def _check_home_permissions(home: CommHome) -> DoctorFinding:

@@ -1,0 +1,45 @@
+"""Resolves a path to the spelling that the kernel reports for it, so that two paths can be compared as strings."""
+
+from __future__ import annotations
+
+import os
+import sys
+from contextlib import suppress
+
+
+def resolve_as_stored(path: str) -> str:
+    """Like `os.path.realpath`, but also give each name the letter case and Unicode form that it has on disk.
+
+    A Mac opens `~/src/API` when the folder is `api`, but reports `api` as a process's working folder and in file
+    events. Names that cannot be looked up are left as they are.
+    """
+    real = os.path.realpath(path)
+    names_are_exact = sys.platform == "linux"
+    if names_are_exact or _is_working_folder(real):
+        return real
+    stored = "/"
+    for name in real.split("/")[1:]:
+        stored = os.path.join(stored, _find_stored_name(stored, name))
+    return stored
+
+
+def _is_working_folder(path: str) -> bool:
+    """Return whether the kernel has already spelled this path, which spares hooks the folder listings."""
+    try:
+        return path == os.getcwd()
+    except OSError:
+        return False
+
+
+def _find_stored_name(folder: str, name: str) -> str:
+    with suppress(OSError):
+        entries = os.listdir(folder)
+        if name not in entries and os.path.lexists(os.path.join(folder, name)):
+            return next((entry for entry in entries if _fold_name(entry) == _fold_name(name)), name)
+    return name
+
+
+def _fold_name(name: str) -> str:
+    import unicodedata  # noqa: PLC0415  (only needed for a name that is spelled differently)
+
+    return unicodedata.normalize("NFD", name.casefold())

@@ -1,0 +1,34 @@
+"""Finds addresses that would share one inbox file because the disk ignores letter case, as a Mac's does by default.
+
+Addresses are case-sensitive (NAM-03) and ASCII, so letter case is the only way in which two can name the same file.
+"""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from sot_tui.comm.home import CommHome
+
+
+def find_inbox_sharers(home: CommHome, handle: str, others: Iterable[str]) -> list[str]:
+    """Return the addresses in `others` that differ from `handle` but have the same inbox file on this disk."""
+    spellings = [other for other in others if other != handle and other.lower() == handle.lower()]
+    return spellings if spellings and _disk_ignores_case(home) else []
+
+
+def format_shared_inbox_error(handle: str, other: str) -> str:
+    return f"@{handle} would share its inbox with @{other}, because this disk ignores letter case"
+
+
+def _disk_ignores_case(home: CommHome) -> bool:
+    """Ask the disk for the inbox folder in capitals. If it gives no answer, assume the case that could mix up mail."""
+    folder, name = os.path.split(home.inboxes)
+    try:
+        return home.disk.exists(f"{folder}/{name.upper()}")
+    except OSError:
+        return True
