@@ -35,9 +35,12 @@ Examples:
   sot-tui doctor                check the setup, and show how to fix each problem
   sot-tui doctor --json         every check as JSON, unused features too (docs/reference/json.md)
   sot-tui doctor --try          also test answers and messages with real Claude Code and Codex sessions (uses tokens)
+  sot-tui doctor --self-test    prove that terminals, messages and the answer guard work on this machine
 
 Usage: sot-tui doctor [--json] [--try]
+       sot-tui doctor [--json] --self-test
 
+--self-test runs in a temporary folder, asks no model and takes under 20 s. Its output is fit for a bug report.
 Without --try nothing is changed. Exits with 1 if any check reports a FAULT; warnings do not count.
 """
 
@@ -62,7 +65,14 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     if args.options_only_error:
         return report_usage_error(USAGE, f"sot-tui doctor: {args.options_only_error}")
-    findings = _run_checks(current_home()) + (_run_live_tests(current_home()) if args.has("--try") else [])
+    if args.has("--self-test"):
+        if args.has("--try"):
+            return report_usage_error(USAGE, "sot-tui doctor: give either --self-test or --try")
+        from sot_tui.setup.self_test import proofs  # noqa: PLC0415  (only needed for --self-test)
+
+        findings = proofs.run_self_test(os.environ)
+    else:
+        findings = _run_checks(current_home()) + (_run_live_tests(current_home()) if args.has("--try") else [])
     findings = [finding._replace(step=program.make_command_runnable(finding.step, os.environ)) for finding in findings]
     if args.has("--json"):
         print_json(

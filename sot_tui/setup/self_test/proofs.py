@@ -1,0 +1,230 @@
+"""Starts a private daemon with one terminal, and checks that it joins, gets mail, is listed once and may not answer.
+
+Everything lives in a temporary folder that stands in for the home folder, so the user's daemon, agents, settings and
+phone are not involved. The findings name no user, machine or home folder.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import platform
+import shutil
+import subprocess
+import sys
+import tempfile
+from contextlib import ExitStack, suppress
+
+from sot_tui.agents import catalog
+from sot_tui.base import about, paths, program
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.comm.home import CommHome
+from sot_tui.setup import services
+from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel
+from sot_tui.setup.self_test import stand_in_agent
+from sot_tui.wire.local_engine import LocalEngineClient
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+    from typing import Any
+
+TIME_LIMIT_SECS = 15.0
+"""For all proofs together. With the clean-up, the command takes less than 20 s."""
+CLEAN_UP_SHARE = 0.1
+"""The share of the time limit that each of the two clean-up steps may take."""
+
+_MESSAGE = "a message from the self-test"
+_KEPT_VARIABLES = ("PATH", "LANG", "LC_ALL", "LC_CTYPE", "LD_LIBRARY_PATH", "PYTHONPATH")
+
+
+def run_self_test(environ: Mapping[str, str]) -> list[DoctorFinding]:
+    """Return a description of the system, then one finding for each proof. Nothing is left behind."""
+    try:
+        # Not $TMPDIR, which on a Mac is too long for a socket's path.
+        folder = os.path.realpath(tempfile.mkdtemp(prefix="sot-self-test-", dir="/tmp"))
+    except OSError as error:
+        fact = f"no folder could be created in /tmp: {error.strerror}"
+        return [_describe_system(), DoctorFinding(FindingLevel.FAULT, "daemon starts", fact)]
+    with ExitStack() as clean_up:
+        clean_up.callback(shutil.rmtree, folder, ignore_errors=True)
+        findings = SelfTest(folder, environ, clean_up).run_proofs()
+    return [_describe_system(), *(item._replace(fact=_redact(item.fact, folder, environ)) for item in findings)]
+
+
+def _describe_system() -> DoctorFinding:
+    build = " (framework build)" if getattr(sys, "_framework", "") else ""
+    system = f"{sys.platform} {platform.release()} {platform.machine()}"
+    fact = f"sot-tui {about.version()}, Python {platform.python_version()}{build}, {system}"
+    return DoctorFinding(FindingLevel.OK, "system", fact)
+
+
+def _redact(text: str, folder: str, environ: Mapping[str, str]) -> str:
+    """Shorten an error to one line that names neither the temporary folder nor the user's home folder."""
+    text = text.replace(folder, "$TEST")
+    home = paths.home_folder(environ).rstrip("/")
+    for spelling in (os.path.realpath(home), home) if home else ():
+        text = text.replace(spelling, "~")
+    return " ".join(text.split())[:400]
+
+
+class SelfTest:
+    """One run of the self-test. Each `_prove_…` method returns what it saw, or raises RefusedError."""
+
+    def __init__(self, folder: str, environ: Mapping[str, str], clean_up: ExitStack) -> None:
+        self._folder, self._project, self._clean_up = folder, f"{folder}/project", clean_up
+        self._home = CommHome(f"{folder}/.sot-comm")
+        self._environ = {name: environ[name] for name in _KEPT_VARIABLES if name in environ} | {
+            "HOME": folder,
+            "XDG_RUNTIME_DIR": folder,
+            "SOT_COMM_HOME": self._home.path,
+            "SOT_SOCKET": f"{folder}/daemon.sock",
+            "SOT_SELF_HOST": "self-test",
+            "SOT_COMM_TEST_HOST": "self-test",
+        }
+        self._deadline = self._home.clock.monotonic() + TIME_LIMIT_SECS
+        self._row = ""
+
+    def run_proofs(self) -> list[DoctorFinding]:
+        """Run the proofs in order. One whose precondition failed is reported as not tested."""
+        proofs = (
+            ("daemon starts", None, self._prove_daemon_starts),
+            ("terminal starts", "daemon starts", self._prove_terminal_starts),
+            ("terminal joins", "terminal starts", self._prove_terminal_joins),
+            ("gets mail", "terminal joins", self._prove_mail_arrives),
+            ("detached job", "terminal starts", self._prove_detached_job_is_refused),
+            ("listed once", "terminal starts", self._prove_listed_once),
+        )
+        findings: dict[str, DoctorFinding] = {}
+        for name, precondition, prove in proofs:
+            if precondition and findings[precondition].level is not FindingLevel.OK:
+                level, fact = FindingLevel.WARN, f'not tested, because "{precondition}" did not pass'
+            else:
+                try:
+                    level, fact = FindingLevel.OK, prove()
+                except SotError as error:
+                    level, fact = FindingLevel.FAULT, error.message
+                except OSError as error:
+                    level, fact = FindingLevel.FAULT, describe_error(error)
+            findings[name] = DoctorFinding(level, name, fact)
+        return list(findings.values())
+
+    def _prove_daemon_starts(self) -> str:
+        command = services.find_daemon_command()
+        if not command:
+            raise RefusedError("there is no `sotd` beside this program or on the search path")
+        log_path, null = f"{self._folder}/daemon.log", subprocess.DEVNULL
+        with open(log_path, "wb") as log:
+            daemon = subprocess.Popen(
+                # With --while-rows, it exits even if this process is killed.
+                [command, "run", "--while-rows", "--socket", self._environ["SOT_SOCKET"]],
+                env=self._environ,
+                cwd=self._folder,
+                stdin=null,
+                stdout=null,
+                stderr=log,
+                start_new_session=True,
+            )
+        self._clean_up.callback(_stop_daemon, daemon)
+
+        def is_listening() -> bool:
+            if daemon.poll() is not None:
+                last_line = os.fsdecode(self._home.disk.read(log_path)).strip().rpartition("\n")[2]
+                raise RefusedError(f"sotd exited with {daemon.returncode}: {last_line}")
+            return bool(self._connect().endpoint)
+
+        self._wait_for(is_listening, "sotd did not open its socket")
+        return "it listens on its socket"
+
+    def _prove_terminal_starts(self) -> str:
+        os.mkdir(self._project)
+        command = [
+            sys.executable,
+            "-P",
+            "-m",
+            stand_in_agent.MODULE,
+            str(2 * TIME_LIMIT_SECS),
+            program.executable_path(),
+        ]
+        self._row = self._connect().run_command(
+            "create_row", label="", root=self._project, agent=catalog.SHELL.key, command=command
+        )["row"]
+        self._clean_up.callback(self._remove_terminal)
+        self._require_success(stand_in_agent.STARTED, "its program did not start")
+        return "its program runs on a pseudo-terminal"
+
+    def _prove_terminal_joins(self) -> str:
+        self._require_success(stand_in_agent.JOINED, "`sot-tui join` did not finish")
+        return f"as @{self._wait_for(self._find_address, 'the daemon did not link its address to the terminal')}"
+
+    def _prove_mail_arrives(self) -> str:
+        self._connect().send_request("comm.file", to=self._find_address(), text=_MESSAGE, **{"from": "doctor"})
+        self._home.disk.write_new_file(f"{self._project}/{stand_in_agent.MAIL_SENT}", b"")
+        output = self._require_success(stand_in_agent.POLLED, "`sot-tui poll` did not finish")
+        if output.count(_MESSAGE) != 1:
+            raise RefusedError(f"one message was sent, but `sot-tui poll` printed: {output}")
+        return "it read the message that was sent to it"
+
+    def _prove_detached_job_is_refused(self) -> str:
+        code, output = self._wait_for_step(stand_in_agent.ANSWERED, "`sot-tui answer` did not finish")
+        _, refusal, reason = output.partition("only a person may do this, and not this process: ")
+        if not code or not refusal:
+            raise RefusedError(f"it was not refused as an agent's job; `sot-tui answer` printed: {output}")
+        return f"it may not answer: {reason}"
+
+    def _prove_listed_once(self) -> str:
+        def find_entries_with_session() -> list[Mapping[str, Any]]:
+            entries = [entry for entry in self._fetch_entries() if entry["row"] == self._row or has_session(entry)]
+            return entries if any(map(has_session, entries)) else []
+
+        def has_session(entry: Mapping[str, Any]) -> bool:
+            return bool(entry["session"]) and entry["session"]["session_id"] == stand_in_agent.SESSION_ID
+
+        entries = self._wait_for(find_entries_with_session, "the daemon did not find the terminal's session")
+        if len(entries) != 1:
+            raise RefusedError(f"the terminal and its session are listed as {len(entries)} agents")
+        return "the terminal and its session are one agent"
+
+    def _find_address(self) -> str | None:
+        return next((entry["handle"] for entry in self._fetch_entries() if entry["row"] == self._row), None)
+
+    def _fetch_entries(self) -> list[Mapping[str, Any]]:
+        listing = self._connect().send_request("tui.fleet")
+        return [*listing["agents"], *listing["sessions"]]
+
+    def _require_success(self, step: str, timeout_error: str) -> str:
+        """Return the output of one of the stand-in agent's steps. Raises RefusedError if the step failed."""
+        code, output = self._wait_for_step(step, timeout_error)
+        if code:
+            raise RefusedError(output or f"it exited with {code}")
+        return output
+
+    def _wait_for_step(self, step: str, timeout_error: str) -> tuple[int, str]:
+        path = f"{self._project}/{step}"
+        self._wait_for(lambda: os.path.exists(path), timeout_error)
+        result = json.loads(self._home.disk.read(path))
+        return result["code"], result["output"]
+
+    def _wait_for(self, probe: Callable[[], Any], timeout_error: str) -> Any:
+        while not (result := probe()):
+            if self._home.clock.monotonic() > self._deadline:
+                raise RefusedError(f"{timeout_error} within the self-test's {TIME_LIMIT_SECS:g} s")
+            self._home.clock.sleep(stand_in_agent.POLL_SECS)
+        return result
+
+    def _connect(self, timeout: float | None = None) -> LocalEngineClient:
+        remaining = max(0.2, self._deadline - self._home.clock.monotonic())
+        return LocalEngineClient(self._home, self._environ, timeout or remaining)
+
+    def _remove_terminal(self) -> None:
+        with suppress(SotError):  # its program also exits when the folder is removed
+            self._connect(CLEAN_UP_SHARE * TIME_LIMIT_SECS).run_command("end_row", row=self._row, remove=True)
+
+
+def _stop_daemon(daemon: subprocess.Popen[bytes]) -> None:
+    daemon.terminate()
+    try:
+        daemon.wait(CLEAN_UP_SHARE * TIME_LIMIT_SECS)
+    except subprocess.TimeoutExpired:
+        daemon.kill()
+        daemon.wait()
