@@ -126,7 +126,8 @@ KEYS = (
         "next_need_key",
         SettingType.TEXT,
         "f9",
-        "The key that goes to the next agent who needs you, from anywhere. Empty: none.",
+        "The key that goes to the next agent who needs you, from anywhere. Empty: none. "
+        "On macOS, `ctrl+\\` also works while this is `f9`.",
     ),
     SettingSpec(
         "agent_folders",

@@ -143,12 +143,12 @@ async def _stop_when_lock_lost(hosting: HostLock, stop: asyncio.Event) -> None:
 
 
 async def stop_when_idle(engine: Engine, stop: asyncio.Event, idle_secs: float = IDLE_EXIT_SECS) -> None:
-    """Set `stop` after `idle_secs` with no running agent terminal, no open window, and away mode off."""
+    """Set `stop` after `idle_secs` with no agent that depends on the daemon, no open window, and away mode off."""
     clock = asyncio.get_running_loop().time
     last_needed = clock()
     while clock() - last_needed < idle_secs:
         await asyncio.sleep(idle_secs / 10)
-        if engine.windows or needs_daemon(engine.fleet):
+        if engine.windows or needs_daemon(engine.fleet, engine.core.home.clock.now()):
             last_needed = clock()
     stop.set()
 

@@ -2,7 +2,7 @@
 
 The `watchfiles` thread loops: it sleeps one step, calls `stop_event.is_set()`, and checks for changes. On Linux, our
 `is_set` blocks until the kernel reports an event in one of the folders, so the thread stays idle and the step can be
-short.
+short. Without inotify, as on macOS, `is_set` lengthens the step once the folders have been quiet for a while.
 """
 
 from __future__ import annotations
@@ -10,17 +10,27 @@ from __future__ import annotations
 import ctypes
 import os
 import select
+import sys
 import threading
+import time
 from contextlib import aclosing, suppress
 from typing import TYPE_CHECKING
+
+from sot_tui.base import real_paths
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Collection
 
     from watchfiles import Change
 
+REPORTS_OPEN_FILES = sys.platform == "linux"
+"""Whether a write is reported while the file is still open. FSEvents on macOS waits until it is closed."""
 STEP_MS = 10
 """Changes are reported after this many quiet milliseconds, where the thread can block on inotify."""
+QUIET_STEP_MS = 250
+"""The step without inotify while nothing changes. The first change after that is reported within two steps."""
+QUIET_AFTER_SECS = 5.0
+"""How long after the last change the longer step begins."""
 _AWAKE_STEPS = 5
 """Steps without blocking after an event, since `watchfiles` learns of it in another thread that may lag."""
 _MAX_BACKOFF_STEPS = 10
@@ -32,12 +42,13 @@ _INOTIFY_MASK = 0xFC6
 class _BlockingStopEvent:
     """A `stop_event` for `watchfiles` whose `is_set` blocks until a folder changes, `set` is called, or a timeout."""
 
-    def __init__(self, folders: Collection[str], secs: float) -> None:
+    def __init__(self, folders: Collection[str], secs: float, step_ms: int = STEP_MS) -> None:
+        self._quiet_wait_ms, self.last_change = max(0, QUIET_STEP_MS - step_ms), time.monotonic()
         self._secs, self._is_set, self._awake = secs, False, -_MAX_BACKOFF_STEPS
         self._waiting, self._poll = threading.Lock(), select.poll()
         self._stop_reader, self._stop_writer = os.pipe()
         self.events = _open_inotify(folders)
-        for descriptor in () if self.events is None else (self.events, self._stop_reader):
+        for descriptor in (self._stop_reader,) if self.events is None else (self.events, self._stop_reader):
             self._poll.register(descriptor, select.POLLIN)
 
     def set(self) -> None:
@@ -58,6 +69,8 @@ class _BlockingStopEvent:
                     self._awake = _AWAKE_STEPS
                     with suppress(BlockingIOError):
                         os.read(self.events, 1 << 16)
+            elif not self._is_set and time.monotonic() - self.last_change >= QUIET_AFTER_SECS:
+                self._poll.poll(self._quiet_wait_ms)
         return self._is_set
 
 
@@ -86,14 +99,25 @@ async def watch_folders(
     """Yield sets of changed paths that pass `watch_filter`, or an empty set after `secs` without a change.
 
     Continuous changes are batched for at most `debounce_ms`. `step_ms` is the polling step where inotify is
-    unavailable.
+    unavailable. Paths are spelled as in `folders`, although macOS reports real ones (`/private/var` for `/var`).
     """
     from watchfiles import awatch  # noqa: PLC0415  (not needed to draw the first list)
 
-    stop = _BlockingStopEvent(folders, secs)
+    spellings: dict[str, list[str]] = {}
+    for folder in folders:
+        spellings.setdefault(real_paths.resolve_as_stored(folder), []).append(folder)
+
+    def respell(path: str) -> list[str]:
+        parent, name = os.path.split(path)
+        return [*spellings.get(path, ()), *(f"{folder}/{name}" for folder in spellings.get(parent, ()))] or [path]
+
+    def is_wanted(change: Change, path: str) -> bool:
+        return watch_filter is None or any(watch_filter(change, spelled) for spelled in respell(path))
+
+    stop = _BlockingStopEvent(folders, secs, step_ms)
     changes = awatch(
-        *folders,
-        watch_filter=watch_filter,
+        *spellings,
+        watch_filter=is_wanted,
         step=step_ms if stop.events is None else STEP_MS,
         debounce=debounce_ms,
         stop_event=stop,
@@ -104,6 +128,8 @@ async def watch_folders(
     try:
         async with aclosing(changes):
             async for batch in changes:
-                yield {path for _, path in batch}
+                if batch:
+                    stop.last_change = time.monotonic()
+                yield {spelled for _, path in batch for spelled in respell(path)}
     finally:
         stop.set()

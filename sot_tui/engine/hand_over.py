@@ -9,12 +9,14 @@ start a daemon.
 from __future__ import annotations
 
 import asyncio
+import sys
 from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine.maintenance import restart
 from sot_tui.engine.rows.row import RowPhase
+from sot_tui.fleet import state
 from sot_tui.setup import services
 from sot_tui.wire import daemon_lock, endpoints
 
@@ -40,9 +42,25 @@ def count_running_rows(fleet: Fleet) -> int:
     return sum(row.phase in RUNNING_PHASES for row in fleet.rows.values())
 
 
-def needs_daemon(fleet: Fleet) -> bool:
-    """Return whether a daemon must run after the window closes: for running agents, or phone pushes in away mode."""
-    return fleet.away or count_running_rows(fleet) > 0
+def count_agents_sending_through_daemon(fleet: Fleet, now: float) -> int:
+    """Return how many live agents in the user's own terminals need a daemon to send mail. On Linux, none does."""
+    joined = (
+        agent
+        for agent in fleet.agents.values()
+        if state.is_local(fleet, agent) and agent.handle != fleet.operator and agent.workspace_id not in fleet.rows
+    )
+    live = sum(agent.handle in fleet.sessions or state.is_live(fleet, agent, now) for agent in joined)
+    return 0 if sys.platform == "linux" else live
+
+
+def count_dependent_agents(fleet: Fleet, now: float) -> int:
+    """Return how many agents depend on this machine's daemon."""
+    return count_running_rows(fleet) + count_agents_sending_through_daemon(fleet, now)
+
+
+def needs_daemon(fleet: Fleet, now: float) -> bool:
+    """Return whether a daemon must run after the window closes: for agents, or for phone pushes in away mode."""
+    return fleet.away or count_dependent_agents(fleet, now) > 0
 
 
 def _describe_running_agents(rows: int) -> str:
@@ -68,15 +86,18 @@ class DaemonHandover:
     async def start_daemon_if_needed(self, fleet: Fleet, on_leave: str) -> None:
         """Start a daemon if the `on_leave` setting says so.
 
-        Its value `rows` means: if an agent runs or the user is away.
+        Its value `rows` means: if an agent depends on it or the user is away.
         """
-        running = count_running_rows(fleet)
+        now = self._home.clock.now()
+        running = count_dependent_agents(fleet, now)
         self._status_text = "Away mode stays on" if fleet.away and not running else _describe_running_agents(running)
-        if on_leave == "never" or (on_leave == "rows" and not needs_daemon(fleet)):
+        if on_leave == "never" or (on_leave == "rows" and not needs_daemon(fleet, now)):
             if fleet.away:
                 self.exit_message = (
                     f'{self._status_text}, but on_leave is "never": no push has buttons until you open sot-tui again'
                 )
+            elif count_agents_sending_through_daemon(fleet, now):
+                self.exit_message = f"{self._status_text}, but no message can be sent until you open sot-tui again"
             elif running:
                 self.exit_message = f"{self._status_text}, but new messages wake nobody until you open sot-tui again"
             return
@@ -84,7 +105,7 @@ class DaemonHandover:
 
     async def set_client_exit_message(self, fleet: Fleet) -> None:
         """Set the exit message for a dashboard that was only a client of another process's engine."""
-        running = count_running_rows(fleet)
+        running = count_dependent_agents(fleet, self._home.clock.now())
         holder = await self._blocking(lambda: daemon_lock.read_last_lock_holder(self._home, self._environ))
         if running and holder.process_kind == "daemon":
             self.exit_message = f"{_describe_running_agents(running)}. Run sot-tui to come back"

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import sys
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Self, TypeVar
@@ -29,7 +30,7 @@ from sot_tui.engine.hosting import HOST_TRY_SECS, HostLock
 from sot_tui.engine.limits import commands as limit_commands
 from sot_tui.engine.mail import commands as mail_commands
 from sot_tui.engine.mail.mail_service import MailService
-from sot_tui.engine.maintenance import commands as upkeep_commands, free_memory
+from sot_tui.engine.maintenance import commands as upkeep_commands, free_memory, stay_awake
 from sot_tui.engine.maintenance.comm_home import CommHomeInitializer
 from sot_tui.engine.maintenance.heartbeats import RegistryHeartbeats
 from sot_tui.engine.maintenance.notifications import NotificationServices
@@ -276,6 +277,8 @@ class Engine:
             self._services.start("notices", self._announce_mail)
             if any(map(self.config.get_str, config.ON_CHANGE)):
                 self._services.start("your commands", self._run_on_change_commands)
+            if sys.platform == "darwin":
+                self._services.start("stay awake", partial(stay_awake.prevent_sleep_while_away, self.core))
             self._services.start("socket", self._serve_control_socket)
             self._services.start("link", self._maintain_hub_link)
             self._services.start("notify", self._notifying.receive_agent_hook_events)

@@ -138,7 +138,7 @@ class SessionWatcher:
                     self._hint.set()  # catch changes made before the watcher starts
                 # The watcher reports everything except a kill, and an idle session's kill can wait one more tick.
                 all_idle = watcher and not watcher.done() and all(session.report.state == IDLE for session in sessions)
-                pause = 2 * self._tick_s if all_idle else self._tick_s
+                pause = 2 * self._tick_s if all_idle and folder_changes.REPORTS_OPEN_FILES else self._tick_s
                 await self._wait_for_change(min(pause, FOLLOW_UP_SECS) if has_changed else pause)
         finally:
             unsubscribe()

@@ -7,6 +7,7 @@ only if `BaseScreen.refusal_reason` is empty; otherwise that reason is shown.
 
 from __future__ import annotations
 
+import sys
 from enum import Enum
 
 from textual.binding import Binding
@@ -75,7 +76,7 @@ _SWITCH = "Switch between the agent's terminal and its conversation."
 _TOOL_CALLS = "Unfold or fold the tool calls in the conversation."
 _RECOVER = "Clear a lock that a dead process has left on the address book."
 
-TABLE = (
+_ACTIONS = (
     UserAction(
         KeyContext.NAV,
         "answer",
@@ -424,6 +425,12 @@ TABLE = (
     UserAction(KeyContext.EVERYWHERE, "change_theme", ("T",), "", "Choose a theme."),
     UserAction(KeyContext.EVERYWHERE, "quit", ("q",), "quit", "Close the dashboard. Your agents keep running."),
 )
+_KEYS_WITHOUT_FN = {"pageup": "ctrl+b", "pagedown": "ctrl+f", "f1": "ctrl+g"}
+"""A second key for each key that needs fn on a laptop. It is added wherever the first is bound."""
+TABLE = tuple(
+    action._replace(keys=(*action.keys, *(_KEYS_WITHOUT_FN[key] for key in action.keys if key in _KEYS_WITHOUT_FN)))
+    for action in _ACTIONS
+)
 """Every action, in key line order: the most used come first."""
 
 DIALOGS = frozenset(
@@ -465,6 +472,9 @@ _KEY_LABELS = {
     "question_mark": "?",
     "f1": "F1",
     "ctrl+p": "^p",
+    "ctrl+b": "^b",
+    "ctrl+f": "^f",
+    "ctrl+g": "^g",
     "space": "space",
     "up": "↑",
     "down": "↓",
@@ -544,4 +554,6 @@ def format_keys(action: UserAction) -> str:
 
 def format_primary_key(action: UserAction) -> str:
     """Return the key to show in an action's key hint: its first key, or both arrows for `left`."""
+    if sys.platform == "darwin" and action.keys[0] in _KEYS_WITHOUT_FN:
+        return format_key(_KEYS_WITHOUT_FN[action.keys[0]])
     return "←→" if action.keys[0] == "left" else format_key(action.keys[0])

@@ -28,7 +28,7 @@ from sot_tui.comm.home import current_home
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.fleet import overview
 from sot_tui.fleet.user_marks import MarksFile
-from sot_tui.screens import alerts, opener, show, themes
+from sot_tui.screens import alerts, clipboard, opener, show, themes
 from sot_tui.screens.actions import KeyContext, make_bindings
 from sot_tui.screens.base_screen import BaseScreen, format_worker_error
 from sot_tui.screens.glyphs import AsciiFilter
@@ -252,6 +252,11 @@ class SotApp(App[None]):
             if self.nav.router.route_key(key):
                 return
         await super().on_event(event)
+
+    def copy_to_clipboard(self, text: str) -> None:
+        """Copy through the terminal, and on a Mac also through `pbcopy`."""
+        super().copy_to_clipboard(text)
+        clipboard.copy_to_mac_clipboard(self, text)
 
     def on_live_terminal_copied(self, event: LiveTerminal.Copied) -> None:
         """Put text that a program copied on the clipboard, and tell the user: it must never change silently."""

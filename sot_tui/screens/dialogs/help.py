@@ -124,7 +124,7 @@ class HelpScreen(Dialog[None]):
             lines.insert(3, self._format_entry(" ".join(map(format_key, keys.leave_keys)), leave, "b $accent"))
         if keys.next_need_key:
             next_need = "Go to the next agent who needs you, from anywhere."
-            lines.append(self._format_entry(format_key(keys.next_need_key), next_need, "b $accent"))
+            lines.append(self._format_entry(" ".join(map(format_key, keys.next_need_keys)), next_need, "b $accent"))
         if groups:
             groups["Keys for the dashboard"] = []  # heads the keys that work everywhere, added below
         for heading, entries in groups.items():

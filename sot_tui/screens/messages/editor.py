@@ -10,6 +10,9 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
+import subprocess
+import threading
+from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
@@ -20,15 +23,11 @@ from sot_tui.engine.client import CollectEditorFile, CreateEditorFile
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
-    from asyncio.subprocess import Process
     from collections.abc import Iterator
 
     from textual.app import App
 
     from sot_tui.screens.window_state import WindowState
-
-STOP_POLL_SECS = 0.2
-"""How often to check whether the editor process has been stopped."""
 
 
 def split_editor_command(command: str) -> list[str] | str:
@@ -74,20 +73,17 @@ async def run_in_terminal(app: App[None], argv: list[str], folder: str | None = 
 
 async def _run_in_foreground(argv: list[str], terminal: int | None, folder: str | None) -> str:
     try:
-        process = await asyncio.create_subprocess_exec(*argv, cwd=folder, process_group=None if terminal is None else 0)
+        process = subprocess.Popen(argv, cwd=folder, process_group=None if terminal is None else 0)  # noqa: ASYNC220  (the app is suspended)
     except (OSError, ValueError) as error:
         return f"{argv[0]} could not be started: {getattr(error, 'strerror', None) or error}"
     try:
         if terminal is not None:
             _set_foreground_group(terminal, process.pid)
-        watch = asyncio.ensure_future(_keep_editor_running(process))
-        try:
-            code = await process.wait()
-        finally:
-            watch.cancel()
+        code = await _wait_for_editor(process)
     except BaseException:
         with suppress(ProcessLookupError):
-            process.terminate()
+            if process.returncode is None:
+                os.kill(process.pid, signal.SIGTERM)
         raise
     finally:
         if terminal is not None:
@@ -141,14 +137,23 @@ def _set_foreground_group(terminal: int, group: int) -> None:
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
 
-async def _keep_editor_running(process: Process) -> None:
-    """Resume the editor whenever it stops, whether by Ctrl+Z or by reading the terminal before it owned it."""
-    while True:
-        await asyncio.sleep(STOP_POLL_SECS)
-        _resume_editor_if_stopped(process.pid)
+async def _wait_for_editor(process: subprocess.Popen[bytes]) -> int:
+    """Return the editor's exit code, resuming it whenever it stops: by Ctrl+Z, or by reading the terminal too early.
 
+    asyncio does not report stops, and macOS has no `os.waitid` before Python 3.13, so a thread calls `waitpid`.
+    """
+    exit_code: Future[int] = Future()
+    exit_code.set_running_or_notify_cancel()
 
-def _resume_editor_if_stopped(pid: int) -> None:
-    with suppress(OSError):  # the process has exited
-        if os.waitid(os.P_PID, pid, os.WSTOPPED | os.WNOHANG) is not None:
-            os.killpg(pid, signal.SIGCONT)
+    def wait() -> None:
+        try:
+            while os.WIFSTOPPED(status := os.waitpid(process.pid, os.WUNTRACED)[1]):
+                with suppress(OSError):  # it was killed meanwhile, or has no process group of its own
+                    os.killpg(process.pid, signal.SIGCONT)
+        except ChildProcessError:  # SIGCHLD is ignored, so the exit code is lost
+            status = 0
+        process.returncode = os.waitstatus_to_exitcode(status)
+        exit_code.set_result(process.returncode)
+
+    threading.Thread(target=wait, name="sot-editor", daemon=True).start()
+    return await asyncio.wrap_future(exit_code)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
@@ -18,6 +19,7 @@ DOUBLE_PRESS_SECS = 0.5
 _BRACKET = KeyPress("]", ctrl=True)
 _ALSO_BRACKET = frozenset({KeyPress("5", ctrl=True), KeyPress("9", ctrl=True), KeyPress("9", ctrl=True, alt=True)})
 """The keys that newer terminals report for Ctrl+] on layouts without a `]` key."""
+_F9, _BACKSLASH = KeyPress("f9"), KeyPress("\\", ctrl=True)
 
 
 class ReservedKeys(NamedTuple):
@@ -25,15 +27,24 @@ class ReservedKeys(NamedTuple):
 
     leave_key: KeyPress | None = KeyPress("f12")
     second_leave_key: KeyPress | None = _BRACKET
-    next_need_key: KeyPress | None = KeyPress("f9")
+    next_need_key: KeyPress | None = _F9
 
     @property
     def leave_keys(self) -> tuple[KeyPress, ...]:
         """The keys that leave a terminal."""
         return tuple(key for key in (self.leave_key, self.second_leave_key) if key)
 
+    @property
+    def next_need_keys(self) -> tuple[KeyPress, ...]:
+        """The keys that go to the next agent who needs the user. On a Mac, F9 needs fn, so it gets a second key."""
+        if sys.platform == "darwin" and self.next_need_key == _F9 and _BACKSLASH not in self:
+            return (_BACKSLASH, _F9)
+        return (self.next_need_key,) if self.next_need_key else ()
+
     def match_key(self, key: KeyPress | None) -> KeyPress | None:
         """Return the reserved key that a pressed key stands for, or None if it is not reserved."""
+        if key in self.next_need_keys:
+            return self.next_need_key
         if key in _ALSO_BRACKET and key not in self:
             key = _BRACKET
         return key if key in self else None

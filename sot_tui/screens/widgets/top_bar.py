@@ -49,7 +49,11 @@ class TopBar(show.Buttons):
             parts.append((show.sanitize(text), "b $error", "app.machines"))
         if needs and window_state.keys.next_need_key and not self._has_list():
             parts.append(
-                (f"{reserved_keys.format_key(window_state.keys.next_need_key)} next", "$state-blocked", "app.next_need")
+                (
+                    f"{reserved_keys.format_key(window_state.keys.next_need_keys[0])} next",
+                    "$state-blocked",
+                    "app.next_need",
+                )
             )
         if mail:
             parts.append((show.pluralize(mail, "message"), "b", "app.show('messages')"))
