@@ -1,0 +1,77 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  ubuntu:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the compatibility tests run earlier releases
+          persist-credentials: false
+      - name: Allow the user namespaces that the agents' sandboxes need
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - name: Install Python's venv module
+        run: sudo apt-get update -qq && sudo apt-get install -qq --yes python3-venv
+      - name: Check and test
+        # As root, because the script installs packages and the tests of several machines need namespaces.
+        run: |
+          sudo chown -R root: .
+          sudo env "PATH=$PATH" .ci/run
+      - name: Self-test
+        run: sudo .venv/bin/sot-tui doctor --self-test
+
+  macos:
+    name: macos (${{ matrix.source }} Python ${{ matrix.python }})
+    runs-on: macos-latest
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          # A framework build, which replaces argv[0].
+          - { source: homebrew, python: "3.13" }
+          # A standalone build, and the oldest version: it has no os.waitid.
+          - { source: uv, python: "3.11" }
+    env:
+      VERSION: ${{ matrix.python }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: Install Homebrew's Python
+        if: matrix.source == 'homebrew'
+        run: |
+          brew install --overwrite "python@$VERSION"
+          echo "PYTHON=$(brew --prefix "python@$VERSION")/bin/python$VERSION" >> "$GITHUB_ENV"
+      - name: Install uv's Python
+        if: matrix.source == 'uv'
+        run: |
+          brew install uv
+          uv python install "$VERSION"
+          echo "PYTHON=$(uv python find --managed-python "$VERSION")" >> "$GITHUB_ENV"
+      - name: Install as a user would, and run the self-test
+        run: |
+          "$PYTHON" -m venv "$RUNNER_TEMP/installed"
+          "$RUNNER_TEMP/installed/bin/pip" install --quiet .
+          "$RUNNER_TEMP/installed/bin/sot-tui" doctor --self-test
+      - name: Check
+        if: ${{ !cancelled() }}
+        run: make check PYTHON="$PYTHON"
+      - name: Test what differs on macOS
+        # Much of the remaining suite inspects Linux itself, through /proc, strace and namespaces.
+        if: ${{ !cancelled() }}
+        run: .venv/bin/python -m pytest tests/macos/test_desktop.py tests/macos/test_disk_names.py tests/macos/test_self_test.py
