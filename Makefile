@@ -54,10 +54,12 @@ test: $(STAMP) ## run all tests except the torture and live ones, on all cores (
 fast: $(STAMP) ## run the unit and protocol tests (under a minute)
 	$(BIN)/python -m pytest -n $$(( $(WORKERS) * 3 / 8 )) --dist worksteal -q tests/unit tests/contract
 
-check: $(STAMP) ## check lint, format, types, import layers and cycles, slow imports, protocol coverage, dependencies
+check: $(STAMP) ## check lint, format, types, portability, import layers and cycles, slow imports, protocol coverage, dependencies
 	$(BIN)/ruff check
 	$(BIN)/ruff format --check
-	$(BIN)/mypy
+	$(BIN)/mypy --platform linux
+	$(BIN)/mypy --platform darwin --no-warn-unreachable --cache-dir .mypy_cache/darwin
+	$(BIN)/python tools/platform_paths.py
 	$(BIN)/lint-imports
 	$(BIN)/python tools/circles.py
 	$(BIN)/python -m pytest -q tests/test_imports.py

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.base import processes
 from sot_tui.base.disk import Disk
 from sot_tui.base.process_proof import ProcessRecord, current_process_record
 
@@ -112,8 +113,11 @@ class Process:
     def start_time(self, pid: int) -> str | None:
         return self.machine.running.get(pid)
 
-    def ps_output(self) -> str | None:
-        return None
+    def status(self, pid):
+        return processes.read_status(pid)
+
+    def arguments(self, pid):
+        return processes.read_arguments(pid)
 
     def next_serial(self) -> int:
         self._serial += 1

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import json
 import os
 from pathlib import Path
@@ -9,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
+from sot_tui.base.process_backends.interface import ProcessStatus
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm.home import CommHome
 from sot_tui.session import identity, joining
@@ -20,27 +22,12 @@ NOW = 1_767_323_045.0
 """2026-01-02T03:04:05Z, the current time in every fake session."""
 
 
-class FakeAncestorsDisk(Disk):
-    """The real disk, with fake /proc entries for the session's ancestors. Takes their argv lists, nearest first."""
-
-    def __init__(self, *above: list[str]) -> None:
-        self.above = above
-
-    def read(self, path: str) -> bytes:
-        _, top, number, name, *_ = [*path.split("/"), "", "", ""]
-        if top != "proc" or not number.isdecimal():
-            return super().read(path)
-        place = int(number) - Machine.PID
-        if name == "cmdline":
-            return b"".join(word.encode() + b"\0" for word in (self.above or (["sot-tui"],))[place - 1])
-        parent = int(number) + 1 if place < len(self.above) else 0
-        return b"%s (x) S %d %s 1 0\n" % (number.encode(), parent, b" ".join([b"0"] * 17))
-
-
 class Machine(SystemProcessInfo):
-    """A machine named Box-A, on which this process has a fixed pid."""
+    """A machine named Box-A, on which this process has a fixed pid and made-up ancestors."""
 
     PID = 70_000
+    above: tuple[list[str], ...] = ()
+    """The argv of each ancestor, nearest first."""
 
     def __init__(self, name: str = "Box-A") -> None:
         self.name = name
@@ -53,6 +40,12 @@ class Machine(SystemProcessInfo):
 
     def start_time(self, pid: int) -> str | None:
         return "77" if pid == self.PID else None
+
+    def status(self, pid):
+        return ProcessStatus(pid + 1 if pid - self.PID < len(self.above) else 0, "x")
+
+    def arguments(self, pid):
+        return (["sot-tui"], *self.above)[pid - self.PID]
 
 
 class FrozenClock:
@@ -77,11 +70,13 @@ class Session:
         self.cwd.mkdir(parents=True, exist_ok=True)
         # Without these, the test would use the daemon and folders of the user who runs it.
         self.environ = {name: os.environ[name] for name in ("XDG_RUNTIME_DIR", "HOME")}
-        self.home = CommHome(str(folder / "comm"), disk=FakeAncestorsDisk(), clock=FrozenClock(), procs=Machine())
+        self.home = CommHome(str(folder / "comm"), disk=Disk(), clock=FrozenClock(), procs=Machine())
 
     def under(self, *above: list[str]) -> Session:
         """Set the session's ancestor processes, nearest first."""
-        self.home = self.home._replace(disk=FakeAncestorsDisk(*above))
+        procs = copy.copy(self.home.procs)
+        procs.above = above
+        self.home = self.home._replace(procs=procs)
         return self
 
     def in_row(self, row: str) -> Session:

@@ -39,7 +39,7 @@ def get_agent_definition(key: str) -> AgentDefinition:
 def program_name_from_argv(argv: Sequence[str]) -> str:
     """Return the name of the program that a command line runs, or of the script if the program is an interpreter."""
     name = os.path.basename(argv[0]).removeprefix("-") if argv else ""
-    if name.rstrip("0123456789.") in INTERPRETERS and "-c" not in argv[1:2]:
+    if name.lower().rstrip("0123456789.") in INTERPRETERS and "-c" not in argv[1:2]:  # `Python` on macOS
         name = next((os.path.basename(arg) for arg in argv[1:] if not arg.startswith("-")), name)
     return name.removesuffix(".exe").removesuffix(".js")
 

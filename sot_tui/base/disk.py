@@ -14,13 +14,14 @@ import stat
 import sys
 from contextlib import suppress
 
+from sot_tui.base.process_backends import procfs
+
 FILE_MODE = 0o600
 """The mode of every file in the comm home (LAY-18)."""
 FOLDER_MODE = 0o700
 """The mode of every folder in the comm home (LAY-18)."""
 
-MOUNTINFO = "/proc/self/mountinfo"
-"""Linux's list of this process's mounts, one per line (proc_pid_mountinfo(5))."""
+MOUNTINFO = procfs.OWN_MOUNTS
 
 _CHUNK_BYTES = 1 << 20
 

@@ -10,9 +10,9 @@ import errno
 import os
 import struct
 import sys
-from contextlib import suppress
 
 from sot_tui.base.light_typing import Protocol
+from sot_tui.base.process_backends import procfs
 
 OTHER_USER_MESSAGE = "not connecting: another OS account listens on this socket"
 _MACOS_PEER = (0, 1)
@@ -61,15 +61,7 @@ def require_same_user(connection: SocketLike) -> None:
 def is_other_user_on_loopback(caller: tuple[str, int], listener: tuple[str, int]) -> bool:
     """Return whether a loopback TCP client belongs to another user, according to Linux's socket table.
 
-    Root does not count as another user, because it may be forwarding the connection for anyone.
+    Root does not count as another user, because it may be forwarding the connection for anyone. macOS has no such
+    table, so there the answer is always False (docs/guide/security.md).
     """
-    ends = [
-        f"{int.from_bytes(bytes(map(int, host.split('.'))), sys.byteorder):08X}:{port:04X}"
-        for host, port in (caller, listener)
-    ]
-    for table in ("tcp", "tcp6"):  # the client may use an IPv6 socket, whose addresses end in the IPv4 ones
-        with suppress(FileNotFoundError), open(f"/proc/net/{table}", encoding="ascii") as file:
-            for fields in map(str.split, file):
-                if all(map(str.endswith, fields[1:3], ends)) and int(fields[7]) not in {0, os.geteuid()}:
-                    return True
-    return False
+    return not procfs.find_tcp_socket_owners(caller, listener) <= {0, os.geteuid()}

@@ -15,11 +15,15 @@ from enum import Enum
 from functools import lru_cache
 from itertools import count
 
-from sot_tui.base import runner
+from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
+from sot_tui.base.process_backends import procfs
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+
+    from sot_tui.base.process_backends.interface import ProcessStatus
+    from sot_tui.base.processes import Unknown
 
 UNREADABLE_FIELD = "-"
 """Marks a field that could not be read. It matches nothing, not even itself."""
@@ -53,8 +57,11 @@ class ProcessInfo(Protocol):
     def next_serial(self) -> int:
         """Return a number that is unique within this process, for temp file names."""
 
-    def ps_output(self) -> str | None:
-        """Return the output of `ps` for all processes on macOS (empty if it fails); None on other systems."""
+    def status(self, pid: int) -> ProcessStatus | Unknown | None:
+        """Return a process's parent, name and state; None if it has exited."""
+
+    def arguments(self, pid: int) -> list[str] | Unknown:
+        """Return a process's arguments, from argv[0]; empty if it has exited."""
 
 
 class SystemProcessInfo:
@@ -86,8 +93,11 @@ class SystemProcessInfo:
     def next_serial(self) -> int:
         return next(SystemProcessInfo._serial)
 
-    def ps_output(self) -> str | None:
-        return _run_ps() if sys.platform == "darwin" else None
+    def status(self, pid: int) -> ProcessStatus | Unknown | None:
+        return processes.read_status(pid)
+
+    def arguments(self, pid: int) -> list[str] | Unknown:
+        return processes.read_arguments(pid)
 
     def _get_cached(self, key: str, read: Callable[[], str]) -> str:
         pid, cache = SystemProcessInfo._cache
@@ -290,19 +300,19 @@ def _read_machine_id(path: str = "/etc/machine-id") -> str:
 def _read_boot_id() -> str:
     if sys.platform == "darwin":
         return _read_macos_uuid("boot_session")
-    return _read_first_line("/proc/sys/kernel/random/boot_id") if sys.platform == "linux" else UNREADABLE_FIELD
+    return _read_first_line(procfs.BOOT_ID) if sys.platform == "linux" else UNREADABLE_FIELD
 
 
 def _read_pid_namespace() -> str:
     if sys.platform == "darwin":
         return "darwin"
     try:
-        return str(os.stat("/proc/self/ns/pid").st_ino) if _proc_matches_pid_namespace("/proc") else UNREADABLE_FIELD
+        return procfs.read_pid_namespace()
     except OSError:
         return UNREADABLE_FIELD
 
 
-def _read_start_time(pid: int, proc: str = "/proc") -> str | None:
+def _read_start_time(pid: int, proc: str = procfs.ROOT) -> str | None:
     if sys.platform == "darwin":
         from sot_tui.base import darwin  # noqa: PLC0415  (only macOS needs it and ctypes)
 
@@ -310,54 +320,14 @@ def _read_start_time(pid: int, proc: str = "/proc") -> str | None:
             start = darwin.process_start_time(pid)
         except OSError:
             return UNREADABLE_FIELD
-        return None if start is None and _is_pid_gone(pid) else start or UNREADABLE_FIELD
-    if sys.platform != "linux" or not _proc_matches_pid_namespace(proc):
-        return UNREADABLE_FIELD
+        return None if start is None and processes.is_pid_free(pid) else start or UNREADABLE_FIELD
     try:
-        with open(f"{proc}/{pid}/stat", "rb") as file:
-            status = file.read()
+        return procfs.read_start_tick(pid, proc)
     except (FileNotFoundError, ProcessLookupError):
         # /proc can hide other users' processes (hidepid), so check with a signal.
-        return None if _is_pid_gone(pid) else UNREADABLE_FIELD
+        return None if processes.is_pid_free(pid) else UNREADABLE_FIELD
     except OSError:
         return UNREADABLE_FIELD
-    fields = status[status.rfind(b")") + 1 :].split()
-    if len(fields) <= 19 or _has_boot_time_offset(proc):
-        return UNREADABLE_FIELD
-    return fields[19].decode("ascii", "replace")
-
-
-def _is_pid_gone(pid: int) -> bool:
-    """Return whether `pid` does not exist in this pid namespace. Signal 0 only checks, and is never delivered."""
-    try:
-        os.kill(pid, 0)
-    except ProcessLookupError:
-        return True
-    except (OSError, OverflowError):
-        return False
-    return False
-
-
-def _proc_matches_pid_namespace(proc: str) -> bool:
-    """Return whether /proc belongs to this process's pid namespace. A new namespace may inherit the old /proc."""
-    try:
-        return os.readlink(f"{proc}/self") == str(os.getpid())
-    except OSError:
-        return False
-
-
-def _has_boot_time_offset(proc: str) -> bool:
-    """Return whether this process is in a time namespace with a boot time offset (time_namespaces(7)).
-
-    The offset shifts all start times, so those recorded by other processes would seem to have changed.
-    """
-    try:
-        with open(f"{proc}/self/timens_offsets", "rb") as file:
-            return any(line.split() != [b"boottime", b"0", b"0"] for line in file if line.startswith(b"boottime"))
-    except FileNotFoundError:
-        return False  # a kernel without time namespaces
-    except OSError:
-        return True
 
 
 def _read_macos_uuid(function_name: str) -> str:
@@ -375,7 +345,3 @@ def _read_first_line(path: str) -> str:
             return file.readline().decode("ascii", "replace").strip() or UNREADABLE_FIELD
     except OSError:
         return UNREADABLE_FIELD
-
-
-def _run_ps() -> str:
-    return runner.capture_output(["/bin/ps", "-axww", "-o", "pid=", "-o", "ppid=", "-o", "args="], 5)

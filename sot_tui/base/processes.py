@@ -1,103 +1,235 @@
-"""Reads information about other processes from /proc. Results are empty if /proc or the process is missing."""
+"""Answers every question about other processes, from /proc on Linux and through psutil elsewhere.
+
+A process that has exited gives an empty answer. An answer that the system withholds is `UNKNOWN`, and every safety
+check must refuse on it. Functions that never return `UNKNOWN` are for recognizing and displaying processes only.
+"""
 
 from __future__ import annotations
 
 import os
+import sys
+from enum import Enum
 
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.process_backends import procfs
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Sequence
+    from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+    from typing import Final, Literal, TypeVar
+
+    from sot_tui.base.process_backends.interface import ProcessBackend, ProcessStatus
+
+    _Answer = TypeVar("_Answer")
+    _Empty = TypeVar("_Empty")
 
 SUBREAPER_NAME_PREFIX = "sot-row:"
 """The process name prefix of a capsule that adopts orphans. Its agent's pid follows; other children are adopted."""
 ROW_VARIABLE = "SOT_WORKSPACE_ID"
+CAPSULE_PROGRAM = "sot-capsule"
+CAPSULE_MODULE = "sot_tui.engine.rows.capsule"
 
 _MAX_ANCESTORS = 64
-_MAX_READ_BYTES = 1 << 20
+_INIT_PID = 1
 
 
-def all_pids() -> list[int]:
+class Unknown(Enum):
+    """The type of `UNKNOWN`, the answer to a question that the operating system refused or failed to answer."""
+
+    UNKNOWN = "unknown"
+
+    def __bool__(self) -> Literal[False]:
+        return False
+
+
+UNKNOWN: Final = Unknown.UNKNOWN
+
+
+def has_procfs() -> bool:
+    """Return whether this is Linux, which also has child subreapers and names the owners of locks and TCP sockets."""
+    return sys.platform == "linux"
+
+
+def _select_backend() -> ProcessBackend:
+    if has_procfs():
+        return procfs
+    # This form of import is not preloaded, so Linux never needs psutil.
+    import sot_tui.base.process_backends.psutil_backend as backend  # noqa: PLC0415
+
+    return backend
+
+
+def _query(pid: int, read: Callable[[ProcessBackend], _Answer], if_exited: _Empty) -> _Answer | _Empty | Unknown:
+    """Ask the backend about a process, and turn its errors into `if_exited` or `UNKNOWN`."""
+    if not 0 < pid < 1 << 31:
+        return if_exited
     try:
-        return [int(name) for name in os.listdir("/proc") if name.isdecimal()]
-    except OSError:
-        return []
+        return read(_select_backend())
+    except ProcessLookupError:
+        return if_exited
+    except FileNotFoundError:  # /proc may be unmounted, or hide other accounts' processes
+        return if_exited if is_pid_free(pid) or _is_zombie(pid) else UNKNOWN
+    except (OSError, ImportError):
+        return UNKNOWN
 
 
-def read_cmdline(pid: int) -> list[str]:
-    return [arg for arg in _read_proc_file(pid, "cmdline").split("\0") if arg]
+def _is_zombie(pid: int) -> bool:
+    try:
+        _select_backend().read_status(pid)
+    except OSError as error:
+        return isinstance(error, ProcessLookupError)
+    return False
 
 
-def read_env_vars(pid: int, names: Collection[str]) -> dict[str, str]:
-    """Return only the named environment variables of a process, because the others may hold secrets."""
-    return {name: value for name, value in read_environment(pid, "replace").items() if name in names}
+# -- One process -------------------------------------------------------------------------------------------------------
 
 
-def read_environment(pid: int, errors: str = "surrogateescape") -> dict[str, str]:
-    """Return the whole environment that a process started with, secrets included."""
-    pairs = (pair.partition("=") for pair in _read_proc_file(pid, "environ", errors).split("\0"))
-    return {name: value for name, _, value in pairs if name}
+def is_pid_free(pid: int) -> bool:
+    """Return whether no process has this pid. Signal 0 only checks, and is never delivered."""
+    try:
+        os.kill(pid, 0)
+    except ProcessLookupError:
+        return True
+    except (OSError, OverflowError):
+        return False
+    return False
 
 
-def read_cwd(pid: int) -> str:
-    return _read_proc_link(pid, "cwd")
-
-
-def read_stdin_terminal(pid: int) -> str:
-    """Return the terminal on a process's stdin, such as `pts/3`."""
-    path = _read_proc_link(pid, "fd/0")
-    return path.removeprefix("/dev/") if path.startswith(("/dev/pts/", "/dev/tty")) else ""
-
-
-def controlling_terminal(pid: int) -> str:
-    """Return the pseudo-terminal or console of a process's session. Redirecting its input does not change that."""
-    fields = _read_proc_file(pid, "stat").rpartition(")")[2].split()
-    device = int(fields[4]) & 0xFFFFFFFF if len(fields) > 4 else 0
-    return {136: f"pts/{os.minor(device)}", 4: f"tty{os.minor(device)}"}.get(os.major(device), "")
-
-
-def iter_ancestors(pid: int) -> Iterator[int]:
-    """Yield a process's ancestors, nearest first.
-
-    Stops at an agent terminal's host process (capsule) that only adopted it as an orphan.
-    """
-    parent = _read_name_and_parent(pid)[1]
-    for _ in range(_MAX_ANCESTORS):
-        if not parent:
-            return
-        name, grandparent = _read_name_and_parent(parent)
-        if is_adopted_orphan(name, pid):
-            return
-        yield parent
-        pid, parent = parent, grandparent
-
-
-def is_adopted_orphan(name: str, child: int) -> bool:
-    """Return whether `child` is an orphan adopted by an agent terminal's host process (capsule).
-
-    `name` is the parent's process name.
-    """
-    return name.startswith(SUBREAPER_NAME_PREFIX) and name != f"{SUBREAPER_NAME_PREFIX}{child}"
-
-
-def find_row_id(pid: int) -> str | None:
-    """Return the id of the agent terminal (row) a process started in, even if it has detached; None if unknown."""
-    env_row_id = read_env_vars(pid, [ROW_VARIABLE]).get(ROW_VARIABLE, "")
-    for _ in range(_MAX_ANCESTORS + 1):
-        argv, parent = read_cmdline(pid), _read_name_and_parent(pid)[1]
-        if argv and os.path.basename(argv[0]) == "sot-capsule":
-            return next((os.path.basename(arg) for arg in argv[1:] if arg.startswith("/")), None)
-        if parent is None:
-            break
-        if not parent:
-            return env_row_id
-        pid = parent
-    return env_row_id or None
+def read_status(pid: int) -> ProcessStatus | Unknown | None:
+    """Return a process's parent, name and state; None if it has exited, even if it is still a zombie."""
+    return _query(pid, lambda backend: backend.read_status(pid), None)
 
 
 def is_stopped(pid: int) -> bool:
     """Return whether a process is known to be stopped by a signal, such as SIGSTOP."""
-    return _read_proc_file(pid, "stat").rpartition(")")[2].split()[:1] == ["T"]
+    status = read_status(pid)
+    return bool(status and status.is_stopped)
+
+
+def belongs_to_other_account(pid: int) -> bool:
+    """Return whether a process is known to run as another OS user."""
+    return _query(pid, lambda backend: backend.read_owner(pid) != os.geteuid(), False) is True
+
+
+def read_age(pid: int) -> float | Unknown | None:
+    """Return the seconds since a process started; None if it has exited."""
+    return _query(pid, lambda backend: backend.read_age(pid), None)
+
+
+def read_arguments(pid: int) -> list[str] | Unknown:
+    """Return a process's exact arguments, from argv[0]. They are empty for a moment during an exec."""
+    return _query(pid, lambda backend: backend.read_arguments(pid), list[str]())
+
+
+def read_cmdline(pid: int) -> list[str]:
+    """Return the non-empty arguments by which to recognize a program, or only its name if they are hidden."""
+    arguments = read_arguments(pid)
+    if arguments is UNKNOWN:
+        status = read_status(pid)
+        return [status.name] if status else []
+    return [argument for argument in arguments if argument]
+
+
+def read_environment(pid: int) -> dict[str, str] | Unknown:
+    """Return the whole environment that a process started with, secrets included."""
+    return _query(pid, lambda backend: backend.read_environment(pid), dict[str, str]())
+
+
+def read_env_vars(pid: int, names: Collection[str]) -> dict[str, str] | Unknown:
+    """Return only the named environment variables of a process, because the others may hold secrets."""
+    environment = read_environment(pid)
+    return UNKNOWN if environment is UNKNOWN else {name: environment[name] for name in names if name in environment}
+
+
+def read_executable(pid: int) -> str | Unknown:
+    return _query(pid, lambda backend: backend.read_executable(pid), "")
+
+
+def read_cwd(pid: int) -> str | Unknown:
+    return _query(pid, lambda backend: backend.read_cwd(pid), "")
+
+
+def read_stdin_terminal(pid: int) -> str:
+    """Return the terminal that a process is known to read from, such as `pts/3` or `ttys003`."""
+    return _query(pid, lambda backend: backend.read_stdin_terminal(pid), "") or ""
+
+
+def controlling_terminal(pid: int) -> str:
+    """Return the terminal of a process's session, if known. Redirecting its input does not change that."""
+    return _query(pid, lambda backend: backend.read_controlling_terminal(pid), "") or ""
+
+
+def list_children(pid: int) -> list[int]:
+    """Return the known children of a process."""
+    return _query(pid, lambda backend: backend.list_children(pid), None) or []
+
+
+def list_listening_ports(pid: int) -> list[int]:
+    """Return the TCP ports on which a process is known to listen."""
+    return _query(pid, lambda backend: backend.list_listening_ports(pid), None) or []
+
+
+def has_file_open(pid: int, path: str) -> bool | Unknown:
+    return _query(pid, lambda backend: backend.has_file_open(pid, path), False)
+
+
+def read_session_id(pid: int) -> int | Unknown:
+    """Return the pid of the leader of a process's session. That leader may have exited."""
+    try:
+        return os.getsid(pid)
+    except OSError:
+        return UNKNOWN
+
+
+# -- All processes -----------------------------------------------------------------------------------------------------
+
+
+def all_pids() -> list[int] | Unknown:
+    try:
+        return _select_backend().list_pids()
+    except (OSError, ImportError):
+        return UNKNOWN
+
+
+def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int] | Unknown:
+    """Map each locked file's path to the pid that holds it. Without /proc, only `candidates` are considered."""
+    try:
+        return _select_backend().find_lock_holders(files, candidates)
+    except (OSError, ImportError):
+        return UNKNOWN
+
+
+def find_processes_in_folder(path: str) -> list[int] | Unknown:
+    """Return the processes whose working directory is `path` or a folder below it.
+
+    Processes that always hide it are left out, or the answer would never be known: those of other accounts, system
+    services, and on Linux those that protect their memory, such as ssh-agent.
+    """
+    folder, pids, inside = os.path.realpath(path), all_pids(), []
+    if pids is UNKNOWN or read_cwd(os.getpid()) is UNKNOWN:
+        return UNKNOWN
+    for pid in pids:
+        cwd = read_cwd(pid)
+        if cwd is not UNKNOWN:
+            inside += [pid] if _is_inside_folder(cwd, folder) else []
+        elif not (has_procfs() or belongs_to_other_account(pid) or _is_system_service(pid) or read_status(pid) is None):
+            return UNKNOWN
+    return inside
+
+
+def _is_inside_folder(path: str, folder: str) -> bool:
+    """Return whether a real path is in `folder`, also if the disk ignores letter case or Unicode normalization."""
+    prefix = "/".join(path.split("/")[: folder.count("/") + 1])
+    if prefix == folder:
+        return True
+    try:
+        return (prefix.lower() == folder.lower() or not prefix.isascii()) and os.path.samefile(prefix, folder)
+    except OSError:
+        return False
+
+
+def _is_system_service(pid: int) -> bool:
+    session, status = read_session_id(pid), read_status(pid)
+    return session in {0, _INIT_PID} or bool(session == pid and status and status.parent == _INIT_PID)
 
 
 def choose_connection_to_evict(holders: Sequence[int], newcomer: int) -> int | None:
@@ -112,23 +244,122 @@ def choose_connection_to_evict(holders: Sequence[int], newcomer: int) -> int | N
     return max(index for index, pid in enumerate(holders) if pid == busiest)
 
 
-def _read_name_and_parent(pid: int) -> tuple[str, int | None]:
-    """Return a process's name and its parent's pid."""
-    head, _, rest = _read_proc_file(pid, "stat").rpartition(")")
-    fields = rest.split()
-    return head.partition("(")[2], int(fields[1]) if len(fields) > 1 else None
+# -- Ancestors and agent terminals -------------------------------------------------------------------------------------
 
 
-def _read_proc_file(pid: int, name: str, errors: str = "replace") -> str:
-    try:
-        with open(f"/proc/{pid}/{name}", "rb") as file:
-            return file.read(_MAX_READ_BYTES).decode("utf-8", errors)
-    except OSError:
-        return ""
+def iter_ancestors(pid: int) -> Iterator[int]:
+    """Yield a process's ancestors, nearest first, as far as they can be read.
+
+    Stops at an agent terminal's host process (capsule) that only adopted it as an orphan.
+    """
+    status = read_status(pid)
+    for _ in range(_MAX_ANCESTORS):
+        if not status or not status.parent:
+            return
+        parent, status = status.parent, read_status(status.parent)
+        if status and is_adopted_orphan(status.name, pid):
+            return
+        yield parent
+        pid = parent
 
 
-def _read_proc_link(pid: int, name: str) -> str:
-    try:
-        return os.readlink(b"/proc/%d/%s" % (pid, name.encode())).decode("utf-8", "replace")
-    except OSError:
-        return ""
+def is_adopted_orphan(name: str, child: int) -> bool:
+    """Return whether `child` is an orphan adopted by an agent terminal's host process (capsule).
+
+    `name` is the parent's process name.
+    """
+    return name.startswith(SUBREAPER_NAME_PREFIX) and name != f"{SUBREAPER_NAME_PREFIX}{child}"
+
+
+def is_capsule_command(argv: Sequence[str]) -> bool:
+    """Return whether a command line is that of an agent terminal's host process (capsule).
+
+    The protocol recognizes one by argv[0], but Homebrew's and python.org's Pythons overwrite that. So a Python that
+    runs the capsule's module counts too.
+    """
+    if not argv:
+        return False
+    program = os.path.basename(argv[0])
+    first_operand = next((argument for argument in argv[1:] if not argument.startswith("-")), "")
+    return program == CAPSULE_PROGRAM or (program.lower().startswith("python") and first_operand == CAPSULE_MODULE)
+
+
+def parse_capsule_folder(argv: Sequence[str]) -> str:
+    """Return the state folder of the agent terminal from the command line of its host process (capsule)."""
+    return next((argument for argument in argv[1:] if argument.startswith("/")), "")
+
+
+def find_row_id(pid: int) -> str | Unknown:
+    """Return the id of the agent terminal (row) a process started in, even if it has detached.
+
+    The id is empty only if the process is known to have started outside all of them.
+    """
+    variables = read_env_vars(pid, [ROW_VARIABLE])
+    for member in _read_lineage(pid) or (pid, *iter_ancestors(pid)):
+        if is_capsule_command(argv := read_cmdline(member)):
+            return os.path.basename(parse_capsule_folder(argv)) or UNKNOWN
+    if variables and variables[ROW_VARIABLE]:
+        return variables[ROW_VARIABLE]
+    return UNKNOWN if variables is UNKNOWN or has_hidden_ancestor(pid) or may_have_detached_from_agent(pid) else ""
+
+
+def has_hidden_ancestor(pid: int) -> bool:
+    """Return whether an ancestor could be an agent or its terminal, but cannot be read.
+
+    macOS always hides the arguments of other accounts' processes, such as launchd and login. Those are neither.
+    """
+    lineage = _read_lineage(pid)
+    return lineage is UNKNOWN or any(
+        read_arguments(member) is UNKNOWN and not belongs_to_other_account(member) for member in lineage
+    )
+
+
+def may_have_detached_from_agent(pid: int) -> bool:
+    """Return whether a process whose ancestors show no agent terminal could still have started in one.
+
+    On Linux each terminal's host process adopts its orphans, so the ancestors tell. macOS gives orphans to launchd.
+    There a process needs evidence of another origin: see decision 0068.
+    """
+    if has_procfs():
+        return False
+    lineage = _read_lineage(pid)
+    if lineage is UNKNOWN:
+        return True
+    if len(lineage) < 2:
+        return False
+    top = lineage[-2]  # launchd either started or adopted this one
+    if belongs_to_other_account(top) or read_session_id(top) == _INIT_PID:
+        return False
+    if any((read_env_vars(top, [ROW_VARIABLE]) or {}).values()):
+        return True
+    if any(read_session_id(member) == member and controlling_terminal(member) for member in lineage):
+        return False
+    return not _is_older_than_all_capsules(top)
+
+
+def _is_older_than_all_capsules(pid: int) -> bool:
+    """Return whether a process is known to have started before every agent terminal of this home folder."""
+    pids = all_pids()
+    if pids is UNKNOWN:
+        return False
+    for other in pids:
+        if not is_capsule_command(read_arguments(other) or ()):
+            continue
+        variables = read_env_vars(other, ["HOME"])
+        if belongs_to_other_account(other) or (variables and variables["HOME"] != os.environ.get("HOME")):
+            continue
+        # An age grows between two reads, so this order errs on the side of a younger process.
+        age, capsule_age = read_age(pid), read_age(other)
+        if not age or capsule_age is UNKNOWN or age <= (capsule_age or 0):
+            return False
+    return True
+
+
+def _read_lineage(pid: int) -> list[int] | Unknown:
+    """Return a process and all its ancestors up to the root of the process tree."""
+    lineage: list[int] = []
+    while len(lineage) <= _MAX_ANCESTORS and (status := read_status(pid)):
+        lineage.append(pid)
+        if not (pid := status.parent):
+            return lineage
+    return UNKNOWN

@@ -45,12 +45,17 @@ def run(
         try:
             stdout, stderr = process.communicate(stdin, timeout=timeout)
         except BaseException as error:
-            with suppress(OSError):
-                os.killpg(process.pid, signal.SIGKILL)
+            signal_group(process.pid, signal.SIGKILL)
             if isinstance(error, subprocess.TimeoutExpired):
                 raise TimeoutError(errno.ETIMEDOUT, f"no answer within {timeout:g} s") from None
             raise
     return ProgramResult(process.returncode, stdout, stderr)
+
+
+def signal_group(group: int, signal_number: int) -> None:
+    """Signal a process group that may have exited. macOS reports EPERM, not ESRCH, while only zombies are left."""
+    with suppress(ProcessLookupError, PermissionError):
+        os.killpg(group, signal_number)
 
 
 def capture_output(

@@ -8,13 +8,14 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.base import processes
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names
 from sot_tui.engine.client import CommandOutcome, CreateRow, EventTopic, PauseQueue, SendPrompt, StartRowResult
 from sot_tui.engine.command_types import rows as command_types
 from sot_tui.engine.commands import CommandContext, handles
 from sot_tui.engine.fleet_events import LogEvent
-from sot_tui.engine.rows import environment_origin, new_row, past_conversation
+from sot_tui.engine.rows import new_row, past_conversation
 from sot_tui.engine.rows.row import FINAL_PHASES, RowPhase, RowRefusal, RowSpec
 from sot_tui.fleet import state as rules
 from sot_tui.session import spawning, start_defaults
@@ -160,9 +161,8 @@ async def _list_folders(context: CommandContext, command: command_types.ListFold
     home, environ, fleet = context.home, context.environ, context.core.fleet
 
     def scan() -> command_types.FolderSuggestions:
-        callers_path = environment_origin.read_process_environment(home, command.asker).get(
-            "PATH", ""
-        )  # some agents may be only on the caller's PATH
+        # Some agents may be only on the caller's PATH.
+        callers_path = (processes.read_env_vars(command.asker, ["PATH"]) or {}).get("PATH", "")
         path = f"{callers_path}:{environ.get('PATH', os.defpath)}"
         folders = new_row.list_folder_completions({**environ, "PATH": path}, fleet, command.prefix)
         return new_row.add_project_info(home, environ, folders, command.prefix)

@@ -13,6 +13,7 @@ import sys
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.lock_table import KernelLockEntry, parse_proc_locks
+from sot_tui.base.process_backends import procfs
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.comm.mounts import FRESH_READ_TYPES, NETWORK_TYPES, mount_for_path
 
@@ -20,8 +21,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.mounts import Mount
 
-PROC_LOCKS = "/proc/locks"
-"""The kernel's list of file locks (proc_locks(5))."""
+PROC_LOCKS = procfs.LOCKS
 FIRST_PID_NAMESPACE = "4026531836"
 """The inode of the initial pid namespace, from which every lock holder on this machine is visible."""
 
@@ -162,10 +162,8 @@ def _inspect_lock_process(home: CommHome, line: KernelLockEntry) -> LockProcess:
     start = home.procs.start_time(line.pid)
     if start is None:
         return LockProcess(line.pid, line.exclusive, gone=True)
-    try:
-        name = home.disk.read(f"/proc/{line.pid}/comm").decode("utf-8", "replace").rstrip("\n")
-    except OSError:
-        name = ""
+    status = home.procs.status(line.pid)
+    name = status.name if status else ""
     return LockProcess(line.pid, line.exclusive, "" if start == UNREADABLE_FIELD else start, name)
 
 

@@ -61,9 +61,10 @@ def _is_nested_agent(pid: int) -> bool:
     """
     kinds = set()
     for ancestor in processes.iter_ancestors(pid):
-        name = catalog.program_name_from_argv(processes.read_cmdline(ancestor))
-        if name == "sot-capsule":
+        argv = processes.read_cmdline(ancestor)
+        if processes.is_capsule_command(argv):
             break
+        name = catalog.program_name_from_argv(argv)
         if catalog.find_agent_by_program(name):
             kinds.add(name)
     return len(kinds) > 1

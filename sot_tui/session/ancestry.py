@@ -16,6 +16,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sot_tui.base.process_backends.interface import ProcessStatus
     from sot_tui.comm.home import CommHome
 
 MAX_ANCESTORS = 64
@@ -23,10 +24,11 @@ MAX_ANCESTORS = 64
 AGENTS = {table.program: table.package for table in catalog.PROTOCOL_AGENTS}
 """The programs that count as agents, with their npm packages. Launchers do not count (SUB-06)."""
 
-_CAPSULE = "sot-capsule"
+HIDDEN_ENVIRONMENT = "its environment cannot be read, so it may be an agent's command"
+MAY_HAVE_DETACHED = "it is detached from any terminal, so it may be an agent's background job"
+
 _END_MARKER_ARGV = ("!end",)
-"""On Linux, a process with exactly this command line counts as the root of the tree (LIM-06)."""
-_MAX_PID_DIGITS = 10
+"""A process with exactly this command line counts as the root of the tree (LIM-06)."""
 _SCRIPT_SUFFIXES = (".js", ".cjs", ".mjs")
 
 
@@ -34,7 +36,7 @@ class AncestorProcess(NamedTuple):
     args: tuple[str, ...]
     """The argument list, starting with argv[0]. Invalid UTF-8 bytes are kept as surrogates."""
     args_complete: bool = True
-    """False if only the program name could be read (macOS). Such arguments never match anything."""
+    """False if only the program name could be read. Such arguments never match anything."""
 
 
 class AncestorChain(NamedTuple):
@@ -89,7 +91,7 @@ def analyze_ancestry(walk: AncestorChain, row: str) -> AncestryAnalysis:
     last_agent = AncestorProcess(())
     for process in walk.chain:
         name = _program_name(process.args[0]) if process.args else ""
-        if name == _CAPSULE:
+        if _is_capsule(process):
             is_expected_row = not row or (process.args_complete and _is_capsule_of_row(process.args, row))
             return AncestryAnalysis(
                 tuple(agents), CapsuleCheckResult.OK if is_expected_row else CapsuleCheckResult.OTHER_CAPSULE
@@ -111,6 +113,12 @@ def analyze_ancestry(walk: AncestorChain, row: str) -> AncestryAnalysis:
     if not walk.complete:
         return AncestryAnalysis(tuple(agents), CapsuleCheckResult.UNREAD)
     return AncestryAnalysis(tuple(agents), CapsuleCheckResult.TOP if row else CapsuleCheckResult.OK)
+
+
+def _is_capsule(process: AncestorProcess) -> bool:
+    return bool(process.args) and (
+        _program_name(process.args[0]) == processes.CAPSULE_PROGRAM or processes.is_capsule_command(process.args)
+    )
 
 
 def _is_same_codex_instance(server: AncestorProcess, terminal: AncestorProcess, *, is_parent: bool) -> bool:
@@ -173,24 +181,16 @@ def read_ancestors(home: CommHome, pid: int) -> AncestorChain:
 
     Stops at a process whose command line is `!end`, or at a `sot-capsule` process that adopted an orphan (ROW-06).
     """
-    listing = home.procs.ps_output()
-    return _read_ancestors_from_proc(home, pid) if listing is None else read_ancestors_from_ps(listing, pid)
+    return _walk_ancestors(home, pid)
 
 
 def read_process_and_ancestors(home: CommHome, pid: int) -> AncestorChain:
     """Read the process `pid` and all its ancestors, without the early stops of `read_ancestors`."""
-    listing = home.procs.ps_output()
-    ancestors = (
-        _read_ancestors_from_proc(home, pid, to_the_root=True)
-        if listing is None
-        else read_ancestors_from_ps(listing, pid)
-    )
-    process = _read_command_line(home, pid) if listing is None else _find_process_in_ps_output(listing, pid)
-    return (
-        AncestorChain((process, *ancestors.chain), ancestors.complete)
-        if process is not None
-        else AncestorChain(ancestors.chain, complete=False)
-    )
+    ancestors, status = _walk_ancestors(home, pid, to_the_root=True), home.procs.status(pid)
+    process = _read_command_line(home, pid, status) if status else None
+    if process is None:
+        return AncestorChain(ancestors.chain, complete=False)
+    return AncestorChain((process, *ancestors.chain), ancestors.complete)
 
 
 def non_user_reason(home: CommHome, pid: int) -> str:
@@ -206,12 +206,17 @@ def non_user_reason(home: CommHome, pid: int) -> str:
     # An empty command line means that the process is in the middle of an exec.
     if analysis.verdict is CapsuleCheckResult.UNREAD or not all(process.args for process in walk.chain):
         return "its ancestors cannot be read in full"
-    inside = any(process.args and _program_name(process.args[0]) == _CAPSULE for process in walk.chain)
-    if inside:
+    if any(map(_is_capsule, walk.chain)):
         return "it runs inside a row"
+    if not all(process.args_complete for process in walk.chain) and processes.has_hidden_ancestor(pid):
+        return "its ancestors cannot be read in full"
     # Catches a process that outlived its row, or detached from a capsule that does not adopt orphans.
-    has_row_variable = any(processes.read_env_vars(pid, [processes.ROW_VARIABLE]).values())
-    return f"it has a row's {processes.ROW_VARIABLE} in its environment" if has_row_variable else ""
+    variables = processes.read_env_vars(pid, [processes.ROW_VARIABLE])
+    if variables is processes.UNKNOWN:
+        return HIDDEN_ENVIRONMENT
+    if any(variables.values()):
+        return f"it has a row's {processes.ROW_VARIABLE} in its environment"
+    return MAY_HAVE_DETACHED if processes.may_have_detached_from_agent(pid) else ""
 
 
 def parent_name(home: CommHome, pid: int) -> str:
@@ -220,99 +225,35 @@ def parent_name(home: CommHome, pid: int) -> str:
     return _program_name(chain[0].args[0]) if chain and chain[0].args else ""
 
 
-def _read_ancestors_from_proc(home: CommHome, pid: int, *, to_the_root: bool = False) -> AncestorChain:
+def _walk_ancestors(home: CommHome, pid: int, *, to_the_root: bool = False) -> AncestorChain:
     chain: list[AncestorProcess] = []
-    child = _read_proc_stat(home, pid)
-    while child is not None:
-        parent, started, _ = child
-        if parent == 0:
+    child = home.procs.status(pid)
+    while child:
+        if child.parent == 0:
             return AncestorChain(tuple(chain), complete=True)
         if len(chain) == MAX_ANCESTORS:
             break
-        ancestor, parent_stat = None, _read_proc_stat(home, parent)
+        ancestor, parent = None, home.procs.status(child.parent)
         # A parent that started after its child is a different process that reused the pid.
-        if parent_stat is not None and parent_stat[1] <= started:
-            ancestor = _read_command_line(home, parent)
-        if ancestor is None or parent_stat is None:
+        if parent and parent.start_tick <= child.start_tick:
+            ancestor = _read_command_line(home, child.parent, parent)
+        if ancestor is None or not parent:
             # The parent may have just exited. Retry only if the child has been reparented.
-            reread = _read_proc_stat(home, pid)
-            if reread is None or reread == child:
+            reread = home.procs.status(pid)
+            if reread and reread.parent == child.parent:
                 break
             child = reread
             continue
-        if not to_the_root and (ancestor.args == _END_MARKER_ARGV or processes.is_adopted_orphan(parent_stat[2], pid)):
+        if not to_the_root and (ancestor.args == _END_MARKER_ARGV or processes.is_adopted_orphan(parent.name, pid)):
             return AncestorChain(tuple(chain), complete=True)
         chain.append(ancestor)
-        pid, child = parent, parent_stat
+        pid, child = child.parent, parent
     return AncestorChain(tuple(chain), complete=False)
 
 
-def _read_proc_stat(home: CommHome, pid: int) -> tuple[int, int, str] | None:
-    """Return a process's parent pid, start tick and name; None if it is unreadable or has exited."""
-    try:
-        status = home.disk.read(f"/proc/{pid}/stat")
-    except OSError:
-        return None
-    head, _, rest = status.rpartition(b")")
-    fields, name = rest.split(), head.partition(b"(")[2].decode("utf-8", "replace")
-    try:
-        return None if fields[0] in {b"Z", b"X"} else (int(fields[1]), int(fields[19]), name)
-    except (IndexError, ValueError):
-        return None
-
-
-def _read_command_line(home: CommHome, pid: int) -> AncestorProcess | None:
-    try:
-        line = home.disk.read(f"/proc/{pid}/cmdline")
-    except OSError:
-        return None
-    if not line:
-        return AncestorProcess(())
-    return AncestorProcess(tuple(line.removesuffix(b"\0").decode("utf-8", "surrogateescape").split("\0")))
-
-
-def read_ancestors_from_ps(listing: str, pid: int) -> AncestorChain:
-    """Find the ancestors of `pid` in macOS `ps` output, which has a pid, parent pid and command on each line.
-
-    Commands are split at spaces. A command in parentheses means that `ps` could not read the arguments. A pid that is
-    listed twice is not trusted, because an argument with a newline could have forged either line.
-    """
-    table, duplicates = _parse_ps_output(listing)
-    chain: list[AncestorProcess] = []
-    while pid in table and pid not in duplicates:
-        pid = table[pid][0]
-        if pid == 0:
-            return AncestorChain(tuple(chain), complete=True)
-        if len(chain) == MAX_ANCESTORS or pid not in table:
-            break
-        chain.append(_parse_ps_command(table[pid][1]))
-    return AncestorChain(tuple(chain), complete=False)
-
-
-def _find_process_in_ps_output(listing: str, pid: int) -> AncestorProcess | None:
-    table, duplicates = _parse_ps_output(listing)
-    return _parse_ps_command(table[pid][1]) if pid in table and pid not in duplicates else None
-
-
-def _parse_ps_output(listing: str) -> tuple[dict[int, tuple[int, str]], set[int]]:
-    """Parse `ps` output into a mapping from pid to (parent pid, command), and the set of pids listed twice."""
-    table: dict[int, tuple[int, str]] = {}
-    duplicates: set[int] = set()
-    for line in listing.split("\n"):
-        number, _, rest = line.lstrip(" ").partition(" ")
-        parent, _, command = rest.lstrip(" ").partition(" ")
-        if _is_pid(number) and _is_pid(parent):
-            if int(number) in table:
-                duplicates.add(int(number))
-            table[int(number)] = (int(parent), command)
-    return table, duplicates
-
-
-def _parse_ps_command(command: str) -> AncestorProcess:
-    text = command.strip(" ")
-    has_args = not (text.startswith("(") and text.endswith(")"))
-    return AncestorProcess(tuple(filter(None, text.split(" "))) if has_args else (text[1:-1],), has_args)
-
-
-def _is_pid(text: str) -> bool:
-    return text.isdecimal() and len(text) <= _MAX_PID_DIGITS
+def _read_command_line(home: CommHome, pid: int, status: ProcessStatus) -> AncestorProcess | None:
+    """Return a process's arguments, or only its name if they are hidden (SUB-10); None if it has exited."""
+    arguments = home.procs.arguments(pid)
+    if arguments is processes.UNKNOWN:
+        return AncestorProcess((status.name,), args_complete=False)
+    return AncestorProcess(tuple(arguments)) if arguments or home.procs.status(pid) else None

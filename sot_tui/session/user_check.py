@@ -6,8 +6,6 @@ account.
 
 from __future__ import annotations
 
-import os
-
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.agents.definition import AgentDefinition
 from sot_tui.base import processes
@@ -39,7 +37,7 @@ def user_refusal_reason(home: CommHome, environ: Mapping[str, str], pid: int) ->
     ):
         if any(_is_agent_command(argv, table) for argv in chain):
             return f"it runs below {table.name}, an agent"
-    if variables := processes.read_env_vars(pid, AGENT_VARIABLES):
+    if variables := processes.read_env_vars(pid, AGENT_VARIABLES):  # `non_user_reason` refuses if it is unknown
         return f"it has {min(variables)} in its environment, as the commands of agents and rows do"
     # Checked last, so that a parent that exits in between is caught by one of the two checks.
     return ancestry.non_user_reason(home, pid) or ("its parent has left it behind" if _is_orphaned_process(pid) else "")
@@ -47,7 +45,9 @@ def user_refusal_reason(home: CommHome, environ: Mapping[str, str], pid: int) ->
 
 def _is_agent_command(argv: Sequence[str], table: AgentDefinition) -> bool:
     name = catalog.program_name_from_argv([table.program, *table.start])
-    if name.rstrip("0123456789.") in catalog.INTERPRETERS:  # the user's own shell must not be mistaken for the agent
+    if (
+        name.lower().rstrip("0123456789.") in catalog.INTERPRETERS
+    ):  # the user's own shell must not be mistaken for the agent
         return bool(table.start) and tuple(argv[1 : 1 + len(table.start)]) == table.start
     by_package = any(
         f"/{package}/" in arg for package in (table.package, *table.older_packages) if package for arg in argv[:3]
@@ -58,12 +58,11 @@ def _is_agent_command(argv: Sequence[str], table: AgentDefinition) -> bool:
 def _is_orphaned_process(pid: int) -> bool:
     """Return whether a process was reparented. A real child shares its parent's session or leads its own."""
     parent = next(processes.iter_ancestors(pid), 0)
-    try:
-        session = os.getsid(pid)
-        if not parent or session == os.getsid(parent):
-            return False
-    except OSError:
+    session = processes.read_session_id(pid)
+    if session is processes.UNKNOWN:
         return True
+    if not parent or session == processes.read_session_id(parent):
+        return False
     return (
         session != pid
         or parent == 1

@@ -3,6 +3,8 @@
 It is a kernel lock rather than a pid file, so it is released however the process ends. The file also records the holder
 and its version, which stay readable even if that engine is broken. Kernel locks are unreliable on network mounts, so
 the engine refuses to start there and tells the user what to change.
+
+macOS does not name the owner of that lock, so the engine also holds a POSIX lock on a second file as proof of its pid.
 """
 
 from __future__ import annotations
@@ -11,8 +13,9 @@ import os
 import sys
 from contextlib import suppress
 
-from sot_tui.base import about, lock_table, paths
+from sot_tui.base import about, paths, posix_lock, processes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.process_backends import procfs
 from sot_tui.comm.mounts import NETWORK_TYPES, mount_for_path
 
 if TYPE_CHECKING:
@@ -29,6 +32,8 @@ class HeldDaemonLock(NamedTuple):
     """The daemon lock, held by this process until `release` or exit."""
 
     descriptor: int
+    proof: int | None = None
+    """The descriptor of the POSIX lock; None if it could not be taken."""
 
 
 class DaemonLockHolder(NamedTuple):
@@ -82,10 +87,15 @@ def try_acquire(
     with suppress(OSError):  # the lock is valid even if the record cannot be written
         home.disk.truncate(descriptor, 0)
         home.disk.write(descriptor, os.fsencode(record))
-    return HeldDaemonLock(descriptor)
+    try:
+        return HeldDaemonLock(descriptor, posix_lock.acquire_new(_proof_path(environ)))
+    except OSError:  # others then verify this engine as they do one of an earlier release
+        return HeldDaemonLock(descriptor)
 
 
 def release(home: CommHome, held: HeldDaemonLock) -> None:
+    if held.proof is not None:
+        posix_lock.release(held.proof)
     _close_quietly(home, held.descriptor)
 
 
@@ -130,29 +140,26 @@ def read_last_lock_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonL
 def find_current_lock_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonLockHolder:
     """Return the verified current holder of the lock. The recorded pid alone may have been reused."""
     recorded = read_last_lock_holder(home, environ)
+    return recorded if recorded.pid and is_held_by(home, environ, int(recorded.pid)) else DaemonLockHolder("")
+
+
+def is_held_by(home: CommHome, environ: Mapping[str, str], pid: int) -> bool:
+    """Return whether the kernel confirms that process `pid` holds the daemon lock. False if it cannot be checked."""
+    is_recorded = read_last_lock_holder(home, environ).pid == str(pid)
     with suppress(OSError):
-        if sys.platform == "darwin":  # macOS does not report which process owns a lock
-            return recorded if is_held(home, environ) else DaemonLockHolder("")
-        if recorded.pid and process_holds_lock(home, int(recorded.pid), paths.daemon_lock(environ)):
-            return recorded
-    return DaemonLockHolder("")
-
-
-def process_holds_lock(home: CommHome, pid: int, path: str) -> bool:
-    """Return whether process `pid` holds an exclusive lock on the file at `path`. Raises OSError."""
-    lock = home.disk.stat(path)
-    for number in home.disk.listdir(f"/proc/{pid}/fd"):
-        try:
-            is_lock_file = os.path.samestat(lock, home.disk.target_stat(f"/proc/{pid}/fd/{number}"))
-            fdinfo = home.disk.read(f"/proc/{pid}/fdinfo/{number}") if is_lock_file else b""
-        except OSError:
-            continue
-        if any(
-            entry.kind == "FLOCK" and entry.exclusive
-            for entry in lock_table.parse_proc_locks(fdinfo.replace(b"lock:", b""))
-        ):
+        if is_recorded and posix_lock.find_holder(_proof_path(environ)) == pid:
             return True
+    # Engines up to release 6117d3b6 hold no POSIX lock.
+    with suppress(OSError):
+        if processes.has_procfs():
+            return procfs.holds_exclusive_flock(pid, paths.daemon_lock(environ))
+        has_lock_file = is_recorded and processes.has_file_open(pid, paths.daemon_lock(environ)) is True
+        return has_lock_file and is_held(home, environ)
     return False
+
+
+def _proof_path(environ: Mapping[str, str]) -> str:
+    return f"{paths.state_root(environ)}/daemon-owner.lock"
 
 
 def _read_lock_holder_record(home: CommHome, descriptor: int) -> DaemonLockHolder:

@@ -1,13 +1,11 @@
 """Connects an agent's waiting hook process to the engine that may answer its request.
 
 The listener on this socket can grant permissions. So no sot-tui variable can redirect the socket, and nothing is sent
-until the kernel confirms that the listener runs as the same user and holds the daemon lock. On macOS the kernel does
-not list lock owners, so hooks never connect. See docs/internals/agent-integration.md.
+until the kernel confirms that the listener runs as the same user and holds the daemon lock.
+See docs/internals/agent-integration.md.
 """
 
 from __future__ import annotations
-
-import os
 
 from sot_tui.base import paths, peers, processes
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -35,7 +33,7 @@ def engine_environ_for_process(pid: int, environ: Mapping[str, str]) -> Mapping[
     """
     for ancestor in processes.iter_ancestors(pid):
         argv = processes.read_cmdline(ancestor)
-        if argv and os.path.basename(argv[0]) == "sot-capsule":
+        if processes.is_capsule_command(argv):
             row = next((argument for argument in argv[1:] if "/sot/workspaces/" in argument), "")
             return {"XDG_STATE_HOME": row.rpartition("/sot/workspaces/")[0] + "/"}
     return environ
@@ -50,7 +48,7 @@ def connect(home: CommHome, environ: Mapping[str, str]) -> socket | None:
     if isinstance(connection, str):
         return None
     try:
-        if daemon_lock.process_holds_lock(home, peers.get_peer_pid(connection), paths.daemon_lock(environ)):
+        if daemon_lock.is_held_by(home, environ, peers.get_peer_pid(connection)):
             return connection
     except OSError:
         pass

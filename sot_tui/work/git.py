@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.registry import Registry
 
+UNKNOWN_PROCESS = "unknown"
+"""Stands for a pid when the system does not tell which processes work in a folder."""
 READ_TIMEOUT_S = 60
 """The timeout for read-only commands. `git status` is slow for a large tree on a slow mount."""
 WRITE_TIMEOUT_S = 900
@@ -213,26 +215,22 @@ def count_hidden_files(path: str) -> int | None:
 
 
 def find_process_in_folder(path: str, ignored_rows: Collection[str] = ()) -> str:
-    """Return the pid of a process whose working directory is inside `path`, or "" if there is none or no /proc."""
-    folder = os.path.realpath(path)
-    for pid in os.listdir("/proc") if os.path.isdir("/proc/self/cwd") else ():
-        try:
-            cwd = os.readlink(f"/proc/{pid}/cwd") if pid.isdigit() else ""
-        except OSError:  # it has exited, or belongs to another user
-            continue
+    """Return the pid of a process that works inside `path`, "" if there is none, or `UNKNOWN_PROCESS`."""
+    pids = processes.find_processes_in_folder(path)
+    if pids is processes.UNKNOWN:
+        return UNKNOWN_PROCESS
+    for pid in pids:
         # Check twice, because a process in the middle of an exec shows a mix of its old and new details.
-        if (
-            f"{cwd}/".startswith(f"{folder}/")
-            and _is_using_worktree(int(pid), ignored_rows)
-            and _is_using_worktree(int(pid), ignored_rows)
-        ):
-            return pid
+        if _is_using_worktree(pid, ignored_rows) and _is_using_worktree(pid, ignored_rows):
+            return str(pid)
     return ""
 
 
 def _is_using_worktree(pid: int, ignored_rows: Collection[str]) -> bool:
     """Return whether a process counts as using a worktree. A dashboard's read-only git and gh commands do not."""
     variables = processes.read_env_vars(pid, (processes.ROW_VARIABLE, "GIT_OPTIONAL_LOCKS", "GH_PROMPT_DISABLED"))
+    if variables is processes.UNKNOWN:
+        return processes.find_row_id(pid) not in ignored_rows
     row, argv = variables.pop(processes.ROW_VARIABLE, None), processes.read_cmdline(pid)
     if not argv or row in ignored_rows or (variables and os.path.basename(argv[0]) in {"git", "gh"}):
         return False

@@ -58,6 +58,8 @@ def find_extra_removal_blocker(path: str, ending: Collection[str] = ()) -> str:
     if os.path.isdir(f"{git.git_folder(path)}/modules"):
         return "it has submodules, which may have commits of their own"
     pid = git.find_process_in_folder(path, ending)
+    if pid == git.UNKNOWN_PROCESS:
+        return "the system does not tell whether a process works in it"
     return f"process {pid} works in it" if pid else ""
 
 

@@ -12,11 +12,15 @@ import sot_tui
 from tests.machine import until
 
 PRELOADING = ["engine.daemon", "screens.app", "verbs.notifyd", "verbs.prompt_channel"]
+MACOS_BACKEND = "sot_tui.base.process_backends.psutil_backend"
+"""Linux never loads it. On macOS the first question about a process does, at startup."""
 NOT_NEEDED_LATER = {
-    "agents.doors.server_companion": {},
+    "agents.doors.server_companion": {"base.lock_table": "only for finding who holds a lock"},
     "engine.rows.capsule": {
         "base.config": "read at the start, in a child process",
         "base.darwin": "loaded at the start on macOS",
+        "base.process_backends.psutil_backend": "loaded at the start on macOS",
+        "base.lock_table": "only for finding who holds a lock",
         "base.text": "only for jsonline.encode, which a capsule does not call",
         "comm.names": "only for listing accounts",
         "agents.sessions.session": "only for reading an agent's log",
@@ -38,7 +42,7 @@ def loaded_by(code):
 @pytest.mark.parametrize("root", PRELOADING)
 def test_preload_when_done_then_no_module_is_left_to_import(graph, root):
     loaded = loaded_by(f"from sot_tui.base import preload; preload.import_reachable_modules('sot_tui.{root}')")
-    assert graph.find_upstream_modules(f"sot_tui.{root}") - loaded == set()
+    assert graph.find_upstream_modules(f"sot_tui.{root}") - loaded <= {MACOS_BACKEND}
 
 
 @pytest.mark.parametrize("root", NOT_NEEDED_LATER)

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, strategies as st
 
+from sot_tui.base import processes
 from sot_tui.comm.home import current_home
 from sot_tui.engine.rows import environment_origin, project_environment
 from sot_tui.engine.rows.row import RowPhase, RowSpec
@@ -44,7 +45,7 @@ def agent():
     pid = int(Path(f"/proc/{capsule}/comm").read_text().partition(":")[2])
     return (
         capsule,
-        environment_origin.read_process_environment(current_home(), capsule),
+        processes.read_environment(capsule),
         os.readlink(f"/proc/{pid}/cwd"),
     )
 

@@ -113,10 +113,11 @@ def _run_codex_server_helper(socket: str) -> None:
 
 
 def _wait_for_parent_exit(parent: int) -> None:
-    with suppress(AttributeError, OSError):  # only Linux has this; elsewhere, poll
-        handle = os.pidfd_open(parent)
-        if os.getppid() == parent:
-            select.select([handle], [], [])
+    if sys.platform == "linux":  # elsewhere, poll
+        with suppress(AttributeError, OSError):
+            handle = os.pidfd_open(parent)
+            if os.getppid() == parent:
+                select.select([handle], [], [])
     while os.getppid() == parent:
         time.sleep(0.2)
 

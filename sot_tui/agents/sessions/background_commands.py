@@ -1,10 +1,8 @@
-"""Finds Claude Code's background commands and the ports they listen on. Finds none without /proc."""
+"""Finds Claude Code's background commands and the ports they listen on."""
 
 from __future__ import annotations
 
-import os
 import re
-from contextlib import suppress
 from itertools import islice
 
 from sot_tui.agents.report import WORKING, BackgroundTask
@@ -18,7 +16,6 @@ if TYPE_CHECKING:
 _SOON_SECS, _LATER_SECS = 1.5, 60.0
 """Seconds between two inspections while a command may still open a port, and afterwards."""
 _MAX_PROCESSES = 64
-_LISTENING = "0A"
 _EVALUATED = r"(?s).*&& eval ('(?:[^']|'\"'\"')*'|\S+)"
 """Claude Code wraps each command in a shell script that ends like this. Its hooks and MCP servers look different."""
 
@@ -52,7 +49,7 @@ class BackgroundCommandFinder:
                     True,
                     _find_listening_port(child),
                 )
-                for child in _child_pids(pid)
+                for child in processes.list_children(pid)
                 if (command := _read_shell_command(child))
             )
             is_starting = any(not part.port and self._clock.now() - part.since < 5 * _LATER_SECS for part in parts)
@@ -66,27 +63,10 @@ def _read_shell_command(pid: int) -> str:
     return wording.to_one_line(match[1].strip("'").replace("'\"'\"'", "'"), wording.TITLE_CHARS) if match else ""
 
 
-def _child_pids(pid: int) -> list[int]:
-    children: list[int] = []
-    with suppress(OSError):
-        for task in os.listdir(f"/proc/{pid}/task"):
-            with suppress(OSError), open(f"/proc/{pid}/task/{task}/children", encoding="ascii") as file:
-                children += map(int, file.read().split())
-    return children
-
-
 def _find_listening_port(pid: int) -> int:
     """Return the lowest TCP port on which a process or one of its descendants listens; 0 for none."""
-    family, sockets = [pid], set[str]()
+    family, ports = [pid], []
     for member in islice(family, _MAX_PROCESSES):
-        family.extend(_child_pids(member))
-        with suppress(OSError):
-            for descriptor in os.listdir(f"/proc/{member}/fd"):
-                with suppress(OSError):
-                    sockets.add(os.readlink(f"/proc/{member}/fd/{descriptor}"))
-    ports: list[int] = []
-    for table in ("tcp", "tcp6") if any(name.startswith("socket:") for name in sockets) else ():
-        with suppress(OSError), open(f"/proc/{pid}/net/{table}", encoding="ascii") as file:
-            rows = (row for row in map(str.split, file) if row[3] == _LISTENING and f"socket:[{row[9]}]" in sockets)
-            ports += (int(row[1].rpartition(":")[2], 16) for row in rows)
+        family.extend(processes.list_children(member))
+        ports += processes.list_listening_ports(member)
     return min(ports, default=0)

@@ -13,6 +13,7 @@ import json
 import os
 import re
 import sys
+import time
 from collections import Counter
 from functools import cache, partial
 from itertools import islice
@@ -52,6 +53,7 @@ DIALOGS = {"permission prompt": "permission", "input needed": "question"}
 _COMMAND_DIALOG = re.compile(
     r"^ Bash command(?: ·(?P<asker> from .*?))? *\n[^╌]*^╌+\n(?P<command>[^╌]*)\n╌+\n[^╌]*\Z", re.MULTILINE
 )
+_PS_DATE = r"[A-Z][a-z]{2} [A-Z][a-z]{2} +\d+ \d\d:\d\d:\d\d \d{4}"
 _MENU_SECS = 5.0
 """A dialog that opens this soon after a slash command, the start or the end of a turn is attributed to that event."""
 _LONGEST_PROJECT = 200
@@ -249,4 +251,12 @@ def _is_same_pid_namespace(domain: str, procs: ProcessInfo) -> bool:
 
 
 def _is_same_process(start: str | None, written: str) -> bool:
-    return start is not None and not (start.isdecimal() and written.isdecimal() and start != written)
+    """Return whether a running process may be the one that wrote a session file, judging by their start times.
+
+    On Linux both are clock ticks. On macOS ours is in epoch seconds, and the file has a date as `ps` prints it.
+    """
+    if start is None or not start.isdecimal():
+        return start is not None
+    if sys.platform == "darwin" and re.fullmatch(_PS_DATE, written.strip()):
+        return any(time.asctime(zone(int(start))).split() == written.split() for zone in (time.gmtime, time.localtime))
+    return start == written or not written.isdecimal()

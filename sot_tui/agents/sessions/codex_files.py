@@ -6,7 +6,7 @@ The log does not record permission requests, so a tool call without a result is 
 
 from __future__ import annotations
 
-import os
+import errno
 from contextlib import suppress
 
 from sot_tui.agents import codex, conversations
@@ -21,11 +21,11 @@ from sot_tui.agents.sessions.session import (
 )
 from sot_tui.agents.transcripts.summaries import codex_log, wording
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
-from sot_tui.base import lock_table, processes
+from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
 
     from sot_tui.agents.sessions.session import CachedFileReader
     from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
@@ -40,14 +40,19 @@ class CodexThreadReader:
     def __init__(self, files: CachedFileReader, follower: TranscriptFollower, disk: Disk, folder: str) -> None:
         self._files, self._follower, self._disk, self._folder = files, follower, disk, folder
         self._headers: dict[str, tuple[str, bool]] = {}
+        self._thread_ids: set[str] = set()
         self.logs: dict[str, str] = {}
         """Log paths by thread id. Cached, because finding one means searching all logs."""
 
-    def read_sessions(self) -> Iterator[Session]:
-        """Yield a session for each open thread, except sub-agent threads."""
+    def has_new_threads(self) -> bool:
+        """Return whether a thread's lock file has appeared since the last call of `read_sessions`."""
+        return not self._thread_ids.issuperset(self._list_thread_ids())
+
+    def read_sessions(self, codex_pids: Iterable[int] = ()) -> Iterator[Session]:
+        """Yield a session for each open thread, except sub-agent threads. macOS finds only those of `codex_pids`."""
         previous_logs, self.logs = self.logs, {}
         headers, self._headers = self._headers, {}
-        held = list(self._find_open_threads())
+        held = list(self._find_open_threads(codex_pids))
         names = self._files.read(f"{self._folder}/session_index.jsonl", parse_thread_names, end=True) if held else {}
         for thread, pid, opened in held:
             log = previous_logs.get(thread) or next(
@@ -68,7 +73,7 @@ class CodexThreadReader:
             session = Session(
                 codex.TABLE.key,
                 thread,
-                folder or processes.read_cwd(pid),
+                folder or processes.read_cwd(pid) or "",
                 name,
                 report,
                 pid,
@@ -79,22 +84,23 @@ class CodexThreadReader:
             )
             yield summary.apply_to_session(session, opened - 1)
 
-    def _find_open_threads(self) -> Iterator[tuple[str, int, float]]:
+    def _find_open_threads(self, codex_pids: Iterable[int]) -> Iterator[tuple[str, int, float]]:
         """Yield each open Codex thread's id, the pid that holds its lock file, and when that file was created."""
-        threads = [name.removesuffix(".lock") for name in self._files.list_folder(f"{self._folder}/{FOLDER}")]
-        threads = list(filter(conversations.is_valid_conversation_id, threads))
-        if not threads or not os.path.exists("/proc/locks"):
-            return
-        holders = {
-            entry.inode: entry.pid
-            for entry in lock_table.parse_proc_locks(self._disk.read("/proc/locks"))
-            if not entry.waiting
-        }
-        for thread in threads:
+        self._thread_ids = set(self._list_thread_ids())
+        threads, locks = {}, {}
+        for thread in sorted(self._thread_ids):
+            path = f"{self._folder}/{FOLDER}/{thread}.lock"
             with suppress(FileNotFoundError):
-                lock = self._disk.stat(f"{self._folder}/{FOLDER}/{thread}.lock")
-                if lock.st_ino in holders:
-                    yield thread, max(0, holders[lock.st_ino]), lock.st_mtime
+                threads[path], locks[path] = thread, self._disk.stat(path)
+        holders = processes.find_lock_holders(locks, codex_pids) if locks else {}
+        if holders is processes.UNKNOWN:
+            raise OSError(errno.EIO, "the system does not tell which threads are open")
+        for path, pid in holders.items():
+            yield threads[path], pid, locks[path].st_mtime
+
+    def _list_thread_ids(self) -> Iterator[str]:
+        names = (name.removesuffix(".lock") for name in self._files.list_folder(f"{self._folder}/{FOLDER}"))
+        return filter(conversations.is_valid_conversation_id, names)
 
 
 def parse_thread_names(data: bytes) -> dict[str, str]:

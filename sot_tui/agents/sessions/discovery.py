@@ -191,19 +191,22 @@ class SessionScanner:
         threads = self._threads.setdefault(
             folder, codex_files.CodexThreadReader(self._files, self._logs, self._home.disk, folder)
         )
-        by_file = {session.id: session for session in threads.read_sessions()}
+        if threads.has_new_threads() and not processes.has_procfs():
+            self._scan_processes()  # their process may be new too, and only known processes are searched for locks
+        running = [pid for pid, identity in self._running.items() if identity == (codex.TABLE.key, folder)]
+        by_file = {session.id: session for session in threads.read_sessions(running)}
         self.watched_folders |= {f"{folder}/{codex_files.FOLDER}", *map(os.path.dirname, threads.logs.values())}
         served = [
             _add_details_from_codex_log(session, by_file.pop(session.id, None))
             for session in self._fetch_codex_server_sessions(f"{folder}/{_SOCKET}")
         ]
         holders = {session.pid: processes.read_cmdline(session.pid) for session in by_file.values()}
-        for pid, argv in holders.items():
-            if socket := codex.socket_from_argv(argv):
-                by_file |= {
-                    session.id: _add_details_from_codex_log(session, by_file.get(session.id))._replace(pid=pid)
-                    for session in self._fetch_codex_server_sessions(socket)
-                }
+        for socket, pid in _find_private_codex_servers([*running, *holders]).items():
+            holders[pid] = processes.read_cmdline(pid)
+            by_file |= {
+                session.id: _add_details_from_codex_log(session, by_file.get(session.id))._replace(pid=pid)
+                for session in self._fetch_codex_server_sessions(socket)
+            }
         by_pid: dict[int, Session] = {}
         # A client keeps the locks of threads it has left, so use the thread that changed last.
         for session in sorted(by_file.values(), key=lambda session: (session.report.is_blocked, session.report.since)):
@@ -286,7 +289,7 @@ class SessionScanner:
 
     def _scan_processes(self) -> None:
         now = self._home.clock.monotonic()
-        known, pids = self._running, processes.all_pids()
+        known, pids = self._running, processes.all_pids() or []
         to_inspect = self._new_pids  # they may have been between fork and exec
         if now >= self._rescan_at:
             to_inspect, self._rescan_at = set(pids), now + RESCAN_SECS
@@ -322,9 +325,25 @@ class SessionScanner:
             self._unannounced[pid] = process
         table = catalog.find_agent_by_program(program, _TABLES)
         variables = processes.read_env_vars(pid, ("HOME", table.folder_variable)) if table else {}
+        if variables is processes.UNKNOWN:  # its sessions can still be found if it uses the default folder
+            variables = {} if processes.belongs_to_other_account(pid) else {"HOME": paths.home_folder(self._environ)}
         if table is None or variables.get("HOME") != paths.home_folder(self._environ):
             return None
-        return table.key, os.path.realpath(os.path.join(processes.read_cwd(pid), table.config_folder(variables)))
+        return table.key, os.path.realpath(os.path.join(processes.read_cwd(pid) or "", table.config_folder(variables)))
+
+
+def _find_private_codex_servers(pids: Iterable[int]) -> dict[str, int]:
+    """Map the socket that each agent terminal chose for its own Codex server to that server's pid.
+
+    npm's launcher has the same arguments as the server that it starts, so a child takes its parent's place.
+    """
+    servers: dict[str, int] = {}
+    for pid in pids:
+        argv = processes.read_cmdline(pid)
+        socket = codex.socket_from_argv(argv) if codex.SERVER in argv else ""
+        if socket and (socket not in servers or pid not in processes.iter_ancestors(servers[socket])):
+            servers[socket] = pid
+    return servers
 
 
 def _all_clients_show_thread(clients: list[int], thread: str) -> bool:
@@ -363,13 +382,13 @@ def _find_process_terminal(pid: int) -> _ProcessLocation:
     terminal, ancestors, row = processes.read_stdin_terminal(pid), [], ""
     for other in processes.iter_ancestors(pid):
         argv = processes.read_cmdline(other)
-        if catalog.program_name_from_argv(argv) == "sot-capsule":
+        if processes.is_capsule_command(argv):
             row = next((os.path.basename(arg) for arg in argv[1:] if "/workspaces/" in arg), "")
             break
         if terminal and processes.read_stdin_terminal(other) not in {"", terminal}:
             break  # it has a terminal of its own
         ancestors.append(other)
-    tmux = processes.read_env_vars(pid, ("TMUX", "TMUX_PANE"))
+    tmux = processes.read_env_vars(pid, ("TMUX", "TMUX_PANE")) or {}
     return _ProcessLocation(
         tuple(ancestors), terminal, tmux.get("TMUX_PANE", ""), tmux_panes.parse_tmux_socket(tmux.get("TMUX", "")), row
     )

@@ -118,8 +118,11 @@ def is_used_by_other_thread(home: CommHome, environ: Mapping[str, str], handle: 
 
 
 def _is_codex_thread_open(server: int, thread: object) -> bool:
-    config_folder = codex.TABLE.config_folder(processes.read_env_vars(server, ("HOME", codex.TABLE.folder_variable)))
-    return os.path.exists(f"{config_folder}/{codex.LOCKS}/{thread}.lock")
+    """Return whether a Codex server may still have a thread open. If that is unknown, the thread keeps its address."""
+    variables = processes.read_env_vars(server, ("HOME", codex.TABLE.folder_variable))
+    if variables is processes.UNKNOWN:
+        return True
+    return os.path.exists(f"{codex.TABLE.config_folder(variables)}/{codex.LOCKS}/{thread}.lock")
 
 
 def read_handle_links(
@@ -171,10 +174,10 @@ def find_ancestor_agent(pid: int) -> tuple[int, str]:
     Returns its pid (0 if none) and the name of the environment variable that holds its session id.
     """
     for other in processes.iter_ancestors(pid):
-        program = catalog.program_name_from_argv(processes.read_cmdline(other))
-        if program == "sot-capsule":
+        argv = processes.read_cmdline(other)
+        if processes.is_capsule_command(argv):
             break
-        if table := catalog.find_agent_by_program(program):
+        if table := catalog.find_agent_by_program(catalog.program_name_from_argv(argv)):
             return other, table.session_variable
     return 0, catalog.DEFAULT.session_variable
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import os
 import re
-import time
 from contextlib import closing, suppress
 
 from sot_tui.agents import arguments, conversations, gemini, opencode, pi
@@ -67,21 +66,18 @@ def inspect_process(
     home: CommHome, environ: Mapping[str, str], table: AgentDefinition, pid: int
 ) -> InteractiveAgentProcess | None:
     """Inspect an agent's process. Returns None if it has another HOME, is headless, or is a child of the same agent."""
-    argv, variables = processes.read_cmdline(pid), processes.read_env_vars(pid, _VARIABLES)
-    ticks, parent = home.procs.start_time(pid) or "", next(processes.iter_ancestors(pid), 0)
-    if (
-        variables.get("HOME") != paths.home_folder(environ)
-        or not processes.read_stdin_terminal(pid)
-        or not ticks.isdecimal()
-    ):
+    argv, variables = processes.read_cmdline(pid), processes.read_env_vars(pid, _VARIABLES) or {}
+    parent = next(processes.iter_ancestors(pid), 0)
+    if variables.get("HOME") != paths.home_folder(environ) or not processes.read_stdin_terminal(pid):
         return None
     programs = [index for index, arg in enumerate(argv) if os.path.basename(arg).split(".")[0] == table.program]
     if not programs or arguments.has_option_or_subcommand(table, argv[programs[0] + 1 :], table.options.batch):
         return None
     if argv[programs[0]] in processes.read_cmdline(parent)[:3]:  # the agent relaunched itself with more memory
         return None
-    folder = processes.read_cwd(pid)
-    age = time.clock_gettime(time.CLOCK_BOOTTIME) - int(ticks) / os.sysconf("SC_CLK_TCK")
+    folder, age = processes.read_cwd(pid), processes.read_age(pid)
+    if not folder or not isinstance(age, float):
+        return None
     return InteractiveAgentProcess(
         pid,
         table.key,
@@ -143,7 +139,7 @@ class InferredSessionReader:
         """Yield a session for each process that can be matched to a non-empty conversation."""
         groups: dict[tuple[str, str, str], list[InteractiveAgentProcess]] = {}
         for agent_process in running:
-            if os.path.exists(f"/proc/{agent_process.pid}"):
+            if processes.read_status(agent_process.pid) is not None:
                 groups.setdefault((agent_process.agent, agent_process.store, agent_process.folder), []).append(
                     agent_process
                 )

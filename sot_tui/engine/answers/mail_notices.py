@@ -187,9 +187,9 @@ def queue_via_codex_cli(session: Session, message: str) -> bool:
 
     Return whether it succeeded.
     """
-    program = os.readlink(f"/proc/{session.pid}/exe")
-    if os.path.basename(program) != codex.TABLE.program:
-        return False
+    program = processes.read_executable(session.pid)
     environ = processes.read_env_vars(session.pid, ("HOME", codex.TABLE.folder_variable))
+    if not program or os.path.basename(program) != codex.TABLE.program or environ is processes.UNKNOWN:
+        return False
     argv = [program, "queue", "--thread", session.id, "--message", message]
     return runner.run(argv, QUEUE_SECS, env=environ, cwd="/").code == 0

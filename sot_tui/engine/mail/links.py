@@ -9,11 +9,11 @@ with the engine.
 from __future__ import annotations
 
 import asyncio
-import os
 import signal
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from sot_tui.base import runner
 from sot_tui.base.text import sanitize
 from sot_tui.engine.control.connection import PENDING_LIMIT, ConnectionDropped, PeerConnection
 from sot_tui.engine.executors import GrowingThreadPool
@@ -141,8 +141,7 @@ class HubLink:
                 await _stop_ssh(process)
             finally:
                 if process.returncode is None:  # the engine is shutting down while we wait for ssh to exit
-                    with suppress(ProcessLookupError):
-                        os.killpg(process.pid, signal.SIGKILL)
+                    runner.signal_group(process.pid, signal.SIGKILL)
                 # The pipes stay open while they hold unread data or a child of ssh lives. No public API closes them,
                 # and a transport that outlives the event loop prints a traceback.
                 process._transport.close()  # type: ignore[attr-defined]  # noqa: SLF001
@@ -313,8 +312,7 @@ async def _stop_ssh(process: Process) -> None:
         if process.returncode is not None:
             return
         if signum is not None:
-            with suppress(ProcessLookupError):
-                os.killpg(process.pid, signum)
+            runner.signal_group(process.pid, signum)
         with suppress(TimeoutError):
             async with asyncio.timeout(EXIT_WAIT_SECS):
                 await process.wait()

@@ -156,10 +156,12 @@ def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockH
     else:
         # PYTHONPATH and similar variables decide which code runs, so they come from this process.
         inherited = {
-            name: value for name, value in processes.read_environment(pid).items() if not name.startswith("PYTHON")
+            name: value
+            for name, value in (processes.read_environment(pid) or {}).items()
+            if not name.startswith("PYTHON")
         }
         overrides = {name: value for name, value in environ.items() if name.startswith("PYTHON") or not inherited}
-        folder = processes.read_cwd(pid)
+        folder = processes.read_cwd(pid) or "/"
         args = [*_daemon_options(home, environ, old), "--replace"]
         daemon = start(home, inherited | overrides, command, args, folder if os.path.isdir(folder) else "/")
     new = _wait_for_new_engine(home, environ, old, daemon)
@@ -227,7 +229,7 @@ def _service_restart_command(old: DaemonLockHolder) -> tuple[str, ...]:
         with suppress(RefusedError, OSError):
             if f"\tpid = {old.pid}\n" in _run_command_or_raise(("launchctl", "print", job)):
                 return ("launchctl", "kickstart", "-k", job)
-    variables = processes.read_env_vars(int(old.pid), ["SYSTEMD_EXEC_PID", "WATCHDOG_PID"])
+    variables = processes.read_env_vars(int(old.pid), ["SYSTEMD_EXEC_PID", "WATCHDOG_PID"]) or {}
     return ("systemctl", "--user", "restart", "sotd.service") if old.pid in variables.values() else ()
 
 

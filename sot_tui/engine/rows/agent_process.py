@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from ptyprocess import PtyProcess
 
 from sot_tui.base import processes
+from sot_tui.base.process_backends import procfs
 from sot_tui.engine.rows.capsule_protocol import QUEUE_LIMIT
 
 if TYPE_CHECKING:
@@ -68,8 +69,10 @@ class AgentProcess:
             list(argv), env=dict(environ), preexec_fn=_reset_terminal_and_signals, dimensions=(lines, columns)
         )
         self.pid = self._process.pid
-        with suppress(OSError), open("/proc/self/comm", "wb") as name:
-            name.write(f"{processes.SUBREAPER_NAME_PREFIX}{self.pid}".encode())
+        if processes.has_procfs():
+            with suppress(OSError):
+                procfs.set_own_name(f"{processes.SUBREAPER_NAME_PREFIX}{self.pid}")
+        self._device_name = ""
         self.fd = self._process.fd
         self.exit_status: AgentExitStatus | None = None
         self.pending_input = bytearray()
@@ -103,12 +106,22 @@ class AgentProcess:
         count_bytes = bytes(4)
         if self.exit_status is None:
             with suppress(OSError):
-                peer_fd = fcntl.ioctl(self.fd, _TIOCGPTPEER, os.O_RDONLY | os.O_NOCTTY | os.O_NONBLOCK)
+                peer_fd = self._open_agent_end()
                 try:
                     count_bytes = fcntl.ioctl(peer_fd, termios.FIONREAD, count_bytes)
                 finally:
                     os.close(peer_fd)
         return len(self.pending_input) + int.from_bytes(count_bytes, sys.byteorder)
+
+    def _open_agent_end(self) -> int:
+        """Open the agent's end of the terminal and return the descriptor. Raises OSError."""
+        flags = os.O_RDONLY | os.O_NOCTTY | os.O_NONBLOCK
+        if processes.has_procfs():
+            return fcntl.ioctl(self.fd, _TIOCGPTPEER, flags)
+        self._device_name = self._device_name or processes.controlling_terminal(self.pid)
+        if not self._device_name:
+            raise FileNotFoundError("the agent has no terminal")
+        return os.open(f"/dev/{self._device_name}", flags)
 
     def queue_input(self, data: bytes) -> bool:
         """Queue all of the input, or none if the buffer is full or the agent has exited. Return True if queued."""
@@ -179,7 +192,8 @@ class AgentProcess:
 def _become_subreaper() -> None:
     """Become a child subreaper, so that the agent's daemonized descendants stay below this process.
 
-    Otherwise they could pass for processes that the user started (decision 0041).
+    Otherwise they could pass for processes that the user started (decision 0041). macOS has no subreapers, and relies
+    on `processes.may_have_detached_from_agent` instead.
     """
     if sys.platform == "linux":
         with suppress(ImportError, OSError, AttributeError):

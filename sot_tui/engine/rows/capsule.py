@@ -24,7 +24,7 @@ from sot_tui.base import lean_imports
 if __name__ == "__main__":
     lean_imports.import_terminal_libraries()
 
-from sot_tui.base import paths
+from sot_tui.base import paths, processes
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
 from sot_tui.base.process_proof import UNREADABLE_FIELD, SystemProcessInfo
@@ -43,7 +43,6 @@ LOCK_TRIES, LOCK_PAUSE_SECS = 10, 0.05
 
 _LOCK_EX_NB = 2 | 4
 """LOCK_EX | LOCK_NB for flock(2), the same on Linux and macOS. Only `Disk` imports fcntl."""
-_ENVIRON = "/proc/self/environ"
 _OPTIONS = re.compile(r"--(?P<name>run|cols|lines)|(?P<flag>--resume)")
 _REPORT_LIMIT = 1 << 16
 
@@ -103,14 +102,10 @@ def _parse_terminal_size(text: str, low: int, high: int) -> int:
     return int(text) if text.isascii() and text.isdecimal() and len(text) < 6 and low <= int(text) <= high else 0
 
 
-def read_initial_environment(disk: Disk) -> dict[str, str]:
+def read_initial_environment() -> dict[str, str]:
     """Return the environment as it was at exec, without the locale variable that Python may add (PEP 538)."""
-    try:
-        data = disk.read(_ENVIRON)
-    except OSError:
-        return dict(os.environ)
-    pairs = (os.fsdecode(pair).partition("=") for pair in data.split(b"\0") if b"=" in pair)
-    return {name: value for name, _, value in pairs if name}
+    environ = processes.read_environment(os.getpid())
+    return dict(os.environ) if environ is processes.UNKNOWN else environ
 
 
 def main() -> None:
@@ -122,7 +117,7 @@ def main() -> None:
 def start(args: CapsuleArgs) -> CapsuleStartReport:
     """Take the terminal's lock file and fork the process that runs the agent. Returns only in the parent."""
     disk = Disk()
-    environ = read_initial_environment(disk)
+    environ = read_initial_environment()
     try:
         root = os.getcwd()
     except OSError as error:
@@ -249,7 +244,8 @@ def _start_agent(
         run_writer.write_record(record)
         run_writer.make_current()
     except OSError as error:
-        os.killpg(child.pid, signal.SIGKILL)
+        with suppress(ProcessLookupError, PermissionError):
+            os.killpg(child.pid, signal.SIGKILL)
         run_writer.discard()
         return None, socket_path, build_refusal_report(f"the run cannot be recorded in {args.row}: {error.strerror}")
     run_writer.prune_old_runs()

@@ -162,9 +162,7 @@ class CapsuleManager:
             if await self._ensure_connected(managed):
                 if await self._refresh_status(managed) and managed.status:
                     managed.environ = await self._blocking(
-                        partial(
-                            environment_origin.read_capsule_environment, self._home, self._environ, managed.status.pid
-                        )
+                        partial(environment_origin.read_capsule_environment, self._environ, managed.status.pid)
                     )
                 return
             if await self._apply_run_record(managed):

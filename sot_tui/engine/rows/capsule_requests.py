@@ -8,7 +8,6 @@ disconnected.
 from __future__ import annotations
 
 import binascii
-import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -131,7 +130,7 @@ class CapsuleRequestHandler:
 
     def _may_send_input(self, pid: int) -> bool:
         """Return whether a process may send input: it must be the engine, or run outside all agent terminals."""
-        if sys.platform != "linux" or not pid:  # pid 0 is outside this pid namespace, so in none of its rows
+        if not pid and processes.has_procfs():  # pid 0 is outside this pid namespace, so in none of its rows
             return True
         with suppress(OSError), open(f"{self._identity.row}/../../daemon.lock", "rb") as lock:
             if lock.readline(32) == b"%d\n" % pid:

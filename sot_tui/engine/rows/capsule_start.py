@@ -3,7 +3,7 @@
 A capsule is always a newly executed program, never a plain fork, because the dashboard and the daemon have threads. It
 validates its arguments, detaches and reports success or failure in one line. Its argv[0] is `sot-capsule` in the
 interpreter's folder and the row's folder is a separate argument, which lets any session inside it find its row
-(ROW-04).
+(ROW-04). Some Pythons overwrite argv[0], so we also recognize a capsule by its module name.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import conversations
-from sot_tui.base import paths
+from sot_tui.base import paths, processes
 from sot_tui.base.errors import describe_error
 from sot_tui.base.text import sanitize
 from sot_tui.engine.rows import capsule_protocol
@@ -73,11 +73,11 @@ def initial_terminal_size(size: tuple[int, int] | None) -> tuple[int, int]:
 
 def start(disk: Disk, request: CapsuleStartRequest) -> CapsuleStarted | CapsuleStartFailure:
     """Start a capsule and wait for its report, blocking for at most `START_SECS`."""
-    program = f"{os.path.dirname(os.path.abspath(sys.executable))}/sot-capsule"
+    program = f"{os.path.dirname(os.path.abspath(sys.executable))}/{processes.CAPSULE_PROGRAM}"
     flags = ["--run", request.run, "--cols", str(request.columns), "--lines", str(request.lines)]
     flags += ["--resume"] if request.resumes else []
     # -E and -P keep the project and the agent's environment from influencing what the capsule imports.
-    argv = [program, "-E", "-P", "-m", "sot_tui.engine.rows.capsule", request.folder, *flags, "--", *request.argv]
+    argv = [program, "-E", "-P", "-m", processes.CAPSULE_MODULE, request.folder, *flags, "--", *request.argv]
     try:
         paths.make_folder(disk, request.folder)
         # Set cwd here: if the capsule's forked child failed to change directory, it would run on as a copy of its

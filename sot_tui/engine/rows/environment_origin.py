@@ -34,7 +34,7 @@ _OUTPUT_LIMIT = 1 << 22
 
 def resolve_environment(home: CommHome, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
     """Return the environment for an agent requested by process `caller_pid`, or by the engine itself if that is 0."""
-    resolved = _read_caller_environment(home, engine_env, caller_pid) or dict(engine_env)
+    resolved = _read_caller_environment(engine_env, caller_pid) or dict(engine_env)
     if _runs_under_service_manager(resolved) or is_bare_ssh_session(resolved):
         resolved = _read_login_environment(home, resolved)
     if "TMUX" in resolved and "SSH_AUTH_SOCK" in resolved and not os.path.exists(resolved["SSH_AUTH_SOCK"]):
@@ -50,9 +50,9 @@ def resolve_environment(home: CommHome, engine_env: Mapping[str, str], caller_pi
     return _override_with_engine_variables(resolved, engine_env, fixed)
 
 
-def read_capsule_environment(home: CommHome, engine_env: Mapping[str, str], pid: int) -> dict[str, str]:
+def read_capsule_environment(engine_env: Mapping[str, str], pid: int) -> dict[str, str]:
     """Return the environment of a capsule that an earlier engine started; empty if it cannot be read."""
-    resolved = read_process_environment(home, pid)
+    resolved = processes.read_environment(pid) or {}
     return resolved and _override_with_engine_variables(resolved, engine_env, set())
 
 
@@ -65,25 +65,17 @@ def _override_with_engine_variables(
     }
 
 
-def read_process_environment(home: CommHome, pid: int) -> dict[str, str]:
-    """Return the environment that a process was started with; empty if it cannot be read."""
-    try:
-        return _parse_environment(home.disk.read(f"/proc/{pid}/environ"))
-    except OSError:
-        return {}
-
-
-def _read_caller_environment(home: CommHome, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
+def _read_caller_environment(engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
     """Return the requesting process's environment.
 
     If an agent ran that process, return the agent's own, which lacks the variables that it sets for its tools.
     """
-    resolved = read_process_environment(home, caller_pid)
+    resolved = processes.read_environment(caller_pid) or {}
     if not _has_same_home_folder(resolved, engine_env):
         return {}
     if _SET_BY_AGENTS.isdisjoint(resolved):
         return resolved
-    ancestor_envs = (read_process_environment(home, pid) for pid in processes.iter_ancestors(caller_pid))
+    ancestor_envs = (processes.read_environment(pid) or {} for pid in processes.iter_ancestors(caller_pid))
     return next(
         (env for env in ancestor_envs if _SET_BY_AGENTS.isdisjoint(env) and _has_same_home_folder(env, engine_env)),
         resolved,
@@ -135,7 +127,7 @@ def _run_login_shell(home: CommHome, environ: Mapping[str, str], deadline: float
             if b"\0" + marker in output:
                 process.kill()
                 return output.partition(b"\0" + marker)[0].partition(marker)[2]
-        os.killpg(process.pid, signal.SIGKILL)
+        runner.signal_group(process.pid, signal.SIGKILL)
     return b""
 
 

@@ -8,7 +8,6 @@ If the job is a wrapper around a known agent, the report expires when that agent
 from __future__ import annotations
 
 import os
-from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING
 
@@ -145,8 +144,7 @@ def _find_agent_pid(job: int) -> int:
     for pid in islice(pids, _MAX_DESCENDANTS):
         if catalog.find_agent_by_program(catalog.program_name_from_argv(processes.read_cmdline(pid))):
             return pid
-        with suppress(OSError), open(f"/proc/{pid}/task/{pid}/children", encoding="ascii") as file:
-            pids.extend(map(int, file.read().split()))
+        pids.extend(processes.list_children(pid))
     return 0
 
 

@@ -45,17 +45,15 @@ def stop_orphaned_agent(disk: Disk, clock: Clock, procs: ProcessInfo, row: str) 
     ):
         return ""
     for signum in (signal.SIGTERM, signal.SIGKILL):
-        if not _is_agent_alive(disk, procs, record):
+        if not _is_agent_alive(procs, record):
             return ""
         with suppress(ProcessLookupError, PermissionError):
             os.killpg(record.agent, signum)
             os.killpg(record.agent, signal.SIGCONT)
         deadline = clock.monotonic() + SIGNAL_WAIT_SECS
-        while _is_agent_alive(disk, procs, record) and clock.monotonic() < deadline:
+        while _is_agent_alive(procs, record) and clock.monotonic() < deadline:
             clock.sleep(_POLL_SECS)
-    return (
-        f"the agent of its last run (pid {record.agent}) does not end" if _is_agent_alive(disk, procs, record) else ""
-    )
+    return f"the agent of its last run (pid {record.agent}) does not end" if _is_agent_alive(procs, record) else ""
 
 
 def stop_orphan_and_record_exit(disk: Disk, clock: Clock, procs: ProcessInfo, row: str, reason: str) -> str:
@@ -76,12 +74,12 @@ def stop_orphan_and_record_exit(disk: Disk, clock: Clock, procs: ProcessInfo, ro
         return ""
     if orphan_error := stop_orphaned_agent(disk, clock, procs, row):
         return orphan_error
-    if not _is_agent_gone(disk, procs, record):
+    if not _is_agent_gone(procs, record):
         return f"whether the agent of its last run (pid {record.agent}) lives cannot be told"
     return _write_run_record(disk, row, record._replace(ended=clock.now(), reason=reason))
 
 
-def _is_agent_gone(disk: Disk, procs: ProcessInfo, record: RunRecord) -> bool:
+def _is_agent_gone(procs: ProcessInfo, record: RunRecord) -> bool:
     """Return whether the agent has certainly exited or never started."""
     start = procs.start_time(record.agent) if record.agent > 1 else None
     if start is None:
@@ -89,7 +87,7 @@ def _is_agent_gone(disk: Disk, procs: ProcessInfo, record: RunRecord) -> bool:
     boots, starts = (procs.boot_id(), record.boot), (start, record.agent_start)
     if any(UNREADABLE_FIELD not in pair and pair[0] != pair[1] for pair in (boots, starts)):
         return True
-    return UNREADABLE_FIELD not in {*boots, *starts} and not _is_agent_alive(disk, procs, record)
+    return UNREADABLE_FIELD not in {*boots, *starts} and not _is_agent_alive(procs, record)
 
 
 def _write_run_record(disk: Disk, row: str, record: RunRecord) -> str:
@@ -105,12 +103,7 @@ def _write_run_record(disk: Disk, row: str, record: RunRecord) -> str:
     return ""
 
 
-def _is_agent_alive(disk: Disk, procs: ProcessInfo, record: RunRecord) -> bool:
+def _is_agent_alive(procs: ProcessInfo, record: RunRecord) -> bool:
     if procs.boot_id() != record.boot or procs.start_time(record.agent) != record.agent_start:
         return False
-    try:
-        status = disk.read(f"/proc/{record.agent}/stat")
-    except OSError:
-        return True
-    # An exited agent may stay a zombie, because its parent was the capsule.
-    return status[status.rfind(b")") + 1 :].split()[:1] not in ([b"Z"], [b"X"])
+    return procs.status(record.agent) is not None  # an exited agent may stay a zombie, as its parent was the capsule

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import runner
 from sot_tui.base.lean_imports import evaluate_in_child_process
+from sot_tui.base.process_backends import procfs
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -65,4 +66,4 @@ def _keep_login_session_open() -> None:
 
 
 def _read_cgroup(disk: Disk) -> str:
-    return os.fsdecode(disk.read("/proc/self/cgroup"))
+    return os.fsdecode(disk.read(procfs.OWN_CGROUP))

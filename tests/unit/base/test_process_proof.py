@@ -18,7 +18,6 @@ from sot_tui.base.process_proof import (
     _read_machine_id,
     _read_pid_namespace,
     _read_start_time,
-    _run_ps,
     check_process_liveness,
     current_process_record,
     is_current_process,
@@ -338,8 +337,3 @@ def test_machine_id_when_its_file_says_one_then_that_and_no_placeholder_of_a_fir
 def test_boot_and_namespace_when_the_kernel_is_asked_then_they_are_read_anew_and_are_its_own() -> None:
     assert _read_boot_id() == Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
     assert f"pid:[{_read_pid_namespace()}]" == os.readlink("/proc/self/ns/pid")
-
-
-@pytest.mark.skipif(not os.access("/bin/ps", os.X_OK), reason="prints what /bin/ps prints")
-def test_listing_when_ps_prints_it_then_every_process_is_there_with_its_parent() -> None:
-    assert [str(os.getpid()), str(os.getppid())] in [line.split()[:2] for line in _run_ps().splitlines()]

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.base.disk import Disk
+from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import (
     COMMANDS,
@@ -281,16 +281,15 @@ def test_person_when_a_process_is_itself_an_agent_or_cannot_be_read_then_it_is_n
     assert ancestry.non_user_reason(home, agent.pid) == "its ancestors cannot be read in full"
 
 
-class Blank(Disk):
-    """A disk on which this process is just becoming another program."""
+class Blank(SystemProcessInfo):
+    """A system on which this process is just becoming another program."""
 
-    def read(self, path: str) -> bytes:
-        return b"" if path == f"/proc/{os.getpid()}/cmdline" else super().read(path)
+    def arguments(self, pid):
+        return [] if pid == os.getpid() else super().arguments(pid)
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="elsewhere a process is listed by ps")
 def test_person_when_a_process_has_no_command_line_then_it_is_none(comm_home: Path) -> None:
-    blank = CommHome(str(comm_home), Blank())
+    blank = CommHome(str(comm_home), procs=Blank())
     why = ancestry.non_user_reason(blank, os.getpid())
     assert why == ancestry.non_user_reason(CommHome(str(comm_home)), os.getpid()) or why.startswith(
         "its ancestors cannot"

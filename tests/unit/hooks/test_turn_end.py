@@ -12,7 +12,6 @@ from sot_tui.comm import registry
 from sot_tui.hooks import stop_feedback, turn_end
 from sot_tui.session import scratch, turns
 from tests.joined import KEY, MAIL, JoinedSession
-from tests.sessions import FakeAncestorsDisk
 
 
 @pytest.fixture
@@ -99,7 +98,7 @@ def test_count_of_holds_when_an_earlier_turn_was_broken_off_then_it_starts_anew(
     assert session.held(held_before=True, hold_limit=1) == MAIL
 
 
-class _Full(FakeAncestorsDisk):
+class _Full(Disk):
     """A disk on which nothing new can be written below `state/`."""
 
     def open(self, path: str, flags: int) -> int:
@@ -118,7 +117,7 @@ def test_turn_when_nothing_can_be_remembered_then_it_is_held_once_and_not_for_ev
     assert session.h["state"] == "done"
 
 
-class _FullForMail(FakeAncestorsDisk):
+class _FullForMail(Disk):
     """A disk on which what is remembered of mail cannot be written, and the rest can."""
 
     def open(self, path: str, flags: int) -> int:

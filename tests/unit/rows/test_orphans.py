@@ -10,6 +10,7 @@ import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.base.processes import UNKNOWN
 from sot_tui.engine.rows import orphans, run_folder
 from sot_tui.engine.rows.orphans import stop_orphan_and_record_exit, stop_orphaned_agent
 from sot_tui.engine.rows.run_folder import RunRecord, RunWriter
@@ -33,6 +34,9 @@ class Told(SystemProcessInfo):
 
     def start_time(self, pid: int) -> str | None:  # noqa: ARG002  (there is one process here)
         return self._start
+
+    def status(self, pid: int):
+        return super().status(pid) if pid <= 1 << 22 else UNKNOWN  # no real process has a higher pid
 
 
 @pytest.fixture

@@ -5,11 +5,14 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+import tempfile
+from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 
-from sot_tui.base.disk import Disk
+from sot_tui.base.process_backends import procfs
+from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm.home import CommHome
 from sot_tui.session import ancestry
 from sot_tui.session.ancestry import AncestorChain, AncestorProcess, CapsuleCheckResult
@@ -24,28 +27,26 @@ class Entry(NamedTuple):
     state: bytes = b"S"
 
 
-class Proc(Disk):
-    """A disk on which nothing lies but /proc."""
-
-    def __init__(self, table: dict[int, Entry]) -> None:
-        self.table = table
-
-    def read(self, path: str) -> bytes:
-        _, _, number, name = path.split("/")
-        if int(number) not in self.table:
-            raise FileNotFoundError(2, "No such file or directory", path)
-        entry = self.table[int(number)]
-        if name == "cmdline":
-            return entry.args
-        zeros = b" ".join([b"0"] * 17)
-        return b"%s (a) b) %s %d %s %d 0 0\n" % (number.encode(), entry.state, entry.parent, zeros, entry.started)
+def write_process(pid: int, entry: Entry) -> None:
+    folder = Path(procfs.ROOT, str(pid))
+    folder.mkdir(exist_ok=True)
+    zeros = b" ".join([b"0"] * 17)
+    (folder / "stat").write_bytes(
+        b"%d (a) b) %s %d %s %d 0 0\n" % (pid, entry.state, entry.parent, zeros, entry.started)
+    )
+    (folder / "cmdline").write_bytes(entry.args)
 
 
 linux_only = pytest.mark.skipif(sys.platform != "linux", reason="/proc is Linux's")
 
 
-def walked(table: dict[int, Entry], pid: int = 9) -> AncestorChain:
-    return ancestry.read_ancestors(CommHome("/none", disk=Proc(table)), pid)
+def walked(table: dict[int, Entry], pid: int = 9, procs: SystemProcessInfo | None = None) -> AncestorChain:
+    """Write a /proc that holds only `table`, and let the real backend walk it."""
+    with tempfile.TemporaryDirectory() as root, pytest.MonkeyPatch.context() as patch:
+        patch.setattr(procfs, "ROOT", root)
+        for number, entry in table.items():
+            write_process(number, entry)
+        return ancestry.read_ancestors(CommHome("/none", procs=procs or SystemProcessInfo()), pid)
 
 
 @linux_only
@@ -67,8 +68,8 @@ def test_walk_when_this_very_process_then_its_parent_comes_first() -> None:
 @pytest.mark.parametrize("deep", [64, 65])
 def test_walk_when_longer_than_64_ancestors_then_it_is_refused(deep: int) -> None:
     """SUB-07, SUB-09: a chain of more than 64 processes is too long to verify, so the caller is refused."""
-    table = {number: Entry(number + 1 if number < deep else 0) for number in range(deep + 1)}
-    walk = walked(table, 0)
+    table = {number: Entry(number + 1 if number <= deep else 0) for number in range(1, deep + 2)}
+    walk = walked(table, 1)
     assert walk.complete is (deep == 64)
     assert (ancestry.analyze_ancestry(walk, "").verdict is CapsuleCheckResult.OK) is (deep == 64)
 
@@ -95,16 +96,14 @@ def test_walk_when_an_ancestor_cannot_be_read_then_it_is_refused(what: str, tabl
 
 @linux_only
 def test_walk_when_the_parent_has_just_ended_then_it_goes_on_at_the_new_one() -> None:
-    class Reparented(Proc):
-        def read(self, path: str) -> bytes:
-            if path == "/proc/5/stat":
-                self.table[9] = Entry(1, started=30)
-            return super().read(path)
+    class Reparented(SystemProcessInfo):
+        def status(self, pid):
+            if pid == 5:
+                write_process(9, Entry(1, started=30))
+            return super().status(pid)
 
-    disk = Reparented({9: Entry(5, started=30), 1: Entry(0, b"init\0", 1)})
-    assert ancestry.read_ancestors(CommHome("/none", disk=disk), 9) == AncestorChain(
-        (AncestorProcess(("init",)),), complete=True
-    )
+    walk = walked({9: Entry(5, started=30), 1: Entry(0, b"init\0", 1)}, procs=Reparented())
+    assert walk == AncestorChain((AncestorProcess(("init",)),), complete=True)
 
 
 @linux_only

@@ -1,25 +1,72 @@
-"""The macOS reader: every ancestry case through the text that `ps` prints there, and what that text cannot show."""
+"""Every ancestry case on a Mac's process table, where some processes show only their name."""
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.base.process_backends.interface import ProcessStatus
+from sot_tui.base.processes import UNKNOWN
+from sot_tui.comm.home import CommHome
 from sot_tui.session import ancestry, identity, joining, start as session_start
 from sot_tui.session.ancestry import AncestryAnalysis, CapsuleCheckResult
 from tests.golden.tables import rows
 from tests.sessions import Machine, Session
 
 LISTING = Path(__file__).parents[2].joinpath("data", "macos", "ps.txt").read_text(encoding="utf-8")
-"""What one Mac's `ps` prints, with the trees of all cases in it."""
-ALPHA, BETA, GAMMA, DELTA, EPS = "ws-alpha-1", "ws-beta-2", "ws-gamma-3", "ws-delta-4", "ws-eps-5"
+"""A Mac's processes in the form that `ps` prints, with the trees of all cases. `(name)` has hidden arguments."""
+ALPHA, BETA, GAMMA, EPS = "ws-alpha-1", "ws-beta-2", "ws-gamma-3", "ws-eps-5"
 
 
-def judged(pid: int, row: str = "") -> AncestryAnalysis:
-    return ancestry.analyze_ancestry(ancestry.read_ancestors_from_ps(LISTING, pid), row)
+def parse_listing(listing):
+    lines = (re.fullmatch(r" *(\d+) +(\d+) (.*)", line) for line in listing.split("\n"))
+    return {int(line[1]): (int(line[2]), line[3].split()) for line in lines if line}
+
+
+TABLE = parse_listing(LISTING)
+
+
+class Mac(Machine):
+    """A Mac with a table of each pid's parent and arguments. The session is one of these processes."""
+
+    def __init__(self, pid: int, table=TABLE) -> None:
+        super().__init__()
+        self._pid, self._table = pid, table
+
+    def pid(self) -> int:
+        return self._pid
+
+    def start_time(self, pid: int) -> str | None:
+        return "1767323045" if pid == self._pid else None
+
+    def status(self, pid):
+        if pid not in self._table:
+            return None
+        parent, args = self._table[pid]
+        return ProcessStatus(parent, args[0].strip("()"))
+
+    def arguments(self, pid):
+        args = self._table[pid][1]
+        return UNKNOWN if args[0].startswith("(") else args
+
+
+def walked(pid, table=TABLE):
+    return ancestry.read_ancestors(CommHome("/none", procs=Mac(pid, table)), pid)
+
+
+def judged(pid: int, row: str = "", table=TABLE) -> AncestryAnalysis:
+    return ancestry.analyze_ancestry(walked(pid, table), row)
+
+
+def chain_table(chain, ends="top"):
+    """Return a table in which pid 100 has these ancestors, nearest first. If it ends short, one is missing."""
+    return {
+        place + 100: (place + 101 if place < len(chain) or ends != "top" else 0, args)
+        for place, args in enumerate([["sot-tui"], *chain])
+    }
 
 
 OK, UNREAD, OTHER, TOP = (
@@ -63,23 +110,14 @@ def test_listing_when_it_holds_a_case_of_the_contract_then_it_is_judged_as_on_li
 
     Such an agent counts as a layer of its own, even below its node host. Such a node process causes a refusal.
     """
-    walk = ancestry.read_ancestors_from_ps(LISTING, pid)
+    walk = walked(pid)
     assert len(walk.chain) <= ancestry.MAX_ANCESTORS
     assert ancestry.analyze_ancestry(walk, row) == AncestryAnalysis(agents, verdict)
 
 
-def printed(chain: list[list[str]], ends: str) -> str:
-    """Return a chain as `ps` prints it, nearest first; a walk that ends short has a process that is not listed."""
-    last = len(chain)
-    return "".join(
-        f"{place + 100:5d} {place + 101 if place < last or ends != 'top' else 0:5d} {' '.join(args)}\n"
-        for place, args in enumerate([["sot-tui"], *chain])
-    )
-
-
 @pytest.mark.parametrize("row", rows("agent-layers"), ids=lambda row: row["what"])
-def test_golden_ancestry_when_as_ps_prints_it_then_judged_as_observed(row: dict[str, Any]) -> None:
-    walk = ancestry.read_ancestors_from_ps(printed(row["chain"], row["walk_ends"]), 100)
+def test_golden_ancestry_when_on_a_mac_then_judged_as_observed(row: dict[str, Any]) -> None:
+    walk = walked(100, chain_table(row["chain"], row["walk_ends"]))
     judgement = ancestry.analyze_ancestry(walk, row["row"])
     assert (list(judgement.agents), judgement.verdict.value) == (row["agents"], row["verdict"])
 
@@ -87,22 +125,28 @@ def test_golden_ancestry_when_as_ps_prints_it_then_judged_as_observed(row: dict[
 # -- known limits of the walk -----------------------------------------------------------------------------------------
 
 
-def test_listing_when_an_argument_differs_only_in_blanks_then_host_and_child_are_one_agent() -> None:
-    """LIM-03: `ps` collapses white space, so a host and child that differ only in spacing count as one agent."""
-    assert judged(822).agents == ("codex",)
+def test_arguments_when_they_differ_only_in_blanks_then_host_and_child_are_two_agents() -> None:
+    """LIM-03: `ps` would collapse the white space, but we compare the exact arguments."""
+    table = chain_table([["codex", "exec", "a  b"], ["node", "codex", "exec", "a b"]])
+    assert judged(100, table=table).agents == ("codex", "codex")
 
 
-def test_listing_when_a_path_holds_a_space_then_its_agent_is_not_seen_and_its_capsule_refuses() -> None:
-    """LIM-01: `ps` loses argument boundaries on macOS.
+def test_path_when_it_holds_a_space_then_its_agent_and_its_capsule_are_seen() -> None:
+    """LIM-01: `ps` would lose the boundaries between arguments, but we read them exactly."""
+    table = chain_table([["/My Tools/claude"], ["/My Tools/sot-capsule", f"/a -- b/workspaces/{GAMMA}", "--", "x"]])
+    assert judged(100, GAMMA, table) == AncestryAnalysis(("claude",), OK)
 
-    A space in the program's path hides an agent or a capsule, and a lone `--` in the state path hides the row's id.
-    Processes in a row that is hidden either way are refused.
-    """
-    assert judged(963) == AncestryAnalysis(("codex",), OK)
-    assert judged(932, GAMMA).verdict is TOP
-    assert judged(942, DELTA).verdict is OTHER
-    for pid, row in ((932, GAMMA), (942, DELTA)):
-        assert "is not shown to run inside that row's capsule" in (judged(pid, row).refusal_reason(row) or "")
+
+@pytest.mark.parametrize(
+    ("argv", "verdict"),
+    [
+        (["/Python.app/Contents/MacOS/Python", "-E", "-P", "-m", "sot_tui.engine.rows.capsule"], OK),
+        (["python3", "tool.py", "-m", "sot_tui.engine.rows.capsule"], TOP),
+        (["grep", "sot_tui.engine.rows.capsule"], TOP),
+    ],
+)
+def test_capsule_when_python_has_replaced_its_argv0_then_its_module_identifies_it(argv, verdict) -> None:
+    assert judged(100, ALPHA, chain_table([[*argv, f"/s/workspaces/{ALPHA}", "--", "sh"]])).verdict is verdict
 
 
 def test_listing_when_a_state_root_lies_in_another_rows_voyages_then_it_matches_that_row_too() -> None:
@@ -122,69 +166,16 @@ def test_listing_when_an_agent_goes_by_another_name_then_it_is_not_seen() -> Non
     assert judged(998).agents == ("codex", "codex")
 
 
-# -- what is no listing -----------------------------------------------------------------------------------------------
-
-
 @pytest.mark.parametrize(
-    "listing",
-    [
-        "",
-        "junk\n100\n\n",
-        "  100   101 sh",
-        "  100   101 sh\n  101     1 ba",
-        "  100   100 sh\n",
-        "  100   101 sh\n  101   100 sh\n",
-        f"  100   {'9' * 5000} sh\n",
-        "  100    -1 sh\n",
-    ],
-    ids=[
-        "empty",
-        "junk",
-        "its end is cut off",
-        "cut off in a line",
-        "own parent",
-        "a ring",
-        "a number of 5000",
-        "signed",
-    ],
+    "table",
+    [{}, {100: (101, ["sh"])}, {100: (100, ["sh"])}, {100: (101, ["sh"]), 101: (100, ["sh"])}],
+    ids=["empty", "a missing parent", "own parent", "a ring"],
 )
-def test_listing_when_it_is_cut_off_or_makes_no_sense_then_refused(listing: str) -> None:
-    assert ancestry.analyze_ancestry(ancestry.read_ancestors_from_ps(listing, 100), "").verdict is UNREAD
-
-
-@pytest.mark.parametrize("separator", ["\n", "\r", "\x0b", "\x1c", "\x85", "\u2028"])
-def test_listing_when_an_argument_forges_a_line_then_it_hides_no_agent(separator: str) -> None:
-    """An ancestry that is not certain is refused, never trusted."""
-    real = "    1     0 /sbin/launchd\n   90     1 claude\n  100    91 sh\n"
-    forged = f"   91    90 codex exec x{separator}  100     1 zsh{separator}   91     1 zsh\n"
-    for listing in (real + forged, forged + real):
-        judgement = ancestry.analyze_ancestry(ancestry.read_ancestors_from_ps(listing, 100), "")
-        assert judgement.refusal_reason("") is not None
-        assert (judgement.agents == ("codex", "claude")) is (separator != "\n")
-
-
-def test_system_when_it_is_no_mac_then_proc_is_read_and_no_listing() -> None:
-    assert SystemProcessInfo().ps_output() is None
+def test_table_when_it_is_incomplete_or_makes_no_sense_then_refused(table) -> None:
+    assert judged(100, table=table).verdict is UNREAD
 
 
 # -- the verbs --------------------------------------------------------------------------------------------------------
-
-
-class Mac(Machine):
-    """A Mac on which everything runs that the listing holds, the session being one of it."""
-
-    def __init__(self, pid: int) -> None:
-        super().__init__()
-        self._pid = pid
-
-    def pid(self) -> int:
-        return self._pid
-
-    def start_time(self, pid: int) -> str | None:
-        return "1767323045" if pid == self._pid else None
-
-    def ps_output(self) -> str | None:
-        return LISTING
 
 
 def on_mac(folder: Path, pid: int, row: str = "") -> Session:
@@ -233,21 +224,8 @@ def test_parent_when_the_listing_names_a_daemon_then_it_may_send_a_rows_event(co
     assert ancestry.parent_name(on_mac(comm_home.parent, 732).home, 732) == "zsh"
 
 
-def test_lineage_when_a_process_is_listed_twice_or_not_at_all_then_it_is_not_whole(comm_home: Path) -> None:
+def test_lineage_when_a_process_is_not_listed_then_it_is_not_whole(comm_home: Path) -> None:
     home = on_mac(comm_home.parent, 732).home
     walk = ancestry.read_process_and_ancestors(home, 732)
     assert (walk.chain[0].args[0], walk.complete) == ("/bin/sh", True)
-
-    class Forged(Mac):
-        def ps_output(self) -> str | None:
-            return f"{LISTING}  732     1 zsh\n"
-
-    for listed, pid in ((Forged(732), 732), (Mac(732), 4711)):
-        assert not ancestry.read_process_and_ancestors(home._replace(procs=listed), pid).complete
-
-
-@pytest.mark.parametrize(("digits", "known"), [(10, True), (11, False)])
-def test_listing_when_a_number_is_longer_than_any_process_has_then_it_names_none(digits: int, *, known: bool) -> None:
-    parent = "9" * digits
-    walk = ancestry.read_ancestors_from_ps(f"  100 {parent} sh\n{parent} 0 claude\n", 100)
-    assert walk.complete is known
+    assert not ancestry.read_process_and_ancestors(home, 4711).complete

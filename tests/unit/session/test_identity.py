@@ -9,11 +9,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError, UsageError
 from sot_tui.comm import names
 from sot_tui.session import identity
 from sot_tui.session.identity import PinnedIdentity, RowBinding
-from tests.sessions import FakeAncestorsDisk, Session
+from tests.sessions import Session
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -222,7 +223,7 @@ def test_self_file_when_a_dead_process_left_a_temp_file_of_the_same_name_then_it
 
 @pytest.mark.parametrize("step", ["write", "flush", "rename"])
 def test_self_file_when_a_step_of_its_writing_fails_then_the_old_one_stands_alone(session: Session, step: str) -> None:
-    class Failing(FakeAncestorsDisk):
+    class Failing(Disk):
         def __getattribute__(self, name: str) -> object:
             if name == step:
                 raise OSError(28, "No space left on device")
@@ -477,7 +478,7 @@ def test_slot_when_it_names_a_root_then_that_decides_whose_it_is_and_its_repo_ot
 def test_self_file_when_it_cannot_be_read_then_the_systems_word_and_the_file_if_it_names_one(
     session: Session, *, named: bool
 ) -> None:
-    class Broken(FakeAncestorsDisk):
+    class Broken(Disk):
         def open(self, path: str, flags: int) -> int:
             if path == str(session.slot):
                 raise OSError(5, "Input/output error", path) if named else OSError(5, "Input/output error")

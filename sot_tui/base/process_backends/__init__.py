@@ -1,0 +1,1 @@
+"""The operating system interfaces behind `base/processes.py`: /proc on Linux, and psutil elsewhere."""

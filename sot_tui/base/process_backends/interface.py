@@ -1,0 +1,63 @@
+"""The functions that every process backend provides.
+
+Each raises ProcessLookupError if the process has exited, and another OSError if the answer cannot be read.
+"""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
+
+if TYPE_CHECKING:
+    import os
+    from collections.abc import Iterable, Mapping
+
+
+class ProcessStatus(NamedTuple):
+    """The facts that the kernel shows for a running process, even one of another account."""
+
+    parent: int
+    """The parent's pid; 0 at the root of the process tree."""
+    name: str
+    """The kernel's short name for the process."""
+    start_tick: int = 0
+    """The start time on a clock that never goes back; 0 if the system has no such clock."""
+    is_stopped: bool = False
+
+
+if TYPE_CHECKING:
+
+    class ProcessBackend(Protocol):
+        """A module that reads process information from the operating system."""
+
+        def list_pids(self) -> list[int]: ...
+
+        def read_status(self, pid: int) -> ProcessStatus:
+            """A zombie counts as exited."""
+
+        def read_owner(self, pid: int) -> int:
+            """Return the effective user id."""
+
+        def read_age(self, pid: int) -> float:
+            """Return the seconds since the process started."""
+
+        def read_arguments(self, pid: int) -> list[str]: ...
+
+        def read_environment(self, pid: int) -> dict[str, str]: ...
+
+        def read_executable(self, pid: int) -> str: ...
+
+        def read_cwd(self, pid: int) -> str: ...
+
+        def read_controlling_terminal(self, pid: int) -> str:
+            """Return the device's path below /dev; empty if the process has no terminal."""
+
+        def read_stdin_terminal(self, pid: int) -> str: ...
+
+        def list_children(self, pid: int) -> list[int]: ...
+
+        def list_listening_ports(self, pid: int) -> list[int]: ...
+
+        def has_file_open(self, pid: int, path: str) -> bool: ...
+
+        def find_lock_holders(self, files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int]:
+            """Map the path of each locked file to the pid that holds it."""

@@ -1,0 +1,205 @@
+"""Reads process information from Linux's /proc. No other module may name a path in it (`tools/platform_paths.py`)."""
+
+from __future__ import annotations
+
+import errno
+import os
+import sys
+from contextlib import suppress
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.process_backends.interface import ProcessStatus
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Mapping
+
+ROOT = "/proc"
+LOCKS = f"{ROOT}/locks"
+"""The kernel's list of file locks (proc_locks(5))."""
+BOOT_ID = f"{ROOT}/sys/kernel/random/boot_id"
+OWN_MOUNTS = f"{ROOT}/self/mountinfo"
+"""This process's mounts, one per line (proc_pid_mountinfo(5))."""
+OWN_CGROUP = f"{ROOT}/self/cgroup"
+
+_TCP_LISTENING = "0A"
+
+
+def list_pids() -> list[int]:
+    pids = [int(name) for name in os.listdir(ROOT) if name.isdecimal()]
+    if not pids:
+        raise OSError(errno.ENOENT, f"{ROOT} is not mounted")
+    return pids
+
+
+def read_status(pid: int) -> ProcessStatus:
+    name, fields = _read_stat(pid)
+    if fields[0] in {b"Z", b"X"}:
+        raise ProcessLookupError(pid)
+    return ProcessStatus(int(fields[1]), name, int(fields[19]), fields[0] == b"T")
+
+
+def read_owner(pid: int) -> int:
+    return int(_read_file(pid, "status").partition(b"\nUid:")[2].split()[1])
+
+
+def read_age(pid: int) -> float:
+    with open(f"{ROOT}/uptime", "rb") as file:
+        uptime = float(file.read().split()[0])
+    return uptime - read_status(pid).start_tick / os.sysconf("SC_CLK_TCK")
+
+
+def read_arguments(pid: int) -> list[str]:
+    line = _read_file(pid, "cmdline")
+    return os.fsdecode(line.removesuffix(b"\0")).split("\0") if line else []
+
+
+def read_environment(pid: int) -> dict[str, str]:
+    pairs = (pair.partition("=") for pair in os.fsdecode(_read_file(pid, "environ")).split("\0"))
+    return {name: value for name, equals, value in pairs if name and equals}
+
+
+def read_executable(pid: int) -> str:
+    return os.readlink(f"{ROOT}/{pid}/exe")
+
+
+def read_cwd(pid: int) -> str:
+    return os.readlink(f"{ROOT}/{pid}/cwd")
+
+
+def read_controlling_terminal(pid: int) -> str:
+    device = int(_read_stat(pid)[1][4]) & 0xFFFFFFFF
+    return {136: f"pts/{os.minor(device)}", 4: f"tty{os.minor(device)}"}.get(os.major(device), "")
+
+
+def read_stdin_terminal(pid: int) -> str:
+    path = os.readlink(f"{ROOT}/{pid}/fd/0")
+    return path.removeprefix("/dev/") if path.startswith(("/dev/pts/", "/dev/tty")) else ""
+
+
+def list_children(pid: int) -> list[int]:
+    children: list[int] = []
+    for thread in os.listdir(f"{ROOT}/{pid}/task"):
+        with suppress(OSError):  # the thread has exited
+            children += map(int, _read_file(pid, f"task/{thread}/children").split())
+    return children
+
+
+def list_listening_ports(pid: int) -> list[int]:
+    sockets = set[str]()
+    for descriptor in os.listdir(f"{ROOT}/{pid}/fd"):
+        with suppress(OSError):
+            sockets.add(os.readlink(f"{ROOT}/{pid}/fd/{descriptor}"))
+    if not any(name.startswith("socket:") for name in sockets):
+        return []
+    return [
+        int(fields[1].rpartition(":")[2], 16)
+        for fields in _read_tcp_sockets(str(pid))
+        if fields[3] == _TCP_LISTENING and f"socket:[{fields[9]}]" in sockets
+    ]
+
+
+def has_file_open(pid: int, path: str) -> bool:
+    return bool(_find_descriptors(pid, path))
+
+
+def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int]:  # noqa: ARG001  (the kernel names every holder)
+    from sot_tui.base import lock_table  # noqa: PLC0415  (hooks rarely need it)
+
+    with open(LOCKS, "rb") as file:
+        holders = {entry.inode: entry.pid for entry in lock_table.parse_proc_locks(file.read()) if not entry.waiting}
+    return {path: max(0, holders[status.st_ino]) for path, status in files.items() if status.st_ino in holders}
+
+
+# -- Questions that only Linux can answer ------------------------------------------------------------------------------
+
+
+def holds_exclusive_flock(pid: int, path: str) -> bool:
+    """Return whether a process holds an exclusive flock(2) lock on a file."""
+    from sot_tui.base import lock_table  # noqa: PLC0415  (as above)
+
+    details = b"".join(_read_file(pid, f"fdinfo/{descriptor}") for descriptor in _find_descriptors(pid, path))
+    return any(
+        entry.kind == "FLOCK" and entry.exclusive
+        for entry in lock_table.parse_proc_locks(details.replace(b"lock:", b""))
+    )
+
+
+def find_tcp_socket_owners(local: tuple[str, int], remote: tuple[str, int]) -> set[int]:
+    """Return the user ids that own a TCP socket between two IPv4 addresses."""
+    ends = [
+        f"{int.from_bytes(bytes(map(int, host.split('.'))), sys.byteorder):08X}:{port:04X}"
+        for host, port in (local, remote)
+    ]
+    # The socket may be an IPv6 one, whose addresses end in the IPv4 ones.
+    return {int(fields[7]) for fields in _read_tcp_sockets("self") if all(map(str.endswith, fields[1:3], ends))}
+
+
+def read_pid_namespace() -> str:
+    """Return the inode number of this process's pid namespace."""
+    _require_own_pid_namespace(ROOT)
+    return str(os.stat(f"{ROOT}/self/ns/pid").st_ino)
+
+
+def read_start_tick(pid: int, root: str = ROOT) -> str:
+    """Return a process's start time, even a zombie's. Raises OSError if other processes could read another value."""
+    _require_own_pid_namespace(root)
+    with open(f"{root}/{pid}/stat", "rb") as file:
+        fields = file.read().rpartition(b")")[2].split()
+    if len(fields) < 20 or _has_boot_time_offset(root):
+        raise OSError(errno.EIO, "the start time is unreliable")
+    return fields[19].decode("ascii", "replace")
+
+
+def _require_own_pid_namespace(root: str) -> None:
+    """Raise OSError unless /proc belongs to this process's pid namespace. A new namespace may inherit the old /proc."""
+    with suppress(OSError):
+        if os.readlink(f"{root}/self") == str(os.getpid()):
+            return
+    raise OSError(errno.EIO, f"{root} does not show this process")
+
+
+def _has_boot_time_offset(root: str) -> bool:
+    """Return whether this process is in a time namespace with a boot time offset (time_namespaces(7)).
+
+    The offset shifts all start times, so those recorded by other processes would seem to have changed.
+    """
+    try:
+        with open(f"{root}/self/timens_offsets", "rb") as file:
+            return any(line.split() != [b"boottime", b"0", b"0"] for line in file if line.startswith(b"boottime"))
+    except FileNotFoundError:
+        return False  # a kernel without time namespaces
+
+
+def set_own_name(name: str) -> None:
+    """Change the kernel's short name for this process."""
+    with open(f"{ROOT}/self/comm", "wb") as file:
+        file.write(name.encode())
+
+
+def _find_descriptors(pid: int, path: str) -> list[str]:
+    wanted, descriptors = os.lstat(path), []
+    for descriptor in os.listdir(f"{ROOT}/{pid}/fd"):
+        with suppress(OSError):
+            if os.path.samestat(wanted, os.stat(f"{ROOT}/{pid}/fd/{descriptor}")):
+                descriptors.append(descriptor)
+    return descriptors
+
+
+def _read_tcp_sockets(process: str) -> Iterator[list[str]]:
+    for table in ("tcp", "tcp6"):
+        with suppress(FileNotFoundError), open(f"{ROOT}/{process}/net/{table}", encoding="ascii") as file:
+            yield from map(str.split, file)
+
+
+def _read_stat(pid: int) -> tuple[str, list[bytes]]:
+    """Return a process's name, and the fields of its `stat` file that follow the name."""
+    head, _, rest = _read_file(pid, "stat").rpartition(b")")
+    fields = rest.split()
+    if len(fields) < 20:
+        raise OSError(errno.EIO, "the process status is incomplete")
+    return head.partition(b"(")[2].decode("utf-8", "replace"), fields
+
+
+def _read_file(pid: int, name: str) -> bytes:
+    with open(f"{ROOT}/{pid}/{name}", "rb", buffering=0) as file:
+        return file.readall()
