@@ -19,7 +19,6 @@ from sot_tui.comm.home import current_home
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.fleet import as_json, scan
 from sot_tui.wire import client, endpoints
-from tests.e2e.box import COMMAND
 
 DEADLINE_SECS = 60.0
 
@@ -42,10 +41,17 @@ class Machine:
         self.folder, self.home, self.project = folder, folder / "home", folder / "Api"
         subprocess.run(["git", "init", "-q", str(self.project)], check=True)
         self.daemon = None
+        self.commands = Path(sys.executable).parent
+        """The folder of the `sot-tui`, `sotd` and `python` to run."""
 
     def run(self, *words, given=""):
         done = subprocess.run(
-            [COMMAND, *words], cwd=self.project, input=given, capture_output=True, text=True, check=False
+            [self.commands / "sot-tui", *words],
+            cwd=self.project,
+            input=given,
+            capture_output=True,
+            text=True,
+            check=False,
         )
         assert done.returncode == 0, done
         return done.stdout
@@ -60,7 +66,7 @@ class Machine:
     def start(self):
         """Start the daemon with the current environment, unless it is running."""
         if self.daemon is None:
-            self.daemon = subprocess.Popen([Path(sys.executable).with_name("sotd"), "run"], stderr=subprocess.DEVNULL)
+            self.daemon = subprocess.Popen([self.commands / "sotd", "run"], stderr=subprocess.DEVNULL)
             until(lambda: self.ask("ping"))
 
     def stop(self):

@@ -7,7 +7,6 @@ import time
 from itertools import count
 from uuid import uuid4
 
-from tests.e2e.box import COMMAND
 from tests.machine import until
 
 SILENT = (0, "", "")
@@ -68,7 +67,12 @@ class Claude(Scripted):
 
     def hook(self, event, *variables, **fields):
         return self.start(
-            "env", *variables, COMMAND, "hook", event, given=json.dumps({"session_id": self.id, **fields})
+            "env",
+            *variables,
+            self.machine.commands / "sot-tui",
+            "hook",
+            event,
+            given=json.dumps({"session_id": self.id, **fields}),
         )
 
     def ask(self, *variables, **fields):
