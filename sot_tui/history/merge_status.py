@@ -8,12 +8,12 @@ from __future__ import annotations
 import os
 import re
 from contextlib import suppress
-from functools import partial
 
 from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.work import checkout, git, remove_worktree
-from sot_tui.work.merge import dry_run
+from sot_tui.work import checkout, git
+from sot_tui.work.branches import landed, refs as branch_refs
+from sot_tui.work.timed_process import GitReader
 
 MERGED, NOT_MERGED, UNKNOWN = "merged", "not merged", "not known"
 COMMITTED, NOT_COMMITTED = "committed", "not committed"
@@ -68,30 +68,39 @@ class BranchHistory:
 
     def _load_commits(self, top: str, name: str, since: str) -> str:
         """Load the branch's commits, and return the merge status of the branch as a whole."""
-        refs = _run_git(top, "for-each-ref", "--format=%(refname)", "refs/heads", remove_worktree.SQUASHED_REFS).split(
-            "\n"
-        )
+        refs = _run_git(top, "for-each-ref", "--format=%(refname)", "refs/heads", landed.SQUASHED_REFS).split("\n")
         ref, base = f"refs/heads/{name}", f"refs/heads/{self._base}"
-        squashed = [item for item in refs if item.rpartition("/")[0] == f"{remove_worktree.SQUASHED_REFS}/{name}"]
+        squashed = [item for item in refs if item.rpartition("/")[0] == f"{landed.SQUASHED_REFS}/{name}"]
         if ref in refs:
             self._commits = _list_commits(top, since, ref, *squashed)
             self._own_commits = _list_commits(top, since, "-g", "--grep-reflog=^commit", ref)
         if name == self._base:
             self._base = ""
             return ""
-        merges = _find_merge_ranges(top, name, base, since) + [f"{base}..{item}" for item in squashed]
+        reader = GitReader(top)
+        target = branch_refs.read_branch(reader, self._base)
+        merges = _find_merge_ranges(top, name, base, since)
+        comparisons = [
+            landed.compare_with_target(reader, self._base, tip, name if item == ref else "")
+            for item in (*[ref] * (ref in refs), *squashed, *[new for _, new in merges if ref not in refs])
+            if (tip := reader.output_text("rev-parse", "-q", "--verify", item))
+        ]
+        self._unmerged = {commit for item in comparisons for commit in (*item.unmerged, *item.reverted)}
         if ref not in refs:
-            self._commits = self._own_commits = [
-                commit for item in merges for commit in _list_commits(top, since, item)
-            ]
-            return MERGED if merges else UNKNOWN
+            merged = [_list_commits(top, since, f"{old}..{new}") for old, new in merges]
+            for commits in merged:
+                ids = [commit.id for commit in reversed(commits) if commit.id not in self._unmerged]
+                self._unmerged.update(landed.find_reverted_commits(reader, target.commit, ids))
+            merged += [_list_commits(top, since, item, "--not", base, *target.remotes) for item in squashed]
+            self._commits = self._own_commits = [commit for commits in merged for commit in commits]
+            return NOT_MERGED if self._unmerged else MERGED if merged else UNKNOWN
         # Exclude commits that came from the base: they may touch the same files, and are always merged.
-        ahead = set(_run_git(top, "rev-list", ref, *squashed, "--not", base, "--").split())
+        ahead = set(_run_git(top, "rev-list", ref, *squashed, "--not", base, *target.remotes, "--").split())
         own_origins = {item.origin for item in self._own_commits}
         self._commits = [item for item in self._commits if item.id in ahead or item.origin in own_origins]
-        tips = dry_run.find_squashed_tips(partial(git.output, top), base, ref)  # squashed, but not cleaned up yet
-        self._unmerged = set(_run_git(top, "rev-list", ref, "--not", base, *squashed, *tips, "--").split())
-        return NOT_MERGED if self._unmerged else MERGED if merges or tips else ""
+        if not comparisons[0].is_merged:
+            return NOT_MERGED
+        return MERGED if merges or squashed or comparisons[0].squashed else ""
 
     def turn_files_and_merge_status(
         self, edited: tuple[str, ...], began: float, ended: float
@@ -124,13 +133,13 @@ def _run_git(folder: str, *args: str) -> str:
     return os.fsdecode(result.out)
 
 
-def _find_merge_ranges(top: str, name: str, base: str, since: str) -> list[str]:
+def _find_merge_ranges(top: str, name: str, base: str, since: str) -> list[tuple[str, str]]:
     """Return the commit range of each merge of the branch into `base`. Fast-forwards appear only in the reflog."""
     output = _run_git(top, "log", "-g", "-n5000", "--format=%H %gs", base, "--")
     fast_forwards = re.findall(rf"(?m)^(\w+) merge {re.escape(name)}(?::.*)?\n(?=(\w+))", output)
     output = _run_git(top, "log", "--merges", since, "--format=%P %s", base, "--")
     merges = re.findall(rf"(?m)^(\w+) (\w+) Merge (?:branch '|pull request [^/\n]+/){re.escape(name)}(?:'|$)", output)
-    return [f"{old}..{new}" for new, old in fast_forwards] + [f"{old}..{new}" for old, new in merges]
+    return [(old, new) for new, old in fast_forwards] + merges
 
 
 def _list_commits(top: str, *args: str) -> list[_LoggedCommit]:

@@ -14,7 +14,7 @@ import time
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import checkout, git, tree_edits
-from sot_tui.work.merge import dry_run
+from sot_tui.work.branches import landed
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
@@ -137,12 +137,10 @@ def _file_fingerprint(path: str) -> object:
 
 
 def _fingerprint_git_metadata(work_tree: checkout.Checkout) -> tuple[tuple[str, object], ...]:
-    refs = (
-        f"heads/{work_tree.branch}",
-        f"heads/{work_tree.base}" if work_tree.base else f"remotes/origin/{work_tree.branch}",
-    )
+    compared = work_tree.related_refs if work_tree.base else (f"refs/remotes/origin/{work_tree.branch}",)
+    refs = (f"refs/heads/{work_tree.branch}", *compared)
     paths = [f"{work_tree.git_folder}/{name}" for name in _WATCHED_GIT_FILES]
-    paths += [f"{work_tree.common}/{name}" for name in ("packed-refs", "reftable", *(f"refs/{ref}" for ref in refs))]
+    paths += [f"{work_tree.common}/{name}" for name in ("packed-refs", "reftable", *refs)]
     return tuple((path, _file_fingerprint(path)) for path in paths)
 
 
@@ -153,25 +151,22 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
         snapshot = snapshot._replace(fingerprints=((work_tree.git_folder, "moved"),))
     if not work_tree.head:
         return snapshot._replace(fork=reader.output_text("hash-object", "-t", "tree", "--stdin"))
-    ref = work_tree.base and f"refs/heads/{work_tree.base}"
+    ref = work_tree.base_ref
     if not ref and work_tree.branch:
         ref = reader.output_text("for-each-ref", "--format=%(upstream)", f"refs/heads/{work_tree.branch}")
         ref = ref if ref.startswith("refs/") and reader.output_text("rev-parse", "-q", "--verify", ref) else ""
     if not ref:
         return snapshot._replace(fork=work_tree.head)
     notes = tuple(note for note in snapshot.notes if note != checkout.NO_BASE)
-    snapshot = snapshot._replace(
-        base=ref.split("/", 2)[-1], notes=notes, fork=reader.output_text("merge-base", ref, work_tree.head)
-    )
-    if not snapshot.fork:
+    commit = reader.output_text("rev-parse", "--verify", ref)
+    comparison = landed.compare_with_target(reader, work_tree.base or commit, work_tree.head, work_tree.branch)
+    snapshot = snapshot._replace(base=work_tree.base or ref.split("/", 2)[-1])
+    if not comparison.fork:
         return snapshot._replace(fork=work_tree.head, notes=(*notes, "no common history"))
-    behind, ahead = reader.output_text("rev-list", "--left-right", "--count", f"{ref}...{work_tree.head}", "--").split()
-    if int(ahead) and int(behind) and (earlier := dry_run.find_squashed_tips(reader.output_text, ref, work_tree.head)):
-        ahead = reader.output_text("rev-list", "--count", work_tree.head, "--not", ref, *earlier, "--")
-        snapshot = snapshot._replace(
-            fork=reader.output_text("merge-base", work_tree.head, ref, *earlier), notes=(*notes, "squashed")
-        )
-    return snapshot._replace(ahead=int(ahead), behind=int(behind))
+    notes += ("squashed",) * bool(comparison.squashed) + (f"reverted in {snapshot.base}",) * bool(comparison.reverted)
+    return snapshot._replace(
+        fork=comparison.fork, notes=notes, ahead=len(comparison.unmerged), behind=comparison.behind
+    )
 
 
 def _write_working_tree(reader: GitReader, snapshot: GitSnapshot, index: str) -> tuple[str, tuple[ChangedFile, ...]]:

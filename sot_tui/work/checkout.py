@@ -1,7 +1,6 @@
 """Finds the git checkout that contains a folder: its top folder, branch and base branch (decision 0049).
 
-The base is the branch that `worktree-new` recorded. Otherwise a linked worktree uses the main worktree's branch, as in
-`worktree-status`, and the main worktree uses the repository's default branch. A base that does not exist is ignored.
+A linked worktree's base comes from `branches.base_branch`, and the main worktree's is the repository's default branch.
 The cost does not depend on the number of files.
 """
 
@@ -11,11 +10,11 @@ import os
 
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.work import worktrees
+from sot_tui.work import worktree_journal, worktrees
+from sot_tui.work.branches import base_branch, refs
 from sot_tui.work.timed_process import GitReader
 
 NO_REPOSITORY, NO_FOLDER, NO_BASE = "no repository", "folder is gone", "no base"
-_HEADS, _ORIGIN = "refs/heads/", "refs/remotes/origin/"
 
 
 class Checkout(NamedTuple):
@@ -33,6 +32,10 @@ class Checkout(NamedTuple):
     """The local branch to compare with. Empty if there is none."""
     notes: tuple[str, ...]
     """Short labels for anything unusual, such as `detached` or `shallow`."""
+    base_ref: str = ""
+    """The base's full ref. It is a remote-tracking ref if the local branch has been deleted."""
+    related_refs: tuple[str, ...] = ()
+    """The refs on which the base, and the comparison with it, depend."""
 
 
 def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
@@ -56,42 +59,33 @@ def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
     common = os.path.realpath(os.path.join(folder, common))
     try:
         names = os.listdir(git_folder)
-        origin = None
-        if worktrees.ORIGIN_FILE in names:
-            with open(f"{git_folder}/{worktrees.ORIGIN_FILE}", encoding="utf-8", errors="replace") as file:
-                origin = worktrees.parse_worktree_origin(file.read())
+        unfinished = worktree_journal.find_unfinished_operation(common, top) if git_folder != common else ""
     except OSError as error:
         raise UnreadableError(f"{git_folder}: {error.strerror}") from error
-    branch, head = _current_branch(reader, git_folder), reader.output_text("rev-parse", "-q", "--verify", "HEAD")
-    base = _find_base_branch(
-        reader, (origin.base if origin else "") or (_current_branch(reader, common) if git_folder != common else "")
+    branch, head = (
+        refs.checked_out_branch(reader, git_folder),
+        reader.output_text("rev-parse", "-q", "--verify", "HEAD"),
     )
-    base, operation = "" if base == branch else base, worktrees.operation_in_progress(names)
+    if git_folder != common:
+        finder = base_branch.BaseFinder(reader, common)
+        base = finder.find_base(branch, head, base_branch.read_origin(git_folder))
+        related = tuple(sorted(finder.consulted_refs))
+    elif (default := refs.default_branch(reader)) not in {"", branch}:
+        base = base_branch.BaseBranch(default, refs.HEADS + default)
+        related = (base.ref, f"{refs.REMOTES}origin/{default}")
+    else:
+        base, related = base_branch.BaseBranch(), ()
+    operation = worktrees.operation_in_progress(names)
     superproject = git_folder == common and reader.output_text("rev-parse", "--show-superproject-working-tree")
     notes = {
         f"{operation.removeprefix('a ')} under way": operation,
+        f"{unfinished} not finished": unfinished,
         "detached": not branch and not operation,
         "no commits": not head,
         "submodule": superproject,
         "shallow": os.path.exists(f"{common}/shallow"),
-        NO_BASE: not base,
+        f"base {base.deleted} is gone": base.deleted,
+        NO_BASE: not base.name,
     }
-    return Checkout(
-        top, git_folder, common, branch, head, base, tuple(label for label, applies in notes.items() if applies)
-    )
-
-
-def _current_branch(reader: GitReader, git_folder: str) -> str:
-    return reader.output_text(f"--git-dir={git_folder}", "symbolic-ref", "-q", "HEAD").removeprefix(_HEADS)
-
-
-def _find_base_branch(reader: GitReader, recorded: str) -> str:
-    """Return the recorded base branch, else origin's default, else `main` or `master` if exactly one of them exists."""
-    recorded = recorded or reader.output_text("symbolic-ref", "-q", f"{_ORIGIN}HEAD").removeprefix(_ORIGIN)
-    candidates = [_HEADS + name for name in ((recorded,) if recorded else ("main", "master"))]
-    existing = [
-        ref
-        for ref in reader.output_text("for-each-ref", "--format=%(refname)", *candidates).split("\n")
-        if ref in candidates
-    ]
-    return existing[0].removeprefix(_HEADS) if len(existing) == 1 else ""
+    labels = tuple(label for label, applies in notes.items() if applies)
+    return Checkout(top, git_folder, common, branch, head, base.name, labels, base.ref, related)

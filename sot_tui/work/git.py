@@ -1,24 +1,23 @@
 """Runs git with a timeout, without prompts, and without the variables that a git hook inherits.
 
-This module reads a worktree's state, and `work.worktrees` decides what follows from it. If git fails, is missing or
-times out, the result carries the error message and no conclusion is drawn from it.
+If git fails, is missing or times out, the result carries the error message and no conclusion is drawn from it.
 """
 
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.comm import registry
 from sot_tui.work import worktrees
-from sot_tui.work.worktrees import Worktree, WorktreeOrigin, WorktreeState
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping
 
-    from sot_tui.comm.registry import Registry
+    from sot_tui.work.worktrees import Worktree
+
 
 UNKNOWN_PROCESS = "unknown"
 """Stands for a pid when the system does not tell which processes work in a folder."""
@@ -69,6 +68,7 @@ def run(
 
     `detached` starts it in a new session, so it has no terminal and finishes even if this process is killed.
     """
+    import signal  # noqa: PLC0415  (slow to import)
     import subprocess  # noqa: PLC0415  (slow to import, and few verbs start a process)
 
     environ = {name: value for name, value in os.environ.items() if name not in REPOSITORY_VARIABLES}
@@ -94,6 +94,9 @@ def run(
         out, err = process.communicate(data, timeout=timeout)
     except subprocess.TimeoutExpired:
         process.terminate()  # lets git remove its lock files
+        if detached:  # ssh or a hook would keep the pipes open
+            with suppress(OSError):
+                os.killpg(process.pid, signal.SIGTERM)
         try:
             process.communicate(timeout=TERMINATE_GRACE_S)
         except subprocess.TimeoutExpired:
@@ -165,44 +168,9 @@ def git_folder(path: str) -> str:
     return os.fsdecode(result.out.removesuffix(b"\n")) if result.ok else ""
 
 
-def read_worktree_state(
-    repo: Repository, tree: Worktree, sessions: Registry | None, now: float, base: str = ""
-) -> WorktreeState:
-    """Read the state of a linked worktree.
-
-    `sessions` is None if the registry is unreadable, which is reported as an error.
-    """
-    errors: list[str] = [] if sessions is not None else ["the registry could not be read"]
-    folder = "" if tree.missing else git_folder(tree.path)
-    git_files: list[str] = []
-    origin = None
-    try:
-        git_files = os.listdir(folder) if folder else []
-        origin = (
-            _read_worktree_origin(f"{folder}/{worktrees.ORIGIN_FILE}") if worktrees.ORIGIN_FILE in git_files else None
-        )
-    except OSError as error:
-        errors.append(f"{folder}: {error.strerror}")
-    base = base or (origin.base if origin else "") or repo.main.branch or repo.main.head
-    handles = () if sessions is None else worktrees.handles_joined_from(sessions, tree.path)
-    live = tuple(handle for handle in handles if sessions is not None and registry.is_live(sessions.entry(handle), now))
-    state = WorktreeState(
-        tree, worktrees.worktree_shortname(repo.project, tree), origin, base, None, None, None,
-        worktrees.operation_in_progress(git_files), handles, live,
-    )  # fmt: skip
-    if tree.missing:
-        return state._replace(error="its folder is gone")
-    status = run(tree.path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal",
-                 "--ignore-submodules=none")  # fmt: skip
-    counts = run(tree.path, "rev-list", "--left-right", "--count", f"{as_ref(base)}...HEAD", "--")
-    errors += [result.error for result in (status, counts) if not result.ok]
-    if status.ok:
-        ignored = (os.fsdecode(entry[3:]) for entry in status.out.split(b"\0") if entry.startswith(b"!! "))
-        state = state._replace(changes=worktrees.count_uncommitted(status.out), blocking_ignored=tuple(ignored))
-    if counts.ok:
-        behind, ahead = counts.out.split()
-        state = state._replace(ahead=int(ahead), behind=int(behind))
-    return state._replace(error="; ".join(errors))
+def common_git_folder(path: str) -> str:
+    """Return the git folder that all worktrees of a repository share. Raises RefusedError if git fails."""
+    return os.path.realpath(os.path.join(path, output(path, "rev-parse", "--git-common-dir")))
 
 
 def count_hidden_files(path: str) -> int | None:
@@ -264,17 +232,16 @@ def _path_and_parents(name: bytes) -> list[bytes]:
 
 
 def as_ref(base: str) -> str:
-    """Return the full ref name of a branch, or a commit id unchanged."""
-    return base if len(base) in {40, 64} and set(base) <= set("0123456789abcdef") else f"refs/heads/{base}"
+    """Return the full ref name of a branch. A commit id or a remote-tracking ref is returned unchanged."""
+    is_commit = len(base) in {40, 64} and set(base) <= set("0123456789abcdef")
+    return base if is_commit or base.startswith("refs/remotes/") else f"refs/heads/{base}"
 
 
 def recorded_base(path: str) -> str:
     """Return the base branch that `worktree-new` recorded for a worktree, or "". May raise OSError."""
     origin_path = f"{git_folder(path)}/{worktrees.ORIGIN_FILE}"
-    origin = _read_worktree_origin(origin_path) if os.path.lexists(origin_path) else None
+    if not os.path.lexists(origin_path):
+        return ""
+    with open(origin_path, encoding="utf-8", errors="replace") as file:
+        origin = worktrees.parse_worktree_origin(file.read())
     return origin.base if origin else ""
-
-
-def _read_worktree_origin(path: str) -> WorktreeOrigin | None:
-    with open(path, encoding="utf-8", errors="replace") as file:
-        return worktrees.parse_worktree_origin(file.read())

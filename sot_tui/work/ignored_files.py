@@ -30,35 +30,66 @@ def copy_included_files(source: str, top: str) -> tuple[str, ...]:
 
     Only files that the new worktree ignores are copied.
     """
-    import shutil  # noqa: PLC0415  (slow to import)
-
     if not os.path.isfile(f"{source}/{INCLUDE_FILE}"):
         return ()
-    top, errors = os.path.realpath(top), []
     try:
         included = git.output_entries(
             source, "ls-files", "-z", "--others", "--ignored", f"--exclude-from={INCLUDE_FILE}"
         )
-        # Skip paths that pass through a symlink in the branch, and nested repositories, whose names end in a slash.
-        safe_paths = [f"./{name}" for name in included if os.path.realpath(f"{top}/{name}") == f"{top}/{name}"]
-        ignored = git.run(top, "check-ignore", "-z", "--stdin", stdin_data=git.join_with_nul(safe_paths)).out
-        with open(f"{git.output(top, 'rev-parse', '--absolute-git-dir')}/{COPIED_LIST_FILE}", "ab") as record:
-            for name in (entry.removeprefix("./") for entry in os.fsdecode(ignored).split("\0")):
-                if os.path.lexists(copy := f"{top}/{name}"):
-                    continue
-                try:
-                    os.makedirs(os.path.dirname(copy), exist_ok=True)
-                    if not os.path.islink(f"{source}/{name}"):  # create it private, as it may hold secrets
-                        os.close(os.open(copy, os.O_CREAT | os.O_EXCL, 0o600))
-                    shutil.copy2(f"{source}/{name}", copy, follow_symlinks=False)
-                    record.write(git.join_with_nul([f"{_hash_file(copy)} {name}"]))
-                except OSError as error:
-                    errors.append(f"{name} was not copied: {error.strerror or error}")
-                    with suppress(OSError):
-                        os.unlink(copy)
+        return copy_ignored_files(source, top, included)
     except (OSError, SotError) as error:
-        errors.append(f"the files in {INCLUDE_FILE} were not copied: {describe_error(error)}")
+        return (f"the files in {INCLUDE_FILE} were not copied: {describe_error(error)}",)
+
+
+def copy_ignored_files(source: str, top: str, names: Sequence[str]) -> tuple[str, ...]:
+    """Copy those of `names` that the worktree `top` ignores and lacks, and record them so that they can be deleted.
+
+    Returns an error for each file that could not be copied. Raises OSError or SotError if none could.
+    """
+    top, errors = os.path.realpath(top), []
+    # Skip paths that pass through a symlink in the branch, and nested repositories, whose names end in a slash.
+    missing = [
+        name
+        for name in names
+        if os.path.realpath(f"{top}/{name}") == f"{top}/{name}" and not os.path.lexists(f"{top}/{name}")
+    ]
+    # A folder may ignore itself with a .gitignore of its own, as husky's does.
+    rule_files = [name for name in missing if name.endswith("/.gitignore") and _ignores_everything(f"{source}/{name}")]
+    with open(f"{git.output(top, 'rev-parse', '--absolute-git-dir')}/{COPIED_LIST_FILE}", "ab", 0) as record:
+
+        def copy_and_record(name: str) -> None:
+            try:
+                _copy_file(f"{source}/{name}", f"{top}/{name}")
+                record.write(git.join_with_nul([f"{_hash_file(f'{top}/{name}')} {name}"]))
+            except OSError as error:
+                errors.append(f"{name} was not copied: {error.strerror or error}")
+                if not isinstance(error, FileExistsError):
+                    with suppress(OSError):
+                        os.unlink(f"{top}/{name}")
+
+        for name in rule_files:
+            copy_and_record(name)
+        others = git.join_with_nul(f"./{name}" for name in missing if name not in rule_files)
+        ignored = git.run(top, "check-ignore", "-z", "--stdin", stdin_data=others).out
+        for entry in filter(None, os.fsdecode(ignored).split("\0")):
+            copy_and_record(entry.removeprefix("./"))
     return tuple(errors)
+
+
+def _ignores_everything(rule_file: str) -> bool:
+    if not os.path.isfile(rule_file):
+        return False
+    with open(rule_file, "rb") as file:
+        return [line for line in file.read().splitlines() if line.strip() and not line.startswith(b"#")] == [b"*"]
+
+
+def _copy_file(source: str, copy: str) -> None:
+    import shutil  # noqa: PLC0415  (slow to import)
+
+    os.makedirs(os.path.dirname(copy), exist_ok=True)
+    if not os.path.islink(source):  # create it private, as it may hold secrets
+        os.close(os.open(copy, os.O_CREAT | os.O_EXCL, 0o600))
+    shutil.copy2(source, copy, follow_symlinks=False)
 
 
 def find_files_blocking_removal(top: str, ignored: Sequence[str]) -> tuple[str, ...]:

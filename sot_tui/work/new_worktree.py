@@ -1,15 +1,19 @@
 """Creates a git worktree, for `worktree-new` and for the dashboard (NAM-08).
 
-An existing folder or branch is never overwritten or reused.
+An existing folder or branch is never overwritten or reused. A creation that fails is rolled back, and one that was
+killed is rolled back by the next attempt.
 """
 
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 
-from sot_tui.base.errors import RefusedError
+from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.work import git, ignored_files, project, worktrees
+from sot_tui.work import git, ignored_files, project, worktree_hooks, worktree_journal, worktrees
+from sot_tui.work.branches import base_branch, refs, start_point
+from sot_tui.work.timed_process import GitReader
 from sot_tui.work.worktrees import WorktreeOrigin
 
 ORIGIN_NOT_RECORDED = "the worktree could not be marked as ours, so worktree-clean will leave it to you"
@@ -20,61 +24,81 @@ class NewWorktree(NamedTuple):
 
     path: str
     base: str
+    """What it was started from, such as `main` or `origin/main`."""
     errors: tuple[str, ...]
-    """Non-fatal errors from the steps after its creation."""
+    """Warnings for the user. None of them prevented the creation."""
 
 
 def create_worktree(folder: str, shortname: str, requested_base: str = "") -> NewWorktree:
     """Create a worktree on a new branch from `requested_base`, by default the main checkout's branch.
 
-    Raises RefusedError if nothing was created.
+    Raises SotError if nothing was created.
     """
     if not worktrees.is_valid_worktree_name(shortname):
         raise RefusedError("a branch name has up to 40 letters, digits, dots, dashes and underscores")
     repo = git.find_repository(folder)
+    top, common = repo.main.path, git.common_git_folder(repo.main.path)
     path, branch = worktrees.worktree_path(repo.project, shortname), worktrees.branch_name(shortname)
-    base = requested_base or repo.main.branch or repo.main.head
-    start = git.run(repo.main.path, "rev-parse", "--verify", "--quiet", f"{git.as_ref(base)}^{{commit}}")
-    if not start.ok:
-        raise RefusedError(f"there is no branch {base} to start from; nothing was made")
-    commit = start.out.decode("ascii").strip()
-    if os.path.lexists(path):
-        raise RefusedError(f"{path} is there already; nothing was made")
-    if git.run(repo.main.path, "rev-parse", "--verify", "--quiet", f"refs/heads/{branch}").ok:
-        raise RefusedError(f"there is a branch {branch} already, which may contain work; nothing was made")
-    setup = project.read_settings(repo.main.path).setup
+    with worktree_journal.lock_journal(repo, shortname) as journal:
+        journal.discard_interrupted_worktree()
+        if os.path.lexists(path):
+            raise RefusedError(f"{path} is there already; nothing was made")
+        if git.run(top, "rev-parse", "--verify", "--quiet", refs.HEADS + branch).ok:
+            raise RefusedError(f"there is a branch {branch} already, which may contain work; nothing was made")
+        if any(os.path.realpath(tree.path) == os.path.realpath(path) for tree in repo.linked):
+            raise RefusedError(f"git still lists a worktree at {path}; run git worktree prune; nothing was made")
+        setup = project.read_settings(top).setup
+        start = start_point.choose_start_point(top, requested_base or repo.main.branch or repo.main.head)
+        fallbacks = base_branch.BaseFinder(GitReader(top), common).list_bases_below(start.base) if start.base else ()
+        journal.begin(worktree_journal.JournalEntry(worktree_journal.CREATION, branch, start.commit))
+        warnings = [*start.warnings, *_add_worktree(top, path, branch, start.commit, journal)]
+        git_folder = worktrees.read_git_folder_link(path)
+        if setup:
+            try:
+                open(f"{git_folder}/{project.SETUP_PENDING_FILE}", "wb").close()
+            except OSError:
+                warnings.append(f"its set-up will not run by itself: {setup}")
+        source = (git.output_or_empty(folder, "rev-parse", "--show-toplevel") or folder) if repo.main.bare else top
+        warnings += ignored_files.copy_included_files(source, path)
+        warnings += worktree_hooks.install_hooks(source, path)
+        warnings += _create_missing_base(top, start)
+        try:
+            base_branch.write_origin(git_folder, WorktreeOrigin(start.base, start.commit, fallbacks))
+        except OSError:
+            warnings.append(ORIGIN_NOT_RECORDED)
+        journal.end()
+    return NewWorktree(path, start.name, tuple(warnings))
+
+
+def _add_worktree(top: str, path: str, branch: str, commit: str, journal: worktree_journal.Journal) -> list[str]:
+    """Create the branch and its worktree, and return any warning. On failure, remove both and raise RefusedError."""
+    created = git.run(top, "branch", "--no-track", branch, commit, detached=True, stdin_data=journal.lock)
+    if not created.ok:
+        journal.end()
+        raise RefusedError(f"{created.error}; nothing was made")
     result = git.run(
-        repo.main.path,
-        "worktree",
-        "add",
-        "--quiet",
-        "--no-track",
-        "-b",
-        branch,
-        path,
-        commit,
-        timeout=git.WRITE_TIMEOUT_S,
-    )
-    if not result.ok:
-        raise RefusedError(result.error)
-    recorded = _create_file_in_git_folder(
-        path,
-        worktrees.ORIGIN_FILE,
-        worktrees.format_worktree_origin(WorktreeOrigin("" if base == commit else base, commit)),
-    )
-    errors = [] if recorded else [ORIGIN_NOT_RECORDED]
-    if setup and not _create_file_in_git_folder(path, project.SETUP_PENDING_FILE, ""):
-        errors.append(f"its set-up will not run by itself: {setup}")
-    source = git.output_or_empty(folder, "rev-parse", "--show-toplevel") if repo.main.bare else repo.main.path
-    return NewWorktree(path, base, (*errors, *ignored_files.copy_included_files(source or folder, path)))
-
-
-def _create_file_in_git_folder(path: str, name: str, text: str) -> bool:
-    if not (folder := git.git_folder(path)):
-        return False
+        top, "worktree", "add", "--quiet", path, branch, timeout=git.WRITE_TIMEOUT_S, detached=True,
+        stdin_data=journal.lock,
+    )  # fmt: skip
+    if result.ok:
+        return []
+    git_folder = worktrees.read_git_folder_link(path)
+    if git_folder and os.path.exists(f"{git_folder}/index") and not os.path.exists(f"{git_folder}/locked"):
+        return [f"git's post-checkout hook failed: {result.error}"]  # the checkout is complete, and git keeps it
     try:
-        with open(f"{folder}/{name}", "x", encoding="utf-8") as file:
-            file.write(text)
-    except OSError:
-        return False
-    return True
+        journal.discard_interrupted_worktree()
+    except (SotError, OSError) as error:
+        raise RefusedError(f"{result.error}; {describe_error(error)}") from error
+    with suppress(OSError):
+        os.rmdir(os.path.dirname(path))
+    raise RefusedError(f"{result.error}; nothing was made")
+
+
+def _create_missing_base(top: str, start: start_point.StartPoint) -> list[str]:
+    """Give a base that exists only on a remote a local branch to merge into, as `git switch` would."""
+    if not start.missing_base_ref:
+        return []
+    created = git.run(top, "branch", "--track", "--", start.base, start.missing_base_ref, detached=True)
+    if created.ok:
+        return [f"created the local branch {start.base} from {start.name}, to merge into"]
+    return [f"there is no local branch {start.base} to merge into: {created.error}"]

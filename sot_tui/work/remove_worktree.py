@@ -1,15 +1,18 @@
 """Removes a worktree and its branch, for `worktree-clean` and after a merge.
 
-Git is never told to force anything. Commits that only the worktree's reflogs reach are saved under a ref first.
+Git is never told to force anything. Commits that only the worktree's branch or reflogs reach are saved under a ref
+first. `worktree_journal` lets an interrupted removal be finished.
 """
 
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 
-from sot_tui.base.errors import RefusedError
+from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work import git, ignored_files
+from sot_tui.work import git, ignored_files, worktree_journal, worktree_state, worktrees
+from sot_tui.work.branches import base_branch, landed
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -18,8 +21,7 @@ if TYPE_CHECKING:
     from sot_tui.work.git import Repository
     from sot_tui.work.worktrees import Worktree, WorktreeState
 
-SQUASHED_REFS = "refs/sot-tui/merged"
-"""The ref prefix under which the tips of squashed branches are saved."""
+SQUASHED_REFS = landed.SQUASHED_REFS
 REFLOG_REFS = "refs/sot-tui/reflog"
 """The ref prefix for saved commits that were amended, rebased away or made on a detached head."""
 
@@ -27,22 +29,31 @@ REFLOG_REFS = "refs/sot-tui/reflog"
 def read_removal_state(
     repo: Repository, tree: Worktree, sessions: Registry | None, now: float, base: str = ""
 ) -> WorktreeState:
-    """Read a worktree's state, including the commits and ignored files that removing it would lose."""
-    state = git.read_worktree_state(repo, tree, sessions, now, base)
+    """Read a worktree's state, including the ignored files that removing it would lose."""
+    state = worktree_state.read_worktree_state(repo, tree, sessions, now, base)
+    if not state.blocking_ignored:
+        return state
     try:
-        if state.ahead:
-            saved = (git.as_ref(state.base), f"--glob={SQUASHED_REFS}/*")
-            unsaved = git.output(tree.path, "rev-list", "--count", tree.head, "--not", *saved, "--")
-            state = state._replace(unsaved=int(unsaved))
-        return (
-            state._replace(
-                blocking_ignored=ignored_files.find_files_blocking_removal(tree.path, state.blocking_ignored)
-            )
-            if state.blocking_ignored
-            else state
+        return state._replace(
+            blocking_ignored=ignored_files.find_files_blocking_removal(tree.path, state.blocking_ignored)
         )
     except RefusedError as error:
         return state._replace(error=error.message)
+
+
+def reason_to_keep_for_stacked_worktrees(repo: Repository, tree: Worktree, target: str) -> str:
+    """Return why a worktree must stay for one that is based on it, once it is merged into `target`. Otherwise "".
+
+    A stacked worktree moves on to the base of its parent, so it needs the parent only if that went elsewhere.
+    """
+    try:
+        if worktree_state.find_base(repo, tree).name == target:
+            return ""
+        stacked = (other for other in repo.linked if other.path != tree.path and not other.missing)
+        child = next((other for other in stacked if worktree_state.find_base(repo, other).name == tree.branch), None)
+    except SotError as error:
+        return f"another worktree may be based on it: {error.message}"
+    return f"{child.path} is based on it" if child else ""
 
 
 def find_extra_removal_blocker(path: str, ending: Collection[str] = ()) -> str:
@@ -74,22 +85,78 @@ def save_commit_ref(folder: str, prefix: str, branch: str, commit: str) -> None:
 def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
     """Remove a worktree that was found safe to remove, and then its branch.
 
-    Returns the reason if only the branch could not be deleted, otherwise "". Raises RefusedError if nothing was
-    removed.
+    Returns the reason if only the branch could not be deleted, otherwise "". Raises SotError if the folder stays.
     """
+    top = repo.main.path
+    with worktree_journal.lock_journal(repo, worktrees.name_from_path(tree.path, repo.project)) as journal:
+        _save_unreachable_commits(top, tree)
+        stacked = _plan_new_bases(repo, tree)
+        if journal.read() and not journal.is_usable():
+            journal.discard_interrupted_worktree()
+            _record_new_bases(stacked)
+            return ""
+        status = git.output_entries(
+            tree.path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal"
+        )
+        if any(not entry.startswith("!! ") for entry in status):
+            raise RefusedError("it has files that are not committed")
+        disposable = tuple(entry[3:] for entry in status)
+        journal.begin(worktree_journal.JournalEntry(worktree_journal.REMOVAL, tree.branch, tree.head, disposable))
+        removal = git.run(
+            top, "worktree", "remove", tree.path, timeout=git.WRITE_TIMEOUT_S, detached=True, stdin_data=journal.lock
+        )
+        if not removal.ok and journal.is_usable():
+            journal.end()
+            raise RefusedError(removal.error)
+        _record_new_bases(stacked)
+        if not removal.ok:
+            try:
+                journal.discard_interrupted_worktree()
+            except OSError as error:
+                raise RefusedError(
+                    f"it is partly removed ({describe_error(error)}); sot-tui worktree-clean tries again"
+                ) from error
+            return ""
+        try:
+            worktree_journal.delete_branch(top, tree.branch, tree.head)
+        except RefusedError as error:
+            return error.message
+        finally:
+            journal.end()
+    return ""
+
+
+def _save_unreachable_commits(top: str, tree: Worktree) -> None:
     ref = git.as_ref(tree.branch)
+    others = ("--not", f"--exclude={tree.branch}", "--branches", "--glob=refs/sot-tui/*")
+    if git.output(tree.path, "rev-list", "-n1", tree.head, *others, "--"):
+        save_commit_ref(top, SQUASHED_REFS, tree.branch, tree.head)
     candidates = git.output(tree.path, "rev-list", "--walk-reflogs", "HEAD", ref, "--").split()
     candidates += git.output(tree.path, "for-each-ref", "--format=%(objectname)", "refs/worktree").split()
-    others = ("--not", tree.head, "--branches", "--glob=refs/sot-tui/*")
     unreachable = git.output(
-        tree.path, "rev-list", "--parents", "--stdin", *others, stdin_data="\n".join(candidates).encode()
+        tree.path, "rev-list", "--parents", "--stdin", *others, tree.head, stdin_data="\n".join(candidates).encode()
     )
     commits = [line.split() for line in unreachable.splitlines()]
     for tip in sorted({ids[0] for ids in commits} - {parent for ids in commits for parent in ids[1:]}):
-        save_commit_ref(repo.main.path, REFLOG_REFS, tree.branch, tip)
-    removal = git.run(repo.main.path, "worktree", "remove", tree.path, timeout=git.WRITE_TIMEOUT_S, detached=True)
-    if not removal.ok:
-        raise RefusedError(removal.error)
-    # Delete the branch only if it is still at the commit that was checked, so that newer commits are kept.
-    deletion = git.run(repo.main.path, "update-ref", "-d", ref, tree.head, timeout=git.WRITE_TIMEOUT_S, detached=True)
-    return "" if deletion.ok else deletion.error
+        save_commit_ref(top, REFLOG_REFS, tree.branch, tip)
+
+
+def _plan_new_bases(repo: Repository, tree: Worktree) -> dict[str, worktrees.WorktreeOrigin]:
+    """Return the records of the worktrees stacked on `tree`, by git folder, changed to name its base instead.
+
+    Otherwise they would follow the next branch that gets the same name.
+    """
+    stacked = {}
+    for git_folder in filter(None, (worktrees.read_git_folder_link(other.path) for other in repo.linked)):
+        origin = base_branch.read_origin(git_folder)
+        if origin and tree.branch in (chain := (origin.base, *origin.fallbacks)):
+            below = worktree_state.find_base(repo, tree).name
+            names = list(dict.fromkeys(filter(None, (below if name == tree.branch else name for name in chain))))
+            stacked[git_folder] = origin._replace(base="".join(names[:1]), fallbacks=tuple(names[1:]))
+    return stacked
+
+
+def _record_new_bases(origins: dict[str, worktrees.WorktreeOrigin]) -> None:
+    for git_folder, origin in origins.items():
+        with suppress(OSError):  # the old record still leads to the same base
+            base_branch.write_origin(git_folder, origin)

@@ -55,6 +55,8 @@ class WorktreeOrigin(NamedTuple):
     """Empty if it was not created from a branch."""
     start: str
     """The starting commit."""
+    fallbacks: tuple[str, ...] = ()
+    """The base's own base, then that branch's base and so on, for when the base has been deleted."""
 
 
 class UncommittedCounts(NamedTuple):
@@ -70,14 +72,14 @@ class WorktreeState(NamedTuple):
 
     tree: Worktree
     shortname: str
-    """Empty if its path or branch does not follow NAM-08."""
+    """Empty if its path, or the first name of its branch, does not follow NAM-08."""
     origin: WorktreeOrigin | None
     """None if sot-tui did not create it."""
     base: str
     """The branch or commit that it is compared with."""
     changes: UncommittedCounts | None
     ahead: int | None
-    """Number of its commits that are not in the base."""
+    """Number of its own commits that are not in the base's history."""
     behind: int | None
     """Number of the base's commits that it lacks."""
     operation: str
@@ -89,14 +91,22 @@ class WorktreeState(NamedTuple):
     error: str = ""
     """Why part of the state could not be read."""
     unsaved: int | None = None
-    """How many of the commits ahead are not saved under a squash ref. None means all of them."""
+    """How many of its commits the base does not hold, even as a squash. None means all of those ahead."""
     blocking_ignored: tuple[str, ...] | None = None
     """The ignored paths that block removal. None means all of them."""
+    reverted: int = 0
+    """How many of its commits were merged and then reverted."""
+    base_ref: str = ""
+    """The base's full ref, or its commit id."""
+    interrupted: str = ""
+    """`creation` or `removal` if one was interrupted, and the folder contains nothing that git lacks."""
 
     @property
     def merged(self) -> bool | None:
-        """Whether the base contains all of the worktree's commits."""
-        return None if self.ahead is None else self.ahead == 0
+        """Whether the base now holds all of the worktree's committed work."""
+        if self.ahead is None:
+            return None
+        return not (self.ahead if self.unsaved is None else self.unsaved) and not self.reverted
 
 
 def is_valid_worktree_name(text: str) -> bool:
@@ -122,6 +132,11 @@ def worktree_shortname(main: str, tree: Worktree) -> str:
         if is_valid_worktree_name(name) and os.path.realpath(worktree_path(main, name)) == os.path.realpath(tree.path)
         else ""
     )
+
+
+def name_from_path(path: str, main: str) -> str:
+    """Return `<name>` for a folder called `<repo>-wt-<name>`, given the path of the main worktree."""
+    return os.path.basename(path).removeprefix(os.path.basename(main) + _NAME_INFIX)
 
 
 def parse_worktree_list(listing: bytes) -> list[Worktree]:
@@ -171,14 +186,26 @@ def operation_in_progress(names: list[str]) -> str:
 
 
 def format_worktree_origin(origin: WorktreeOrigin) -> str:
-    return f"base={origin.base}\nstart={origin.start}\n"
+    fallbacks = f"fallbacks={' '.join(origin.fallbacks)}\n" if origin.fallbacks else ""
+    return f"base={origin.base}\nstart={origin.start}\n{fallbacks}"
 
 
 def parse_worktree_origin(text: str) -> WorktreeOrigin | None:
     """Parse the file that records the branch and commit that a worktree was created from. None if it is incomplete."""
     fields = dict(line.partition("=")[::2] for line in text.splitlines())
-    start = fields.get("start", "")
-    return WorktreeOrigin(fields["base"], start) if "base" in fields and start and text.endswith("\n") else None
+    if "base" not in fields or not fields.get("start") or not text.endswith("\n"):
+        return None
+    return WorktreeOrigin(fields["base"], fields["start"], tuple(fields.get("fallbacks", "").split()))
+
+
+def read_git_folder_link(top: str) -> str:
+    """Return the git folder that a linked worktree's `.git` file names, or "" if there is no such file."""
+    try:
+        with open(f"{top}/.git", "rb") as file:
+            link = os.fsdecode(file.read(8192)).removesuffix("\n")
+    except OSError:
+        return ""
+    return os.path.normpath(os.path.join(top, link.removeprefix("gitdir: "))) if link.startswith("gitdir: ") else ""
 
 
 def handles_joined_from(sessions: Registry, path: str) -> tuple[str, ...]:
@@ -209,7 +236,7 @@ def find_removal_blocker(state: WorktreeState, cwd: str, *, named: bool, ignored
         return "this command is running in it"
     if state.operation:
         return f"{state.operation} is in progress there"
-    return _describe_unsaved_work(state, state.changes, ignored=ignored) or (
+    return _describe_unsaved_work(state, state.changes, named=named, ignored=ignored) or (
         "it has no work yet; name it to remove it" if tree.head == state.origin.start and not named else ""
     )
 
@@ -243,13 +270,15 @@ def join_truncated(names: Sequence[str], limit: int = 8, separator: str = ", ") 
     return separator.join([*names[:limit], *[f"and {len(names) - limit:,} more"] * (len(names) > limit)])
 
 
-def _describe_unsaved_work(state: WorktreeState, changes: UncommittedCounts, *, ignored: bool) -> str:
+def _describe_unsaved_work(state: WorktreeState, changes: UncommittedCounts, *, named: bool, ignored: bool) -> str:
     ahead = state.ahead if state.unsaved is None else state.unsaved
     blocking = changes.ignored if state.blocking_ignored is None else len(state.blocking_ignored)
     if count := changes.changed + changes.untracked:
         return f"{count} file{'s are' if count > 1 else ' is'} not committed"
     if ahead:
         return f"{ahead} commit{'s' * (ahead > 1)} {'are' if ahead > 1 else 'is'} not in {state.base}"
+    if state.reverted and not named:
+        return f"its work was reverted in {state.base}; name it to remove it"
     if blocking and not ignored:
         return f"{blocking} ignored path{'s' * (blocking > 1)} would be deleted; --ignored allows that"
     return ""

@@ -9,16 +9,18 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import options
-from sot_tui.base.errors import ExitCode, SotError
+from sot_tui.base.errors import ExitCode, RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.comm.home import current_home
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import identity
 from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
-from sot_tui.work import git, remove_worktree, worktrees
+from sot_tui.work import git, remove_worktree, worktree_journal, worktrees
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sot_tui.work.git import Repository
     from sot_tui.work.worktrees import WorktreeState
 
@@ -34,6 +36,7 @@ Usage: sot-tui worktree-clean [--dry-run] [--ignored] [SHORTNAME...]
   --ignored    also remove worktrees that contain ignored files, such as build output or .env
 
 Only worktrees created by worktree-new are removed, along with their branches. Uncommitted or unmerged work is kept.
+Work counts as merged if its base branch holds it now, also as a squash. An interrupted removal is finished.
 """
 _PREFIX = "comm-worktree-clean.sh:"
 
@@ -60,11 +63,14 @@ def main(argv: list[str]) -> int:
     cwd = identity.working_folder()
     try:
         repo = git.find_repository(cwd)
+        unfinished = _discard_unfinished_worktrees(repo, wanted, dry=args.has("--dry-run"))
+        repo = git.find_repository(cwd) if unfinished else repo
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
-    states = [remove_worktree.read_removal_state(repo, tree, snapshot, home.clock.now()) for tree in repo.linked]
-    code = ExitCode.OK
-    for missing in sorted(set(wanted) - {state.shortname for state in states}):
+    trees = [tree for tree in repo.linked if worktrees.name_from_path(tree.path, repo.project) not in unfinished]
+    states = [remove_worktree.read_removal_state(repo, tree, snapshot, home.clock.now()) for tree in trees]
+    code = ExitCode.FAILED if wanted and not all(unfinished.values()) else ExitCode.OK
+    for missing in sorted(set(wanted) - {state.shortname for state in states} - set(unfinished)):
         print_stderr(f"{_PREFIX} there is no worktree {missing}")
         code = ExitCode.FAILED
     remaining = {state.tree.path: state for state in states}
@@ -84,6 +90,30 @@ def main(argv: list[str]) -> int:
         else:
             del remaining[state.tree.path]
     return code
+
+
+def _discard_unfinished_worktrees(repo: Repository, wanted: Sequence[str], *, dry: bool) -> dict[str, bool]:
+    """Clear away what interrupted creations and removals left. Return whether each of them is gone, by name."""
+    outcomes = {}
+    for name in worktree_journal.list_unfinished_names(git.common_git_folder(repo.main.path)):
+        journal = worktree_journal.Journal(repo, name)
+        if (wanted and name not in wanted) or not (entry := journal.read()):
+            continue
+        if entry.operation == worktree_journal.REMOVAL and journal.is_usable():
+            continue  # nothing was deleted, or it was restored, so the usual rules apply
+        leftovers = f"what an interrupted {entry.operation} left of {journal.folder}"
+        try:
+            if not dry:
+                with worktree_journal.lock_journal(repo, name) as locked:
+                    locked.discard_interrupted_worktree()
+            elif reason := journal.find_new_work(entry):
+                raise RefusedError(reason)
+            print_result(f"{'would remove' if dry else 'removed'} {leftovers}")
+            outcomes[name] = True
+        except (SotError, OSError) as error:
+            print_result(f"kept {journal.folder}: {describe_error(error)}")
+            outcomes[name] = False
+    return outcomes
 
 
 def _remove_worktree_and_branch(repo: Repository, state: WorktreeState, *, dry: bool) -> str:

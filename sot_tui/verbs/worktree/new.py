@@ -30,13 +30,14 @@ if TYPE_CHECKING:
 USAGE = """\
 Examples:
   sot-tui worktree-new rotation                          branch off the main checkout's branch
-  sot-tui worktree-new rotation --base v2                branch off v2
+  sot-tui worktree-new rotation --base origin/v2         branch off another local or remote branch
   sot-tui worktree-new rotation --task 'turn the axes'   give the new agent its first prompt
   sot-tui worktree-new rotation -- --model opus          pass arguments to the agent
 
 Usage: sot-tui worktree-new SHORTNAME [--base BRANCH] [--agent AGENT] [--task TEXT] [--no-row] [-- ARGS...]
 
 Creates the folder <repo>-wt-SHORTNAME on a new branch, wt/SHORTNAME. Its agent is @<repo>-wt-SHORTNAME-<host>.
+The base is fetched first; if the local branch is merely behind, the worktree starts from the remote one.
 If a dashboard or daemon is running, and you ran `sot-tui join` or give --task or ARGS, the agent is started too;
 --no-row skips that. The task and ARGS work as in `sot-tui spawn`.
 Ignored files named in .worktreeinclude are copied, and the command in `git config sot-tui.setup` runs first.

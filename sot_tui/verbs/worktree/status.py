@@ -62,6 +62,8 @@ def _format_worktree(state: WorktreeState) -> str:
 
 
 def _describe_git_state(state: WorktreeState) -> list[str]:
+    if state.interrupted:
+        return [f"its {state.interrupted} is not finished; worktree-clean removes what is left"]
     parts = []
     if state.changes is not None:
         changed, untracked, ignored = state.changes
@@ -69,8 +71,11 @@ def _describe_git_state(state: WorktreeState) -> list[str]:
         parts += [f"{changed} changed"] * bool(changed) + [f"{untracked} untracked"] * bool(untracked)
         parts += [f"{ignored} ignored"] * bool(ignored)
     if state.ahead is not None and state.behind is not None:
-        parts += [f"{state.ahead} ahead of {state.base}"] if state.ahead else [f"merged into {state.base}"]
-        parts += ["squashed"] if state.unsaved == 0 else []
+        if state.ahead:
+            parts += [f"{state.ahead} ahead of {state.base}", *["squashed"] * (state.unsaved == 0)]
+        elif not state.reverted:
+            parts += [f"merged into {state.base}"]
+        parts += [f"{state.reverted} reverted in {state.base}"] if state.reverted else []
         parts += [f"{state.behind} behind"] if state.behind else []
     parts += [f"{state.operation} is in progress"] if state.operation else []
     parts += ["locked"] if state.tree.locked else []

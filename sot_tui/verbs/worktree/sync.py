@@ -16,7 +16,7 @@ from sot_tui.comm.home import current_home
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import identity, routes
 from sot_tui.verbs.shared.console import identify_caller, print_result, print_stderr, report_failure, report_usage_error
-from sot_tui.work import git
+from sot_tui.work import git, worktree_state
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
@@ -61,7 +61,7 @@ def _remind_agents_behind_base(home: CommHome, caller: SessionIdentity) -> ExitC
     repo = git.find_repository(identity.working_folder())
     code, reminded = ExitCode.OK, 0
     for tree in repo.linked:
-        state = git.read_worktree_state(repo, tree, snapshot, home.clock.now())
+        state = worktree_state.read_worktree_state(repo, tree, snapshot, home.clock.now())
         if state.behind is None:
             print_stderr(f"{_PREFIX} {tree.path} could not be read: {state.error}")
             code = ExitCode.FAILED
@@ -99,7 +99,7 @@ def _merge_base_branch(home: CommHome, caller: SessionIdentity) -> ExitCode:
     if tree is None:
         return report_failure(f"{_PREFIX} this is not a worktree; nothing was merged")
     snapshot = registry.read(home)
-    state = git.read_worktree_state(
+    state = worktree_state.read_worktree_state(
         repo, tree, None if isinstance(snapshot, RegistryReadFailed) else snapshot, home.clock.now()
     )
     reason = _find_merge_blocker(state)
@@ -108,13 +108,13 @@ def _merge_base_branch(home: CommHome, caller: SessionIdentity) -> ExitCode:
     if not state.behind:
         print_result(f"{tree.branch} is up to date with {state.base}")
         return ExitCode.OK
-    overwritten = git.find_overwritten_path(tree.path, state.base)
+    overwritten = git.find_overwritten_path(tree.path, state.base_ref.removeprefix("refs/heads/"))
     if overwritten:
         return report_failure(
             f"{_PREFIX} {state.base} would overwrite {overwritten} (not committed); nothing was merged"
         )
     merged = git.run(
-        tree.path, "-c", "merge.autoStash=false", "merge", "--no-edit", "--quiet", git.as_ref(state.base),
+        tree.path, "-c", "merge.autoStash=false", "merge", "--no-edit", "--quiet", state.base_ref,
         timeout=git.WRITE_TIMEOUT_S,
     )  # fmt: skip
     if merged.ok:

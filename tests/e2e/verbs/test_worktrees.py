@@ -249,16 +249,16 @@ def test_clean_when_two_are_merged_into_each_other_then_neither_goes(repo: Repos
     assert f"kept {repo.tree('b')}: {repo.tree('a')} is based on it" in out
 
 
-def test_clean_when_one_is_the_base_of_another_then_the_upper_one_goes_first(repo: Repository) -> None:
+def test_clean_when_one_is_the_base_of_another_then_both_go_once_it_has_landed(repo: Repository) -> None:
     low = repo.new("low")
     repo.commit("X", low)
     repo.run("worktree-new", "up", "--base", "wt/low", "--no-row")
     repo.commit("Y", repo.tree("up"))
     repo.git("merge", "--quiet", "wt/up", at=low)
+    assert "2 commits are not in main" in repo.run("worktree-clean", "low", code=1)[0]
     repo.git("merge", "--quiet", "wt/low")
-    assert f"{repo.tree('up')} is based on it" in repo.run("worktree-clean", "low", code=1)[0]
     out, _ = repo.run("worktree-clean")
-    assert out == f"removed {repo.tree('up')} and wt/up\nremoved {low} and wt/low\n"
+    assert sorted(out.splitlines()) == [f"removed {low} and wt/low", f"removed {repo.tree('up')} and wt/up"]
 
 
 def test_clean_when_a_process_works_there_then_it_stays(repo: Repository) -> None:

@@ -1,0 +1,1 @@
+"""Where a branch starts, which branch it belongs on, and whether its work has arrived there."""

@@ -1,0 +1,178 @@
+"""Finds a linked worktree's base: the branch that its work is compared with and merged into (decision 0072).
+
+The search begins with the branch that the worktree was started from, which sot-tui records and git's reflogs tell for
+any other worktree. It then follows that branch through a rename, and moves on to that branch's own base once it has
+been deleted or, if it is another worktree's branch, has landed. Nothing is written.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import worktrees
+from sot_tui.work.branches import landed, refs
+
+if TYPE_CHECKING:
+    from sot_tui.work.timed_process import GitReader
+    from sot_tui.work.worktrees import WorktreeOrigin
+
+_LONG_LIVED = re.compile(
+    r"main|master|trunk|next|dev|develop|development|staging|production|(release|stable|maint)\b.*"
+)
+"""Branches that stay a base after they are merged, even if they have a worktree."""
+
+
+class BaseBranch(NamedTuple):
+    """The branch that a worktree's work belongs on. Both names are empty if there is none."""
+
+    name: str = ""
+    ref: str = ""
+    """Its local ref, or its remote-tracking ref if the local branch has been deleted."""
+    deleted: str = ""
+    """The earlier base that this one replaces because it no longer exists."""
+
+
+def read_origin(git_folder: str) -> WorktreeOrigin | None:
+    """Read what sot-tui recorded when it created a worktree, or None. Raises UnreadableError."""
+    try:
+        with open(f"{git_folder}/{worktrees.ORIGIN_FILE}", encoding="utf-8", errors="surrogateescape") as file:
+            return worktrees.parse_worktree_origin(file.read())
+    except FileNotFoundError:
+        return None
+    except OSError as error:
+        raise UnreadableError(f"{git_folder}: {error.strerror}") from error
+
+
+def write_origin(git_folder: str, origin: WorktreeOrigin) -> None:
+    """Record a worktree's origin atomically. May raise OSError."""
+    path = f"{git_folder}/{worktrees.ORIGIN_FILE}"
+    with open(f"{path}.new", "w", encoding="utf-8", errors="surrogateescape") as file:
+        file.write(worktrees.format_worktree_origin(origin))
+    os.replace(f"{path}.new", path)
+
+
+class BaseFinder:
+    """Finds base branches in one repository. Its methods raise UnreadableError if git fails."""
+
+    def __init__(self, reader: GitReader, common_git_folder: str) -> None:
+        self._reader, self._common = reader, common_git_folder
+        self.consulted_refs: set[str] = set()
+        """The refs whose movement could change an answer that was given."""
+
+    def find_base(self, branch: str, head: str, origin: WorktreeOrigin | None) -> BaseBranch:
+        """Return the base of a linked worktree that is at the commit `head`. `branch` is empty if it is detached."""
+        return self._find_base(branch, head, origin, frozenset())
+
+    def list_bases_below(self, name: str) -> tuple[str, ...]:
+        """Return the base of the branch `name`, then that branch's base, and so on."""
+        chain = [name]
+        while (branch := refs.read_branch(self._reader, chain[-1])).commit and not _LONG_LIVED.fullmatch(chain[-1]):
+            base = self.find_base(branch.name, branch.commit, self._read_origin_of(branch)).name
+            if not base or base in chain:
+                break
+            chain.append(base)
+        return tuple(chain[1:])
+
+    def _find_base(self, branch: str, head: str, origin: WorktreeOrigin | None, above: frozenset[str]) -> BaseBranch:
+        """`above` has the branches stacked on this one, which cannot be its base too."""
+        if origin and origin.base:
+            candidates = [origin.base, *origin.fallbacks]
+        else:
+            candidates = [self._find_starting_branch(branch)] if branch and head else []
+        deleted = ""
+        for name in filter(None, candidates):
+            base = refs.read_branch(self._reader, name)
+            if not base.commit and (new_name := refs.find_new_name(self._reader, name)):
+                base = refs.read_branch(self._reader, new_name)
+            if base.name == branch and not origin:
+                break  # it was started from itself, under an earlier name
+            if base.name == branch or base.name in above:
+                return BaseBranch()
+            if base.ref:
+                return self._skip_if_landed(base, head, above | {branch})._replace(deleted=deleted)
+            deleted = deleted or name
+        name = self._find_closest_branch(branch, head)
+        return BaseBranch(name, name and refs.HEADS + name, deleted)
+
+    def _skip_if_landed(self, parent: refs.BranchRefs, head: str, above: frozenset[str]) -> BaseBranch:
+        """Return `parent`, or its own base if it is a short-lived branch whose work has arrived there."""
+        unchanged = BaseBranch(parent.name, parent.ref)
+        self.consulted_refs |= {refs.HEADS + parent.name, *parent.remotes}
+        if not head or not self._is_short_lived(parent):
+            return unchanged
+        tip, origin = parent.commit or parent.remotes[parent.ref], self._read_origin_of(parent)
+        base = self._find_base(parent.name if parent.commit else "", tip, origin, above)
+        if base.name in {"", parent.name}:
+            return unchanged
+        reflog = refs.read_reflog(self._reader, parent.ref) if parent.commit and not origin else []
+        start = origin.start if origin else reflog[-1].commit if reflog else ""
+        # The part that this branch is built on is enough, so that later work on the parent does not take it back.
+        for commit in dict.fromkeys(filter(None, (self._reader.output_text("merge-base", tip, head), tip))):
+            has_work = not start or not refs.is_ancestor(self._reader, commit, start)
+            own_branch = parent.name if parent.commit else ""
+            if has_work and landed.compare_with_target(self._reader, base.name, commit, own_branch).is_merged:
+                return base
+        return unchanged
+
+    def _is_short_lived(self, branch: refs.BranchRefs) -> bool:
+        if _LONG_LIVED.fullmatch(branch.name):
+            return False
+        is_partly_deleted = not branch.commit or bool(branch.upstream and branch.upstream not in branch.remotes)
+        has_linked_worktree = bool(branch.folder) and os.path.isfile(f"{branch.folder}/.git")
+        return branch.name.startswith(worktrees.BRANCH_PREFIX) or has_linked_worktree or is_partly_deleted
+
+    def _read_origin_of(self, branch: refs.BranchRefs) -> WorktreeOrigin | None:
+        git_folder = branch.folder and worktrees.read_git_folder_link(branch.folder)
+        return read_origin(git_folder) if git_folder else None
+
+    def _find_starting_branch(self, branch: str) -> str:
+        """Return the branch that `branch` was created from according to the reflogs, or ""."""
+        reflog = refs.read_reflog(self._reader, refs.HEADS + branch)
+        source = reflog[-1].action.partition("branch: Created from ")[2] if reflog else ""
+        if source == "HEAD":
+            candidates = [name for name in self._list_main_checkout_branches(reflog[-1].at) if name != branch]
+            default = refs.default_branch(self._reader)
+            for name in sorted(candidates, key=lambda name: name != default):
+                ref = refs.read_branch(self._reader, name).ref
+                if ref and refs.is_ancestor(self._reader, reflog[-1].commit, ref):
+                    return name
+            return ""
+        if not source or source.startswith("-") or re.search(r"[~^:@]|^[0-9a-f]{7,}$|HEAD$", source):
+            return ""
+        ref = self._reader.output_text("rev-parse", "-q", "--verify", "--symbolic-full-name", source) or source
+        if ref.startswith(refs.REMOTES):
+            name = ref.split("/", 3)[-1]
+            return name if refs.read_branch(self._reader, name).ref else ""
+        return "" if ref.startswith("refs/tags/") else ref.removeprefix(refs.HEADS)
+
+    def _list_main_checkout_branches(self, at: int) -> list[str]:
+        """Return the branches that the main checkout was on during the second `at`, earliest first."""
+        names = [refs.checked_out_branch(self._reader, self._common)]
+        if not self._reader.output_text(f"--git-dir={self._common}", "rev-parse", "-q", "--verify", "HEAD"):
+            return []
+        for entry in refs.read_reflog(self._reader, "HEAD", self._common):
+            if entry.at < at:
+                break
+            if match := re.fullmatch(r"checkout: moving from (\S+) to \S+", entry.action):
+                names = [match[1], *names] if entry.at == at else [match[1]]
+        return list(filter(None, names))
+
+    def _find_closest_branch(self, branch: str, head: str) -> str:
+        """Return the default branch, or the main checkout's if `head` shares more commits with that."""
+        default, current = refs.default_branch(self._reader), refs.checked_out_branch(self._reader, self._common)
+        if branch and branch == default:
+            return ""
+        names = [name for name in dict.fromkeys((default, current)) if name and name != branch]
+        branches = [found for found in (refs.read_branch(self._reader, name) for name in names) if found.commit]
+
+        def count_missing_commits(other: refs.BranchRefs) -> int:
+            excluded = (other.commit, *other.remotes.values())
+            return int(self._reader.output_text("rev-list", "--count", head, "--not", *excluded, "--"))
+
+        self.consulted_refs |= {ref for found in branches for ref in (found.ref, *found.remotes)}
+        if head and len(branches) > 1:
+            branches.sort(key=count_missing_commits)
+        return branches[0].name if branches else ""

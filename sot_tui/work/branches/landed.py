@@ -1,0 +1,276 @@
+"""Decides which of a branch's commits its target holds now (decision 0072).
+
+Merging, cleaning up, the history and pull requests all ask `compare_with_target`. The answer comes from the target's
+present history and content, never from a record that a merge once happened, so it follows a reset, a revert, and a
+squash or rebase made elsewhere. Work whose arrival cannot be shown counts as not merged. Nothing is written or fetched.
+"""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work.branches import patches, refs
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator, Mapping, Sequence
+
+    from sot_tui.work.timed_process import GitReader
+
+SQUASH_TRAILER = "Squashed-from: "
+"""The trailer of a squash commit that names the tip of the squashed branch."""
+SQUASHED_REFS = "refs/sot-tui/merged"
+"""The ref prefix under which the tips of squashed branches are saved."""
+MAX_COMPARED_COMMITS = 200
+"""How many commits of the branch, and of the target's commits to the same files, are compared by content."""
+_MAX_RELATED_BRANCHES = 4
+_COMMIT_ACTIONS = ("commit:", "commit (amend)", "commit (cherry-pick)", "cherry-pick", "revert", "am:")
+
+
+class TargetComparison(NamedTuple):
+    """How a branch stands against the branch that it is to be merged into."""
+
+    unmerged: tuple[str, ...]
+    """The branch's own commits whose changes the target lacks, oldest first."""
+    fork: str
+    """The commit to diff against to see only that work. Empty if there is no common history."""
+    behind: int
+    """How many of the target's commits the branch lacks."""
+    squashed: tuple[str, ...] = ()
+    """Commits that arrived, with their ancestors, as a squash or as rebased copies which the target still holds."""
+    from_remote: str = ""
+    """The newest commit that the branch has from the target's remote copy, if the local target lacks it."""
+    reverted: tuple[str, ...] = ()
+    """Own commits that are in the target's history but were undone there. Merging again would not restore them."""
+
+    @property
+    def is_merged(self) -> bool:
+        """Whether the target holds all of the branch's work. Also true for a branch without any."""
+        return not self.unmerged and not self.reverted
+
+
+class _Arrival(NamedTuple):
+    """Evidence that a branch, up to `tip`, was copied to the target."""
+
+    tip: str
+    copies: tuple[str, ...]
+    """The target's commits that hold the work, with the one that completed it first."""
+
+
+def compare_with_target(
+    reader: GitReader, target: str, tip: str, branch: str = "", known_squashes: Mapping[str, str] | None = None
+) -> TargetComparison:
+    """Compare the commit id `tip` with the branch `target` and its fetched remote copies.
+
+    The reflog of `branch` tells which merged commits were its own, to notice their revert. `known_squashes` maps a
+    commit of the target to the tip that it squashed, as a merged pull request reports them. Raises UnreadableError.
+    """
+    target_refs = refs.read_branch(reader, target)
+    heads = list(dict.fromkeys(filter(None, (target_refs.commit, *target_refs.remotes.values()))))
+    if not heads:
+        raise UnreadableError(f"there is no branch {target}")
+    local = heads[0]
+    if len(heads) > 1:
+        heads = reader.output_text("merge-base", "--independent", *heads).split()
+    unmerged = _list_commits(reader, tip, heads)
+    fork = reader.output_text("merge-base", tip, *heads)
+    behind = int(reader.output_text("rev-list", "--count", local, "--not", tip, "--"))
+    from_remote = ""
+    if remote_heads := [head for head in heads if head != local]:
+        shared = reader.output_text("merge-base", tip, *remote_heads)
+        from_remote = shared if shared and not refs.is_ancestor(reader, shared, local) else ""
+    comparison = TargetComparison(unmerged, fork, behind, from_remote=from_remote)
+    if not fork:
+        return comparison
+    squashed: list[str] = []
+    reverted: list[str] = []
+    with suppress(UnreadableError):  # a partial clone may lack the contents
+        own_merged = _list_own_merged_commits(reader, branch, fork) if branch and heads != [fork] else []
+        for head in heads:
+            reverted += find_reverted_commits(reader, head, own_merged)
+        held = [_find_squashed_commits(reader, head, tip, unmerged, known_squashes or {}) for head in heads]
+        if len(heads) > 1 and any(held) and (common := reader.output_text("merge-base", "--octopus", *heads)):
+            # What arrived before the target and its remote copy diverged may have been undone in either.
+            older = _find_squashed_commits(reader, common, tip, unmerged, known_squashes or {})
+            held = [[item for item in found if item not in older or all(held)] for found in held]
+        squashed = [commit for found in held for commit in found]
+    if squashed:
+        comparison = comparison._replace(
+            unmerged=_list_commits(reader, tip, [*heads, *squashed]),
+            fork=reader.output_text("merge-base", tip, *heads, *squashed),
+        )
+    return comparison._replace(squashed=tuple(dict.fromkeys(squashed)), reverted=tuple(dict.fromkeys(reverted)))
+
+
+def _list_commits(reader: GitReader, tip: str, excluded: Sequence[str]) -> tuple[str, ...]:
+    return tuple(reader.output_text("rev-list", "--topo-order", "--reverse", tip, "--not", *excluded, "--").split())
+
+
+def _list_own_merged_commits(reader: GitReader, branch: str, fork: str) -> list[str]:
+    """Return the ancestors of `fork` that were committed on `branch`, oldest first."""
+    reflog = refs.read_reflog(reader, refs.HEADS + branch)
+    own = {entry.identity for entry in reflog if entry.action.startswith(_COMMIT_ACTIONS)}
+    if not own or reflog[-1].commit == fork:
+        return []
+    log = reader.output_text(
+        "rev-list",
+        "--no-merges",
+        "--topo-order",
+        "--reverse",
+        "--format=%H %at%f",
+        f"{reflog[-1].commit}..{fork}",
+        "--",
+    )
+    return [commit for commit, _, identity in (line.partition(" ") for line in log.split("\n")) if identity in own]
+
+
+def find_reverted_commits(reader: GitReader, head: str, commits: Sequence[str]) -> list[str]:
+    """Return those of a branch's merged `commits` (oldest first) that have been undone in their descendant `head`."""
+    if not commits or commits[-1] == head:
+        return []
+    paths = set().union(*patches.read_changed_paths(reader, [("", commit) for commit in commits]))
+    messages = _read_messages(reader, commits[-1], head, paths) if paths else {}
+    before = messages and reader.output_text("rev-parse", "-q", "--verify", f"{commits[0]}^")
+    if not before:
+        return []
+    work = patches.read_patch(reader, before, commits[-1], paths)
+    if patches.read_patch(reader, before, head, paths).includes(work):
+        return []
+    if work.files and len(_find_undone_files(reader, work, commits[-1], head, paths)) == len(work.files):
+        return list(commits)
+    named = _find_named_reverts(messages)
+    merges = named and reader.output_text("rev-list", "--no-walk", "--ignore-missing", "--parents", *named, "--")
+    if any(not set(line.split()[2:]).isdisjoint(commits) for line in (merges or "").split("\n")):
+        return list(commits)
+    return [commit for commit in commits if commit.startswith(named)]
+
+
+def _find_squashed_commits(
+    reader: GitReader, head: str, tip: str, unmerged: Sequence[str], known_squashes: Mapping[str, str]
+) -> list[str]:
+    """Return the commits of `unmerged` up to which the target holds the work, although it lacks the commits."""
+    if not unmerged:
+        return []
+    if found := _find_squashed_ancestors(reader, head, tip, unmerged, known_squashes):
+        return found
+    # Once a branch has merged the target, a squash of its earlier commits lies before the point where they fork.
+    merge = reader.output_text("rev-list", "--merges", "--first-parent", "--parents", "-n1", tip, "--not", head, "--")
+    commit, ours, theirs = merge.split()[:3] or ("", "", "")
+    if commit not in unmerged or ours not in unmerged or theirs in unmerged:
+        return []
+    found = _find_squashed_ancestors(reader, head, ours, _list_commits(reader, ours, [head]), known_squashes)
+    adds_nothing = ours in found and not patches.read_changed_paths(reader, [(theirs, commit)])[0]
+    return [commit] if adds_nothing else [item for item in found if item in unmerged]
+
+
+def _find_squashed_ancestors(
+    reader: GitReader, head: str, tip: str, unmerged: Sequence[str], known_squashes: Mapping[str, str]
+) -> list[str]:
+    if refs.is_ancestor(reader, head, tip):
+        return []
+    paths = set().union(*patches.read_changed_paths(reader, [("", item) for item in unmerged[-MAX_COMPARED_COMMITS:]]))
+    if not paths or not _read_messages(reader, tip, head, paths):
+        return []
+    found = [_find_newest_held_commit(reader, head, tip, known_squashes)]
+    if found != [tip]:
+        # A stacked branch has its parent's first commits, but only the parent's whole work matches the squash.
+        related = reader.output_text(
+            "for-each-ref", "--sort=-committerdate", "--format=%(objectname)", f"--contains={unmerged[0]}",
+            refs.HEADS, SQUASHED_REFS,
+        ).split()  # fmt: skip
+        for other in [commit for commit in dict.fromkeys(related) if commit not in unmerged][:_MAX_RELATED_BRANCHES]:
+            held = _find_newest_held_commit(reader, head, other, known_squashes)
+            found.append(held and reader.output_text("merge-base", held, tip))
+    return [commit for commit in found if commit in unmerged]
+
+
+def _find_newest_held_commit(reader: GitReader, head: str, tip: str, known_squashes: Mapping[str, str]) -> str:
+    """Return the newest commit of a branch whose whole work was copied to `head` and not undone, or ""."""
+    fork, commits = reader.output_text("merge-base", tip, head), _list_commits(reader, tip, [head])
+    if not fork or not commits:
+        return ""
+    recent = commits[-MAX_COMPARED_COMMITS:]
+    changed = dict(zip(recent, patches.read_changed_paths(reader, [(fork, item) for item in recent]), strict=True))
+    paths = set().union(*changed.values())
+    messages = _read_messages(reader, fork, head, paths) if paths else {}
+    if not messages:
+        return ""
+    if changed[tip] and patches.read_patch(reader, fork, head, paths).includes(patches.read_patch(reader, fork, tip)):
+        return tip
+    squashes = {
+        copy: known_squashes.get(copy) or "".join(re.findall(rf"(?m)^{SQUASH_TRAILER}(\w+)$", message)[-1:])
+        for copy, message in messages.items()
+    }
+    for arrival in _find_arrivals(reader, fork, changed, squashes, is_whole_branch=recent == commits):
+        work, last_copy = patches.read_patch(reader, fork, arrival.tip), arrival.copies[0]
+        named = _find_named_reverts(_read_messages(reader, last_copy, head, paths))
+        if not any(copy.startswith(named) for copy in arrival.copies) and not _find_undone_files(
+            reader, work, last_copy, head, paths
+        ):
+            return arrival.tip
+    return ""
+
+
+def _find_arrivals(
+    reader: GitReader, fork: str, changed: dict[str, set[str]], squashes: dict[str, str], *, is_whole_branch: bool
+) -> Iterator[_Arrival]:
+    """Yield each commit of a branch that was squashed or rebased onto the target, newest first.
+
+    `changed` has the paths that differ between `fork` and each commit, oldest first. `squashes` has the target's
+    commits to those paths, newest first, each with the tip that it claims to have squashed, if any.
+    """
+    commits, paths = list(changed), set().union(*changed.values())
+    ranges = [("", copy) for copy in list(squashes)[-MAX_COMPARED_COMMITS:]]
+    copy_paths = patches.read_changed_paths(reader, ranges, paths)
+    copy_patches = dict(zip((copy for _, copy in ranges), patches.read_patches(reader, ranges, paths), strict=True))
+
+    def find_copy(work: patches.Patch) -> str:
+        return next((copy for copy, patch in copy_patches.items() if patch.includes(work)), "")
+
+    rebased: list[str] = []
+    for commit in commits if is_whole_branch else ():
+        if not (copy := find_copy(patches.read_patch(reader, "", commit))):
+            break
+        rebased.append(copy)
+    plausible = [item for item in commits if changed[item] and any(changed[item] <= names for names in copy_paths)]
+    totals = dict(zip(plausible, patches.read_patches(reader, [(fork, item) for item in plausible]), strict=True))
+    for index, commit in reversed(list(enumerate(commits))):
+        earlier = [copy for copy, squashed in squashes.items() if squashed in commits[:index]]
+        claimed = next((copy for copy, squashed in squashes.items() if squashed == commit), "")
+        if copy := (commit in totals and find_copy(totals[commit])) or claimed:
+            yield _Arrival(commit, (copy, *earlier))
+        elif index < len(rebased):
+            yield _Arrival(commit, tuple(rebased[index::-1]))
+
+
+def _read_messages(reader: GitReader, old: str, new: str, paths: Collection[str]) -> dict[str, str]:
+    """Return the messages of the commits after `old` that change one of `paths`, by commit id, newest first."""
+    output = reader.output_text(
+        *("rev-list", "--no-merges", "--full-history", "--topo-order", "--format=%x00%H%n%B%x00", f"{old}..{new}"),
+        *("--", *patches.pathspecs(paths)),
+    )
+    return dict(record.partition("\n")[::2] for record in output.split("\0")[1::2])
+
+
+def _find_named_reverts(messages: dict[str, str]) -> tuple[str, ...]:
+    """Return the (possibly abbreviated) commit ids that these messages revert, unless that was reverted in turn."""
+    reverted: tuple[str, ...] = ()
+    for commit, message in messages.items():
+        if not commit.startswith(reverted):
+            reverted += tuple(re.findall(r"This reverts commit ([0-9a-f]{7,})", message))
+    return reverted
+
+
+def _find_undone_files(
+    reader: GitReader, work: patches.Patch, arrived: str, head: str, paths: Collection[str]
+) -> list[frozenset[bytes]]:
+    """Return the files in which all of `work` was taken back between two commits. A file that moved still counts."""
+    undone = work.files_undone_by(patches.read_patch(reader, arrived, head, paths))
+    renames = (
+        [names for names in patches.read_renamed_files(reader, arrived, head) if names not in work.files]
+        if undone
+        else []
+    )
+    return [names for names in undone if not any(names & renamed for renamed in renames)]

@@ -1,0 +1,105 @@
+"""Chooses the commit that a new worktree starts from, after fetching its base (decision 0072).
+
+The fetch is limited in time, never prompts, and moves only the base's remote-tracking ref. If it fails, the last
+fetched state is used.
+"""
+
+from __future__ import annotations
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.work import git
+from sot_tui.work.branches import refs
+from sot_tui.work.timed_process import GitReader
+
+FETCH_TIMEOUT_S = 10
+MAX_LISTED_BRANCHES = 500
+_NO_PROMPTS = {
+    "GIT_ASKPASS": "", "SSH_ASKPASS_REQUIRE": "never", "DISPLAY": "", "WAYLAND_DISPLAY": "", "GCM_INTERACTIVE": "never",
+}  # fmt: skip
+
+
+class StartPoint(NamedTuple):
+    """Where a new branch starts, and the local branch that it will be merged into."""
+
+    commit: str
+    name: str
+    """What the commit was taken from, such as `main` or `origin/main`."""
+    base: str
+    """Empty if it starts from a commit rather than a branch."""
+    missing_base_ref: str = ""
+    """The remote-tracking ref from which `base` must be created, if there is no such local branch yet."""
+    warnings: tuple[str, ...] = ()
+
+
+def choose_start_point(folder: str, requested: str) -> StartPoint:
+    """Resolve a local branch, a remote one such as `origin/main`, or a full commit id. Raises SotError.
+
+    A local branch that is merely behind its remote copy gives way to that copy. One with commits of its own does not.
+    """
+    not_found = RefusedError(f"there is no branch {requested} to start from; nothing was made")
+    if git.as_ref(requested) == requested:
+        if not git.run(folder, "rev-parse", "-q", "--verify", f"{requested}^{{commit}}").ok:
+            raise not_found
+        return StartPoint(requested, requested, "")
+    if not git.run(folder, "check-ref-format", refs.HEADS + requested).ok:
+        raise not_found
+    branch, remotes = refs.read_branch(GitReader(folder), requested), git.output(folder, "remote").split()
+    named_remote = "" if branch.commit else _find_remote(remotes, refs.REMOTES + requested)
+    if named_remote:
+        alias = git.output_or_empty(folder, "symbolic-ref", "-q", refs.REMOTES + requested)  # origin/HEAD
+        remote_ref = alias or refs.REMOTES + requested
+        branch = refs.read_branch(GitReader(folder), remote_ref.removeprefix(f"{refs.REMOTES}{named_remote}/"))
+    else:
+        remote_ref = next(iter(branch.remotes), "" if branch.commit else f"{refs.REMOTES}origin/{requested}")
+    remote_name = remote_ref.removeprefix(refs.REMOTES)
+    remote = _find_remote(remotes, remote_ref)
+    fetch = _fetch_branch(folder, remote, remote_ref) if remote else None
+    fetched = remote_ref and git.output_or_empty(folder, "rev-parse", "-q", "--verify", f"{remote_ref}^{{commit}}")
+    failure = f"could not fetch {remote_name} ({fetch.error.removeprefix('fatal: ')})" if fetch and not fetch.ok else ""
+    if not fetched and (named_remote or not branch.commit):
+        is_offline = failure and "couldn't find remote ref" not in failure
+        raise RefusedError(f"{not_found.message}: {failure}") if is_offline else not_found
+    warnings = (f"{failure}; using what was fetched before",) if failure else ()
+    from_remote = StartPoint(fetched, remote_name, branch.name, "" if branch.commit else remote_ref, warnings)
+    if named_remote or not branch.commit:
+        return from_remote
+    counts = fetched and git.output(folder, "rev-list", "--left-right", "--count", f"{branch.commit}...{fetched}", "--")
+    ahead, behind = map(int, (counts or "0 0").split())
+    if behind and not ahead:
+        return from_remote
+    if behind:
+        warnings += (
+            f"{branch.name} is {ahead} ahead of {remote_name} and {behind} behind; starting from {branch.name}",
+        )
+    return StartPoint(branch.commit, branch.name, branch.name, warnings=warnings)
+
+
+def _find_remote(remotes: list[str], ref: str) -> str:
+    return max((name for name in remotes if ref.startswith(f"{refs.REMOTES}{name}/")), key=len, default="")
+
+
+def _fetch_branch(folder: str, remote: str, remote_ref: str) -> git.GitResult | None:
+    """Update one remote-tracking ref. Returns None if the project has turned this off."""
+    if git.output_or_empty(folder, "config", "--bool", "sot-tui.fetch") == "false":
+        return None
+    name = remote_ref.removeprefix(f"{refs.REMOTES}{remote}/")
+    return git.run(
+        folder, "fetch", "--quiet", "--no-tags", "--no-prune", "--no-recurse-submodules", "--no-auto-gc",
+        "--no-write-fetch-head", "--", remote, f"+{refs.HEADS}{name}:{remote_ref}",
+        timeout=FETCH_TIMEOUT_S, extra_env=_NO_PROMPTS, detached=True,
+    )  # fmt: skip
+
+
+def list_base_choices(folder: str) -> tuple[str, tuple[str, ...]]:
+    """Return the default base, and the local and then the remote branches, each newest first. Raises SotError."""
+    main = git.find_repository(folder).main
+    names = [
+        name
+        for prefix in (refs.HEADS, refs.REMOTES)
+        for name in git.output(
+            folder, "for-each-ref", "--sort=-committerdate", f"--count={MAX_LISTED_BRANCHES}",
+            "--format=%(if)%(symref)%(then)%(else)%(refname:lstrip=2)%(end)", prefix,
+        ).split()
+    ]  # fmt: skip
+    return main.branch or main.head, tuple(name for name in names if name.isprintable())

@@ -1,0 +1,44 @@
+"""Makes a repository's git hooks work in a new worktree.
+
+Hooks in `.git/hooks` or under an absolute `core.hooksPath` are shared. A relative path, as husky sets it, is looked up
+in each worktree, and git silently runs no hook if the folder is ignored and therefore missing there.
+"""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.errors import SotError, describe_error
+from sot_tui.work import git, ignored_files, worktrees
+
+
+def install_hooks(source: str, top: str) -> tuple[str, ...]:
+    """Copy the ignored files of the hooks folder from the checkout `source`. Return warnings if hooks will not run."""
+    folder = git.output_or_empty(top, "config", "--path", "core.hooksPath")
+    if not folder or os.path.isabs(folder):
+        return ()
+    folder, errors = os.path.normpath(folder), ()
+    if folder.split("/")[0] not in {".", "..", ".git"}:
+        try:
+            names = git.output_entries(
+                source, "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--", f":(literal){folder}"
+            )
+            errors = ignored_files.copy_ignored_files(source, top, names)
+        except (OSError, SotError) as error:
+            errors = (f"the hooks in {folder} were not copied: {describe_error(error)}",)
+    if missing := sorted(_list_hooks(f"{source}/{folder}") - _list_hooks(f"{top}/{folder}")):
+        names_text = worktrees.join_truncated(missing, 4)
+        return (*errors, f"these git hooks will not run there, because its {folder} lacks them: {names_text}")
+    return errors
+
+
+def _list_hooks(folder: str) -> set[str]:
+    try:
+        names = os.listdir(folder)
+    except OSError:
+        return set()
+    return {
+        name
+        for name in names
+        if "." not in name and os.path.isfile(f"{folder}/{name}") and os.access(f"{folder}/{name}", os.X_OK)
+    }

@@ -1,0 +1,216 @@
+"""Records that a worktree is being created or removed, so that an interrupted attempt can be cleared away.
+
+Without the record, a half-written folder would look like a worktree in which thousands of files were deleted. Each
+record is a locked file in the repository's git folder. Git inherits the lock as its stdin, so the lock stays held while
+git outlives a killed sot-tui. What is left is deleted only if every file in it is a copy of something that git has, or
+had already been judged safe to delete.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+from contextlib import contextmanager, suppress
+
+from sot_tui.base.errors import RefusedError, describe_error
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git, ignored_files, worktrees
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from sot_tui.work.git import Repository
+
+JOURNAL_FOLDER = "sot-tui-unfinished"
+CREATION, REMOVAL = "creation", "removal"
+
+
+class JournalEntry(NamedTuple):
+    """An unfinished creation or removal of a worktree."""
+
+    operation: str
+    branch: str
+    commit: str
+    disposable: tuple[str, ...] = ()
+    """The ignored files and folders that a removal was allowed to delete."""
+
+
+def list_unfinished_names(common: str) -> list[str]:
+    """Return the names of the worktrees that have a record in a repository's shared git folder."""
+    try:
+        return sorted(filter(worktrees.is_valid_worktree_name, os.listdir(f"{common}/{JOURNAL_FOLDER}")))
+    except (FileNotFoundError, NotADirectoryError):
+        return []
+
+
+def find_unfinished_operation(common: str, top: str) -> str:
+    """Return `creation` or `removal` if one is unfinished for the worktree in the folder `top`, otherwise ""."""
+    for name in list_unfinished_names(common):
+        if top.endswith(f"-wt-{name}") and (entry := _read_entry(f"{common}/{JOURNAL_FOLDER}/{name}")):
+            return entry.operation
+    return ""
+
+
+def _read_entry(path: str) -> JournalEntry | None:
+    try:
+        with open(path, "rb") as file:
+            text = os.fsdecode(file.read())
+    except FileNotFoundError:
+        return None
+    fields = text.split("\0")
+    if len(fields) < 4 or fields[-1] != "\n" or fields[0] not in {CREATION, REMOVAL}:
+        return None  # git is started only after the whole record is written
+    return JournalEntry(fields[0], fields[1], fields[2], tuple(fields[3:-1]))
+
+
+@contextmanager
+def lock_journal(repo: Repository, shortname: str) -> Iterator[Journal]:
+    """Take the sole right to create or remove the worktree `shortname`. Any OSError is raised as RefusedError."""
+    journal = Journal(repo, shortname)
+    try:
+        os.makedirs(os.path.dirname(journal.path), exist_ok=True)
+        with open(journal.path, "a+b", 0) as file:
+            journal.lock = file.fileno()
+            try:
+                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                if not os.path.samestat(os.fstat(journal.lock), os.stat(journal.path)):
+                    raise BlockingIOError  # noqa: TRY301  (its previous holder has just deleted it)
+            except (BlockingIOError, FileNotFoundError):
+                raise RefusedError(f"the worktree {shortname} is being created or removed right now") from None
+            try:
+                yield journal
+            finally:
+                if _read_entry(journal.path) is None:
+                    os.unlink(journal.path)
+    except OSError as error:
+        raise RefusedError(describe_error(error)) from error
+
+
+class Journal:
+    """The record for one worktree name. Changing anything requires `lock_journal`."""
+
+    def __init__(self, repo: Repository, shortname: str) -> None:
+        self._top, self._common = repo.main.path, git.common_git_folder(repo.main.path)
+        self.folder = worktrees.worktree_path(repo.project, shortname)
+        self.path = f"{self._common}/{JOURNAL_FOLDER}/{shortname}"
+        self.lock = -1
+        """The locked file descriptor, to pass to git as its stdin."""
+
+    def read(self) -> JournalEntry | None:
+        return _read_entry(self.path)
+
+    def begin(self, entry: JournalEntry) -> None:
+        os.ftruncate(self.lock, 0)
+        os.write(self.lock, git.join_with_nul([*entry[:3], *entry.disposable]) + b"\n")
+        os.fsync(self.lock)
+
+    def end(self) -> None:
+        os.ftruncate(self.lock, 0)
+
+    def discard_interrupted_worktree(self) -> None:
+        """Delete the folder, git's record and the branch that an interrupted attempt left, if there was one.
+
+        Raises RefusedError, and deletes nothing, if somebody has worked there since.
+        """
+        if not (entry := self.read()):
+            return
+        if reason := self.find_new_work(entry):
+            if self.is_usable():
+                self.end()
+            raise RefusedError(f"the worktree's {entry.operation} was interrupted, but {reason}")
+        if pid := git.find_process_in_folder(self.folder):
+            raise RefusedError(f"the worktree's {entry.operation} was interrupted, but process {pid} works in it")
+        for folder in (self.folder, self._find_git_folder()):
+            if folder and os.path.lexists(folder):
+                _delete_folder(folder)
+        if git.run(self._top, "rev-parse", "-q", "--verify", git.as_ref(entry.branch)).ok:
+            if self._is_checked_out(entry.branch):
+                self.end()
+                raise RefusedError(f"{entry.branch} stays, because it is checked out elsewhere")
+            delete_branch(self._top, entry.branch, entry.commit)
+        self.end()
+
+    def is_usable(self) -> bool:
+        """Return whether the folder is a worktree whose checkout is complete."""
+        if not os.path.exists(f"{worktrees.read_git_folder_link(self.folder)}/index"):
+            return False
+        deleted = git.run(self.folder, "ls-files", "--deleted")
+        return deleted.ok and not deleted.out
+
+    def find_new_work(self, entry: JournalEntry) -> str:
+        """Describe something in what is left that exists nowhere else, or return "". Raises RefusedError or OSError."""
+        tip = git.output_or_empty(self._top, "rev-parse", "-q", "--verify", git.as_ref(entry.branch))
+        if tip not in {"", entry.commit}:
+            return f"{entry.branch} has other commits now"
+        git_folder = self._find_git_folder()
+        if git_folder and os.path.exists(f"{git_folder}/index") and os.path.exists(f"{git_folder}/HEAD"):
+            within = (self._top, f"--git-dir={git_folder}")
+            if git.output_or_empty(*within, "rev-parse", "-q", "--verify", "HEAD") not in {"", entry.commit}:
+                return "it is on another commit now"
+            if staged := git.output_entries(*within, "diff-index", "--cached", "--name-only", "-z", entry.commit, "--"):
+                return f"{staged[0]} is staged"
+        if not os.path.lexists(self.folder):
+            return ""
+        if os.path.islink(self.folder) or os.path.isdir(f"{self.folder}/.git"):
+            return "something else is in its place"
+        changed, others = self._compare_folder(entry.commit)
+        began = os.stat(self.path).st_mtime_ns
+        if entry.operation == CREATION:  # git may have been killed before it wrote anything to a file
+            changed = [name for name in changed if os.lstat(f"{self.folder}/{name}").st_size]
+            if others and worktrees.read_git_folder_link(self.folder):
+                others = list(ignored_files.find_files_blocking_removal(self.folder, others))
+        else:
+            folders = tuple(name for name in entry.disposable if name.endswith("/"))
+            others = [
+                name
+                for name in others
+                if not (name in entry.disposable or name.startswith(folders))
+                or os.lstat(f"{self.folder}/{name}").st_mtime_ns > began
+            ]
+        names = changed + others
+        return f"it has files that exist only there: {worktrees.join_truncated(names, 3)}" if names else ""
+
+    def _compare_folder(self, commit: str) -> tuple[list[str], list[str]]:
+        """Return the files in the folder that differ from `commit`, and those that it lacks, ignored or not."""
+        from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
+
+        with TemporaryDirectory(prefix="sot-leftovers-") as scratch:
+            env = {"GIT_DIR": self._common, "GIT_WORK_TREE": self.folder, "GIT_INDEX_FILE": f"{scratch}/index"}
+            within = (self.folder, "-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false")
+            git.output(*within, "-c", "core.ignoreStat=false", "read-tree", commit, extra_env=env)
+            modified = git.output_entries(*within, "ls-files", "-z", "--modified", extra_env=env)
+            others = git.output_entries(*within, "ls-files", "-z", "--others", extra_env=env)
+        return [name for name in modified if os.path.lexists(f"{self.folder}/{name}")], others
+
+    def _find_git_folder(self) -> str:
+        """Return git's own folder for the worktree, which can outlast the worktree's `.git` file, or ""."""
+        wanted = f"{os.path.realpath(self.folder)}/.git"
+        with suppress(FileNotFoundError):
+            for name in os.listdir(f"{self._common}/worktrees"):
+                candidate = f"{self._common}/worktrees/{name}"
+                with suppress(FileNotFoundError, NotADirectoryError), open(f"{candidate}/gitdir", "rb") as file:
+                    if os.path.realpath(os.path.join(candidate, os.fsdecode(file.read().rstrip(b"\n")))) == wanted:
+                        return candidate
+        return ""
+
+    def _is_checked_out(self, branch: str) -> bool:
+        repo = git.find_repository(self._top)
+        return any(tree.branch == branch for tree in (repo.main, *repo.linked))
+
+
+def delete_branch(top: str, branch: str, commit: str) -> None:
+    """Delete a branch and its settings, but only if it is still at `commit`. Raises RefusedError otherwise."""
+    deletion = git.run(top, "update-ref", "-d", git.as_ref(branch), commit, timeout=git.WRITE_TIMEOUT_S, detached=True)
+    if not deletion.ok:
+        raise RefusedError(deletion.error)
+    git.run(top, "config", "--local", "--remove-section", f"branch.{branch}", detached=True)  # it rarely has any
+
+
+def _delete_folder(folder: str) -> None:
+    import shutil  # noqa: PLC0415  (slow to import)
+
+    for parent, subfolders, _ in os.walk(folder):  # some tools make their caches read-only
+        for path in (f"{parent}/{name}" for name in subfolders):
+            if not os.path.islink(path) and not os.access(path, os.R_OK | os.W_OK | os.X_OK):
+                os.chmod(path, 0o700)
+    shutil.rmtree(folder)

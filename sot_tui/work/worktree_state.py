@@ -1,0 +1,105 @@
+"""Reads the state of a linked worktree from git and the registry. `work.worktrees` decides what follows from it."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.errors import SotError, describe_error
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.comm import registry
+from sot_tui.work import git, worktree_journal, worktrees
+from sot_tui.work.branches import base_branch, landed, refs
+from sot_tui.work.timed_process import GitReader
+from sot_tui.work.worktrees import UncommittedCounts, WorktreeState
+
+if TYPE_CHECKING:
+    from sot_tui.comm.registry import Registry
+    from sot_tui.work.git import Repository
+    from sot_tui.work.worktrees import Worktree
+
+
+def find_base(repo: Repository, tree: Worktree) -> base_branch.BaseBranch:
+    """Return the base branch of a linked worktree. Raises SotError if git fails."""
+    git_folder = worktrees.read_git_folder_link(tree.path)
+    finder = base_branch.BaseFinder(GitReader(repo.main.path), git.common_git_folder(repo.main.path))
+    head = tree.head if tree.head.strip("0") else ""
+    return finder.find_base(tree.branch, head, base_branch.read_origin(git_folder) if git_folder else None)
+
+
+def read_worktree_state(
+    repo: Repository, tree: Worktree, sessions: Registry | None, now: float, base: str = ""
+) -> WorktreeState:
+    """Read the state of a linked worktree, compared with the branch `base` or by default with its own base.
+
+    `sessions` is None if the registry is unreadable, which is reported as an error.
+    """
+    errors: list[str] = [] if sessions is not None else ["the registry could not be read"]
+    handles = () if sessions is None else worktrees.handles_joined_from(sessions, tree.path)
+    live = tuple(handle for handle in handles if sessions is not None and registry.is_live(sessions.entry(handle), now))
+    state = WorktreeState(
+        tree, worktrees.worktree_shortname(repo.project, tree), None, base or repo.main.branch or repo.main.head,
+        None, None, None, "", handles, live,
+    )  # fmt: skip
+    if tree.missing:
+        return state._replace(error="its folder is gone")
+    try:
+        git_folder = git.output(tree.path, "rev-parse", "--absolute-git-dir")
+        state = state._replace(
+            origin=base_branch.read_origin(git_folder),
+            operation=worktrees.operation_in_progress(os.listdir(git_folder)),
+        )
+        state = state._replace(shortname=state.shortname or _find_name_before_rename(repo, state))
+        state = _add_uncommitted_files(repo, state)
+        state = _add_comparison(state._replace(base=base or find_base(repo, tree).name or state.base))
+    except (SotError, OSError) as error:
+        errors.append(describe_error(error))
+    return state._replace(error="; ".join(errors))
+
+
+def _find_name_before_rename(repo: Repository, state: WorktreeState) -> str:
+    """Return the short name of a worktree that sot-tui created and whose branch has been renamed, or ""."""
+    name = worktrees.name_from_path(state.tree.path, repo.project)
+    branch = worktrees.branch_name(name)
+    if not state.origin or not state.tree.branch or not worktrees.is_valid_worktree_name(name):
+        return ""
+    if refs.find_new_name(GitReader(state.tree.path), branch) != state.tree.branch:
+        return ""
+    return worktrees.worktree_shortname(repo.project, state.tree._replace(branch=branch))
+
+
+def find_interrupted_operation(repo: Repository, path: str) -> str:
+    """Return `creation` or `removal` if a worktree lacks files only because that was interrupted. Otherwise ""."""
+    name = worktrees.name_from_path(path, repo.project)
+    if not worktrees.is_valid_worktree_name(name):
+        return ""
+    journal = worktree_journal.Journal(repo, name)
+    entry = journal.read() if os.path.realpath(journal.folder) == os.path.realpath(path) else None
+    return entry.operation if entry and not journal.is_usable() and not journal.find_new_work(entry) else ""
+
+
+def _add_uncommitted_files(repo: Repository, state: WorktreeState) -> WorktreeState:
+    if interrupted := find_interrupted_operation(repo, state.tree.path):
+        return state._replace(interrupted=interrupted, changes=UncommittedCounts(), blocking_ignored=())
+    status = git.output(
+        state.tree.path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal",
+        "--ignore-submodules=none",
+    )  # fmt: skip
+    ignored = tuple(entry[3:] for entry in status.split("\0") if entry.startswith("!! "))
+    return state._replace(changes=worktrees.count_uncommitted(os.fsencode(status)), blocking_ignored=ignored)
+
+
+def _add_comparison(state: WorktreeState) -> WorktreeState:
+    reader = GitReader(state.tree.path)
+    head = reader.output_text("rev-parse", "--verify", "HEAD")
+    comparison = landed.compare_with_target(reader, state.base, head, state.tree.branch)
+    base = refs.read_branch(reader, state.base)
+    ahead = len(comparison.unmerged)
+    if comparison.squashed:
+        ahead = int(reader.output_text("rev-list", "--count", head, "--not", base.ref, *base.remotes, "--"))
+    return state._replace(
+        ahead=ahead,
+        behind=comparison.behind,
+        unsaved=len(comparison.unmerged) if ahead else None,
+        reverted=len(comparison.reverted),
+        base_ref=base.ref,
+    )

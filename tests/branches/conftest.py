@@ -1,0 +1,50 @@
+import subprocess
+
+import pytest
+
+from sot_tui.work import checkout
+from sot_tui.work.branches import landed
+from sot_tui.work.timed_process import GitReader
+from tests.e2e.verbs.test_worktrees import PERSON
+
+FUNCTIONS = """\
+set -e
+save() { printf '%s\\n' "$2" >"$1"; git add -A; git commit -qm "Write $2 to $1"; }
+edit() { sed "$1s/.*/$2/" long >long.new; mv long.new long; git commit -qam "Put $2 in line $1"; }
+squash() { git merge -q --squash "$1" >/dev/null; git commit -qm "${2:-Squash}"; }
+"""
+
+
+class Shop:
+    """A repository `shop` on main, driven by shell scripts. Other checkouts lie beside it."""
+
+    def __init__(self, parent):
+        self.parent, self.top = parent, parent / "shop"
+        self.top.mkdir()
+        self.sh("git init -qb main --template=; seq 30 >long; echo '*.o' >.gitignore; save one 1")
+
+    def sh(self, script, at="shop"):
+        done = subprocess.run(
+            ["sh", "-c", FUNCTIONS + script], cwd=self.parent / at, capture_output=True, text=True, check=False
+        )
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout.strip()
+
+    def add_origin(self):
+        """Publish main, and give a colleague the clone `team`."""
+        self.sh("git clone -q --bare . ../origin; git remote add origin ../origin; git fetch -q")
+        self.sh("git branch -qu origin/main; git clone -q ../origin ../team")
+
+    def checkout(self, at):
+        return checkout.find_checkout(str(self.parent / at))
+
+    def compare(self, branch, target="main", **options):
+        tip = self.sh(f"git rev-parse {branch}")
+        return landed.compare_with_target(GitReader(str(self.top)), target, tip, branch, **options)
+
+
+@pytest.fixture
+def shop(tmp_path, monkeypatch):
+    for name, value in PERSON.items():
+        monkeypatch.setenv(name, value)
+    return Shop(tmp_path.resolve())
